@@ -55,11 +55,10 @@ impl EPaxos {
         self.last_sealer
     }
 
-    /// The number of this member's payloads and cuts that were committed after one exchange, and of those that
-    /// needed a second one.
+    /// The number of this member's payloads that were committed after one exchange, and of those that needed a
+    /// second one.
     pub fn exchanges(&self) -> (u64, u64) {
-        let Figures { payloads, cuts, .. } = self.figures;
-        (payloads.one + cuts.one, payloads.two + cuts.two)
+        (self.figures.payloads.one, self.figures.payloads.two)
     }
 
     pub(super) fn describe(&self) -> Status {
