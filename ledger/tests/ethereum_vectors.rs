@@ -80,3 +80,38 @@ fn transactions_are_judged_as_ethereum_judges_them() {
     println!("{valid} valid, {refused} refused, {beyond} with fees that nobody can pay");
     assert!(valid > 40 && refused > 100 && beyond < 10);
 }
+
+/// Reads a legacy transaction whose value and data are these RLP items. Any small r and s belong to some key.
+fn with_items(value: &[u8], data: &[u8]) -> Result<EthereumTransaction, EthereumError> {
+    let fields = [&[1, 1, 1, 0x80], value, data, &[37, 1, 1]].concat();
+    let head = match u16::try_from(fields.len()).unwrap().to_be_bytes() {
+        [0, short @ ..56] => vec![0xc0 + short],
+        [0, long] => vec![0xf8, long],
+        [high, low] => vec![0xf9, high, low],
+    };
+    EthereumTransaction::from_raw([head, fields].concat().into())
+}
+
+/// A transaction has only numbers, byte strings and one fixed form of lists. So each vector stands in for its value or
+/// its data, where lists and invalid items must be refused.
+#[test]
+fn rlp_items_are_read_as_ethereum_reads_them() {
+    let Some(folder) = vectors("RLPTests") else { return };
+    let cases = cases(&folder);
+    assert!(cases.len() > 50);
+    for (name, case) in cases {
+        let item: Bytes = case["out"].as_str().unwrap().parse().unwrap();
+        let value = with_items(&item, &[0x80]).map(|read| read.request().value).ok();
+        let data = with_items(&[0x80], &item).map(|read| read.request().data.to_vec()).ok();
+        match &case["in"] {
+            Value::Number(number) => assert_eq!(value, number.as_u64().map(U256::from), "{name}"),
+            Value::String(text) if text.starts_with('#') => {
+                assert_eq!(value, text[1..].parse().ok(), "{name}");
+            }
+            Value::String(text) if !text.ends_with("VALID") => {
+                assert_eq!(data.as_deref(), Some(text.as_bytes()), "{name}");
+            }
+            _ => assert_eq!((value, data), (None, None), "{name}"),
+        }
+    }
+}

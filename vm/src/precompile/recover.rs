@@ -4,7 +4,8 @@ use super::padded;
 use crate::gas::charge;
 use crate::halt::Halt;
 use alloy_primitives::keccak256;
-use k256::ecdsa::{RecoveryId, Signature, VerifyingKey};
+use secp256k1::Message;
+use secp256k1::ecdsa::{RecoverableSignature, RecoveryId};
 
 const GAS: u64 = 3_000;
 
@@ -25,15 +26,14 @@ fn recover(input: &[u8; 128]) -> Option<[u8; 20]> {
     if v[..31] != [0; 31] {
         return None;
     }
-    let mut odd = v[31].checked_sub(27).filter(|&odd| odd <= 1)?;
-    let mut signature = Signature::from_slice(signature).ok()?;
-    // The crate accepts only a low s. A high s belongs to the mirrored point.
-    if let Some(low) = signature.normalize_s() {
-        signature = low;
-        odd ^= 1;
-    }
-    let key = VerifyingKey::recover_from_prehash(hash, &signature, RecoveryId::from_byte(odd)?).ok()?;
-    let point = key.to_encoded_point(false);
-    let hash = keccak256(&point.as_bytes()[1..]);
+    let recovery = match v[31] {
+        27 => RecoveryId::Zero,
+        28 => RecoveryId::One,
+        _ => return None,
+    };
+    // Unlike a transaction's signature, this one may have a high s.
+    let signature = RecoverableSignature::from_compact(signature, recovery).ok()?;
+    let key = signature.recover(Message::from_digest(hash.try_into().ok()?)).ok()?;
+    let hash = keccak256(&key.serialize_uncompressed()[1..]);
     hash[12..].try_into().ok()
 }

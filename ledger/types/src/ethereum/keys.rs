@@ -2,54 +2,61 @@
 
 use std::fmt;
 
-use alloy_primitives::{Address, B256, keccak256};
-use k256::ecdsa::{RecoveryId, Signature, SigningKey, VerifyingKey};
-use k256::elliptic_curve::PrimeField;
-use k256::{NonZeroScalar, Scalar};
+use alloy_primitives::{Address, B256, U256, keccak256};
+use secp256k1::constants::CURVE_ORDER;
+use secp256k1::ecdsa::{RecoverableSignature, RecoveryId};
+use secp256k1::{Message, PublicKey, SECP256K1, Scalar, SecretKey};
 use zeroize::Zeroizing;
 
 /// A secp256k1 secret key. It is wiped when dropped and never printed.
 #[derive(Clone)]
-pub struct EthereumKey(SigningKey);
+pub struct EthereumKey {
+    secret: SecretKey,
+    public: PublicKey,
+}
 
 impl EthereumKey {
     /// The key with these 32 bytes; `None` if they are 0 or not below the curve's order.
     pub fn from_bytes(bytes: &[u8; 32]) -> Option<Self> {
-        SigningKey::from_slice(bytes).ok().map(Self)
+        SecretKey::from_byte_array(*bytes).ok().map(Self::new)
+    }
+
+    fn new(secret: SecretKey) -> Self {
+        Self { public: PublicKey::from_secret_key_global(&secret), secret }
     }
 
     /// The 32 bytes, for key files only.
     pub fn to_bytes(&self) -> Zeroizing<[u8; 32]> {
-        Zeroizing::new(self.0.to_bytes().into())
+        Zeroizing::new(self.secret.secret_bytes())
     }
 
     /// The account that it owns.
     pub fn address(&self) -> Address {
-        address_of(self.0.verifying_key())
+        address_of(&self.public)
     }
 
     /// The public key, in the short form of 33 bytes.
     pub fn public_bytes(&self) -> [u8; 33] {
-        let point = self.0.verifying_key().to_encoded_point(true);
-        point.as_bytes().try_into().expect("a compressed point has 33 bytes")
+        self.public.serialize()
     }
 
     /// The sum of this key and `number`. BIP-32 derives an account's keys in this way.
     pub fn plus(&self, number: &[u8; 32]) -> Option<Self> {
-        let number = Option::<Scalar>::from(Scalar::from_repr((*number).into()))?;
-        let sum = **self.0.as_nonzero_scalar() + number;
-        Option::<NonZeroScalar>::from(NonZeroScalar::new(sum)).map(|sum| Self(sum.into()))
+        self.secret.add_tweak(&Scalar::from_be_bytes(*number).ok()?).ok().map(Self::new)
     }
 
     /// Signs a hash. Of the two possible values of s, it takes the lower one.
-    ///
-    /// # Panics
-    /// Never: the signature of a 32-byte hash by a valid key exists.
     pub fn sign(&self, hash: &B256) -> EthereumSignature {
-        let signed = self.0.sign_prehash_recoverable(hash.as_slice());
-        let (signature, recovery) = signed.expect("a hash of 32 bytes can be signed");
-        let (r, s) = signature.split_bytes();
-        EthereumSignature { r: B256::new(r.into()), s: B256::new(s.into()), is_odd: recovery.is_y_odd() }
+        let signed = SECP256K1.sign_ecdsa_recoverable(Message::from_digest(hash.0), &self.secret);
+        let (recovery, bytes) = signed.serialize_compact();
+        let (r, s) = (B256::from_slice(&bytes[..32]), B256::from_slice(&bytes[32..]));
+        EthereumSignature { r, s, is_odd: recovery == RecoveryId::One }
+    }
+}
+
+impl Drop for EthereumKey {
+    fn drop(&mut self) {
+        self.secret.non_secure_erase();
     }
 }
 
@@ -73,20 +80,21 @@ pub struct EthereumSignature {
 impl EthereumSignature {
     /// The signature with these numbers, if both are within the curve's order and s is the lower value.
     pub(super) fn new(r: B256, s: B256, is_odd: bool) -> Option<Self> {
-        let signature = Signature::from_scalars(r.0, s.0).ok()?;
-        signature.normalize_s().is_none().then_some(Self { r, s, is_odd })
+        let order = U256::from_be_bytes(CURVE_ORDER);
+        let is_within =
+            |number: B256, highest: U256| (U256::ONE..=highest).contains(&U256::from_be_bytes(number.0));
+        (is_within(r, order - U256::ONE) && is_within(s, order >> 1)).then_some(Self { r, s, is_odd })
     }
 
     /// The account that signed `hash`.
     pub(super) fn recover(&self, hash: &B256) -> Option<Address> {
-        let signature = Signature::from_scalars(self.r.0, self.s.0).ok()?;
-        let recovery = RecoveryId::new(self.is_odd, false);
-        let key = VerifyingKey::recover_from_prehash(hash.as_slice(), &signature, recovery).ok()?;
-        Some(address_of(&key))
+        let recovery = if self.is_odd { RecoveryId::One } else { RecoveryId::Zero };
+        let signature =
+            RecoverableSignature::from_compact([self.r.0, self.s.0].as_flattened(), recovery).ok()?;
+        signature.recover(Message::from_digest(hash.0)).ok().as_ref().map(address_of)
     }
 }
 
-fn address_of(key: &VerifyingKey) -> Address {
-    let point = key.to_encoded_point(false);
-    Address::from_slice(&keccak256(&point.as_bytes()[1..])[12..])
+fn address_of(key: &PublicKey) -> Address {
+    Address::from_slice(&keccak256(&key.serialize_uncompressed()[1..])[12..])
 }
