@@ -145,7 +145,8 @@ impl Run<'_> {
             self.vm.call_traced(host, block, question.call, self.gas_left, &mut tracer)
         });
         let execution = ran.map_err(|refusal| self.refused(question.call, refusal))?;
-        self.check(question.call, tracer.was_stopped(), execution.status == Status::Success)?;
+        let failure = Some(&execution).filter(|execution| execution.status != Status::Success);
+        self.check(question.call, tracer.was_stopped(), failure)?;
         self.gas_left = self.gas_left.saturating_sub(execution.gas_used + execution.gas_refunded);
         Ok((execution, tracer.tracer))
     }
@@ -156,17 +157,24 @@ impl Run<'_> {
             self.vm.estimate_traced(host, block, question.call, self.gas_left, &mut tracer)
         });
         let estimate = found.map_err(|refusal| self.refused(question.call, refusal))?;
-        self.check(question.call, tracer.was_stopped(), matches!(estimate, Estimate::Gas(_)))?;
+        let failure = if let Estimate::Fails(failure) = &estimate { Some(&**failure) } else { None };
+        self.check(question.call, tracer.was_stopped(), failure)?;
         Ok(estimate)
     }
 
     /// The result of a stopped run does not count. Neither does a failure with less gas than the call asked
-    /// for.
-    fn check(&self, call: &Transaction, was_stopped: bool, succeeded: bool) -> Result<(), CallError> {
+    /// for, if it used most of that gas: an inner call that runs out leaves its callers a little.
+    fn check(
+        &self,
+        call: &Transaction,
+        was_stopped: bool,
+        failure: Option<&Execution>,
+    ) -> Result<(), CallError> {
         if was_stopped {
             return Err(CallError::Stopped);
         }
-        if !succeeded && self.is_short_of_gas(call) { Err(CallError::Crowded) } else { Ok(()) }
+        let ran_out = failure.is_some_and(|failure| failure.gas_used > self.gas_left / 2);
+        if ran_out && self.is_short_of_gas(call) { Err(CallError::Crowded) } else { Ok(()) }
     }
 
     fn refused(&self, call: &Transaction, refusal: Refusal) -> CallError {

@@ -96,6 +96,10 @@ fn rpc_3_all_of_a_trial_shares_one_limit_of_gas_and_time() {
     assert_eq!(small.status, Status::Success, "two million are left, and enough");
     let large = reader.call_next(&next, &question(None, ENDLESS), &UNHURRIED);
     assert!(matches!(large, Err(CallError::Crowded)), "{large:?}");
+    // PUSH0 PUSH0 REVERT: a contract's own refusal is not blamed on the waiting transactions.
+    let reverts = question(None, [0x5f, 0x5f, 0xfd]);
+    assert_ne!(reader.call_next(&next, &reverts, &UNHURRIED).unwrap().answer.status, Status::Success);
+    assert!(matches!(reader.estimate_next(&next, &reverts, &UNHURRIED).unwrap().answer, Estimate::Fails(_)));
     let next =
         Next { now, waiting: waiting(&chain, &[loops.clone(), loops.clone(), loops]), as_latest: false };
     let none = reader.estimate_next(&next, &question(None, CLOCK), &UNHURRIED);
