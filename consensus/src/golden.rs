@@ -231,6 +231,7 @@ fn of_fast_paxos() -> Vec<String> {
         Attestation(attestation())
         Certified(certificate())
         Standing(Standing { executed: Slot(8), certified: Slot(9) })
+        AnyUncoordinated { ballot, from: Slot(6) }
     };
     let records = samples! { Record:
         Promised(ballot)

@@ -86,7 +86,7 @@ fn decisions_take_as_many_message_delays_as_theory_says() {
     assert_eq!(table_line("PBFT", 0, &delays(&mut stages, 0)), [3, 3, 4]);
     let mut stages: Vec<_> = (0..4).map(bpcon::stage::Stage::new).collect();
     assert_eq!(table_line("BPCon", 0, &delays(&mut stages, 0)), [4, 5, 7]);
-    for members in [3u8, 5, 7] {
+    for members in [3u8, 4, 5, 7] {
         let certificate = if members == 3 { 3 } else { 4 };
         let mut stages: Vec<_> =
             (0..members).map(|me| paxos::stage::Stage::with(members, me.into(), Limits::default())).collect();

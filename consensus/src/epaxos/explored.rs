@@ -6,6 +6,9 @@
 //! how often. Seals are left out, because payloads do not depend on them. So are messages that only repeat or
 //! refuse something.
 //!
+//! Five members have too many states for that. There, an answer arrives as soon as it is sent, no member hears of
+//! another's commit, all hold both payloads, and only the last member takes over, and only the first payload.
+//!
 //! SYNOD_EXPLORE_RECOVERIES and SYNOD_EXPLORE_RESTARTS set other bounds.
 #![allow(clippy::unwrap_used)]
 
@@ -36,6 +39,13 @@ struct Bounds {
     members: u8,
     recoveries: u8,
     restarts: u8,
+}
+
+impl Bounds {
+    /// Whether the further bounds for five members apply.
+    fn are_narrow(self) -> bool {
+        self.members > 3
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -277,8 +287,13 @@ impl Model for System {
         let mut tables = self.tables();
         let start = |me: u8| {
             let config = self.configs[usize::from(me)].clone();
-            let start =
-                |_: &[Record], cx: &mut Cx<'_>| EPaxos::start(config, Vec::new(), &History::default(), cx);
+            let start = |_: &[Record], cx: &mut Cx<'_>| {
+                let mut machine = EPaxos::start(config, Vec::new(), &History::default(), cx);
+                if self.bounds.are_narrow() {
+                    (0..2).for_each(|of| machine.hold(body(&format!("of {of}")), cx));
+                }
+                machine
+            };
             self.act(&mut tables, me, Vec::new(), start).0
         };
         let members = (0..self.bounds.members).map(start).collect();
@@ -300,7 +315,9 @@ impl Model for System {
         }
         for me in 0..self.bounds.members {
             if whole.recoveries > 0 {
-                actions.extend([0, 1].map(|of| Action::Recover(me, of)));
+                let is_tried =
+                    |of: &u8| !self.bounds.are_narrow() || (me + 1, *of) == (self.bounds.members, 0);
+                actions.extend([0, 1].into_iter().filter(is_tried).map(|of| Action::Recover(me, of)));
             }
             if whole.restarts > 0 {
                 actions.push(Action::Restart(me));
@@ -310,10 +327,22 @@ impl Model for System {
     }
 
     fn next_state(&self, whole: &Whole, action: Action) -> Option<Whole> {
-        let (me, number, said) = self.outcome(&mut self.tables(), &whole.members, action);
-        let mut next = whole.clone();
-        next.members[usize::from(me)] = number;
-        next.said.extend(said);
+        let (mut next, mut at_once) = (whole.clone(), vec![action]);
+        while let Some(action) = at_once.pop() {
+            let mut tables = self.tables();
+            let (me, number, said) = self.outcome(&mut tables, &next.members, action);
+            next.members[usize::from(me)] = number;
+            for letter in said {
+                match tables.letters[letter as usize].message {
+                    _ if !self.bounds.are_narrow() => next.said.push(letter),
+                    Message::PreAccepted { .. } | Message::Accepted { .. } | Message::Report { .. } => {
+                        at_once.push(Action::Deliver(letter));
+                    }
+                    Message::Commit { .. } | Message::Body(_) => {}
+                    _ => next.said.push(letter),
+                }
+            }
+        }
         next.said.sort_unstable();
         next.said.dedup();
         if self.bounds.restarts == 0 {
@@ -380,4 +409,22 @@ fn epx_3_three_members_agree_however_two_payloads_go() {
     let checker = System::new(bounds, None).checker().threads(1).spawn_bfs().join();
     println!("{bounds:?}: {} states, depth {}", checker.unique_state_count(), checker.max_depth());
     checker.assert_properties();
+}
+
+/// The search ends after SYNOD_EXPLORE_MILLIONS million steps.
+#[test]
+fn epx_3_five_members_agree_within_narrower_bounds() {
+    let bounds = Bounds { members: 5, recoveries: 1, restarts: 0 };
+    let steps = usize::from(asked_for("SYNOD_EXPLORE_MILLIONS", 1)) * 1_000_000;
+    let checker = System::new(bounds, None).checker().threads(1).target_state_count(steps).spawn_bfs().join();
+    println!(
+        "{bounds:?}: {} steps, {} states, depth {}",
+        checker.state_count(),
+        checker.unique_state_count(),
+        checker.max_depth()
+    );
+    for rule in [AGREEMENT, VISIBILITY] {
+        assert_eq!(checker.discovery(rule).map(|path| path.into_actions()), None, "{rule}");
+    }
+    assert!([AT_ONCE, GIVEN_UP, TAKEN_OVER].iter().all(|event| checker.discovery(event).is_some()));
 }

@@ -1,4 +1,4 @@
-//! The leader: the proposals that follow from phase 1, and collisions (FPX-3, FPX-5, FPX-7, FPX-9).
+//! The leader: the proposals that follow from phase 1, and the opening of the fast round (FPX-3, FPX-5).
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -7,16 +7,10 @@ use alloy_primitives::B256;
 use synod_types::{Slot, mutant};
 
 use super::messages::{Ballot, Message, Record, Round, Vote};
-use super::{Common, Cx, FastPaxos};
+use super::{Common, Cx, FastPaxos, Open};
 use crate::ballots::leadership::Leadership;
 use crate::ballots::{ByBallots, Election, usual_ballots};
 use crate::committee::Payload;
-
-/// The heat at which only the leader proposes. A collision adds four, and a decision in a fast round
-/// subtracts one.
-const HOT: u32 = 12;
-/// The number of slots for which only the leader proposes.
-const CALM: u64 = 32;
 
 impl ByBallots for FastPaxos {
     usual_ballots!();
@@ -50,10 +44,15 @@ impl ByBallots for FastPaxos {
         }
         self.leadership.beat(ballot, &self.common, cx);
         let is_calm = self.common.delivered < self.calm_until;
-        let opened = self.open.filter(|(known, _)| *known == ballot).map(|(_, first)| first);
-        if let Some(first) = opened.or_else(|| (!is_calm).then_some(self.common.proposing.next)) {
-            cx.broadcast(Message::Any { ballot, from: first });
-            self.open_to_all(ballot, first, cx);
+        let opened = self.open.filter(|open| open.ballot == ballot);
+        let new = Open { ballot, from: self.common.proposing.next, is_coordinated: self.misses_a_member };
+        if let Some(open @ Open { from, is_coordinated, .. }) = opened.or((!is_calm).then_some(new)) {
+            cx.broadcast(if is_coordinated {
+                Message::Any { ballot, from }
+            } else {
+                Message::AnyUncoordinated { ballot, from }
+            });
+            self.open_to_all(open, cx);
         }
         self.end_what_waits(cx);
     }
@@ -96,50 +95,7 @@ impl FastPaxos {
             self.on_propose(next, None, cx);
         }
         for slot in late {
-            self.look_for_collision(slot, true, cx);
-        }
-    }
-
-    /// Proposes one of the values in the classic round, if the votes of the fast round can no longer decide
-    /// or are late.
-    pub(super) fn look_for_collision(&mut self, slot: Slot, is_late: bool, cx: &mut Cx<'_>) {
-        let Some(ballot) = self.leadership.leads_by() else { return };
-        let Some(state) = self.slots.get(&slot) else { return };
-        let is_proposed = state.proposed.is_some_and(|vote| vote.round.ballot == ballot);
-        let votes = state.votes.values().filter(|vote| vote.round == Round::fast(ballot));
-        let votes: Vec<Vote> = votes.copied().collect();
-        if is_proposed || votes.len() < self.quorums.classic {
-            return;
-        }
-        let most = tally(votes.iter()).into_values().max().unwrap_or(0);
-        let is_collision = most + (self.quorums.members - votes.len()) < self.quorums.fast;
-        if !is_collision && !is_late {
-            return;
-        }
-        let Some(digest) = pick(&votes) else { return };
-        self.figures.recoveries += 1;
-        self.coordinate(Vote { round: Round::classic(ballot), slot, digest }, None, cx);
-        if is_collision {
-            self.figures.collisions += 1;
-            self.cool_down(ballot, cx);
-        }
-    }
-
-    /// After many collisions, begins a new ballot whose fast round stays closed for a while. Then only the
-    /// leader proposes.
-    fn cool_down(&mut self, ballot: Ballot, cx: &mut Cx<'_>) {
-        self.heat += 4;
-        if self.heat >= HOT {
-            self.heat = 0;
-            self.calm_until = Slot(self.common.delivered.0.saturating_add(CALM));
-            self.prepare(self.leadership.next_ballot(ballot.member), cx);
-        }
-    }
-
-    pub(super) fn note_decision(&mut self, round: Round) {
-        if !round.is_classic {
-            self.figures.fast += 1;
-            self.heat = self.heat.saturating_sub(1);
+            self.recover_slot(slot, true, cx);
         }
     }
 }
@@ -159,7 +115,7 @@ pub(crate) fn pick(votes: &[Vote]) -> Option<Option<B256>> {
     picked.map(|(digest, _)| digest)
 }
 
-fn tally<'a>(votes: impl Iterator<Item = &'a Vote>) -> BTreeMap<Option<B256>, usize> {
+pub(super) fn tally<'a>(votes: impl Iterator<Item = &'a Vote>) -> BTreeMap<Option<B256>, usize> {
     let mut equal = BTreeMap::new();
     for vote in votes {
         *equal.entry(vote.digest).or_default() += 1;

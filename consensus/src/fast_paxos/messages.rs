@@ -19,7 +19,7 @@ pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;
 pub struct Round {
     /// The ballot.
     pub ballot: Ballot,
-    /// Whether it is the classic round, in which only the leader proposes.
+    /// Whether it is the classic round, which has one value for each slot.
     pub is_classic: bool,
 }
 
@@ -151,6 +151,13 @@ pub enum Message {
     Certified(Certificate),
     /// How far the sender is.
     Standing(Standing),
+    /// As [`Self::Any`], but the members end collisions without the leader (FPX-8).
+    AnyUncoordinated {
+        /// The ballot.
+        ballot: Ballot,
+        /// The first slot.
+        from: Slot,
+    },
 }
 
 /// Records of the journal. Each is durable before any message that depends on it leaves.

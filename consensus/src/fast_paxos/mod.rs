@@ -3,9 +3,9 @@
 //! A committee of N members tolerates F that crash and return with their durable state. It decides in two
 //! message delays if at most E members are silent. Any member may propose: it sends its payload for a free
 //! slot to all (PROPOSE). The members vote for the first payload that they receive, and send their votes to
-//! all (VOTED). N − E equal votes decide. If two payloads collide in one slot, the leader picks one by the
-//! votes and proposes it in a classic round (ACCEPT), where N − F votes decide. Every executed block is
-//! attested, as in all committees ([`crate::committee`]).
+//! all (VOTED). N − E equal votes decide. If two payloads collide in one slot, one of them is picked by the
+//! votes, and N − F votes for it in a classic round decide. Each member picks it itself, or the leader does
+//! (ACCEPT). Every executed block is attested, as in all committees ([`crate::committee`]).
 //!
 //! The rules, by number:
 //! - FPX-1 `quorums`: N > 2F and N > 2E + F.
@@ -17,16 +17,16 @@
 //! - FPX-5 `coordinate`: a value that may be chosen already is proposed again, otherwise the one with the
 //!   most votes.
 //! - FPX-6 `vote`: votes of two rounds are never counted together.
-//! - FPX-7 `coordinate`: the votes of the fast round serve as phase 1b of the classic round.
-//! - FPX-9 `coordinate`: after many collisions, only the leader proposes for a while, in a new ballot.
+//! - FPX-7 `recover`: the votes of the fast round serve as phase 1b of the classic round.
+//! - FPX-8 `recover`: members that have all N votes pick the value without the leader. If a vote stays away,
+//!   the leader falls back to FPX-7 in a new ballot.
+//! - FPX-9 `recover`: after many collisions, only the leader proposes for a while, in a new ballot.
 //! - FPX-10: the ledger executes a payload only once, even if it is chosen twice.
 //! - FPX-11 [`crate::ballots`]: a ballot is durable before it is used, and never used twice.
 //!
 //! Departures from the paper: leaders have ballots as in Multi-Paxos, and phase 1 covers all slots at once. A
 //! member also treats a vote for a payload as its proposal, so a proposal that only some members received
-//! still gets decided. There is no uncoordinated recovery (FPX-8). It would save one delay after a collision,
-//! but collisions should be rare. A member proposes one payload at a time, for the lowest slot that seems
-//! free.
+//! still gets decided. A member proposes one payload at a time, for the lowest slot that seems free.
 //!
 //! Collisions are rare only if members propose different transactions at different times. So a member
 //! proposes the transactions of its own clients, and others only after a while ([`Pickup`]).
@@ -38,6 +38,7 @@ pub(crate) mod coordinate;
 pub mod messages;
 mod propose;
 mod quorums;
+mod recover;
 mod rules;
 #[cfg(any(test, feature = "mutants"))]
 pub(crate) mod stage;
@@ -68,7 +69,7 @@ type Cx<'a> = Context<'a, FastPaxos>;
 struct SlotState {
     /// The first proposed value that this member received.
     offered: Option<Option<B256>>,
-    /// The leader's proposal in the highest classic round so far.
+    /// The value of the highest classic round so far.
     proposed: Option<Vote>,
     /// This member's last vote. It is durable, with its payload.
     voted: Option<Vote>,
@@ -78,14 +79,25 @@ struct SlotState {
     since: Option<Time>,
 }
 
+/// A fast round that is open to all members.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Open {
+    ballot: Ballot,
+    /// The first open slot.
+    from: Slot,
+    /// Whether the leader ends its collisions. This never changes within a ballot.
+    is_coordinated: bool,
+}
+
 /// One member's Fast Paxos, for one epoch.
 #[derive(Debug, Clone)]
 pub struct FastPaxos {
     common: Common,
     quorums: Quorums,
     leadership: Leadership<Vote>,
-    /// The ballot whose fast round is open to all members, and the first open slot.
-    open: Option<(Ballot, Slot)>,
+    open: Option<Open>,
+    /// Whether a member seems to be silent. Then this member coordinates the next fast round that it opens.
+    misses_a_member: bool,
     /// While this member leads, no other one proposes until this slot is delivered.
     calm_until: Slot,
     /// Recent collisions, weighed against decisions in fast rounds.

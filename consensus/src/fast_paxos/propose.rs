@@ -9,7 +9,7 @@ use crate::committee::{Event, Payload, Pickup};
 impl FastPaxos {
     /// The lowest slot that is open to all members and seems free.
     fn next_open(&self) -> Option<Slot> {
-        let (_, first) = self.open?;
+        let first = self.open?.from;
         let low = self.common.delivered.max(self.common.certified());
         let is_free = |slot: &Slot| !self.slots.contains_key(slot) && self.common.decided(*slot).is_none();
         let mut above = (first.0.max(low.0 + 1)..).map(Slot);
@@ -29,7 +29,7 @@ impl FastPaxos {
     /// not opened its fast round proposes alone, so it picks them up at once.
     pub(super) fn tell_pickup(&mut self, cx: &mut Cx<'_>) {
         let pickup = match self.leadership.leads_by() {
-            Some(ballot) if self.open.is_some_and(|(open, _)| open == ballot) => Pickup::Soon,
+            Some(ballot) if self.open.is_some_and(|open| open.ballot == ballot) => Pickup::Soon,
             Some(_) => Pickup::AtOnce,
             None => Pickup::Late,
         };

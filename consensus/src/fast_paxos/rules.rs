@@ -9,7 +9,7 @@ use synod_types::Slot;
 use super::messages::{Message, Record, Vote};
 use super::quorums::Quorums;
 use super::status::Figures;
-use super::{Common, Config, Cx, FastPaxos};
+use super::{Common, Config, Cx, FastPaxos, Open};
 use crate::ballots::leadership::Leadership;
 use crate::ballots::{ByBallots as _, Election};
 use crate::committee::fault::check_digest;
@@ -30,6 +30,7 @@ impl Rules for FastPaxos {
             Message::Probe { ballot }
             | Message::Prepare { ballot, .. }
             | Message::Any { ballot, .. }
+            | Message::AnyUncoordinated { ballot, .. }
             | Message::Heartbeat { ballot } => ballot.check_own(from, committee),
             Message::Accept { vote, body } => {
                 vote.round.ballot.check_own(from, committee)?;
@@ -64,6 +65,7 @@ impl Rules for FastPaxos {
             Message::Probe { .. }
                 | Message::Willing { .. }
                 | Message::Any { .. }
+                | Message::AnyUncoordinated { .. }
                 | Message::Propose { .. }
                 | Message::Accept { .. }
                 | Message::Heartbeat { .. }
@@ -81,6 +83,7 @@ impl Rules for FastPaxos {
             quorums: Quorums::of(&common.config.committee),
             leadership: Leadership::new(&common, cx.now()),
             open: None,
+            misses_a_member: false,
             calm_until: Slot(0),
             heat: 0,
             slots: BTreeMap::new(),
@@ -139,7 +142,12 @@ impl Rules for FastPaxos {
             Message::Refused { ballot, promised } => {
                 self.on_election(from, Election::Refused { ballot, promised }, cx);
             }
-            Message::Any { ballot, from: first } => self.on_any(from, ballot, first, cx),
+            Message::Any { ballot, from: first } => {
+                self.on_any(from, Open { ballot, from: first, is_coordinated: true }, cx);
+            }
+            Message::AnyUncoordinated { ballot, from: first } => {
+                self.on_any(from, Open { ballot, from: first, is_coordinated: false }, cx);
+            }
             Message::Propose { slot, body } => self.on_propose(slot, body, cx),
             Message::Accept { vote, body } => self.on_accept(from, vote, body, cx),
             Message::Voted(vote) => self.on_voted(from, vote, cx),
@@ -172,6 +180,10 @@ impl Rules for FastPaxos {
         let floor = self.common.floor();
         self.slots = self.slots.split_off(&Slot(floor.0 + 1));
         self.common.forget(self.common.done(), floor);
+    }
+
+    fn on_link(&mut self, _: Peer, is_there: bool, _: &mut Cx<'_>) {
+        self.misses_a_member = !is_there;
     }
 
     fn pursue(&mut self, cx: &mut Cx<'_>) {

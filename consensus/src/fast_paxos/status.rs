@@ -13,9 +13,9 @@ use crate::protocol::Status;
 pub(super) struct Figures {
     /// Decisions in a fast round.
     pub(super) fast: u64,
-    /// Collisions of payloads in one slot, counted by the leader.
+    /// Collisions of payloads in one slot that this member ended.
     pub(super) collisions: u64,
-    /// Classic rounds that the leader began for a slot whose fast one did not decide.
+    /// Classic rounds that this member began for a slot whose fast one did not decide.
     pub(super) recoveries: u64,
 }
 

@@ -8,7 +8,8 @@ use super::messages::{Message, Vote};
 use super::stage::{Stage, ballot, classic, fast};
 use super::*;
 use crate::committee::stage::body;
-use crate::committee::{Fault, History};
+use crate::committee::{Fault, History, Payload};
+use crate::protocol::{Input, Peer};
 
 /// FPX-1: the required quorum sizes, and both inequalities for all committee sizes.
 #[test]
@@ -99,13 +100,14 @@ fn fpx_3_only_what_nobody_reports_is_open() {
     let ours = stage.lead(&[(1, vec![fast(ballot(1, 1), 2, &one)]), (2, Vec::new())]);
     let gap = Vote { digest: None, ..classic(ours, 1, &one) };
     assert_eq!(stage.coordinated(), [gap, classic(ours, 2, &one)]);
-    assert!(stage.has_said(|said| *said == Message::Any { ballot: ours, from: Slot(3) }));
+    assert!(stage.has_said(|said| *said == Message::AnyUncoordinated { ballot: ours, from: Slot(3) }));
 }
 
 /// FPX-7: two payloads collide in one slot. The leader picks one by the votes, in the classic round.
 #[test]
 fn fpx_7_a_collision_is_ended_by_the_leader() {
     let mut stage = Stage::new(0);
+    stage.step(Input::Disconnected(Peer(3)));
     let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
     let (one, other) = (body("one"), body("other"));
     stage.hear(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
@@ -121,6 +123,61 @@ fn fpx_7_a_collision_is_ended_by_the_leader() {
     stage.hear(2, Message::Voted(recovery));
     assert_eq!(stage.appended.len(), 1);
     assert_eq!((stage.fact("collisions"), stage.fact("recoveries")), ("1".to_owned(), "1".to_owned()));
+}
+
+/// A member that has voted for `one` in a round with uncoordinated recovery, and holds `other`, too.
+fn collided(one: &Payload, other: &Payload) -> Stage {
+    let mut stage = Stage::new(1);
+    stage.hear(0, Message::AnyUncoordinated { ballot: ballot(1, 0), from: Slot(1) });
+    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.hear(3, Message::Propose { slot: Slot(1), body: Some(other.clone()) });
+    stage
+}
+
+/// FPX-8: two members vote for each payload. Both sides pick the same one, without a proposal of the leader.
+#[test]
+fn fpx_8_members_end_a_collision_themselves() {
+    let (first, a, b) = (ballot(1, 0), body("one"), body("other"));
+    let picked = classic(first, 1, if a.digest() < b.digest() { &a } else { &b });
+    for (one, other) in [(&a, &b), (&b, &a)] {
+        let mut stage = collided(one, other);
+        for (member, payload) in [(0, other), (2, one), (3, other)] {
+            assert_eq!(stage.votes().len(), 1);
+            stage.hear(member, Message::Voted(fast(first, 1, payload)));
+        }
+        assert_eq!(stage.votes(), [fast(first, 1, one), picked]);
+        stage.hear(2, Message::Voted(picked));
+        stage.hear(3, Message::Voted(picked));
+        assert_eq!(stage.appended.len(), 1);
+    }
+}
+
+/// FPX-8: a member that missed a fast vote learns the picked value from a classic one.
+#[test]
+fn fpx_8_a_classic_vote_shows_the_picked_value() {
+    let (first, one, other) = (ballot(1, 0), body("one"), body("other"));
+    let mut stage = collided(&one, &other);
+    stage.hear(3, Message::Voted(classic(first, 1, &other)));
+    assert_eq!(stage.votes(), [fast(first, 1, &one), classic(first, 1, &other)]);
+}
+
+/// FPX-8: the fourth vote stays away. Another member may have it, so the leader may pick only in a new ballot.
+#[test]
+fn fpx_8_the_leader_falls_back_when_a_vote_stays_away() {
+    let mut stage = Stage::new(0);
+    let first = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
+    let (one, other) = (body("one"), body("other"));
+    stage.hear(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    let votes = [(1, fast(first, 1, &one)), (2, fast(first, 1, &other))];
+    for _ in 0..4 {
+        votes.iter().for_each(|(member, vote)| stage.hear(*member, Message::Voted(*vote)));
+        stage.pass_ms(100);
+    }
+    assert!(stage.coordinated().is_empty());
+    let next = ballot(first.round + 1, 0);
+    votes.iter().for_each(|(member, vote)| stage.report(*member, next, vec![*vote]));
+    assert_eq!(stage.coordinated(), [classic(next, 1, &one)]);
+    assert!(stage.has_said(|said| *said == Message::Any { ballot: next, from: Slot(2) }));
 }
 
 /// FPX-6: votes of a fast round and of the classic one after it do not add up.
@@ -154,6 +211,7 @@ fn fpx_9_after_many_collisions_the_leader_proposes_alone() {
 #[test]
 fn silent_members_cost_a_delay_and_not_the_order() {
     let mut stage = Stage::with(5, 0);
+    stage.step(Input::Disconnected(Peer(4)));
     let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
     let one = body("one");
     stage.hear(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });

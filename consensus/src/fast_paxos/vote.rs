@@ -5,31 +5,31 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_types::{Slot, mutant};
 
-use super::messages::{Ballot, Message, Record, Round, Vote};
-use super::{Cx, FastPaxos, SlotState};
+use super::messages::{Message, Record, Round, Vote};
+use super::{Cx, FastPaxos, Open, SlotState};
 use crate::ballots::ByBallots as _;
 use crate::committee::rules::Rules as _;
 use crate::committee::{MemberIndex, Payload};
 
 impl FastPaxos {
     /// The leader opens the fast round of its ballot.
-    pub(super) fn on_any(&mut self, from: MemberIndex, ballot: Ballot, first: Slot, cx: &mut Cx<'_>) {
-        if self.leadership.follow(from, ballot, &mut self.common, cx) {
-            self.open_to_all(ballot, first, cx);
+    pub(super) fn on_any(&mut self, from: MemberIndex, open: Open, cx: &mut Cx<'_>) {
+        if self.leadership.follow(from, open.ballot, &mut self.common, cx) {
+            self.open_to_all(open, cx);
         }
     }
 
-    pub(super) fn open_to_all(&mut self, ballot: Ballot, first: Slot, cx: &mut Cx<'_>) {
-        if self.open != Some((ballot, first)) {
-            self.open = Some((ballot, first));
-            let known: BTreeSet<Slot> = self.slots.range(first..).map(|(slot, _)| *slot).collect();
+    pub(super) fn open_to_all(&mut self, open: Open, cx: &mut Cx<'_>) {
+        if self.open != Some(open) {
+            self.open = Some(open);
+            let known: BTreeSet<Slot> = self.slots.range(open.from..).map(|(slot, _)| *slot).collect();
             self.go_on(known, cx);
         }
     }
 
     /// Whether the slot is open to all members, in the ballot that this member has promised.
     pub(super) fn is_open(&self, slot: Slot) -> bool {
-        self.open.is_some_and(|(ballot, first)| ballot == self.leadership.promised() && slot >= first)
+        self.open.is_some_and(|open| open.ballot == self.leadership.promised() && slot >= open.from)
     }
 
     /// Receives a member's proposal: a payload, or the no-op.
@@ -158,7 +158,7 @@ impl FastPaxos {
                 }
                 self.choose(slot, vote.digest, cx);
             }
-            None => self.look_for_collision(slot, false, cx),
+            None => self.recover_slot(slot, false, cx),
         }
     }
 }

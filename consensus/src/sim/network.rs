@@ -32,8 +32,8 @@ pub struct Network {
     sides: Option<Vec<bool>>,
     /// Messages that are sent before this time are lost.
     silent_until: Time,
-    /// The delay of every message in microseconds, if it is fixed.
-    exactly_us: Option<u64>,
+    /// Whether each message takes exactly its link's mean delay, and none is lost.
+    is_exact: bool,
 }
 
 /// The arrival times of a message: none, one or two.
@@ -60,7 +60,7 @@ impl Network {
             garble_ppm: rate(swarm.has(Fault::Garble), random, 50_000),
             sides: None,
             silent_until: Time(0),
-            exactly_us: None,
+            is_exact: false,
             capacity: if swarm.has(Fault::Capacity) { random.between(2, 20) as u32 } else { u32::MAX },
         }
     }
@@ -102,7 +102,16 @@ impl Network {
 
     /// Gives every message a delay of exactly `us` microseconds.
     pub fn take_exactly(&mut self, us: u64) {
-        self.exactly_us = Some(us);
+        self.take_each(|_, _| us);
+    }
+
+    /// Gives the messages from one node to another exactly this delay, in microseconds.
+    pub fn take_each(&mut self, us: impl Fn(usize, usize) -> u64) {
+        for (at, link) in self.links.iter_mut().enumerate() {
+            let (from, to) = (at / self.nodes, at % self.nodes);
+            link.mean_us = us(from, to);
+        }
+        self.is_exact = true;
     }
 
     /// Sends one message.
@@ -112,11 +121,10 @@ impl Network {
         if now < self.silent_until || self.is_parted(from, to) {
             return [None, None];
         }
-        let exactly_us = self.exactly_us;
         let link = &mut self.links[from * self.nodes + to];
-        if let Some(us) = exactly_us {
+        if self.is_exact {
             link.in_flight += 1;
-            return [Some(now.plus_us(us)), None];
+            return [Some(now.plus_us(link.mean_us)), None];
         }
         if link.cut || link.in_flight >= capacity || random.chance(loss) {
             return [None, None];

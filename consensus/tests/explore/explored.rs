@@ -3,6 +3,7 @@
 use std::fmt;
 
 use alloy_primitives::B256;
+use synod_consensus::committee::Committee;
 use synod_consensus::sim::committee::ordering::Ordering;
 use synod_types::Slot;
 
@@ -10,6 +11,14 @@ use synod_types::Slot;
 pub(crate) trait Explored: Ordering<Sent: Clone> + Clone {
     /// Whether gaps are filled with the no-op. Otherwise there are no gaps.
     const FILLS_GAPS: bool;
+
+    /// Whether a ballot has a fast round and a classic one.
+    const HAS_FAST_ROUNDS: bool = false;
+
+    /// How many equal votes decide.
+    fn quorum(committee: &Committee, _: &Vote) -> usize {
+        committee.quorum()
+    }
 
     /// The votes in these records, once all of them are durable.
     fn votes(records: &[Self::Record]) -> Vec<Vote>;

@@ -3,8 +3,8 @@
 //!
 //! [`member`] drives a machine, and keeps its frames and blocks. [`system`] connects the members by a
 //! network. [`verdict`] checks the properties. [`explored`] is the interface for an ordering, which
-//! [`under_paxos`] and [`under_zab`] implement. Within the [`Bounds`](system::Bounds), all events happen in
-//! every order.
+//! [`under_paxos`], [`under_fast_paxos`] and [`under_zab`] implement. Within the [`Bounds`](system::Bounds),
+//! all events happen in every order.
 //!
 //! - **Network**: messages arrive at any time, in any order, repeatedly, or never.
 //! - **Time**: a member's clock advances by a whole timeout at once, and then all its timers are due. All
@@ -31,6 +31,8 @@
 //! - Zab's votes are delivered as soon as they are sent. They promise nothing. Only elections by outdated
 //!   votes are missed, and discovery compares the histories again (ZAB-2). PING and PONG are left out like
 //!   HEARTBEAT: a leader hears its followers through their answers, and a late member joins through its vote.
+//! - Under Fast Paxos, questions for payloads: the proposal that has the payload stays in the network. Also
+//!   votes that reach a member after it has executed their slot.
 //! - Zab with a power cut has too many states for a full exploration. There, the tests only search for
 //!   mutants.
 //! - A member that will not lose power syncs at once. To the other members, a slow disk looks like a slow
@@ -47,6 +49,7 @@
 mod explored;
 mod member;
 mod system;
+mod under_fast_paxos;
 mod under_paxos;
 mod under_zab;
 mod verdict;
@@ -54,6 +57,7 @@ mod verdict;
 use std::collections::BTreeSet;
 
 use stateright::{Checker, HasDiscoveries, Model};
+use synod_consensus::fast_paxos::FastPaxos;
 use synod_consensus::paxos::Paxos;
 use synod_consensus::zab::Zab;
 
@@ -62,7 +66,7 @@ use system::{Bounds, System};
 use verdict::{AGREEMENT, MEMORY, ONE_DECISION, PROMISES};
 
 fn bounds(timeouts: u8, power_cuts: u8) -> Bounds {
-    Bounds { members: 3, candidates: 3, slots: 1, timeouts, power_cuts }
+    Bounds { members: 3, candidates: 3, proposers: 3, slots: 1, timeouts, power_cuts }
 }
 
 /// The bounds, with the environment's values where it has any.
@@ -171,4 +175,19 @@ fn the_wrong_lines_of_zab_are_found() {
     ] {
         hunt::<Zab>(Bounds { candidates: 2, ..bounds(timeouts, power_cuts) }, mutant, rule);
     }
+}
+
+/// Two of three members propose for one slot.
+fn two_proposers(power_cuts: u8) -> Bounds {
+    Bounds { candidates: 1, proposers: 2, ..bounds(1, power_cuts) }
+}
+
+#[test]
+fn fast_paxos_decides_once_however_two_payloads_collide() {
+    explore::<FastPaxos>(asked_for(two_proposers(0)));
+}
+
+#[test]
+fn the_wrong_lines_of_fast_paxos_are_found() {
+    hunt::<FastPaxos>(two_proposers(1), "fpx-4-forget-vote", PROMISES);
 }

@@ -18,6 +18,7 @@ use synod_types::hash::sha256;
 use synod_types::{BlockHash, Epoch, Position, Slot, UnixMillis};
 
 use super::explored::Explored;
+use super::system::Bounds;
 use super::verdict::Record;
 
 const WALL: UnixMillis = UnixMillis(1_000_000);
@@ -58,11 +59,12 @@ pub(crate) struct Fixed<P: Explored> {
     pub(crate) config: P::Config,
     me: MemberIndex,
     slots: u64,
+    has_payloads: bool,
 }
 
 impl<P: Explored> Fixed<P> {
-    pub(crate) fn new(committee: Committee, signer: Signer, slots: u64) -> Self {
-        let me = signer.index();
+    pub(crate) fn new(committee: Committee, signer: Signer, bounds: Bounds) -> Self {
+        let (me, slots) = (signer.index(), bounds.slots);
         // All times are 1 ms and without jitter, so random numbers decide nothing, and each wake-up is one
         // timeout. The next slot may begin while another one is open. A promise for two slots has two parts.
         let limits = Limits {
@@ -82,7 +84,7 @@ impl<P: Explored> Fixed<P> {
             limits,
             horizon: Arc::default(),
         });
-        Self { committee, config, me, slots }
+        Self { committee, config, me, slots, has_payloads: me.0 < bounds.proposers }
     }
 
     /// A payload that only this member proposes.
@@ -371,7 +373,7 @@ impl<P: Explored> Member<P> {
     /// slots.
     fn assemble(&mut self) -> Option<Payload> {
         let taken = (self.offered - self.offered_before).max(self.record.applied.len() as u64);
-        if taken >= self.fixed.slots {
+        if taken >= self.fixed.slots || !self.fixed.has_payloads {
             return None;
         }
         let payload = self.fixed.payload(self.offered);

@@ -32,6 +32,8 @@ pub(crate) struct Bounds {
     pub(crate) members: u8,
     /// The number of members that have timeouts, and so can become leaders: the first ones.
     pub(crate) candidates: u8,
+    /// The number of members that have payloads: the first ones.
+    pub(crate) proposers: u8,
     /// The number of slots for which members have payloads.
     pub(crate) slots: u64,
     /// The number of timeouts of all members together.
@@ -105,7 +107,7 @@ impl<P: Explored> System<P> {
     pub(crate) fn new(bounds: Bounds, mutant: Option<&'static str>) -> Self {
         let (committee, signers) = committee::<P>(bounds.members);
         let fixed = signers.into_iter();
-        let fixed = fixed.map(|signer| Arc::new(Fixed::new(committee.clone(), signer, bounds.slots)));
+        let fixed = fixed.map(|signer| Arc::new(Fixed::new(committee.clone(), signer, bounds)));
         let fixed: Vec<Arc<Fixed<P>>> = fixed.collect();
         let lives = 1 + u64::from(bounds.power_cuts);
         let numbers = || 0..bounds.slots * lives;
@@ -237,8 +239,9 @@ impl<P: Explored> System<P> {
             return *verdict;
         }
         let records: Vec<Record> = state.members.iter().map(|it| known(it).member.record.clone()).collect();
-        let verdict =
-            Verdict::of(&records, &self.proposals, self.bounds.slots, self.fixed[0].committee.quorum());
+        let verdict = Verdict::of(&records, &self.proposals, self.bounds.slots, |vote| {
+            P::quorum(&self.fixed[0].committee, vote)
+        });
         tables.verdicts.insert(numbers, verdict);
         verdict
     }

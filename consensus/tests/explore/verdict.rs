@@ -21,7 +21,7 @@ pub(crate) const GAP: &str = "a gap below a later slot is filled with the no-op"
 /// All properties, each with whether some state within these bounds should show it. Violations of a rule
 /// should not occur, and expected events should.
 pub(crate) fn properties<P: Explored>(bounds: Bounds) -> [(&'static str, bool); 10] {
-    let is_again = bounds.timeouts > 1 && bounds.candidates > 1;
+    let is_again = P::HAS_FAST_ROUNDS || (bounds.timeouts > 1 && bounds.candidates > 1);
     [
         (AGREEMENT, false),
         (ONE_DECISION, false),
@@ -66,13 +66,19 @@ pub(crate) struct Verdict {
 
 impl Verdict {
     /// The verdict on these members, which may propose these payloads.
-    pub(crate) fn of(members: &[Record], proposals: &BTreeSet<Bytes>, slots: u64, quorum: usize) -> Self {
+    pub(crate) fn of(
+        members: &[Record],
+        proposals: &BTreeSet<Bytes>,
+        slots: u64,
+        quorum: impl Fn(&Vote) -> usize,
+    ) -> Self {
         let mut applied: BTreeMap<u64, BTreeSet<&Bytes>> = BTreeMap::new();
         for (slot, body) in members.iter().flat_map(|member| &member.applied) {
             applied.entry(*slot).or_default().insert(body);
         }
         let votes: BTreeSet<Vote> = members.iter().flat_map(|member| &member.votes).copied().collect();
-        let has_quorum = |vote: &&Vote| members.iter().filter(|it| it.votes.contains(vote)).count() >= quorum;
+        let has_quorum =
+            |vote: &&Vote| members.iter().filter(|it| it.votes.contains(vote)).count() >= quorum(vote);
         let decided: Vec<&Vote> = votes.iter().filter(has_quorum).collect();
         let decided_beside = |is_same: bool| {
             let is_beside = |earlier: &Vote, later: &Vote| {

@@ -233,12 +233,16 @@ impl<C: Chain> World<C> {
     pub(super) fn heal(&mut self) {
         let now = self.scheduler.now();
         self.trace.line(now, || "healed".to_owned());
-        let mut voters: Vec<usize> = (0..self.committee.len())
-            .filter(|at| self.processes[*at].is_honest() && self.processes[*at].signer.is_some())
-            .collect();
-        let left = self.trial.map_or(self.committee.quorum(), |trial| {
-            self.committee.len().saturating_sub(self.liars() + trial.stopped)
-        });
+        let may_vote = |at: &usize| {
+            let process = &self.processes[*at];
+            process.is_honest()
+                && (process.signer.is_some() || (!process.is_member() && self.wiped != Some(*at)))
+        };
+        let mut voters: Vec<usize> = (0..self.committee.len()).filter(may_vote).collect();
+        let quorum = if C::Ordering::SWITCHES { self.committee.len() - 1 } else { self.committee.quorum() };
+        let left = self
+            .trial
+            .map_or(quorum, |trial| self.committee.len().saturating_sub(self.liars() + trial.stopped));
         while voters.len() > left {
             let at = voters.swap_remove(self.random.below(voters.len() as u64) as usize);
             self.processes[at].power_cut(&mut self.random);

@@ -9,7 +9,7 @@ use synod_types::mutant;
 use super::application::{Chain, Node, Waiting, Wanted};
 use super::ordering::{Lies, Ordering};
 use super::{BASE_TIMEOUT_MS, Envelope, Event, FaultOf, MessageOf, Packet, World};
-use crate::committee::{Event as Told, Job, MemberIndex, Outcome};
+use crate::committee::{CommitteeMessage as _, Event as Told, Job, MemberIndex, Outcome};
 use crate::effects::Effect;
 use crate::protocol::{Input, Peer, Protocol};
 use crate::replica::Replica;
@@ -47,7 +47,10 @@ impl<C: Chain> World<C> {
     /// Connects a process to another one, if both are in the same epoch.
     pub(super) fn connect(&mut self, at: usize, other: usize) {
         let (here, there) = (&self.processes[at], &self.processes[other]);
-        if here.member != there.member && here.committee.epoch() == there.committee.epoch() {
+        if here.member != there.member
+            && there.is_member()
+            && here.committee.epoch() == there.committee.epoch()
+        {
             self.feed(at, Input::Connected(there.member.peer()));
         }
     }
@@ -83,12 +86,17 @@ impl<C: Chain> World<C> {
                 self.elsewhere(at, envelope.from, envelope.epoch);
             }
             Packet::Protocol(message) => self.deliver_message(at, envelope, message),
-            Packet::Where => {}
+            Packet::Where => self.tell_follower(at, envelope.from),
         }
     }
 
     fn deliver_message(&mut self, at: usize, envelope: &Envelope<C::Ordering>, message: &MessageOf<C>) {
-        let from = envelope.from;
+        let (from, process) = (envelope.from, &self.processes[at]);
+        // As between real nodes, only certificates reach a follower, or count when they come from one.
+        let are_members = process.is_member() && process.committee.member(from).is_some();
+        if !are_members && message.as_certified().is_none() {
+            return;
+        }
         let Some(config) =
             self.processes[at].config.clone().filter(|config| C::Ordering::awaits(config, message))
         else {
@@ -427,8 +435,7 @@ impl<C: Chain> World<C> {
             }
             Told::LeaderChanged { view, .. } if view <= C::Ordering::FIRST_VIEW => {}
             Told::LeaderChanged { .. } => self.count("view change"),
-            // Nothing to do: `hand_in` delivers other nodes' transactions late.
-            Told::Pickup(_) => {}
+            Told::Pickup(pickup) => self.processes[at].pickup = pickup,
             Told::Caught(evidence) => {
                 self.count("liar caught");
                 let is_proof = C::Ordering::is_proof(&evidence, &self.processes[at].committee);

@@ -51,7 +51,8 @@ impl<C: Chain> World<C> {
         let epoch = Epoch(committee.epoch().0 + 1);
         let (ordering, model) = C::Ordering::in_epoch(self.seed, epoch);
         let ordering = ordering.to_owned();
-        let mut record = EpochRecord { epoch, base, ordering, model, ..committee.record().clone() };
+        let mut record = EpochRecord { epoch, base, ordering, model, ..self.committee.record().clone() };
+        record.members.truncate(C::Ordering::members_in(self.seed, epoch, self.committee.len()));
         for (member, incarnation) in record.members.iter_mut().zip(incarnations) {
             member.incarnation = *incarnation;
         }
@@ -59,7 +60,7 @@ impl<C: Chain> World<C> {
         if let Some(committee) = known.iter().find(|known| *known.record() == record) {
             return committee.clone();
         }
-        let next = Committee::new(committee.genesis(), record).expect("the members stay the same");
+        let next = Committee::new(committee.genesis(), record).expect("enough of the first members");
         known.push(next.clone());
         next
     }
@@ -71,7 +72,8 @@ impl<C: Chain> World<C> {
         let (committee, has_ended) = self.standing(&process.node, &process.ends);
         let process = &mut self.processes[at];
         let epoch = committee.epoch();
-        let incarnation = committee.record().members[usize::from(process.member.0)].incarnation;
+        let incarnation =
+            committee.record().members.get(usize::from(process.member.0)).map(|it| it.incarnation);
         let is_elsewhere = process.committee.epoch() != epoch;
         if is_elsewhere {
             process.sent = <C::Ordering as Ordering>::Sent::default();
@@ -81,13 +83,15 @@ impl<C: Chain> World<C> {
         }
         process.committee = committee;
         let is_counted_on = |memory: &Memory| {
-            memory.incarnation == incarnation && memory.epoch.is_none_or(|known| known <= epoch)
+            Some(memory.incarnation) == incarnation && memory.epoch.is_none_or(|known| known <= epoch)
         };
         let Some(memory) = process.memory.as_mut().filter(|memory| is_counted_on(memory)) else {
             process.signer = None;
             // A member without a vote also starts each epoch with an empty journal, because the same ordering
             // may return later.
-            if is_elsewhere && process.memory.is_none_or(|memory| memory.epoch.is_none()) {
+            if is_elsewhere
+                && (incarnation.is_none() || process.memory.is_none_or(|memory| memory.epoch.is_none()))
+            {
                 process.node.forget_votes();
             }
             return has_ended;
@@ -142,7 +146,11 @@ impl<C: Chain> World<C> {
         process.replica = None;
         self.entered_at = self.scheduler.now();
         self.count("epoch begun");
+        let was_member = self.processes[at].is_member();
         self.start(at);
+        if self.processes[at].is_member() != was_member {
+            self.count(if was_member { "member removed" } else { "member added" });
+        }
     }
 
     /// Answers a message from another epoch. A lagging sender gets the certificate that ended its epoch.
@@ -151,8 +159,7 @@ impl<C: Chain> World<C> {
         let now = self.scheduler.now();
         let process = &mut self.processes[at];
         let is_soon = process.shown.get(&from).is_some_and(|at| at.plus_ms(SHOWING_MS) > now);
-        let Some(member) = process.committee.member(from).filter(|_| !is_soon && process.liar.is_none())
-        else {
+        let Some(member) = self.committee.member(from).filter(|_| !is_soon && process.liar.is_none()) else {
             return;
         };
         process.shown.insert(from, now);
@@ -163,6 +170,16 @@ impl<C: Chain> World<C> {
         let from = process.member.peer();
         let envelope = Rc::new(Envelope { from, epoch, packet, verdict: OnceCell::new() });
         self.post_to_member(at, member, &envelope);
+    }
+
+    /// Sends the newest certificate to a node that is no member of this epoch's committee.
+    pub(super) fn tell_follower(&mut self, at: usize, to: Peer) {
+        let process = &self.processes[at];
+        let replica = process.replica.as_ref().filter(|_| process.committee.member(to).is_none());
+        let newest = replica.and_then(|replica| replica.protocol().common().attestations.newest().cloned());
+        if let Some(certificate) = newest {
+            self.transmit(at, to, Packet::Protocol(MessageOf::<C>::certified(certificate)));
+        }
     }
 
     /// Makes every process announce its epoch regularly (GEN-8), once an epoch has ended.

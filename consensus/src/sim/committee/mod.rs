@@ -27,6 +27,7 @@ pub mod ordering;
 pub(crate) mod paxos;
 pub(crate) mod pbft;
 mod process;
+pub mod regions;
 mod switching;
 mod sync;
 pub mod twins;
@@ -155,7 +156,7 @@ enum Event<T, P: Protocol> {
 struct World<C: Chain> {
     chain: C,
     seed: u64,
-    /// The first epoch's committee. Later ones have the same members, but may differ in their incarnations
+    /// The first epoch's committee. Later ones may lack its last members, and may differ in their incarnations
     /// and in the ordering.
     committee: Committee,
     /// The later epochs' committees.
@@ -282,8 +283,8 @@ impl<C: Chain> World<C> {
         let (sizes, least): (&[usize], _) =
             if is_lying { (&[4, 4, 4, 5, 6, 7], 4) } else { (&[3, 3, 3, 5, 4, 7], 1) };
         let drawn = *random.pick(sizes).expect("not empty");
-        // Four members have the same quorums under all orderings.
-        let count = if C::Ordering::SWITCHES { 4 } else { options.nodes.unwrap_or(drawn).clamp(least, 32) };
+        // Any four of five nodes contain a quorum of each committee that `switching` makes.
+        let count = if C::Ordering::SWITCHES { 5 } else { options.nodes.unwrap_or(drawn).clamp(least, 32) };
         let timing = *random.pick(Timing::ALL).expect("not empty");
         let timing = options.timing.unwrap_or(timing);
         let can_happen = if is_lying { Fault::is_of_committees } else { Fault::is_of_crashes };

@@ -80,12 +80,7 @@ impl<P: Ordering> Chain for ModelChain<P> {
     fn wish(&mut self, _: &[&ModelNode<P::Record>], _: Time, random: &mut Random) -> Option<Transfer> {
         let from = random.below(ACCOUNTS as u64) as u8;
         let to = random.below(ACCOUNTS as u64) as u8;
-        let nonce = self.nonces[usize::from(from)];
-        self.nonces[usize::from(from)] += 1;
-        let amount = random.between(0, 2) as u16;
-        let transfer = Transfer { from, nonce, to, amount };
-        self.books.borrow_mut().submit(transfer);
-        Some(transfer)
+        Some(self.pay(from, to, random.between(0, 2) as u16))
     }
 
     fn rejoin(&mut self, member: MemberIndex, epoch: Epoch, incarnation: u32) -> Option<Transfer> {
@@ -98,6 +93,17 @@ impl<P: Ordering> Chain for ModelChain<P> {
         let transfers = transfers(known.bytes()).unwrap_or_default();
         let kept = transfers.len() / 2;
         payload(UnixMillis(known.time().0 + 1), 99, &transfers[..kept])
+    }
+}
+
+impl<P> ModelChain<P> {
+    /// An account's next transfer.
+    pub(super) fn pay(&mut self, from: u8, to: u8, amount: u16) -> Transfer {
+        let nonce = self.nonces[usize::from(from)];
+        self.nonces[usize::from(from)] += 1;
+        let transfer = Transfer { from, nonce, to, amount };
+        self.books.borrow_mut().submit(transfer);
+        transfer
     }
 }
 

@@ -38,6 +38,11 @@ pub trait Ordering: CommitteeProtocol + 'static {
     fn in_epoch(_seed: u64, _epoch: Epoch) -> (&'static str, FaultModel) {
         (Self::NAME, Self::MODEL)
     }
+
+    /// How many of the nodes are members in an epoch after the first: the first ones.
+    fn members_in(_seed: u64, _epoch: Epoch, nodes: usize) -> usize {
+        nodes
+    }
     /// The leader of the highest view or ballot that this machine knows.
     fn leadership(&self) -> Option<((u64, u8), MemberIndex)>;
     /// The same, but also counts leaders that have not finished their election.

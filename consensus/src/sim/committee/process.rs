@@ -9,7 +9,7 @@ use super::application::Node;
 use super::epochs::Memory;
 use super::ordering::Ordering;
 use super::sync::Fetching;
-use crate::committee::{Certificate, Committee, History, MemberIndex, Signer};
+use crate::committee::{Certificate, Committee, History, MemberIndex, Pickup, Signer};
 use crate::protocol::Peer;
 use crate::random::Random;
 use crate::replica::Replica;
@@ -53,6 +53,8 @@ pub(super) struct Process<N, P: Ordering> {
     pub(super) attested: BTreeMap<Height, BlockHash>,
     /// The configuration of its last start.
     pub(super) config: Option<P::Config>,
+    /// When it proposes the transactions of other nodes' clients.
+    pub(super) pickup: Pickup,
 }
 
 impl<N: Node<Record = P::Record>, P: Ordering> Process<N, P> {
@@ -85,11 +87,17 @@ impl<N: Node<Record = P::Record>, P: Ordering> Process<N, P> {
             sent: P::Sent::default(),
             attested: BTreeMap::new(),
             config: None,
+            pickup: Pickup::default(),
         }
     }
 
     pub(super) fn is_honest(&self) -> bool {
         self.liar.is_none()
+    }
+
+    /// Whether the committee of its current epoch lists it.
+    pub(super) fn is_member(&self) -> bool {
+        self.committee.member(self.member.peer()).is_some()
     }
 
     pub(super) fn has_blocks(&self) -> bool {

@@ -1,5 +1,6 @@
 //! A committee that changes its ordering while it runs: each epoch has a different one, and every ordering
-//! follows every other.
+//! follows every other. Most changes also add or remove members: of five nodes, the first three to five vote, and
+//! the others follow the certificates.
 //!
 //! Members crash but never lie, even under PBFT. Each ordering has its own judge.
 
@@ -34,6 +35,7 @@ use crate::fast_paxos::FastPaxos;
 use crate::paxos::Paxos;
 use crate::pbft::Pbft;
 use crate::protocol::{Peer, Protocol as _};
+use crate::random::Random;
 use crate::sim::report::Subject;
 use crate::zab::Zab;
 
@@ -148,6 +150,11 @@ impl Ordering for Agreement {
 
     fn in_epoch(seed: u64, epoch: Epoch) -> (&'static str, FaultModel) {
         ROUND[(seed.wrapping_add(epoch.0) % ROUND.len() as u64) as usize]
+    }
+
+    fn members_in(seed: u64, epoch: Epoch, nodes: usize) -> usize {
+        let least = if Self::in_epoch(seed, epoch).1 == FaultModel::Byzantine { 4 } else { 3 };
+        Random::new(seed << 16 | epoch.0).between(least, nodes as u64) as usize
     }
 
     fn leadership(&self) -> Option<((u64, u8), MemberIndex)> {

@@ -166,9 +166,16 @@ fn a1_to_a15_hold_while_the_ordering_is_switched() {
         range.runs, range.events, range.short_runs, range.coverage
     );
     assert_whole(&range);
-    for name in
-        ["epoch begun", "switch asked for", "crash", "partition", "blocks fetched", "member taken back"]
-    {
+    for name in [
+        "epoch begun",
+        "member added",
+        "member removed",
+        "switch asked for",
+        "crash",
+        "partition",
+        "blocks fetched",
+        "member taken back",
+    ] {
         assert!(range.coverage.contains_key(name), "{name} never happened: {:?}", range.coverage);
     }
 }

@@ -98,7 +98,7 @@ fn assert_whole(name: &str, range: &RangeReport) {
 
 fn search(nodes: Option<usize>, count: u64, run: &dyn Fn(&Options) -> Report) -> RangeReport {
     let mut range = RangeReport::starting_at(first_seed());
-    let options = Options { nodes, ..Options::of(Subject::Paxos, 0) };
+    let options = Options { nodes, ..Options::of(Subject::EPaxos, 0) };
     run_range(&mut range, &options, run, first_seed() + count, 1, |_| true);
     range
 }
@@ -106,7 +106,7 @@ fn search(nodes: Option<usize>, count: u64, run: &dyn Fn(&Options) -> Report) ->
 /// Seed 557: a power cut left a committed payload that depends on an instance which nobody remembered.
 #[test]
 fn a6_a_transaction_survives_a_power_cut_under_epaxos() {
-    let options = Options { nodes: Some(3), ..Options::of(Subject::Paxos, 557) };
+    let options = Options { nodes: Some(3), ..Options::of(Subject::EPaxos, 557) };
     assert_eq!(run_on::<ModelChain<EPaxos>>(&options).violation, None);
 }
 
@@ -163,14 +163,14 @@ fn epx_35_blocks_are_equal_at_every_rate_of_interference_and_where_it_is_wrong()
     assert_whole("all", &search(None, seeds(12), &run_on::<Meeting<1>>));
 }
 
-/// Runs without faults for 200 blocks. Returns the percentage of instances that committed after one exchange.
+/// Runs without faults for 200 blocks. Returns the percentage of payloads that committed after one exchange.
 fn share_of_one_exchange<C: Chain<Ordering = EPaxos>>(nodes: usize) -> u64 {
     let options = Options {
         nodes: Some(nodes),
         timing: Some(Timing::Synchronous),
         only: Some(Vec::new()),
         blocks: u64::MAX,
-        ..Options::of(Subject::Paxos, 1)
+        ..Options::of(Subject::EPaxos, 1)
     };
     let mut world = World::<C>::new(&options);
     while world.violation.is_none()
@@ -191,15 +191,15 @@ fn share_of_one_exchange<C: Chain<Ordering = EPaxos>>(nodes: usize) -> u64 {
 
 #[test]
 fn epx_6_without_interference_nearly_all_need_one_exchange() {
-    for (nodes, least) in [(3, 95), (5, 90)] {
-        assert!(share_of_one_exchange::<Meeting<0>>(nodes) >= least);
-        share_of_one_exchange::<Meeting<1>>(nodes);
+    for nodes in [3, 5] {
+        let apart = share_of_one_exchange::<Meeting<0>>(nodes);
+        assert!(apart >= 95 && share_of_one_exchange::<Meeting<1>>(nodes) < apart);
     }
 }
 
 #[test]
 fn a11_a_seed_run_twice_under_epaxos_tells_one_story() {
-    let run = |seed| run_on::<ModelChain<EPaxos>>(&Options::of(Subject::Paxos, seed));
+    let run = |seed| run_on::<ModelChain<EPaxos>>(&Options::of(Subject::EPaxos, seed));
     assert_eq!(run(1), run(1));
     assert_ne!(run(1).trace_hash, run(2).trace_hash);
 }
@@ -211,7 +211,7 @@ fn the_mutants_of_epaxos_die() {
     let (run, budget) = (run_on::<ModelChain<EPaxos>>, seeds(60));
     let mut survivors = Vec::new();
     for prey in mutants::MUTANTS {
-        let fate = hunt(prey, &Options::of(Subject::Paxos, 0), &run, |tried| tried < budget);
+        let fate = hunt(prey, &Options::of(Subject::EPaxos, 0), &run, |tried| tried < budget);
         let oracle = fate.oracle.clone().unwrap_or_default();
         println!("{:<36} {:>4} seeds  {oracle:<8} {}", fate.mutant, fate.seeds, fate.meaning);
         if fate.oracle.is_none() {

@@ -24,7 +24,7 @@ pub(super) fn only_what_nobody_reports_is_open() -> bool {
     let mut stage = Stage::new(0);
     stage.hear(1, Message::Heartbeat { ballot: ballot(1, 1) });
     let ours = stage.lead(&[(1, vec![fast(ballot(1, 1), 2, &body("one"))]), (2, Vec::new())]);
-    stage.has_said(|said| *said == Message::Any { ballot: ours, from: Slot(3) })
+    stage.has_said(|said| *said == Message::AnyUncoordinated { ballot: ours, from: Slot(3) })
 }
 
 /// FPX-4.
@@ -51,6 +51,21 @@ pub(super) fn rounds_do_not_add_up() -> bool {
     stage.hear(0, Message::Voted(classic(first, 1, &one)));
     stage.hear(2, Message::Voted(fast(first, 1, &one)));
     stage.appended.is_empty()
+}
+
+/// FPX-8: three different votes are a collision, but members with three other votes would pick another value.
+pub(super) fn members_pick_from_all_votes() -> bool {
+    let (mut stage, first) = (Stage::new(1), ballot(1, 0));
+    stage.hear(0, Message::AnyUncoordinated { ballot: first, from: Slot(1) });
+    for (member, text) in [(0, "one"), (2, "two"), (3, "three")] {
+        stage.hear(member, Message::Propose { slot: Slot(1), body: Some(body(text)) });
+    }
+    for (member, text) in [(2, "two"), (3, "three")] {
+        stage.hear(member, Message::Voted(fast(first, 1, &body(text))));
+    }
+    let is_early = stage.votes().len() > 1;
+    stage.hear(0, Message::Voted(fast(first, 1, &body("two"))));
+    !is_early && stage.votes().last() == Some(&classic(first, 1, &body("two")))
 }
 
 #[cfg(test)]

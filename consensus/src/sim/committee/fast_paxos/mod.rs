@@ -66,7 +66,10 @@ impl Ordering for FastPaxos {
             Message::Accept { .. } => "accept",
             Message::Voted(_) => "voted",
             Message::Attestation(_) => "attestation",
-            Message::Any { .. } | Message::Heartbeat { .. } | Message::Following { .. } => "heartbeat",
+            Message::Any { .. }
+            | Message::AnyUncoordinated { .. }
+            | Message::Heartbeat { .. }
+            | Message::Following { .. } => "heartbeat",
             Message::Probe { .. }
             | Message::Willing { .. }
             | Message::Prepare { .. }
@@ -120,11 +123,22 @@ impl Observed {
         }
     }
 
+    /// Checks a value that is proposed or voted for. A classic round has only one for each slot.
+    fn note_value(&mut self, vote: Vote) -> Broken {
+        let mut broken = self.check_later(vote);
+        if vote.round.is_classic
+            && *self.proposed.entry((vote.round, vote.slot)).or_insert(vote.digest) != vote.digest
+        {
+            broken.push(("A1", format!("the {} proposes two values", vote.round)));
+        }
+        broken
+    }
+
     fn note_vote(&mut self, vote: Vote, member: MemberIndex, committee: &Committee) -> Broken {
         let votes = self.voted.entry((vote.round, vote.slot)).or_default();
         let first = *votes.entry(member).or_insert(vote.digest);
         let equal = votes.values().filter(|digest| **digest == vote.digest).count();
-        let mut broken = self.check_later(vote);
+        let mut broken = self.note_value(vote);
         if first != vote.digest {
             broken.push(("A10", format!("a second vote in the {} for slot {}", vote.round, vote.slot)));
         }
@@ -171,14 +185,7 @@ impl Judge<FastPaxos> for Observed {
                     Vec::new()
                 }
             }
-            Message::Accept { vote, .. } => {
-                let known = *self.proposed.entry((vote.round, vote.slot)).or_insert(vote.digest);
-                let mut broken = self.check_later(*vote);
-                if known != vote.digest {
-                    broken.push(("A1", format!("the {} proposes two values", vote.round)));
-                }
-                broken
-            }
+            Message::Accept { vote, .. } => self.note_value(*vote),
             Message::Voted(vote) => {
                 let mut broken = Vec::new();
                 if !machine.stands_on_body(*vote) {

@@ -41,4 +41,10 @@ pub const MUTANTS: &[Mutant] = &[
         what_may_be_chosen_is_proposed_again
     ),
     drilled!("fpx-6-mixed-rounds", "votes of two rounds are counted together", "FPX-6", rounds_do_not_add_up),
+    drilled!(
+        "fpx-8-any-quorum",
+        "members end a collision by the votes of any quorum",
+        "FPX-8",
+        members_pick_from_all_votes
+    ),
 ];

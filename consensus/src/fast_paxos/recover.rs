@@ -1,0 +1,88 @@
+//! Recovery of slots that their fast round does not decide (FPX-7, FPX-8, FPX-9).
+//!
+//! The votes of the fast round serve as phase 1b of the classic round. In a *coordinated* recovery the leader
+//! picks the value from any N − F of them. In an *uncoordinated* one each member picks it from all N, which
+//! saves a message delay. All then pick the same value, so the recovery cannot collide again. The two kinds
+//! could pick different values, so a ballot has only one of them.
+
+use synod_types::{Slot, mutant};
+
+use super::coordinate::{pick, tally};
+use super::messages::{Ballot, Round, Vote};
+use super::{Cx, FastPaxos, Open};
+use crate::ballots::ByBallots as _;
+
+/// The heat at which only the leader proposes. A collision adds four, and a decision in a fast round
+/// subtracts one.
+const HOT: u32 = 12;
+/// The number of slots for which only the leader proposes.
+const CALM: u64 = 32;
+
+impl FastPaxos {
+    /// Begins the classic round, if the votes of the fast round can no longer decide or are late.
+    pub(super) fn recover_slot(&mut self, slot: Slot, is_late: bool, cx: &mut Cx<'_>) {
+        let open = self.open.filter(|_| self.is_open(slot));
+        let (Some(Open { ballot, is_coordinated, .. }), Some(state)) = (open, self.slots.get(&slot)) else {
+            return;
+        };
+        let leads = self.leadership.leads_by() == Some(ballot);
+        if state.proposed.is_some_and(|vote| vote.round.ballot == ballot) || (is_coordinated && !leads) {
+            return;
+        }
+        let votes: Vec<Vote> =
+            state.votes.values().filter(|vote| vote.round.ballot == ballot).copied().collect();
+        // A vote of the classic round replaces its sender's fast one, and shows the value that was picked.
+        let is_picked = votes.iter().any(|vote| vote.round.is_classic);
+        let silent = self.quorums.members - votes.len();
+        let most = tally(votes.iter()).into_values().max().unwrap_or(0);
+        let is_collision = is_picked || most + silent < self.quorums.fast;
+        if !is_picked && (votes.len() < self.quorums.classic || !(is_collision || is_late)) {
+            return;
+        }
+        if !is_coordinated && !is_picked && silent > 0 && !mutant!("fpx-8-any-quorum") {
+            let patience_ms = self.common.limits().base_timeout_ms * 3 / 4;
+            let is_long = state.since.is_some_and(|at| cx.now().ms_since(at) >= patience_ms);
+            if leads && (self.misses_a_member || (is_late && is_long)) {
+                self.fall_back(ballot, cx);
+            }
+            return;
+        }
+        let Some(digest) = pick(&votes) else { return };
+        let vote = Vote { round: Round::classic(ballot), slot, digest };
+        self.figures.recoveries += 1;
+        self.figures.collisions += u64::from(is_collision);
+        if is_coordinated {
+            self.coordinate(vote, None, cx);
+        } else {
+            self.slot(slot, cx).proposed = Some(vote);
+            self.go_on([slot].into(), cx);
+        }
+        if leads && is_collision {
+            self.cool_down(ballot, cx);
+        }
+    }
+
+    /// Begins a ballot with coordinated recovery. Its phase 1 finishes the slots that are stuck.
+    fn fall_back(&mut self, ballot: Ballot, cx: &mut Cx<'_>) {
+        self.misses_a_member = true;
+        self.prepare(self.leadership.next_ballot(ballot.member), cx);
+    }
+
+    /// After many collisions, begins a new ballot whose fast round stays closed for a while. Then only the
+    /// leader proposes.
+    fn cool_down(&mut self, ballot: Ballot, cx: &mut Cx<'_>) {
+        self.heat += 4;
+        if self.heat >= HOT {
+            self.heat = 0;
+            self.calm_until = Slot(self.common.delivered.0.saturating_add(CALM));
+            self.prepare(self.leadership.next_ballot(ballot.member), cx);
+        }
+    }
+
+    pub(super) fn note_decision(&mut self, round: Round) {
+        if !round.is_classic {
+            self.figures.fast += 1;
+            self.heat = self.heat.saturating_sub(1);
+        }
+    }
+}
