@@ -156,6 +156,7 @@ async fn pay_as_metamask_does(tool: &Tool) {
     assert_eq!(tool.ask("eth_getBalance", json!([to, "latest"])).await, "0x30d4");
     let block = tool.ask("eth_getBlockByHash", json!([receipt["blockHash"], true])).await;
     assert_eq!(block["transactions"][0], sent);
+    assert_eq!(sent["blockTimestamp"], block["timestamp"]);
     // The commands of synod take a hash in this byte order, too.
     let same = tool.ask("synod_block", json!([receipt["blockHash"]])).await;
     assert_eq!(same["height"].as_u64(), Some(number(&block["number"])));

@@ -220,7 +220,21 @@ fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern
                     network: `synod testnet fault heal delay`)";
         Concern::new("slow_link", false, sentence, hint)
     });
-    [damaged, lost, slow].into_iter().flatten().collect()
+    // The slowest link has the longest wait for a megabyte. Lost packets slow a link down, too, and are named above.
+    let narrow = bad(|link| {
+        let speed = link.bytes_per_second.filter(|_| link.connected && !is_lossy(link))?;
+        Some(1_000_000_000 / speed.max(1))
+    });
+    let narrow = narrow.map(|(pairs, wait)| {
+        let sentence = format!(
+            "the connection is narrow between {pairs}: {} kB a second get through",
+            1_000_000 / wait.max(1)
+        );
+        let hint = "use a faster connection, or keep other traffic off it (on a test network: `synod testnet fault heal \
+                    bandwidth`)";
+        Concern::new("narrow_link", false, sentence, hint)
+    });
+    [damaged, lost, slow, narrow].into_iter().flatten().collect()
 }
 
 /// Whether at least one answer of eight came late, as after a loss.

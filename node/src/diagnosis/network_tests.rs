@@ -92,7 +92,7 @@ impl Net {
 /// The command, the state that it leads to, the code, the sentence, and a part of the hint.
 type Row = (&'static str, fn(&mut Net), &'static str, &'static str, &'static str);
 
-const TABLE: [Row; 17] = [
+const TABLE: [Row; 18] = [
     (
         "partition 0,1 2,3",
         |net| [(0, 2), (0, 3), (1, 2), (1, 3)].into_iter().for_each(|(one, other)| net.cut(one, other)),
@@ -162,6 +162,13 @@ const TABLE: [Row; 17] = [
         "damaged_data",
         "data arrives damaged between node0 and node1: 7 connections broke in the last 30 s",
         "heal corrupt",
+    ),
+    (
+        "bandwidth 256 0-1",
+        |net| net.link(0, 1).bytes_per_second = Some(32_000),
+        "narrow_link",
+        "the connection is narrow between node0 and node1: 32 kB a second get through",
+        "heal bandwidth",
     ),
     (
         "duplicate 20 2",

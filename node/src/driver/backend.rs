@@ -211,6 +211,7 @@ where
             receipt: None,
             block_hash: None,
             height: None,
+            block_time: None,
             index: None,
             depth: None,
             work_on_top: None,
@@ -232,6 +233,7 @@ where
             answer.receipt = Some((&located.receipt).into());
             answer.block_hash = Some(block.hash());
             answer.height = Some(located.height);
+            answer.block_time = Some(block.time());
             answer.index = Some(located.index);
             answer.depth = Some(depth);
             let works = self.chain.work_at(tip_height).zip(self.chain.work_at(located.height));

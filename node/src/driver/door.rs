@@ -2,14 +2,14 @@
 //!
 //! Each signature is checked once, here (CRY-1). A client hears that its transaction is pending only after it
 //! was written to the pool log and synced. Submissions that arrive together share one check and one sync.
-//! They are then gossiped in batches of at most 60 KiB or 5 ms (P2P-2).
+//! They are then gossiped in [`batches`].
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use alloy_primitives::Bytes;
-use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TrySendError, select};
+use crossbeam_channel::{Receiver, Sender, TrySendError, select};
 use synod_consensus::Time;
 use synod_consensus::committee::Pickup;
 use synod_ledger::execution::{Rules, fees, intrinsic_gas};
@@ -22,6 +22,7 @@ use synod_types::{
 use tokio::sync::{broadcast, oneshot};
 use tokio::task::AbortHandle;
 
+use super::batches::{self, BATCH_BYTES};
 use super::clock::Clock;
 use super::ordering::{Demand, DemandBoard};
 use super::passing::{self, Passing};
@@ -33,11 +34,8 @@ use crate::mempool::{
     AccountState, AccountView, BlockRoom, ChainRules, Changed, Insertion, NewTip, Offers, Origin, Pool,
     PoolLimits, Rejection, ResetReport, Tip, Waiting, Waits,
 };
-use crate::network::{Demerit, GossipId, Network, PeerName, Topic, Verdict};
+use crate::network::{Demerit, GossipId, Network, PeerName, Verdict};
 
-/// A gossiped batch is sent when it reaches this size, or when its first transaction reaches this age.
-const BATCH_BYTES: usize = 60 * 1024;
-const BATCH_AGE: Duration = Duration::from_millis(5);
 /// How many transactions may wait to be gossiped. More are dropped, and peers fetch them from the pool
 /// ([`passing`]).
 const OUTGOING: usize = 16_384;
@@ -159,7 +157,7 @@ impl Door {
     /// # Errors
     /// The system has no thread or randomness left.
     pub(super) fn open(parts: Parts) -> std::io::Result<(Arc<Self>, [JoinHandle<()>; 2], AbortHandle)> {
-        let (outgoing, batches) = crossbeam_channel::bounded(OUTGOING);
+        let (outgoing, queued) = crossbeam_channel::bounded(OUTGOING);
         let (submissions, submitted) = crossbeam_channel::bounded(SUBMISSIONS);
         let rules = Rules::from(&parts.genesis);
         let verifier = Verifier::start(parts.threads, rules.chain())?;
@@ -192,7 +190,7 @@ impl Door {
         });
         let batches = std::thread::Builder::new()
             .name("batches".to_owned())
-            .spawn(move || gossip_batches(&batches, &gossip, &stop))?;
+            .spawn(move || batches::gossip(&queued, &gossip, &stop))?;
         let (taking, log) = (Arc::clone(&door), parts.log);
         let submissions = std::thread::Builder::new()
             .name("submissions".to_owned())
@@ -610,45 +608,4 @@ fn base_fee(rules: &Rules, view: &View, clock: &Clock) -> u128 {
 fn read_batch(batch: &[Bytes]) -> Result<Vec<Transaction>, Verdict> {
     let read = batch.iter().map(|bytes| Transaction::from_bytes(bytes));
     read.collect::<Result<_, _>>().map_err(|_| Verdict::Reject)
-}
-
-/// Gossips transactions in batches until the node stops.
-fn gossip_batches(outgoing: &Receiver<Bytes>, network: &Network, stop: &Stop) {
-    let mut batch: Vec<Bytes> = Vec::new();
-    let mut size = 0;
-    let mut due: Option<Instant> = None;
-    loop {
-        let wait =
-            due.map_or(Duration::from_millis(200), |due| due.saturating_duration_since(Instant::now()));
-        match outgoing.recv_timeout(wait) {
-            Ok(bytes) => {
-                if size + bytes.len() > BATCH_BYTES {
-                    send_batch(network, &mut batch);
-                    (size, due) = (0, None);
-                }
-                size += bytes.len() + 8;
-                batch.push(bytes);
-                due.get_or_insert_with(|| Instant::now() + BATCH_AGE);
-            }
-            Err(RecvTimeoutError::Timeout) => {}
-            Err(RecvTimeoutError::Disconnected) => return,
-        }
-        if due.is_some_and(|due| due <= Instant::now()) {
-            send_batch(network, &mut batch);
-            (size, due) = (0, None);
-        }
-        if stop.is_stopping() {
-            return;
-        }
-    }
-}
-
-fn send_batch(network: &Network, batch: &mut Vec<Bytes>) {
-    if batch.is_empty() {
-        return;
-    }
-    let bytes = Bytes::from(codec::encode(&std::mem::take(batch)));
-    if let Err(error) = network.gossip(Topic::Transactions, bytes) {
-        tracing::debug!(%error, "a batch of transactions was not gossiped");
-    }
 }

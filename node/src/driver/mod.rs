@@ -17,6 +17,7 @@
 //! - `guard`: stops the node when a part of it has died. `stop`: how a node ends.
 
 mod backend;
+mod batches;
 mod chain;
 mod clock;
 mod committee;
@@ -48,7 +49,7 @@ mod wire;
 pub use committee::{
     BalancesError, CertifiedBalances, MemberMemory, OpaqueMember, StoredChain, StoredChainError,
     begin_member, certified_balances, check_payload, footprint_of, has_lied, is_lying, member_memory,
-    ordered_log, payload_of, payload_room, proposal_of,
+    ordered_log, payload_of, payload_room, proposal_of, void_votes,
 };
 pub use history::SharedBlocks;
 pub use ordering::RecordJournal;

@@ -402,6 +402,13 @@ impl Node {
                 }
             });
         }
+        let (probing, stopping) = (network.clone(), stop.clone());
+        tokio::spawn(async move {
+            tokio::select! {
+                () = probing.probe_links() => {}
+                _ = stopping.stopped() => {}
+            }
+        });
         let mut guard = Guard::default();
         guard.threads(running.threads.into_iter().chain(door_threads));
         running.tasks.into_iter().for_each(|(name, task)| guard.task(name, task));

@@ -150,6 +150,7 @@ fn link_view(link: LinkInfo) -> LinkView {
         answer_ms: health.answer_ms,
         late: health.late,
         damaged: health.damaged,
+        bytes_per_second: health.bytes_per_second,
         fell_silent: health.fell_silent,
     }
 }

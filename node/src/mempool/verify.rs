@@ -39,6 +39,9 @@ pub struct Busy;
 pub struct Verifier {
     jobs: Option<Sender<Job>>,
     threads: Vec<JoinHandle<()>>,
+    shared: Arc<Shared>,
+    /// Seeds the randomness that weights a batch.
+    seeds: Mutex<ChaCha20Rng>,
 }
 
 #[derive(Debug)]
@@ -61,16 +64,18 @@ impl Verifier {
         let remembered = Mutex::new(Remembered::new(REMEMBERED, REMEMBERED_BYTES));
         let shared = Arc::new(Shared { chain, remembered });
         let (jobs, queue) = bounded::<Job>(QUEUED_JOBS);
+        let mut seed = [0; 32];
+        getrandom::fill(&mut seed).map_err(std::io::Error::other)?;
+        let mut seeds = ChaCha20Rng::from_seed(seed);
         let threads = (0..threads.max(1)).map(|index| {
             let (shared, queue) = (Arc::clone(&shared), queue.clone());
-            let mut seed = [0; 32];
-            getrandom::fill(&mut seed).map_err(std::io::Error::other)?;
+            let randomness = ChaCha20Rng::from_rng(&mut seeds);
             std::thread::Builder::new()
                 .name(format!("verify-{index}"))
-                .spawn(move || work(&shared, &queue, ChaCha20Rng::from_seed(seed)))
+                .spawn(move || work(&shared, &queue, randomness))
         });
         let threads = threads.collect::<std::io::Result<_>>()?;
-        Ok(Self { jobs: Some(jobs), threads })
+        Ok(Self { jobs: Some(jobs), threads, shared, seeds: Mutex::new(seeds) })
     }
 
     /// Checks a batch, and calls `reply` with the verdicts on one of the threads. For gossip, which may be
@@ -89,13 +94,13 @@ impl Verifier {
         })
     }
 
-    /// Checks a block's transactions on several threads, and waits for the verdicts. Those that were checked
-    /// before cost one hash each.
+    /// Checks a block's transactions, and waits for the verdicts. Those that were checked before cost one hash each.
+    /// The calling thread checks the last chunk itself, so a small block needs no thread hand-off.
     pub fn verify(&self, transactions: Vec<Transaction>) -> Verdicts {
         let mut pending = Vec::new();
         let mut rest = transactions;
-        while !rest.is_empty() {
-            let later = rest.split_off(rest.len().min(CHUNK));
+        while rest.len() > CHUNK {
+            let later = rest.split_off(CHUNK);
             let chunk = std::mem::replace(&mut rest, later);
             let (sender, receiver) = bounded(1);
             let reply = Box::new(move |verdicts| {
@@ -106,9 +111,13 @@ impl Verifier {
             assert!(sent.is_ok(), "the threads outlive the verifier");
             pending.push(receiver);
         }
+        let mut randomness =
+            ChaCha20Rng::from_rng(&mut *self.seeds.lock().unwrap_or_else(PoisonError::into_inner));
+        let last = self.shared.check(rest, &mut randomness);
         pending
             .into_iter()
             .flat_map(|one: Receiver<Verdicts>| one.recv().expect("each job replies"))
+            .chain(last)
             .collect()
     }
 

@@ -138,7 +138,12 @@ impl Network {
         answer
     }
 
-    async fn ask(&self, peer: PeerName, subject: Subject, question: &[u8]) -> Result<Bytes, RequestError> {
+    pub(super) async fn ask(
+        &self,
+        peer: PeerName,
+        subject: Subject,
+        question: &[u8],
+    ) -> Result<Bytes, RequestError> {
         let (waiter, stream) = oneshot::channel();
         self.0
             .commands

@@ -1,7 +1,7 @@
 //! How the connection to a peer behaved lately: the evidence from which [`crate::diagnosis`] names a bad link.
 //!
-//! Nothing is sent for this. Nodes ask each other short questions about once a second anyway, and the time until
-//! the answer is measured.
+//! Nodes ask each other short questions about once a second anyway, and the time until the answer is measured. Only
+//! the bandwidth needs questions of its own (`probe`).
 
 use super::config::KIB;
 use libp2p::swarm::ConnectionError;
@@ -37,6 +37,8 @@ pub struct LinkHealth {
     pub late: u32,
     /// How many connections ended because data arrived damaged.
     pub damaged: u32,
+    /// How fast data reaches the peer, if the last probe found the link narrow.
+    pub bytes_per_second: Option<u64>,
     /// Whether the last connection ended because nothing more came from the peer.
     pub fell_silent: bool,
 }
@@ -49,6 +51,7 @@ pub(super) struct Health(Mutex<Record>);
 struct Record {
     answers: VecDeque<(Instant, Duration)>,
     damaged: VecDeque<Instant>,
+    bytes_per_second: Option<u64>,
     fell_silent: bool,
 }
 
@@ -76,6 +79,11 @@ impl Health {
         keep(&mut self.record().damaged, now, EVENTS);
     }
 
+    /// A probe has ended, with the link's speed if it is narrow.
+    pub(super) fn probed(&self, bytes_per_second: Option<u64>) {
+        self.record().bytes_per_second = bytes_per_second;
+    }
+
     /// A connection ended because nothing more came.
     pub(super) fn fell_silent(&self) {
         self.record().fell_silent = true;
@@ -98,6 +106,7 @@ impl Health {
             answer_ms: u32::try_from(median.as_millis()).unwrap_or(u32::MAX),
             late: count(late(&answers, median + LATE)),
             damaged: count(record.damaged.iter().filter(|at| is_recent(at)).count()),
+            bytes_per_second: record.bytes_per_second,
             fell_silent: record.fell_silent,
         }
     }
@@ -143,7 +152,14 @@ mod tests {
             health.damaged(start);
         }
         health.fell_silent();
-        let expected = LinkHealth { answers: 32, answer_ms: 20, late: 3, damaged: 64, fell_silent: true };
+        let expected = LinkHealth {
+            answers: 32,
+            answer_ms: 20,
+            late: 3,
+            damaged: 64,
+            bytes_per_second: None,
+            fell_silent: true,
+        };
         assert_eq!(health.summary(at(29)), expected);
         health.is_back();
         assert_eq!(health.summary(at(31)), LinkHealth::default());

@@ -53,11 +53,13 @@ pub enum Subject {
     Members,
     /// A member's readiness for a change of its committee's ordering.
     Readiness,
+    /// Bytes without meaning, which measure a link. The network answers them itself.
+    Probe,
 }
 
 impl Subject {
     /// All subjects.
-    pub const ALL: [Self; 4] = [Self::Sync, Self::Pool, Self::Members, Self::Readiness];
+    pub const ALL: [Self; 5] = [Self::Sync, Self::Pool, Self::Members, Self::Readiness, Self::Probe];
 
     /// Its protocol's name on the wire.
     pub(super) fn name(self, genesis: &B256) -> String {
@@ -66,6 +68,7 @@ impl Subject {
             Self::Pool => "pool",
             Self::Members => "members",
             Self::Readiness => "readiness",
+            Self::Probe => "probe",
         };
         wire_name(genesis, word)
     }
@@ -154,7 +157,7 @@ mod tests {
         assert_eq!(wire_name(&genesis, "vote"), "/synod/abababab/vote/1");
         let subjects = Subject::ALL.map(|subject| subject.name(&genesis));
         let expected =
-            ["sync", "pool", "members", "readiness"].map(|word| format!("/synod/abababab/{word}/1"));
+            ["sync", "pool", "members", "readiness", "probe"].map(|word| format!("/synod/abababab/{word}/1"));
         assert_eq!(subjects, expected);
         assert_eq!(Topic::Transactions.topic(&genesis).hash().as_str(), "/synod/abababab/batch/1");
         assert_eq!(Topic::of(&Topic::Blocks.topic(&genesis).hash(), &genesis), Some(Topic::Blocks));

@@ -89,6 +89,9 @@ impl Serving {
 
     /// The node's answer. `None` if there is none in time, or if it is too long.
     async fn consult(&self, data: Bytes) -> Option<Bytes> {
+        if self.subject == Subject::Probe {
+            return Some(Bytes::new());
+        }
         let (reply, answer) = Reply::new();
         let event = NetworkEvent::Request { from: self.link.name, subject: self.subject, data, reply };
         let asked = async {

@@ -212,6 +212,7 @@ fn of_fast_paxos() -> Vec<Decoder> {
     let samples = [
         fast_paxos::Message::Promise(promise),
         fast_paxos::Message::Any { ballot, from: Slot(1) },
+        fast_paxos::Message::AnyUncoordinated { ballot, from: Slot(1) },
         fast_paxos::Message::Propose { slot: Slot(1), body: Some(payload()) },
         fast_paxos::Message::Accept { vote: vote(Round::classic(ballot)), body: Some(payload()) },
         fast_paxos::Message::Voted(vote(Round::fast(ballot))),

@@ -54,7 +54,7 @@ mod wire;
 
 pub use balances::{BalancesError, CertifiedBalances, certified_balances};
 pub use footprint::footprint_of;
-pub use liar::{has_lied, is_lying};
+pub use liar::{has_lied, is_lying, void_votes};
 pub use memory::{MemberMemory, begin_member, member_memory};
 pub use opaque::{OpaqueMember, ordered_log};
 pub use payload::{check_payload, payload_of, payload_room, proposal_of};

@@ -187,6 +187,7 @@ impl<T: TransactionDoor, K: Known> Reader<T, K> {
                     }
                 }
             }
+            NetworkEvent::Request { subject: Subject::Probe, reply, .. } => reply.refuse(),
             NetworkEvent::Request { from, subject: Subject::Sync, data, reply } => {
                 match Question::from_bytes(&data) {
                     Some(Question::Stand) => {

@@ -38,7 +38,7 @@ async fn a_peer_of_an_older_release_is_not_asked_what_it_cannot_read() {
     let mut victim = Victim::new().await;
     let (mut old, _direct) = Attacker::joined(&mut victim, &Subject::Sync.name(&GENESIS)).await;
     let name = PeerName::of(old.swarm.local_peer_id()).unwrap();
-    for subject in [Subject::Pool, Subject::Members, Subject::Readiness] {
+    for subject in [Subject::Pool, Subject::Members, Subject::Readiness, Subject::Probe] {
         let asked = victim.network.request_about(name, subject, Bytes::from_static(b"?"));
         assert_eq!(old.during(asked).await, Err(RequestError::Unsupported));
     }

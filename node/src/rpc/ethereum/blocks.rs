@@ -93,7 +93,13 @@ pub(super) fn known_transaction<B: Backend>(
 
 fn place_of(found: &TransactionStatusView) -> Option<Place> {
     let price = found.receipt.as_ref()?.effective_fee;
-    Some(Place { block: found.block_hash?, height: found.height?, index: found.index?, price })
+    Some(Place {
+        block: found.block_hash?,
+        height: found.height?,
+        seconds: found.block_time?.seconds(),
+        index: found.index?,
+        price,
+    })
 }
 
 pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {

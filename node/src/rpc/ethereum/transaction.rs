@@ -14,6 +14,8 @@ const NATIVE_TYPE: u8 = 0x53;
 pub(super) struct Place {
     pub(super) block: BlockHash,
     pub(super) height: Height,
+    /// The block's time, in seconds since 1970.
+    pub(super) seconds: u64,
     pub(super) index: u32,
     /// For a unit of gas, in wei.
     pub(super) price: u128,
@@ -34,6 +36,7 @@ pub(super) struct TransactionAnswer {
     hash: TransactionId,
     block_hash: Option<B256>,
     block_number: Option<U64>,
+    block_timestamp: Option<U64>,
     transaction_index: Option<U64>,
     from: Address,
     to: Option<Address>,
@@ -70,7 +73,13 @@ impl TransactionAnswer {
         let transaction = block.transactions.get(index as usize)?;
         let (body, base_fee) = (transaction.body(), block.commitment.base_fee);
         let price = base_fee.saturating_add(body.max_tip).min(body.max_fee);
-        let place = Place { block: block.hash(), height: block.height(), index, price };
+        let place = Place {
+            block: block.hash(),
+            height: block.height(),
+            seconds: block.time().seconds(),
+            index,
+            price,
+        };
         Some(Self::new(transaction, transaction.id(chain.genesis), Some(place), chain.id))
     }
 
@@ -97,6 +106,7 @@ impl TransactionAnswer {
             hash,
             block_hash: place.map(|place| place.block.0),
             block_number: place.map(|place| U64::from(place.height.0)),
+            block_timestamp: place.map(|place| U64::from(place.seconds)),
             transaction_index: place.map(|place| U64::from(place.index)),
             from: transaction.sender(),
             to: body.to,

@@ -236,6 +236,7 @@ impl Backend for Mock {
         let found = pool.find(id).map(|one| one.transaction.clone());
         let status = if found.is_some() { TransactionStatus::Pending } else { TransactionStatus::Unknown };
         Ok(TransactionStatusView {
+            block_time: None,
             id,
             status,
             transaction: found.map(|one| TransactionView::new(one.transaction(), one.id(), one.sender())),

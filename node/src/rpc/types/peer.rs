@@ -36,6 +36,9 @@ pub struct LinkView {
     pub late: u32,
     /// How many connections ended because data arrived damaged.
     pub damaged: u32,
+    /// How fast data reaches the peer, if that is less than 1 Mbit/s.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bytes_per_second: Option<u64>,
     /// Whether the last connection ended because nothing more came from the peer.
     pub fell_silent: bool,
 }

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use synod_types::{
     Address, B256, BlockHash, Bytes, Gas, Height, Log, PublicKey, Receipt, Transaction, TransactionId, U256,
+    UnixMillis,
 };
 
 use super::contract::revert_reason;
@@ -174,6 +175,8 @@ pub struct TransactionStatusView {
     pub block_hash: Option<BlockHash>,
     /// That block's height.
     pub height: Option<Height>,
+    /// The time of its block.
+    pub block_time: Option<UnixMillis>,
     /// Its place in the block, from 0.
     pub index: Option<u32>,
     /// 1 in the tip.

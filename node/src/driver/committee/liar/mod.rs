@@ -34,9 +34,7 @@ use synod_consensus::committee::{Limits, MemberIndex};
 
 pub(super) use self::censor::Censor;
 use self::outlet::LyingOutlet;
-pub use self::votes::has_lied;
-pub use self::votes::is_lying;
-use self::votes::void_votes;
+pub use self::votes::{has_lied, is_lying, void_votes};
 use self::words::{Lies as _, Voice, falsify};
 use super::fetch::Answer;
 use super::memory::Memory;

@@ -22,7 +22,7 @@ const LIES: &str = "lies";
 ///
 /// # Errors
 /// The disk failed.
-pub(in crate::driver::committee) fn void_votes(node: &Path) -> Result<PathBuf, NodeError> {
+pub fn void_votes(node: &Path) -> Result<PathBuf, NodeError> {
     let lies = node.join(LIES);
     move_votes(node, &lies)
         .map_err(|error| NodeError::Folder { path: lies.clone(), problem: error.to_string() })?;
