@@ -1,8 +1,10 @@
 #!/bin/sh
-# ethers, viem and web3.py, as their users install them, against a committee of four nodes on this machine: payments, a
+# ethers, viem and web3.py, as their users install them, against four nodes on this machine: payments, a
 # contract, its events and errors, fees, blocks, traces. Needs Node.js with npm, and Python 3 with venv.
-# RPC=http://127.0.0.1:8545 takes a running test network instead.
+# `--ordering pow` takes miners instead of a committee; network.sh has more.
+# SCHEMAS=FOLDER, a clone of github.com/ethereum/execution-apis, also checks the answers against its schemas.
 set -eu
+if [ -n "${SCHEMAS:-}" ]; then SCHEMAS="$(cd "$SCHEMAS" && pwd)"; fi
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 . "$root/testnet/clients/network.sh"
 
@@ -15,3 +17,9 @@ node compile.js
 node ethers.js
 node viem.mjs
 python/bin/python web3_client.py
+if [ -n "${SCHEMAS:-}" ]; then
+  python/bin/pip install --quiet jsonschema pyyaml
+  python/bin/python schemas.py "$SCHEMAS"
+else
+  echo "schemas: SKIPPED, because SCHEMAS is not set"
+fi

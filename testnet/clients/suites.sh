@@ -1,11 +1,10 @@
 #!/bin/sh
-# cast, forge and hardhat, as their users install them, against a committee of four nodes on this machine. They deploy and use
+# cast, forge and hardhat, as their users install them, against four nodes on this machine. They deploy and use
 # contracts that many people rely on: OpenZeppelin's ERC-20, ERC-721 and Governor, WETH9, Multicall3, Uniswap v2 and Safe.
-# Needs Node.js with npm, and Python 3. RPC=http://127.0.0.1:8545 takes a running test network instead.
+# Needs Node.js with npm, and Python 3. `--ordering pow` takes miners instead of a committee; network.sh has more.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 . "$root/testnet/clients/network.sh"
-if [ -z "${synod:-}" ]; then . "$root/testnet/build.sh"; fi
 
 cp -R "$root"/testnet/clients/suites/. "$folder"
 cd "$folder"
@@ -16,7 +15,7 @@ npm install --silent --no-audit --no-fund
 # The first account that Hardhat and anvil fund; its key is public.
 me=0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266
 KEY=0xac0974bec39a17e36ba4a6b4d238ff944bacb478cbed5efcae784d7bf4f2ff80
-export KEY ETH_RPC_URL="$RPC" SYNOD="$synod" CI=true HARDHAT_IGNITION_CONFIRM_DEPLOYMENT=false
+export KEY ETH_RPC_URL="$RPC" CI=true HARDHAT_IGNITION_CONFIRM_DEPLOYMENT=false
 
 # Shows what a command printed only if it fails.
 quietly() {
