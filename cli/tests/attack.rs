@@ -27,9 +27,12 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
     assert!(drills[1..].iter().all(is_replaced), "{shown}");
 
     // Without --for it lies until it is stopped. More liars than the committee tolerates are refused.
-    let lied = net.json(&["testnet", "attack", "3", "silent"]);
-    assert_eq!((&lied["node"], &lied["kind"]), (&json!("node3"), &json!("silent")));
-    net.pay(1);
+    let lied = net.json(&["testnet", "attack", "3", "equivocate"]);
+    assert_eq!((&lied["node"], &lied["kind"]), (&json!("node3"), &json!("equivocate")));
+    net.until("the doctor to name the liar", || {
+        net.pay(1);
+        String::from_utf8_lossy(&net.synod(&["doctor"]).stdout).contains("node3 has lied")
+    });
     let refusal = |line: &[&str]| support::ran(net.synod(&[line, &["--json"]].concat())).error_code(3);
     assert_eq!(refusal(&["testnet", "attack", "2", "silent"]), "not_tolerated");
     assert_eq!(refusal(&["validator", "rejoin", "3"]), "still_lies");
@@ -51,4 +54,26 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
     assert_eq!(refusal(&["testnet", "attack", "3", "silent"]), "no_attack");
     let config = net.0.path().join("testnet/node3/node.toml").display().to_string();
     assert_eq!(refusal(&["node", "--attack", "silent", "--config", &config]), "no_attack");
+}
+
+#[test]
+fn two_liars_break_the_chain_and_their_signatures_name_them() {
+    let (net, _) = Net::up(&[]);
+    net.pay(1);
+    assert_eq!(
+        support::ran(net.synod(&["testnet", "attack", "--split", "--json"])).error_code(3),
+        "not_tolerated"
+    );
+    let split = net.json(&["testnet", "attack", "--split", "--force"]);
+    assert_eq!((&split["height"], &split["liars"]), (&json!(2), &json!(["node0", "node1"])), "{split}");
+
+    // The honest members' folders prove it to anybody.
+    let audit = net.synod(&["chain", "audit", "node2", "node3"]);
+    assert!(
+        String::from_utf8_lossy(&audit.stderr).contains("height 2: node0, node1 signed both"),
+        "{audit:?}"
+    );
+    net.json(&["testnet", "restore", split["snapshot"].as_str().unwrap()]);
+    net.pay(2);
+    net.agree(&[0, 1, 2, 3]);
 }

@@ -25,6 +25,26 @@ fn transfers_are_counted_again_in_the_chain_and_nothing_is_left_behind() {
 }
 
 #[test]
+fn a_silent_leader_costs_one_timeout_and_no_transfer() {
+    let line = ["bench", "attacks", "--only", "silent", "--in-flight", "12", "--for", "2", "--json"];
+    let result = Home::new().run(&line).json();
+    let (honest, silent) = (&result["runs"][0], &result["runs"][1]);
+    assert!(honest["kind"] == "none" && honest["per_second"].as_f64() > Some(0.0), "{result}");
+    assert!(
+        silent["leader_changes"].as_u64() > Some(0) && silent["longest_ms"].as_u64() >= Some(400),
+        "{result}"
+    );
+    assert!(honest["lost"] == 0 && silent["lost"] == 0, "{result}");
+}
+
+#[test]
+fn transfers_of_ethereum_s_tools_are_executed_while_reads_are_timed() {
+    let result = Home::new().run(&["bench", "ethereum", "--senders", "9", "--json"]).json();
+    assert_eq!(result["transfers"], 450, "{result}");
+    assert!(result["call"]["p99"].as_u64() > Some(0) && result["logs"]["p99"].as_u64() > Some(0), "{result}");
+}
+
+#[test]
 fn a_lone_transfer_is_timed_with_syncs_and_without() {
     let home = Home::new();
     let folder = home.folder().join("network");

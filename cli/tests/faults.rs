@@ -38,8 +38,13 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
     let (net, _) = Net::up(&["--faults"]);
     until_healthy(&net);
 
+    // A narrow link shows although the chain is idle.
+    fault(&net, "bandwidth 256kbit/s 1-3");
+    until_said(&net, &["the connection is narrow between node1 and node3"]);
+    fault(&net, "heal bandwidth");
+
     // Faults in different places do not hide each other.
-    for line in ["cut 0:1", "delay 300 0-2", "corrupt 5 1-2", "reorder 50 2", "clock +1h 3", "disk 1"] {
+    for line in ["cut 0:1", "delay 0.3s 0-2", "corrupt 5% 1-2", "reorder 50 2", "clock +1h 3", "disk 1"] {
         fault(&net, line);
     }
     until_said(

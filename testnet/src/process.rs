@@ -194,6 +194,13 @@ pub fn cpu_time(pid: i32) -> Option<Duration> {
     Some(Duration::from_millis((ticks(11)? + ticks(12)?) * TICK_MS))
 }
 
+/// The most memory that a process has used so far, in bytes; none if there is no such process.
+pub fn peak_memory(pid: i32) -> Option<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+    Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1024)
+}
+
 /// Whether `/ready` answers 200: the node accepts transactions, and they become final.
 pub fn is_ready(endpoint: &Endpoint) -> bool {
     let address = endpoint.web.strip_prefix("http://").and_then(|text| text.parse().ok());

@@ -178,6 +178,21 @@ impl Testnet {
         }
     }
 
+    /// Stops one node, and puts it alone back to a snapshot. This is an attack: the member will contradict its votes
+    /// since then.
+    ///
+    /// # Errors
+    /// When there is no such snapshot or node, or a file cannot be copied.
+    pub fn make_forget(&self, node: &str, name: &str) -> Result<(), TestnetError> {
+        let node = self.find(node)?;
+        let saved = self.snapshot_folder(name)?.join(self.folder_name()).join(&node.name);
+        let _folder = self.lock()?;
+        self.demand_snapshot(name)?;
+        process::stop(&node, false)?;
+        std::fs::remove_dir_all(&node.folder).map_err(|source| file_error(&node.folder, source))?;
+        copy(&saved, &node.folder, Zeros::Write, &|| false)
+    }
+
     /// Settles a restore that was interrupted. Once all nodes had started on the snapshot, people may have used it, so
     /// it stays. Before that, the chain that it was replacing comes back.
     ///

@@ -2,6 +2,8 @@
 //!
 //! Every figure comes from the shipped code. Figures that depend on the disk come with the disk's own sync time.
 
+mod attacks;
+mod ethereum;
 mod finality;
 mod load;
 mod mine;
@@ -79,6 +81,8 @@ pub(crate) enum Bench {
     Finality(finality::Finality),
     Transfers(transfers::Transfers),
     Ordering(ordering::OrderingBench),
+    Attacks(attacks::Attacks),
+    Ethereum(ethereum::EthereumBench),
     #[command(hide = true)]
     Member(ordering::Member),
 }
@@ -162,6 +166,8 @@ impl Bench {
             Self::Finality(bench) => bench.measure(&progress)?,
             Self::Transfers(bench) => bench.measure(context, &progress)?,
             Self::Ordering(bench) => bench.measure(&progress)?,
+            Self::Attacks(bench) => bench.measure(&progress)?,
+            Self::Ethereum(bench) => bench.measure(&progress)?,
             Self::Member(member) => return member.run(),
         };
         drop(progress);

@@ -3,6 +3,7 @@
 mod generals;
 mod models;
 mod processor;
+mod regions;
 #[cfg(feature = "mutants")]
 mod table;
 
@@ -44,7 +45,7 @@ const SIZES: [usize; 6] = [4, 7, 10, 16, 22, 31];
 pub(crate) struct Sim {
     #[command(subcommand)]
     lesson: Option<Lesson>,
-    /// The ordering protocol: pow, pbft, paxos, zab, fast-paxos, bpcon, epaxos; `switching` changes it while the chain runs
+    /// The ordering protocol: pow, pbft, paxos, zab, fast-paxos, bpcon, epaxos; `switching` changes it and the members while the chain runs
     #[arg(long, default_value = "pow", value_parser = parse_subject)]
     protocol: Subject,
     /// Run this seed
@@ -111,6 +112,7 @@ pub(crate) struct Sim {
 enum Lesson {
     Generals(generals::Generals),
     Table(models::Models),
+    Regions(regions::Regions),
 }
 
 /// The contents of a `--report` file: the search, its time so far, and one report per worker.
@@ -133,6 +135,7 @@ impl Sim {
         match self.lesson {
             Some(Lesson::Generals(generals)) => return generals.run(context),
             Some(Lesson::Table(models)) => return models.run(context),
+            Some(Lesson::Regions(regions)) => return regions.run(context),
             None => {}
         }
         if self.protocol.is_of_crashes() && self.byzantine.is_some_and(|liars| liars > 0) {
@@ -202,10 +205,9 @@ impl Sim {
             return Err(Failure::usage("ledger", told));
         }
         match self.nodes {
-            None | Some(4) => Ok(()),
+            None | Some(5) => Ok(()),
             Some(_) => {
-                let told =
-                    "`switching` needs 4 members, a number that all orderings can bear: leave out --nodes";
+                let told = "`switching` runs 5 nodes, of which 3 to 5 are members: leave out --nodes";
                 Err(Failure::usage("nodes", told))
             }
         }

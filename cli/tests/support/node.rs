@@ -476,6 +476,7 @@ impl State {
         let settled_depth = self.genesis.as_ref().unwrap().pow.settled_depth;
         let shown = included.map(|(_, one)| one).or(waiting);
         TransactionStatusView {
+            block_time: None,
             id,
             status,
             transaction: shown.map(|one| TransactionView::new(one.transaction(), id, one.sender())),

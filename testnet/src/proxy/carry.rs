@@ -144,13 +144,13 @@ async fn pump(
                 let place = dice.below(read);
                 bytes[place] ^= 1 << dice.below(8);
             }
-            let late = now.delay + dice.retransmissions(now.loss, read);
-            if queue.send((Instant::now() + late, bytes)).await.is_err() {
-                return;
-            }
             if let Some(speed) = now.bytes_per_second {
                 // Not reading any further puts back-pressure on the sender, as a narrow link does.
                 tokio::time::sleep(Duration::from_secs_f64(read as f64 / speed.get() as f64)).await;
+            }
+            let late = now.delay + dice.retransmissions(now.loss, read);
+            if queue.send((Instant::now() + late, bytes)).await.is_err() {
+                return;
             }
         }
     };

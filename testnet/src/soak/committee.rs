@@ -11,7 +11,7 @@
 //! The gap after the death of a primary is measured as a client sees it: from the kill to the first certified block
 //! of a later term at a live node, with transfers waiting all the time. Proposals that the dead primary had in flight
 //! may still be certified meanwhile; they do not end the gap. EPaxos has no leader. There any member is killed, and the
-//! first certified block afterwards ends the gap.
+//! gap is the longest time without a new certified block during the next half second of load ([`Pulse`]).
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use synod_types::genesis::Ordering;
 
 use super::linear::{Readers, judge};
+use super::pulse::Pulse;
 use super::{AGREEMENT, Soak, SoakOptions, SoakReport, milliseconds, one_block_at};
 use crate::accounts;
 use crate::client::Client;
@@ -36,6 +37,8 @@ pub struct CommitteeReport {
     pub after_all_ms: Option<u64>,
     /// How many blocks a member was behind at the end of its pause.
     pub paused_behind: Option<u64>,
+    /// The longest time without a new certified block at another member meanwhile, in milliseconds.
+    pub paused_gap_ms: Option<u64>,
     /// From the end of the pause until it had caught up, in milliseconds.
     pub paused_caught_up_ms: Option<u64>,
     /// From the return of the stopped members to the next certified block, in milliseconds.
@@ -59,8 +62,10 @@ impl CommitteeReport {
 
 /// How long the load runs at least before a kill.
 const LEAST_LOAD: Duration = Duration::from_millis(100);
+/// How long the load runs after a kill where there is no leader.
+const AFTER_A_KILL: Duration = Duration::from_millis(500);
 /// How often to ask a node while a gap is measured.
-const GLANCE: Duration = Duration::from_millis(5);
+pub(super) const GLANCE: Duration = Duration::from_millis(5);
 /// How often to submit more transfers meanwhile.
 const RELOAD: Duration = Duration::from_millis(200);
 /// The folders that a member loses with its disk; its keys and its configuration survive, as if from a backup.
@@ -133,13 +138,19 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         let name = self.nodes[primary].name.clone();
         let alive = (primary + 1) % self.nodes.len();
         self.load.submit(&self.clients[alive]).await;
-        let killed = Instant::now();
-        self.testnet.stop(&name, true)?;
+        let (killed, pulse) = (Instant::now(), term.is_none().then(|| Pulse::of(&self.clients[alive])));
+        // The load goes on while the system clears the process away.
+        process::running_pid(&self.nodes[primary]).into_iter().for_each(|pid| process::end(pid, true));
         report.kills += 1;
         let before = settled(&self.clients[alive]).await?;
-        let Some(gap) = self.next_block_after(term, alive, before, killed, report).await? else {
-            return Ok(());
+        let gap = match pulse {
+            Some(pulse) => {
+                self.load_until(alive, AFTER_A_KILL, before, report).await.then(|| pulse.longest_pause_ms())
+            }
+            None => self.next_block_after(term, alive, before, killed, report).await?,
         };
+        self.testnet.stop(&name, true)?;
+        let Some(gap) = gap else { return Ok(()) };
         found.gaps_ms.push(gap);
         self.bring_back(&name, report);
         self.agree(report).await?;
@@ -182,8 +193,13 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
             report.violations.push(format!("{} is not running", self.nodes[paused].name));
             return Ok(());
         };
+        // The member stalls with transfers in flight.
+        self.load.observe(&self.clients[paused]).await;
+        self.load.submit(&self.clients[paused]).await;
         process::signal(pid, Signal::STOP);
+        let pulse = Pulse::of(&self.clients[alive]);
         let went_on = self.load_until(alive, length, before, report).await;
+        found.paused_gap_ms = Some(pulse.longest_pause_ms());
         let height = settled(&self.clients[alive]).await;
         // Resume the member before anything else can fail.
         process::signal(pid, Signal::CONT);

@@ -9,6 +9,7 @@
 mod committee;
 mod linear;
 mod mined;
+mod pulse;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -6,11 +6,10 @@
 //! are stopped, and the benchmark reads all their logs to find lost and duplicate payloads.
 //!
 //! - [`gap`]: how long nothing becomes final after the leader is killed.
-//! - [`all`]: every ordering under the same load, in one table. [`chart`]: the same as a picture.
+//! - [`all`]: every ordering under the same load, in one table, and as a picture.
 
 mod all;
 mod beside;
-mod chart;
 mod gap;
 
 use std::path::PathBuf;

@@ -5,38 +5,22 @@
 //! signing is not measured.
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
-use synod_node::rpc::types::{AccountView, FeesView, StatusView};
-use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
-use synod_types::address::{address_of, format_address};
-use synod_types::amount::SYN;
+use synod_node::rpc::types::StatusView;
 use synod_types::genesis::Ordering;
-use synod_types::hash::sha256;
-use synod_types::{
-    Address, B256, Bytes, Gas, NativeTransaction, SecretKey, Transaction, TransactionId, U256,
-};
 
 use super::load::connection::Connection;
-use super::load::lane::{self, Item};
-use super::load::network::{Network, go_on};
+use super::load::network::Network;
+use super::load::payers::{Payers, Terms};
 use super::load::step::{Step, StepResult};
 use super::{DiskSync, Figures, Scratch};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
-
-/// The number of connections to each node.
-const LANES: usize = 4;
-/// The money that each paying account gets, in SYN.
-const FUNDS_SYN: u128 = 10;
-/// How far a sender's nonces may run ahead of its account.
-const NONCES: u64 = 64;
-/// How long the money may take to arrive.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Measure signed transfers through a whole network: how many become final per second, and how fast
 #[derive(Debug, Args)]
@@ -75,20 +59,6 @@ struct TransfersResult {
     best_per_second: f64,
 }
 
-/// The network that a signature binds, and the fees of a transfer.
-pub(super) struct Terms {
-    chain_id: u64,
-    genesis: B256,
-    max_fee: u128,
-    max_tip: u128,
-}
-
-/// The accounts that pay.
-struct Payers {
-    keys: Vec<(SecretKey, Address)>,
-    next_nonce: Vec<u64>,
-}
-
 impl Transfers {
     /// Runs the measurement.
     ///
@@ -112,8 +82,7 @@ impl Transfers {
         }
         let terms = Terms::of(&status, &mut connection)?;
         progress.say("funding the paying accounts");
-        let mut payers = Payers::new(self.senders)?;
-        payers.fund(&terms, &network)?;
+        let mut payers = Payers::funded(self.senders, &terms, &network)?;
 
         let mut steps = Vec::new();
         for rate in self.rate.iter().copied() {
@@ -163,169 +132,4 @@ impl Transfers {
         );
         Ok(Figures::new(&result, text))
     }
-}
-
-impl Payers {
-    /// New accounts, so that no earlier benchmark has used their nonces.
-    fn new(count: u32) -> Outcome<Self> {
-        let mut salt = [0; 32];
-        getrandom::fill(&mut salt).map_err(|error| {
-            Failure::failed("bench", format!("the operating system gives no random bytes: {error}"))
-        })?;
-        let key = |number: u32| {
-            let key =
-                SecretKey::from_seed(&sha256(&[b"synod/bench/payer/v1", &salt, &number.to_be_bytes()]).0);
-            let address = address_of(&key.public());
-            (key, address)
-        };
-        Ok(Self { keys: (0..count).map(key).collect(), next_nonce: vec![0; count as usize] })
-    }
-
-    /// Pays every account from the funded ones, and waits until every node has all these payments, since each node
-    /// will get transfers from them.
-    fn fund(&self, terms: &Terms, network: &Network) -> Outcome<()> {
-        let begun = Instant::now();
-        let mut connections = network.nodes.iter().map(Connection::open).collect::<Outcome<Vec<_>>>()?;
-        let mut shares = Vec::new();
-        for dev in 0..DEV_ACCOUNTS {
-            let key = dev_key(dev);
-            let address = address_of(&key.public());
-            let to = self.keys.iter().skip(usize::from(dev)).step_by(usize::from(DEV_ACCOUNTS));
-            let to: Vec<Address> = to.map(|(_, address)| *address).collect();
-            shares.push((key, address, nonce(&mut connections[0], address)?, to));
-        }
-        let value = U256::from(FUNDS_SYN) * U256::from(SYN);
-        loop {
-            let mut open = 0;
-            for (key, address, first, to) in &shares {
-                let at = nonce(&mut connections[0], *address)?;
-                let done = usize::try_from(at.saturating_sub(*first)).unwrap_or(usize::MAX).min(to.len());
-                let now = &to[done..to.len().min(done + NONCES as usize)];
-                open += now.len();
-                let items: Vec<Item> = now
-                    .iter()
-                    .zip(at..)
-                    .map(|(to, nonce)| item(&terms.transfer(key, nonce, *to, value).1, Duration::ZERO, 0))
-                    .collect();
-                let give_up = Instant::now() + PATIENCE;
-                lane::submit(&mut connections[0], "synod_submit", &items, Instant::now(), give_up)?;
-            }
-            if open == 0 {
-                break;
-            }
-            pause_for_money(begun)?;
-        }
-        for connection in &mut connections[1..] {
-            for (_, address, first, to) in &shares {
-                while nonce(connection, *address)? < first + to.len() as u64 {
-                    pause_for_money(begun)?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Signs `count` transfers on every core. The accounts take turns, and each keeps to one lane.
-    fn transfers(
-        &mut self,
-        terms: &Terms,
-        rate: u32,
-        count: u32,
-        nodes: usize,
-    ) -> (Vec<Vec<Item>>, Vec<TransactionId>) {
-        let lanes = nodes * LANES;
-        let payers = self.keys.len();
-        let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let (keys, firsts) = (&self.keys, &self.next_nonce);
-        let sign = |number: u32| {
-            let (payer, round) = (number as usize % payers, number as usize / payers);
-            let to = keys[(payer * 7 + round + 1) % payers].1;
-            let nonce = firsts[payer] + round as u64;
-            let (id, transaction) = terms.transfer(&keys[payer].0, nonce, to, U256::from(1));
-            let due = Duration::from_secs_f64(f64::from(number) / f64::from(rate));
-            (payer % lanes, id, item(&transaction, due, number))
-        };
-        let numbers: Vec<u32> = (0..count).collect();
-        let signed: Vec<(usize, TransactionId, Item)> = std::thread::scope(|scope| {
-            let parts = numbers.chunks(numbers.len().div_ceil(cores).max(1));
-            let parts: Vec<_> = parts
-                .map(|part| scope.spawn(move || part.iter().map(|number| sign(*number)).collect::<Vec<_>>()))
-                .collect();
-            parts.into_iter().flat_map(|part| part.join().expect("signing does not panic")).collect()
-        });
-        let (mut items, mut ids) = (Vec::new(), Vec::with_capacity(signed.len()));
-        items.resize_with(lanes, Vec::new);
-        for (lane, id, item) in signed {
-            items[lane].push(item);
-            ids.push(id);
-        }
-        for (payer, next) in self.next_nonce.iter_mut().enumerate() {
-            *next += (count as usize).saturating_sub(payer).div_ceil(payers) as u64;
-        }
-        (items, ids)
-    }
-}
-
-impl Terms {
-    /// The terms of a node's network.
-    pub(super) fn of(status: &StatusView, connection: &mut Connection) -> Outcome<Self> {
-        let fees: FeesView = connection.call("synod_fees", json!([]))?;
-        let max_tip = fees.suggested_tip.max(1);
-        Ok(Self {
-            chain_id: status.chain_id,
-            genesis: status.genesis_hash,
-            max_fee: fees.base_fee.max(fees.next_base_fee).saturating_mul(4).saturating_add(max_tip),
-            max_tip,
-        })
-    }
-
-    pub(super) fn transfer(
-        &self,
-        key: &SecretKey,
-        nonce: u64,
-        to: Address,
-        value: U256,
-    ) -> (TransactionId, Transaction) {
-        let native = NativeTransaction {
-            chain_id: self.chain_id,
-            sender: key.public(),
-            nonce,
-            max_fee: self.max_fee,
-            max_tip: self.max_tip,
-            gas_limit: Gas(21_000),
-            to: Some(to),
-            value,
-            data: Bytes::new(),
-            access_list: Vec::new(),
-            valid_until: None,
-        };
-        let id = TransactionId(sha256(&[&native.signed_bytes(self.genesis)]));
-        (id, Transaction::Native(native.sign(self.genesis, key)))
-    }
-}
-
-/// Pauses before the next check whether the money has arrived.
-///
-/// # Errors
-/// When it takes too long.
-fn pause_for_money(begun: Instant) -> Outcome<()> {
-    if begun.elapsed() > PATIENCE {
-        let message = "the paying accounts did not get their money from dev0 to dev9 in time";
-        return Err(
-            Failure::failed("bench", message).hint("use a test network on which dev0 to dev9 have money")
-        );
-    }
-    go_on()?;
-    std::thread::sleep(Duration::from_millis(50));
-    Ok(())
-}
-
-fn item(transaction: &Transaction, due: Duration, number: u32) -> Item {
-    let hex = alloy_primitives::hex::encode(transaction.to_bytes());
-    Item { due, number, hex: hex.into_bytes().into() }
-}
-
-fn nonce(connection: &mut Connection, address: Address) -> Outcome<u64> {
-    let account: AccountView = connection.call("synod_account", json!([format_address(&address)]))?;
-    Ok(account.nonce)
 }

@@ -143,7 +143,7 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
     if status.ordering == "fast-paxos" {
         writeln!(
             formatter,
-            "           {} decided in one exchange of messages; this node settled {} as leader, {} after a collision",
+            "           {} decided in one exchange of messages; this node began a second one for {}, for {} after a collision",
             fact("fast_decisions"),
             fact("recoveries"),
             fact("collisions")

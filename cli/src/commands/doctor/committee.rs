@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use synod_node::diagnosis::{self, Answer, CommitteeFacts, Witness};
-use synod_node::rpc::types::{CommitteeView, Concern, MemberView, StatusView};
+use synod_node::rpc::types::{CommitteeView, Concern, EvidenceView, MemberView, StatusView};
 
 use super::{Healthy, behind_or_not_ready, ill_of, now};
 use crate::client::Settle;
 use crate::commands::chain::peers::members_that_stay_apart;
 use crate::context::Answering;
 use crate::failure::Outcome;
+use crate::output::shown;
 
 /// How long members may take to connect after a start.
 const ACQUAINTANCE: Duration = Duration::from_secs(3);
@@ -40,6 +41,7 @@ pub(super) fn examine(
         let ask = || answering.node.validators().settle();
         warnings.extend(members_that_stay_apart(ask, ACQUAINTANCE, Duration::ZERO)?);
     }
+    warnings.extend(liars(&view, &answering.node.evidence().unwrap_or_default()));
     let mut concerns = concerns(&view, status);
     if missing_ones_run(&view, witnesses) {
         let of_absence = ["member_missing", "no_quorum"];
@@ -55,6 +57,24 @@ pub(super) fn examine(
         Some(index) => Err(ill_of(&concerns[index])),
         None => Ok(Healthy::new(calm(status))),
     }
+}
+
+/// Names the members that were caught in a lie since the committee last changed.
+fn liars(view: &CommitteeView, evidence: &[EvidenceView]) -> Vec<String> {
+    let caught = |member: &MemberView| {
+        let proves = evidence.iter().find_map(|one| match one {
+            EvidenceView::Contradiction(one) if (one.epoch, one.member) == (view.epoch, member.index) => {
+                Some(&one.proves)
+            }
+            _ => None,
+        })?;
+        let (name, proves) = (shown(&member.name), shown(proves));
+        Some(format!(
+            "{name} has lied: it {proves}; `synod chain evidence` shows the proof, and `synod validator remove {name}` \
+             removes it"
+        ))
+    };
+    view.members.iter().filter_map(caught).collect()
 }
 
 /// Whether the members that are not connected answered this machine. Then it would not help to start them.

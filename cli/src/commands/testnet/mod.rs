@@ -104,7 +104,7 @@ fn testnet(context: &Context) -> Outcome<Testnet> {
 }
 
 /// Turns a network's error into a command's failure.
-fn failure(error: TestnetError) -> Failure {
+pub(super) fn failure(error: TestnetError) -> Failure {
     let message = error.to_string();
     match error {
         TestnetError::NodeCount { .. } => Failure::usage("node_count", message),

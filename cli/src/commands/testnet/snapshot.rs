@@ -83,7 +83,7 @@ impl Restore {
     }
 }
 
-fn scope(beside: &[PathBuf]) -> Scope<'_> {
+pub(super) fn scope(beside: &[PathBuf]) -> Scope<'_> {
     interrupt::arm();
     Scope { beside, is_interrupted: &|| interrupt::flag().load(Ordering::Relaxed) }
 }
@@ -91,7 +91,7 @@ fn scope(beside: &[PathBuf]) -> Scope<'_> {
 /// The files of this home that belong to the chain, relative to the home: payments that may be in flight, and the
 /// contracts' names. With later ones, the wallet would repeat payments on the restored chain, and take the interface
 /// of one contract for another at the same address.
-fn beside(testnet: &Testnet, context: &Context) -> Outcome<Vec<PathBuf>> {
+pub(super) fn beside(testnet: &Testnet, context: &Context) -> Outcome<Vec<PathBuf>> {
     let endpoints = read_endpoints(testnet.root()).map_err(failure)?;
     let genesis_hash = endpoints.genesis_hash.parse().map_err(|_| {
         let path = testnet.root().join("endpoints.json");

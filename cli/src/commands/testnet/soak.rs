@@ -113,7 +113,7 @@ fn write_committee(found: &CommitteeReport, formatter: &mut fmt::Formatter<'_>) 
     let ms = |value: Option<u64>| value.map_or("-".to_owned(), |value| format!("{value} ms"));
     writeln!(
         formatter,
-        "gap              median {}, p90 {}, longest {} after {} kills of a leader",
+        "gap              median {}, p90 {}, longest {} after {} kills of one member",
         ms(found.gap_ms(50)),
         ms(found.gap_ms(90)),
         ms(found.gap_ms(100)),
@@ -122,8 +122,11 @@ fn write_committee(found: &CommitteeReport, formatter: &mut fmt::Formatter<'_>) 
     writeln!(formatter, "reads            {} linearizable reads answered and checked", found.reads)?;
     writeln!(formatter, "all killed       next block after {}", ms(found.after_all_ms))?;
     if let Some(behind) = found.paused_behind {
-        let caught_up = ms(found.paused_caught_up_ms);
-        writeln!(formatter, "one paused       {behind} blocks behind, caught up after {caught_up}")?;
+        let (gap, caught_up) = (ms(found.paused_gap_ms), ms(found.paused_caught_up_ms));
+        writeln!(
+            formatter,
+            "one paused       longest gap {gap}; {behind} blocks behind, caught up after {caught_up}"
+        )?;
     }
     writeln!(formatter, "no quorum        next block after {}", ms(found.after_outage_ms))?;
     let regained = match found.disk_regained {

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 use synod_node::driver::{CertifiedBalances, certified_balances};
+use synod_testnet::accounts::is_public;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::genesis::Ordering;
@@ -62,6 +63,8 @@ struct Written {
     #[serde(skip)]
     ordering: Ordering,
     accounts: usize,
+    /// How many of them have keys that everybody knows, and stand in the file as comments.
+    public_accounts: usize,
     total: Wei,
     /// The number of later blocks in this folder; it is unknown whether they were final.
     uncertified_blocks: u64,
@@ -104,6 +107,7 @@ impl Balances {
             signers: found.signers,
             ordering: found.genesis.ordering,
             accounts: balances.len(),
+            public_accounts: balances.iter().filter(|(address, _)| is_public(address)).count(),
             total: Wei(sum(&balances)),
             uncertified_blocks: found.uncertified,
             contracts: contracts.iter().map(held).collect(),
@@ -144,7 +148,7 @@ fn text(found: &CertifiedBalances, balances: &[(Address, U256)]) -> String {
         found.signers
     );
     for (address, balance) in balances {
-        let public = if synod_testnet::accounts::is_public(address) { "# this key is public: " } else { "" };
+        let public = if is_public(address) { "# this key is public: " } else { "" };
         writeln!(text, "{public}{}={balance}wei", format_address(address)).expect("strings take everything");
     }
     text
@@ -162,6 +166,10 @@ impl fmt::Display for Written {
         if self.uncertified_blocks > 0 {
             let blocks = count(self.uncertified_blocks, "block");
             writeln!(formatter, "  left out   {blocks} above it without a quorum's signatures")?;
+        }
+        if self.public_accounts > 0 {
+            let accounts = count(self.public_accounts as u64, "test account");
+            writeln!(formatter, "  left out   {accounts} among them, as comments: their keys are public")?;
         }
         for Held { address, balance } in &self.contracts {
             writeln!(formatter, "  left out   {} SYN of contract {address}", format_syn(balance.0))?;

@@ -7,11 +7,14 @@
 //! - [`members`]: a committee that orders bytes and executes nothing.
 //! - [`connection`], [`follower`]: calls over a kept connection, and a subscription to final blocks.
 //! - [`lane`]: one connection that submits on a schedule.
-//! - [`step`]: one rate for a fixed time, and its results.
+//! - [`payers`]: accounts with money, and their transfers.
+//! - [`step`]: one rate for a fixed time, and its results. [`window`]: a fixed number in flight instead.
 
 pub(super) mod connection;
 pub(super) mod follower;
 pub(super) mod lane;
 pub(super) mod members;
 pub(super) mod network;
+pub(super) mod payers;
 pub(super) mod step;
+pub(super) mod window;

@@ -59,6 +59,11 @@ impl Network {
         Self { nodes, own: None }
     }
 
+    /// The network and its nodes, if the benchmark started it.
+    pub(crate) fn own(&self) -> Option<(&Testnet, &[Endpoint])> {
+        self.own.as_ref().map(|own| (&own.testnet, &own.endpoints[..]))
+    }
+
     /// The processor time that each node has used so far, by name; empty for a running network.
     pub(crate) fn cpu(&self) -> Vec<(String, Duration)> {
         let endpoints = self.own.iter().flat_map(|own| &own.endpoints);

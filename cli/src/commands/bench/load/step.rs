@@ -17,7 +17,7 @@ use super::network::{Network, go_on};
 use crate::failure::{Failure, Outcome};
 
 /// How long to wait for the rest after the last item was due, and after the last block with items in it.
-const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 /// The interval of the calls that only measure the latency of calls.
 const BETWEEN_PROBES: Duration = Duration::from_millis(20);
 
@@ -119,6 +119,12 @@ impl StepResult {
     }
 }
 
+/// The ids in a block.
+#[derive(serde::Deserialize)]
+pub(super) struct Block {
+    pub(super) transactions: Vec<TransactionId>,
+}
+
 /// The blocks that hold the items.
 struct Counted {
     /// The height of each item's block, by number; 0 if it was not found.
@@ -175,7 +181,7 @@ impl Step<'_> {
 
         let taken: u32 = sent.iter().map(|lane| lane.taken).sum();
         let counted = self.count(&mut reader, &followers[0], first, taken)?;
-        self.agree(&counted)?;
+        agree(self.network, counted.heights.iter().max().copied().unwrap_or_default())?;
         let told: Vec<HashMap<u64, Instant>> = followers
             .iter()
             .map(|follower| follower.settled().into_iter().map(|one| (one.height, one.at)).collect())
@@ -219,10 +225,6 @@ impl Step<'_> {
         first: u64,
         taken: u32,
     ) -> Outcome<Counted> {
-        #[derive(serde::Deserialize)]
-        struct Block {
-            transactions: Vec<TransactionId>,
-        }
         let numbers: HashMap<&TransactionId, usize> =
             self.ids.iter().enumerate().map(|(number, id)| (id, number)).collect();
         let mut counted = Counted { heights: vec![0; self.ids.len()], twice: 0, blocks: 0 };
@@ -252,37 +254,33 @@ impl Step<'_> {
         }
         Ok(counted)
     }
-
-    /// Checks that all nodes reach the last counted block, and hold the same one.
-    fn agree(&self, counted: &Counted) -> Outcome<()> {
-        let last = counted.heights.iter().max().copied().unwrap_or_default();
-        let mut hashes = Vec::new();
-        for url in &self.network.nodes {
-            let (mut connection, begun) = (Connection::open(url)?, Instant::now());
-            while tip(&mut connection)? < last {
-                if begun.elapsed() > PATIENCE {
-                    return Err(Failure::failed(
-                        "bench",
-                        format!("the node at {url} did not reach height {last} in time"),
-                    ));
-                }
-                go_on()?;
-                std::thread::sleep(Duration::from_millis(20));
-            }
-            let block: serde_json::Value = connection.call("synod_block", json!([last, false]))?;
-            hashes.push(block["hash"].clone());
-        }
-        if hashes.windows(2).any(|pair| pair[0] != pair[1]) {
-            return Err(Failure::failed(
-                "bench",
-                format!("the nodes hold different blocks at height {last}"),
-            ));
-        }
-        Ok(())
-    }
 }
 
-fn tip(connection: &mut Connection) -> Outcome<u64> {
+/// Checks that all nodes reach a height, and hold the same block there.
+pub(crate) fn agree(network: &Network, last: u64) -> Outcome<()> {
+    let mut hashes = Vec::new();
+    for url in &network.nodes {
+        let (mut connection, begun) = (Connection::open(url)?, Instant::now());
+        while tip(&mut connection)? < last {
+            if begun.elapsed() > PATIENCE {
+                return Err(Failure::failed(
+                    "bench",
+                    format!("the node at {url} did not reach height {last} in time"),
+                ));
+            }
+            go_on()?;
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        let block: serde_json::Value = connection.call("synod_block", json!([last, false]))?;
+        hashes.push(block["hash"].clone());
+    }
+    if hashes.windows(2).any(|pair| pair[0] != pair[1]) {
+        return Err(Failure::failed("bench", format!("the nodes hold different blocks at height {last}")));
+    }
+    Ok(())
+}
+
+pub(crate) fn tip(connection: &mut Connection) -> Outcome<u64> {
     let status: serde_json::Value = connection.call("synod_status", json!([]))?;
     Ok(status["head"]["height"].as_u64().unwrap_or_default())
 }

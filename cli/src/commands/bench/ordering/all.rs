@@ -11,7 +11,8 @@ use serde::Serialize;
 use synod_types::genesis::Ordering;
 
 use super::beside::{BesideResult, ratios};
-use super::{Load, OrderingBench, OrderingResult, PAYLOAD, StepResult, chart};
+use super::{Load, OrderingBench, OrderingResult, PAYLOAD, StepResult};
+use crate::chart::{self, Words};
 use crate::commands::bench::{DiskSync, Figures, Scratch};
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
@@ -19,6 +20,8 @@ use crate::progress::Progress;
 /// Why the table has no row for proof of work.
 const NO_MINING: &str =
     "there is no leader to send payloads to, and the difficulty alone sets the rate of blocks";
+/// The words in the picture.
+const WORDS: Words = Words { things: "payloads", steps: "payloads in flight" };
 
 #[derive(Serialize)]
 struct AllResult {
@@ -52,7 +55,7 @@ impl OrderingBench {
         if let Some(path) = &self.svg {
             let lines: Vec<chart::Series> =
                 series(&orderings).into_iter().chain(beside.iter().map(BesideResult::series)).collect();
-            std::fs::write(path, chart::draw(&lines)).map_err(|error| Failure::file(path, &error))?;
+            std::fs::write(path, chart::draw(&lines, &WORDS)).map_err(|error| Failure::file(path, &error))?;
         }
         let left_out = others.into_iter().map(|ordering| LeftOut { ordering, reason: NO_MINING }).collect();
         let result = AllResult { orderings, beside, left_out, disk };
@@ -66,7 +69,7 @@ fn series(orderings: &[OrderingResult]) -> Vec<chart::Series> {
         let Load::InFlight(in_flight) = step.load else { return None };
         let ms = |micros: u128| micros as f64 / 1e3;
         let (p50_ms, p99_ms) = (ms(step.final_after.p50), ms(step.final_after.p99));
-        Some(chart::Point { in_flight, per_second: step.committed_per_second, p50_ms, p99_ms })
+        Some(chart::Point { step: in_flight, per_second: step.committed_per_second, p50_ms, p99_ms })
     };
     let line = |one: &OrderingResult| chart::Series {
         name: format!("{}, {} members", one.protocol, one.members),

@@ -160,7 +160,8 @@ impl fmt::Display for Shown {
         let slowest = self.drills.iter().map(|drill| drill.paid.longest_wait_ms).max().unwrap_or(0);
         write!(
             formatter,
-            "{} became final under {}, the slowest after {slowest} ms; every member votes again",
+            "{} became final under {}, the slowest after {slowest} ms; every member votes again\n\
+             `synod testnet attack --split` shows what more liars can do",
             count(payments, "payment"),
             count(self.drills.len() as u64, "attack")
         )

@@ -15,11 +15,11 @@ use super::{client, failure};
 use crate::failure::{Exit, Failure, Outcome};
 
 /// Checks that a node may lie. `force` allows an attack that the others may not survive, but never one outside a local
-/// test network.
+/// test network. Returns the committee.
 ///
 /// # Errors
 /// The reason, before anything has changed.
-pub(super) fn check(testnet: &Testnet, liar: &Endpoint, force: bool) -> Outcome<()> {
+pub(super) fn check(testnet: &Testnet, liar: &Endpoint, force: bool) -> Outcome<CommitteeView> {
     let damaged = |error: String| Failure::failed("damaged", error);
     let config = Config::read(&liar.folder.join("node.toml")).map_err(|error| damaged(error.to_string()))?;
     let genesis = home::read_genesis(&liar.folder).map_err(|error| damaged(error.to_string()))?;
@@ -37,7 +37,7 @@ pub(super) fn check(testnet: &Testnet, liar: &Endpoint, force: bool) -> Outcome<
         Some(problem) if !force => Err(Failure::new(Exit::Refused, "not_tolerated", problem).hint(
             "--force lies all the same; if the members disagree afterwards, `synod testnet reset` makes a new network",
         )),
-        _ => Ok(()),
+        _ => Ok(committee),
     }
 }
 

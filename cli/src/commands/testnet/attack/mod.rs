@@ -2,11 +2,12 @@
 //!
 //! - [`guard`]: when an attack is refused.
 //! - [`witness`]: what the others see of it. [`payments`]: whether payments still become final.
-//! - [`drill`]: the demonstration of all kinds.
+//! - [`drill`]: the demonstration of all kinds. [`split`]: the one with too many liars.
 
 mod drill;
 mod guard;
 mod payments;
+mod split;
 mod witness;
 
 use std::fmt;
@@ -39,14 +40,14 @@ const EACH: Duration = Duration::from_secs(5);
 /// `synod validator rejoin` gives it new ones. Only nodes of a local test network can lie, and only to each other.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod testnet attack 3 equivocate\n  synod testnet attack 3 silent --for 60s\n  synod testnet attack --all"
+    after_help = "Examples:\n  synod testnet attack 3 equivocate\n  synod testnet attack 3 silent --for 60s\n  synod testnet attack --all\n  synod testnet attack --split --force"
 )]
 pub(crate) struct AttackCommand {
     /// The node that lies: node3, or just 3
-    #[arg(required_unless_present = "all", conflicts_with = "all")]
+    #[arg(required_unless_present_any = ["all", "split"], conflicts_with_all = ["all", "split"])]
     node: Option<String>,
     /// How it lies
-    #[arg(required_unless_present = "all", value_parser = kinds())]
+    #[arg(required_unless_present_any = ["all", "split"], value_parser = kinds())]
     kind: Option<Attack>,
     /// How long it lies, such as 60s or 5m [default: until you stop it; with --all, 5s for each kind]
     #[arg(long = "for", value_name = "TIME", value_parser = time)]
@@ -57,6 +58,9 @@ pub(crate) struct AttackCommand {
     /// With --all: only these kinds, separated by commas
     #[arg(long, value_name = "KINDS", requires = "all", value_delimiter = ',', value_parser = kinds())]
     only: Vec<Attack>,
+    /// Show more liars than the committee tolerates: two blocks become final in one place
+    #[arg(long, conflicts_with_all = ["all", "length"])]
+    split: bool,
     /// Lie even if the committee does not tolerate it: the members may disagree for good
     #[arg(long)]
     force: bool,
@@ -72,6 +76,9 @@ pub(crate) fn kinds() -> impl TypedValueParser<Value = Attack> {
 impl AttackCommand {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         interrupt::arm();
+        if self.split {
+            return split::run(testnet, context, self.force);
+        }
         let Some((node, kind)) = self.node.as_ref().zip(self.kind) else {
             let kinds = if self.only.is_empty() { Attack::ALL.to_vec() } else { self.only };
             return drill::run(testnet, context, &kinds, self.length.unwrap_or(EACH), self.force);

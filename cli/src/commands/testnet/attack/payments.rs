@@ -57,6 +57,19 @@ pub(super) fn pay(nodes: &[&Endpoint], leader: &Endpoint, length: Duration) -> O
     })
 }
 
+/// Makes one payment through a node, from the first or the second of the paying accounts, and waits until it is final.
+///
+/// # Errors
+/// When it is not final in time.
+pub(super) fn pay_once(payer: u8, node: &Endpoint) -> Outcome<()> {
+    let payer = Payer::new(PAYERS.start + payer, node, node)?;
+    let (id, payment) = payer.sign(payer.nonce()?)?;
+    let late = || {
+        Failure::failed("too_slow", format!("a payment was not final at {} after {PATIENCE:?}", node.name))
+    };
+    payer.wait(id, &payment)?.map(drop).ok_or_else(late)
+}
+
 struct Payer {
     key: SecretKey,
     network: StatusView,

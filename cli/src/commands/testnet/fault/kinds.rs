@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use clap::{Args, value_parser};
+use clap::Args;
 
 use super::place::{offset, time};
+use super::units::{kilobits, milliseconds, percent};
 
 /// The names by which faults are healed.
 const NAMES: [&str; 12] = [
@@ -84,8 +85,8 @@ pub(crate) struct Cut {
     after_help = "Examples:\n  synod testnet fault delay 200\n  synod testnet fault delay 500 0-1 --for 30s"
 )]
 pub(crate) struct Delay {
-    /// The delay in milliseconds, at most 60000
-    #[arg(value_parser = value_parser!(u64).range(0..=60_000))]
+    /// The delay in milliseconds, or such as 0.5s; at most a minute
+    #[arg(value_parser = milliseconds)]
     pub(super) milliseconds: u64,
     #[command(flatten)]
     pub(super) places: Where,
@@ -100,7 +101,7 @@ pub(crate) struct Delay {
 #[command(after_help = "Example:\n  synod testnet fault loss 10 2")]
 pub(crate) struct Loss {
     /// How many of 100 packets are lost
-    #[arg(value_parser = value_parser!(u8).range(1..=99))]
+    #[arg(value_parser = percent::<99>)]
     pub(super) percent: u8,
     #[command(flatten)]
     pub(super) places: Where,
@@ -116,7 +117,7 @@ pub(crate) struct Loss {
 #[command(after_help = "Example:\n  synod testnet fault corrupt 1 0-1")]
 pub(crate) struct Corrupt {
     /// How many of 100 pieces of data are damaged
-    #[arg(value_parser = value_parser!(u8).range(1..=100))]
+    #[arg(value_parser = percent::<100>)]
     pub(super) percent: u8,
     #[command(flatten)]
     pub(super) places: Where,
@@ -128,8 +129,8 @@ pub(crate) struct Corrupt {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  synod testnet fault bandwidth 256 2")]
 pub(crate) struct Bandwidth {
-    /// Kilobits a second
-    #[arg(value_parser = value_parser!(u64).range(8..=10_000_000))]
+    /// Kilobits a second, or such as 2Mbit/s
+    #[arg(value_parser = kilobits)]
     pub(super) kilobits: u64,
     #[command(flatten)]
     pub(super) places: Where,
@@ -144,7 +145,7 @@ pub(crate) struct Bandwidth {
 #[command(after_help = "Example:\n  synod testnet fault duplicate 20")]
 pub(crate) struct Duplicate {
     /// How many of 100 messages arrive twice
-    #[arg(value_parser = value_parser!(u8).range(1..=100))]
+    #[arg(value_parser = percent::<100>)]
     pub(super) percent: u8,
     /// The receiving nodes [default: all]
     pub(super) nodes: Vec<String>,
@@ -159,7 +160,7 @@ pub(crate) struct Duplicate {
 #[command(after_help = "Example:\n  synod testnet fault reorder 20")]
 pub(crate) struct Reorder {
     /// How many of 100 messages arrive late
-    #[arg(value_parser = value_parser!(u8).range(1..=100))]
+    #[arg(value_parser = percent::<100>)]
     pub(super) percent: u8,
     /// The receiving nodes [default: all]
     pub(super) nodes: Vec<String>,

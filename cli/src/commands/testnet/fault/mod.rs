@@ -12,6 +12,7 @@ mod place;
 mod show;
 #[cfg(test)]
 mod tests;
+mod units;
 
 use std::io::Write;
 use std::path::Path;

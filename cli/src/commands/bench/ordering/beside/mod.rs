@@ -16,7 +16,8 @@ use clap::Args;
 use serde::Serialize;
 use synod_ledger::log::bench::Percentiles;
 
-use super::{LANES, OrderingResult, PAYLOAD, Window, chart};
+use super::{LANES, OrderingResult, PAYLOAD, Window};
+use crate::chart;
 use crate::commands::bench::Micros;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
@@ -143,7 +144,7 @@ impl BesideResult {
     pub(super) fn series(&self) -> chart::Series {
         let ms = |micros: u128| micros as f64 / 1e3;
         let point = |step: &BesideStep| chart::Point {
-            in_flight: step.in_flight,
+            step: step.in_flight,
             per_second: step.committed_per_second,
             p50_ms: ms(step.final_after.p50),
             p99_ms: ms(step.final_after.p99),

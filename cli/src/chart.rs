@@ -1,21 +1,30 @@
-//! Draws the table as a picture: payloads per second, and times, by the number in flight.
+//! Draws measurements of several orderings as a picture: how much becomes final per second, and how long that takes, at
+//! each step of the load.
 //!
 //! The SVG has two panels with logarithmic scales and a colour for each ordering. It adapts to light and dark pages.
 
 use std::fmt::Write as _;
 
+/// The words in a picture.
+pub(crate) struct Words {
+    /// The things that become final: "payloads".
+    pub(crate) things: &'static str,
+    /// The numbers below the panels: "payloads in flight".
+    pub(crate) steps: &'static str,
+}
+
 /// One ordering.
-pub(super) struct Series {
-    pub(super) name: String,
-    pub(super) points: Vec<Point>,
+pub(crate) struct Series {
+    pub(crate) name: String,
+    pub(crate) points: Vec<Point>,
 }
 
 /// One step.
-pub(super) struct Point {
-    pub(super) in_flight: u32,
-    pub(super) per_second: f64,
-    pub(super) p50_ms: f64,
-    pub(super) p99_ms: f64,
+pub(crate) struct Point {
+    pub(crate) step: u32,
+    pub(crate) per_second: f64,
+    pub(crate) p50_ms: f64,
+    pub(crate) p99_ms: f64,
 }
 
 /// Colours that colour-blind readers can distinguish, too, on light and on dark pages.
@@ -31,14 +40,14 @@ const PANEL: f64 = 360.0;
 /// One panel's scales.
 struct Panel {
     left: f64,
-    in_flight: Vec<u32>,
+    steps: Vec<u32>,
     /// Powers of ten at the bottom and the top.
     low: i32,
     high: i32,
 }
 
 /// Draws the picture.
-pub(super) fn draw(series: &[Series]) -> String {
+pub(crate) fn draw(series: &[Series], words: &Words) -> String {
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" font-family=\"sans-serif\" font-size=\"13\">\n\
          <style>text{{fill:#222}}.axis{{stroke:#222;fill:none}}.grid{{stroke:#8884;fill:none}}\
@@ -47,12 +56,13 @@ pub(super) fn draw(series: &[Series]) -> String {
     let rates = |point: &Point| vec![point.per_second];
     let times = |point: &Point| vec![point.p50_ms, point.p99_ms];
     let panel = Panel::new(LEFT[0], series, rates);
-    panel.frame(&mut svg, "Final payloads per second", "payloads/s");
+    let Words { things, steps } = words;
+    panel.frame(&mut svg, &format!("Final {things} per second"), &format!("{things}/s"), steps);
     for (one, colour) in series.iter().zip(COLOURS.iter().cycle()) {
         panel.line(&mut svg, one, colour, "", |point| point.per_second);
     }
     let panel = Panel::new(LEFT[1], series, times);
-    panel.frame(&mut svg, "Time until final (solid: p50, dashed: p99)", "milliseconds");
+    panel.frame(&mut svg, "Time until final (solid: p50, dashed: p99)", "milliseconds", steps);
     for (one, colour) in series.iter().zip(COLOURS.iter().cycle()) {
         panel.line(&mut svg, one, colour, "", |point| point.p50_ms);
         panel.line(&mut svg, one, colour, " stroke-dasharray=\"5 4\"", |point| point.p99_ms);
@@ -77,20 +87,20 @@ fn legend(svg: &mut String, series: &[Series]) {
 impl Panel {
     fn new(left: f64, series: &[Series], values: impl Fn(&Point) -> Vec<f64>) -> Self {
         let points = || series.iter().flat_map(|one| &one.points);
-        let mut in_flight: Vec<u32> = points().map(|point| point.in_flight).collect();
-        in_flight.sort_unstable();
-        in_flight.dedup();
+        let mut steps: Vec<u32> = points().map(|point| point.step).collect();
+        steps.sort_unstable();
+        steps.dedup();
         let shown = points().flat_map(values).filter(|value| *value > 0.0);
         let (least, most) = shown
             .fold((f64::MAX, f64::MIN_POSITIVE), |(least, most), value| (least.min(value), most.max(value)));
         let low = least.min(most).log10().floor() as i32;
-        Self { left, in_flight, low, high: (most.log10().ceil() as i32).max(low + 1) }
+        Self { left, steps, low, high: (most.log10().ceil() as i32).max(low + 1) }
     }
 
     /// Steps are at equal distances, whatever their numbers.
-    fn x(&self, in_flight: u32) -> f64 {
-        let at = self.in_flight.iter().position(|one| *one == in_flight).unwrap_or_default();
-        self.left + PANEL * (at as f64 + 0.5) / self.in_flight.len().max(1) as f64
+    fn x(&self, step: u32) -> f64 {
+        let at = self.steps.iter().position(|one| *one == step).unwrap_or_default();
+        self.left + PANEL * (at as f64 + 0.5) / self.steps.len().max(1) as f64
     }
 
     fn y(&self, value: f64) -> f64 {
@@ -98,7 +108,7 @@ impl Panel {
         BOTTOM - (BOTTOM - TOP) * share.clamp(0.0, 1.0)
     }
 
-    fn frame(&self, svg: &mut String, title: &str, unit: &str) {
+    fn frame(&self, svg: &mut String, title: &str, unit: &str, steps: &str) {
         let (left, right, middle) = (self.left, self.left + PANEL, self.left + PANEL / 2.0);
         let _ = writeln!(
             svg,
@@ -114,7 +124,7 @@ impl Panel {
                 y + 4.0
             );
         }
-        for number in &self.in_flight {
+        for number in &self.steps {
             let x = self.x(*number);
             let _ = writeln!(
                 svg,
@@ -125,7 +135,7 @@ impl Panel {
         let _ = writeln!(
             svg,
             "<path class=\"axis\" d=\"M{left} {TOP}V{BOTTOM}H{right}\"/>\
-             <text x=\"{middle}\" y=\"{}\" text-anchor=\"middle\">payloads in flight</text>\
+             <text x=\"{middle}\" y=\"{}\" text-anchor=\"middle\">{steps}</text>\
              <text x=\"{}\" y=\"{}\" text-anchor=\"start\">{unit}</text>",
             BOTTOM + 38.0,
             left - 60.0,
@@ -138,7 +148,7 @@ impl Panel {
             .points
             .iter()
             .filter(|point| value(point) > 0.0)
-            .map(|point| (self.x(point.in_flight), self.y(value(point))))
+            .map(|point| (self.x(point.step), self.y(value(point))))
             .collect();
         let path: Vec<String> = known.iter().map(|(x, y)| format!("{x:.1},{y:.1}")).collect();
         let _ = writeln!(
@@ -157,8 +167,8 @@ impl Panel {
 mod tests {
     use super::*;
 
-    fn point(in_flight: u32, per_second: f64) -> Point {
-        Point { in_flight, per_second, p50_ms: 1.0, p99_ms: 10.0 }
+    fn point(step: u32, per_second: f64) -> Point {
+        Point { step, per_second, p50_ms: 1.0, p99_ms: 10.0 }
     }
 
     #[test]
@@ -169,7 +179,7 @@ mod tests {
         assert_eq!((panel.low, panel.high), (2, 5));
         assert!(panel.y(90_000.0) < panel.y(900.0), "upwards is less");
         assert!(panel.x(1) < panel.x(64) && panel.x(64) < panel.x(256));
-        let svg = draw(&series);
+        let svg = draw(&series, &Words { things: "payloads", steps: "payloads in flight" });
         assert_eq!(svg.matches("<polyline").count(), 3, "{svg}");
         assert_eq!(svg.matches("<circle").count(), 2 + 3 + 3, "{svg}");
         assert!(svg.contains("pbft, 4 members") && svg.contains("payloads in flight"), "{svg}");

@@ -1,0 +1,173 @@
+//! `synod bench attacks`: measures payments under load while the first leader lies.
+//!
+//! Each kind of attack gets a new network of four members, after one run in which nobody lies. The load goes to the
+//! honest members.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use serde::Serialize;
+use serde_json::json;
+use synod_ledger::log::bench::Percentiles;
+use synod_node::attack::Attack;
+use synod_node::rpc::types::StatusView;
+use synod_testnet::process;
+use synod_testnet::soak::leads;
+use synod_types::genesis::Ordering;
+
+use super::load::connection::Connection;
+use super::load::network::Network;
+use super::load::payers::{Payers, Terms};
+use super::load::step::{agree, sleep_until, tip};
+use super::load::window::{self, Timed};
+use super::{Figures, Micros, Scratch};
+use crate::commands::testnet::{failure, kinds};
+use crate::failure::{Failure, Outcome};
+use crate::progress::Progress;
+
+/// The others replace a lying leader within this time, if they do.
+const FIRST_CHANGE: Duration = Duration::from_secs(3);
+
+/// Measure payments under load while the leader lies, in each way in turn
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod bench attacks\n  synod bench attacks --protocol bpcon --only censor,slow --for 60"
+)]
+pub(crate) struct Attacks {
+    /// The ordering
+    #[arg(long, default_value = "pbft", value_parser = ["pbft", "bpcon"])]
+    protocol: String,
+    /// Only these kinds, separated by commas
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = kinds())]
+    only: Vec<Attack>,
+    /// Number of transfers in flight
+    #[arg(long, default_value_t = 1_024, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    in_flight: u32,
+    /// Seconds for each kind
+    #[arg(long = "for", default_value_t = 10, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+    /// Folder for the network's files [default: a temporary one]
+    #[arg(long, value_name = "FOLDER")]
+    folder: Option<PathBuf>,
+}
+
+#[derive(Serialize)]
+struct AttacksResult<'a> {
+    ordering: &'a str,
+    in_flight: u32,
+    seconds: u64,
+    runs: Vec<Run>,
+}
+
+/// One kind of attack.
+#[derive(Serialize)]
+struct Run {
+    kind: &'static str,
+    /// Final transfers per second, over the whole time.
+    per_second: f64,
+    /// Microseconds until a transfer was final, without the first 3 s (in short runs, the first half).
+    final_after: Micros,
+    /// The longest wait of all transfers.
+    longest_ms: u128,
+    lost: usize,
+    leader_changes: u64,
+    /// The highest memory use of an honest member.
+    memory_bytes: u64,
+}
+
+impl Attacks {
+    /// Runs the measurement.
+    ///
+    /// # Errors
+    /// When a network does not start, or the honest members disagree.
+    pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
+        let scratch = Scratch::new(self.folder.clone())?;
+        let kinds = if self.only.is_empty() { &Attack::ALL[..] } else { &self.only };
+        let mut runs = Vec::new();
+        for attack in std::iter::once(None).chain(kinds.iter().copied().map(Some)) {
+            progress.say(attack.map_or("nobody lies", Attack::name));
+            runs.push(self.run(attack, &scratch.path)?);
+        }
+        let lines: Vec<String> = runs.iter().map(|run| run.line(&runs[0])).collect();
+        let text = format!(
+            "attack        final/s  share  p50 ms  p99 ms  longest ms  lost  new leaders  memory MB\n{}\n\
+             4 members under {}, {} transfers in flight, {} s each; p50 and p99 leave out the first change of leader",
+            lines.join("\n"),
+            self.protocol,
+            self.in_flight,
+            self.seconds
+        );
+        let result = AttacksResult {
+            ordering: &self.protocol,
+            in_flight: self.in_flight,
+            seconds: self.seconds,
+            runs,
+        };
+        Ok(Figures::new(&result, text))
+    }
+
+    fn run(&self, attack: Option<Attack>, folder: &Path) -> Outcome<Run> {
+        let ordering = Ordering::from_name(&self.protocol).expect("the parser accepts no other name");
+        let network = Network::start(folder, ordering, None, true)?;
+        let (testnet, nodes) = network.own().expect("it was started here");
+        let mut connection = Connection::open(&network.nodes[0])?;
+        let terms = Terms::of(&connection.call("synod_status", json!([]))?, &mut connection)?;
+        let payers = Payers::funded(self.in_flight, &terms, &network)?;
+        let (first_term, leader) = leadership(&mut connection)?;
+        let (mut nodes, mut urls) = (nodes.to_vec(), network.nodes.clone());
+        let (liar, _) = (nodes.remove(leader), urls.remove(leader));
+        if let Some(attack) = attack {
+            testnet.attack(&liar.name, attack).map_err(failure)?;
+        }
+        // Lies about old blocks need a member that lacks them.
+        let absent = nodes.last().filter(|_| attack == Some(Attack::LyingSync));
+        let loaded = &urls[..urls.len() - usize::from(absent.is_some())];
+        let (begun, length) = (Instant::now(), Duration::from_secs(self.seconds));
+        let timed: Vec<Timed> = std::thread::scope(|scope| {
+            let (terms, shares) = (&terms, payers.keys.chunks(payers.keys.len().div_ceil(loaded.len())));
+            let keep = |(url, share)| scope.spawn(move || window::keep(url, share, terms, begun + length));
+            let windows: Vec<_> = loaded.iter().zip(shares).map(keep).collect();
+            if let Some(absent) = absent {
+                testnet.stop(&absent.name, false).map_err(failure)?;
+                sleep_until(begun + length / 4)?;
+                testnet.start(&absent.name).map_err(failure)?;
+            }
+            let all = windows.into_iter().map(|window| window.join().expect("a load does not panic"));
+            all.collect::<Outcome<Vec<_>>>().map(|all| all.into_iter().flatten().collect())
+        })?;
+        let mut connection = Connection::open(&urls[0])?;
+        agree(&Network::running(urls), tip(&mut connection)?)?;
+        let wait = |one: &Timed| Some(one.settled?.saturating_duration_since(one.submitted));
+        let later = timed.iter().filter(|one| one.submitted >= begun + FIRST_CHANGE.min(length / 2));
+        let in_time = timed.iter().filter(|one| one.settled.is_some_and(|at| at <= begun + length));
+        let memory = nodes.iter().filter_map(process::running_pid).filter_map(process::peak_memory);
+        Ok(Run {
+            kind: attack.map_or("none", Attack::name),
+            per_second: in_time.count() as f64 / length.as_secs_f64(),
+            final_after: Percentiles::of(later.filter_map(wait).collect()).into(),
+            longest_ms: timed.iter().filter_map(wait).max().unwrap_or_default().as_millis(),
+            lost: timed.iter().filter(|one| one.settled.is_none()).count(),
+            leader_changes: leadership(&mut connection)?.0.saturating_sub(first_term),
+            memory_bytes: memory.max().unwrap_or(0),
+        })
+    }
+}
+
+/// A node's view or ballot, and the member that leads it.
+fn leadership(connection: &mut Connection) -> Outcome<(u64, usize)> {
+    let status: StatusView = connection.call("synod_status", json!([]))?;
+    let (term, leader) = leads(&status.facts).ok_or_else(|| Failure::failed("bench", "no member leads"))?;
+    Ok((term, leader as usize))
+}
+
+impl Run {
+    fn line(&self, honest: &Self) -> String {
+        let Self { kind, per_second, final_after, longest_ms, lost, leader_changes, memory_bytes } = self;
+        let share = 100.0 * per_second / honest.per_second.max(1.0);
+        let (p50, p99, memory) = (final_after.p50 / 1_000, final_after.p99 / 1_000, memory_bytes / 1_000_000);
+        format!(
+            "{kind:<13}{per_second:>8.0}{share:>5.0} %{p50:>8}{p99:>8}{longest_ms:>12}{lost:>6}{leader_changes:>13}{memory:>11}"
+        )
+    }
+}

@@ -1,0 +1,178 @@
+//! `synod bench ethereum`: measures the methods of Ethereum's tools at one node that orders alone.
+//!
+//! Signed transfers arrive by `eth_sendRawTransaction` in batches of 100, as fast as the node accepts them. Meanwhile
+//! another client calls a token and searches its events.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use alloy_primitives::hex;
+use clap::Args;
+use serde::Serialize;
+use serde_json::{Value, json};
+use synod_ledger::log::bench::Percentiles;
+use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
+use synod_types::genesis::Ordering;
+use synod_types::hash::sha256;
+use synod_types::{Address, Bytes, Gas, U256};
+use synod_vm::bench::{token_data, transfer_data};
+
+use super::load::connection::Connection;
+use super::load::lane::{self, Item};
+use super::load::network::Network;
+use super::load::payers::{Terms, fund, nonce};
+use super::load::step::{PATIENCE, sleep_until};
+use super::{DiskSync, Figures, Micros, Scratch};
+use crate::failure::{Failure, Outcome};
+use crate::progress::Progress;
+
+const SEND: &str = "eth_sendRawTransaction";
+/// The number of connections that submit.
+const LANES: usize = 8;
+/// The transfers of each sender, and the events that a search finds. A pool takes 64 from one sender.
+const EACH: u64 = 50;
+/// The time between two reads.
+const PAUSE: Duration = Duration::from_millis(10);
+
+/// Measure how many of Ethereum's transactions one node accepts per second, and its reads meanwhile
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  synod bench ethereum --senders 4000")]
+pub(crate) struct EthereumBench {
+    /// Number of accounts that pay, 50 times each
+    #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..=20_000))]
+    senders: u32,
+    /// Folder for the node's files [default: a temporary one]
+    #[arg(long, value_name = "FOLDER")]
+    folder: Option<PathBuf>,
+}
+
+#[derive(Serialize)]
+struct EthereumResult {
+    /// All of them were found executed afterwards.
+    transfers: u64,
+    accepted_per_second: f64,
+    /// Microseconds of an `eth_call` under that load.
+    call: Micros,
+    /// Microseconds of an `eth_getLogs` over the whole chain under that load.
+    logs: Micros,
+    disk: DiskSync,
+}
+
+impl EthereumBench {
+    /// Runs the measurement.
+    ///
+    /// # Errors
+    /// When the node does not start, or does not execute all transfers.
+    pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
+        let scratch = Scratch::new(self.folder)?;
+        let disk = DiskSync::measure(&scratch)?;
+        let network = Network::start(&scratch.path, Ordering::Paxos, Some(1), true)?;
+        let url = &network.nodes[0];
+        let mut connection = Connection::open(url)?;
+        let terms = Terms::of(&connection.call("synod_status", json!([]))?, &mut connection)?;
+        progress.say("funding the accounts, and signing their transfers");
+        let key = |number: u32| {
+            EthereumKey::from_bytes(&sha256(&[b"synod/bench/ethereum/v1", &number.to_be_bytes()]).0)
+        };
+        let keys: Vec<EthereumKey> = (0..=self.senders).filter_map(key).collect();
+        fund(&keys.iter().map(EthereumKey::address).collect::<Vec<_>>(), &terms, &network)?;
+        let (owner, senders) = (&keys[0], &keys[1..]);
+        let reads = deploy(owner, &terms, &mut connection)?;
+        let sign = |keys: &[EthereumKey]| -> Vec<Item> {
+            let turns = (0..EACH).flat_map(|nonce| keys.iter().map(move |key| (key, nonce)));
+            turns
+                .map(|(key, nonce)| signed(key, nonce, Some(owner.address()), Bytes::new(), &terms))
+                .collect()
+        };
+        let lanes: Vec<Vec<Item>> = senders.chunks(senders.len().div_ceil(LANES)).map(sign).collect();
+
+        progress.say("submitting");
+        let (begun, mut times) = (Instant::now(), [Vec::new(), Vec::new()]);
+        std::thread::scope(|scope| {
+            let submit = |items| {
+                scope.spawn(move || {
+                    lane::submit(&mut Connection::open(url)?, SEND, items, begun, begun + 20 * PATIENCE)
+                })
+            };
+            let sending: Vec<_> = lanes.iter().map(Vec::as_slice).map(submit).collect();
+            while times[0].is_empty() || !sending.iter().all(|lane| lane.is_finished()) {
+                for ((method, parameters), times) in reads.iter().zip(&mut times) {
+                    // The load may have used up the rate that the node allows this address.
+                    times.push(until(method, || {
+                        Ok(connection.call::<Value>(method, parameters.clone()).is_ok())
+                    })?);
+                    sleep_until(Instant::now() + PAUSE)?;
+                }
+            }
+            sending.into_iter().try_for_each(|lane| lane.join().expect("a lane does not panic").map(drop))
+        })?;
+        let transfers = senders.len() as u64 * EACH;
+        let accepted_per_second = transfers as f64 / begun.elapsed().as_secs_f64();
+        for key in senders {
+            until("the transfers", || {
+                Ok(nonce(&mut connection, key.address()).is_ok_and(|next| next == EACH))
+            })?;
+        }
+        let [call, logs] = times.map(|times| Micros::from(Percentiles::of(times)));
+        let ms = |times: &Micros| {
+            format!("p50 {:.1} ms, p99 {:.1} ms", times.p50 as f64 / 1e3, times.p99 as f64 / 1e3)
+        };
+        let text = format!(
+            "{SEND}  {accepted_per_second:.0} accepted per second, in batches of 100; all {transfers} were executed\n\
+             eth_call                {} meanwhile\n\
+             eth_getLogs             {} meanwhile, for {EACH} events in the whole chain\n\
+             one node, synced; {disk}",
+            ms(&call),
+            ms(&logs)
+        );
+        Ok(Figures::new(&EthereumResult { transfers, accepted_per_second, call, logs, disk }, text))
+    }
+}
+
+/// Creates a token with some events. Returns the two reads of it: their methods and parameters.
+fn deploy(
+    owner: &EthereumKey,
+    terms: &Terms,
+    connection: &mut Connection,
+) -> Outcome<[(&'static str, Value); 2]> {
+    let (from, data) = (owner.address(), transfer_data(Address::repeat_byte(1), 1));
+    let token = synod_vm::create_address(&from, 0);
+    let mut items = vec![signed(owner, 0, None, token_data(1_000), terms)];
+    items.extend((1..EACH).map(|nonce| signed(owner, nonce, Some(token), data.clone(), terms)));
+    lane::submit(connection, SEND, &items, Instant::now(), Instant::now() + PATIENCE)?;
+    let search = json!([{ "address": token, "fromBlock": "earliest" }]);
+    until("the token's events", || {
+        Ok(connection.call::<Vec<Value>>("eth_getLogs", search.clone())?.len() == items.len())
+    })?;
+    Ok([("eth_call", json!([{ "from": from, "to": token, "data": data }])), ("eth_getLogs", search)])
+}
+
+/// A payment of 1 wei, or with `data` a contract's creation or call.
+fn signed(key: &EthereumKey, nonce: u64, to: Option<Address>, data: Bytes, terms: &Terms) -> Item {
+    let (gas, value) = if data.is_empty() { (21_000, U256::ONE) } else { (2_000_000, U256::ZERO) };
+    let request = EthereumRequest {
+        kind: EthereumKind::DynamicFee,
+        chain_id: Some(terms.chain_id),
+        nonce,
+        max_tip: terms.max_tip,
+        max_fee: terms.max_fee,
+        gas_limit: Gas(gas),
+        to,
+        value,
+        data,
+        access_list: Vec::new(),
+    };
+    Item { due: Duration::ZERO, number: 0, hex: hex::encode(request.sign(key).raw()).into_bytes().into() }
+}
+
+/// How long it takes until something holds.
+fn until(what: &str, mut holds: impl FnMut() -> Outcome<bool>) -> Outcome<Duration> {
+    let begun = Instant::now();
+    while !holds()? {
+        if begun.elapsed() > PATIENCE {
+            return Err(Failure::failed("bench", format!("waited {PATIENCE:?} for {what}")));
+        }
+        sleep_until(Instant::now() + PAUSE)?;
+    }
+    Ok(begun.elapsed())
+}

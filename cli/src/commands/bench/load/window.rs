@@ -1,0 +1,68 @@
+//! Keeps one transfer of each account in flight at one node: the next follows when the last one is final there.
+
+use std::collections::HashMap;
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+use synod_types::{Address, SecretKey, TransactionId, U256};
+
+use super::connection::Connection;
+use super::follower::Follower;
+use super::lane;
+use super::network::go_on;
+use super::payers::{Terms, item};
+use super::step::{Block, PATIENCE, tip};
+use crate::client::http::Url;
+use crate::failure::Outcome;
+
+/// How often to look for a final block.
+const GLANCE: Duration = Duration::from_millis(2);
+
+/// One transfer.
+pub(crate) struct Timed {
+    pub(crate) submitted: Instant,
+    /// When it was found in a final block; `None` if it is lost.
+    pub(crate) settled: Option<Instant>,
+}
+
+/// Lets new accounts pay each other until `end`, and waits for their last transfers.
+///
+/// # Errors
+/// When the node does not answer, or refuses a transfer for good.
+pub(crate) fn keep(
+    url: &Url,
+    payers: &[(SecretKey, Address)],
+    terms: &Terms,
+    end: Instant,
+) -> Outcome<Vec<Timed>> {
+    let (follower, mut connection) = (Follower::start(url)?, Connection::open(url)?);
+    let (mut height, give_up) = (tip(&mut connection)?, end + PATIENCE);
+    // Accounts without a transfer in flight, with their next nonces.
+    let mut free: Vec<(usize, u64)> = (0..payers.len()).map(|payer| (payer, 0)).collect();
+    let mut in_flight: HashMap<TransactionId, (usize, u64, Instant)> = HashMap::new();
+    let mut timed = Vec::new();
+    loop {
+        let (now, mut items) = (Instant::now(), Vec::new());
+        for (payer, nonce) in free.drain(..).filter(|_| now < end) {
+            let to = payers[(payer + 1) % payers.len()].1;
+            let (id, transfer) = terms.transfer(&payers[payer].0, nonce, to, U256::ONE);
+            in_flight.insert(id, (payer, nonce, now));
+            items.push(item(&transfer, Duration::ZERO, 0));
+        }
+        lane::submit(&mut connection, "synod_submit", &items, now, give_up)?;
+        if in_flight.is_empty() || now > give_up {
+            timed.extend(in_flight.into_values().map(|(.., submitted)| Timed { submitted, settled: None }));
+            return Ok(timed);
+        }
+        go_on()?;
+        std::thread::sleep(GLANCE);
+        while let Some(newest) = follower.newest().filter(|newest| newest.height > height) {
+            height += 1;
+            let block: Block = connection.call("synod_block", json!([height, false]))?;
+            for (payer, nonce, submitted) in block.transactions.iter().filter_map(|id| in_flight.remove(id)) {
+                timed.push(Timed { submitted, settled: Some(newest.at) });
+                free.push((payer, nonce + 1));
+            }
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! `synod testnet attack --split`: with more liars than the committee tolerates, two blocks become final in one place.
+//!
+//! The honest members form two sides, and each side is a quorum together with the liars. The liars decide a payment
+//! with the first side. Then they go back to their earlier disks, and decide another one with the second side. A side
+//! is stopped while it is not its turn; a slow network would do the same.
+
+use std::fmt;
+
+use serde::Serialize;
+use synod_node::driver::void_votes;
+use synod_node::rpc::types::{BlockReference, CertificateView};
+use synod_testnet::folder::Endpoint;
+use synod_testnet::network::Testnet;
+use synod_types::{BlockHash, Bytes, Height};
+
+use super::super::snapshot::{beside, scope};
+use super::payments::pay_once;
+use super::{client, failure, guard, is_voting};
+use crate::client::Settle;
+use crate::context::Context;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::output::count;
+
+/// Saves the network, splits its chain, and leaves all nodes stopped.
+///
+/// # Errors
+/// Without `force`, and unless all members run and vote.
+pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<()> {
+    let committee = guard::check(testnet, &testnet.find("0").map_err(failure)?, true)?;
+    let members = committee.members.iter().map(|member| voter(testnet, &member.name));
+    let members: Vec<Endpoint> = members.collect::<Outcome<_>>()?;
+    // Two quorums share this many members.
+    let (liars, honest) = members.split_at(2 * committee.quorum as usize - members.len());
+    if honest.is_empty() {
+        let message = "every decision of this committee needs all members, so it has no two sides";
+        return Err(Failure::new(Exit::Refused, "no_attack", message));
+    }
+    if !force {
+        let liars = count(liars.len() as u64, "liar");
+        let message = format!("{liars} among {} members will break this chain", members.len());
+        return Err(Failure::new(Exit::Refused, "not_tolerated", message)
+            .hint("--force does it, after it has saved the network in a snapshot"));
+    }
+    let progress = context.output.progress("saving the network");
+    let (snapshot, tip) = save(testnet, context)?;
+    progress.say("deciding one block with each side");
+    let (height, (one, other)) = (Height(tip + 1), honest.split_at(honest.len() / 2));
+    let decide = |payer: u8, side: &[Endpoint]| {
+        testnet.down(false).map_err(failure)?;
+        for node in liars.iter().chain(side) {
+            testnet.make_forget(&node.name, &snapshot).map_err(failure)?;
+            testnet.start(&node.name).map_err(failure)?;
+        }
+        pay_once(payer, &side[0])?;
+        let certificate = client(&side[0])?.certificate(Some(BlockReference::Height(height))).settle()?;
+        Ok::<_, Failure>(Final::new(&side[0], certificate, &members))
+    };
+    let blocks = decide(0, one).and_then(|first| Ok([first, decide(1, other)?]));
+    testnet.down(false).map_err(failure)?;
+    for liar in liars {
+        void_votes(&liar.folder).map_err(|error| Failure::failed("file", error.to_string()))?;
+    }
+    let way_back = format!("`synod testnet restore {snapshot}` goes back to the chain before the attack");
+    let blocks = blocks.map_err(|failure| failure.hint(way_back.clone()))?;
+    if blocks[0].block_hash == blocks[1].block_hash {
+        let message = "both sides decided a payment that was in flight before; try again on an idle chain";
+        return Err(Failure::failed("still_agree", message).hint(way_back));
+    }
+    let liars = blocks[0].signers.iter().filter(|name| blocks[1].signers.contains(name)).cloned().collect();
+    drop(progress);
+    context.output.result(&Split { height, blocks, liars, snapshot });
+    Ok(())
+}
+
+/// The node of a member that runs, votes and may lie.
+fn voter(testnet: &Testnet, name: &str) -> Outcome<Endpoint> {
+    let node = testnet.find(name).map_err(failure)?;
+    guard::check(testnet, &node, true)?;
+    if is_voting(&client(&node)?.status().settle()?.facts) && !synod_node::driver::has_lied(&node.folder) {
+        return Ok(node);
+    }
+    Err(Failure::new(
+        Exit::Refused,
+        "no_vote",
+        format!("{name} has lied or has no vote, and this needs all members"),
+    )
+    .hint(format!("give it a vote with `synod validator rejoin {name}`")))
+}
+
+/// Saves the network under a name that is free. Returns the name, and the tip's height.
+fn save(testnet: &Testnet, context: &Context) -> Outcome<(String, u64)> {
+    let taken: Vec<String> =
+        testnet.snapshots().map_err(failure)?.into_iter().flatten().map(|one| one.name).collect();
+    let mut names = (1..=taken.len() + 1).map(|number| format!("before-split-{number}"));
+    let name = names.find(|name| !taken.contains(name)).expect("there is one name more than snapshots");
+    let saved = testnet.save(&name, &scope(&beside(testnet, context)?)).map_err(failure)?;
+    Ok((name, saved.height.unwrap_or(0)))
+}
+
+/// Two final blocks in one place.
+#[derive(Serialize)]
+struct Split {
+    height: Height,
+    blocks: [Final; 2],
+    /// The members that signed both.
+    liars: Vec<String>,
+    /// The snapshot of the network before the attack.
+    snapshot: String,
+}
+
+/// A block that is final at an honest node.
+#[derive(Serialize)]
+struct Final {
+    node: String,
+    block_hash: BlockHash,
+    signers: Vec<String>,
+    /// The certificate's canonical bytes, which anybody can check.
+    certificate: Bytes,
+}
+
+impl Final {
+    fn new(node: &Endpoint, view: CertificateView, members: &[Endpoint]) -> Self {
+        let signers = view.signers.iter().filter_map(|index| members.get(usize::from(*index)));
+        let signers = signers.map(|member| member.name.clone()).collect();
+        Self { node: node.name.clone(), block_hash: view.block_hash, signers, certificate: view.certificate }
+    }
+}
+
+impl fmt::Display for Split {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { height, blocks, liars, snapshot } = self;
+        writeln!(formatter, "two different blocks are final at height {height}:")?;
+        for Final { node, block_hash, signers, .. } in blocks {
+            writeln!(formatter, "  at {node}  {block_hash}, certified by {}", signers.join(", "))?;
+        }
+        writeln!(
+            formatter,
+            "{} signed both; the chain is broken, and all nodes are stopped",
+            liars.join(" and ")
+        )?;
+        writeln!(formatter, "  check it     synod chain audit {} {}", blocks[0].node, blocks[1].node)?;
+        write!(formatter, "  go back      synod testnet restore {snapshot}")
+    }
+}

@@ -1,0 +1,49 @@
+//! Reads the strength of a fault, with its unit or without.
+
+use std::ops::RangeInclusive;
+
+/// A delay: 200, 200ms or 0.2s.
+pub(super) fn milliseconds(text: &str) -> Result<u64, &'static str> {
+    number(text, &[("ms", 1.0), ("s", 1e3)], 0..=60_000)
+        .ok_or("write a delay such as 200ms or 0.5s, at most 60s")
+}
+
+/// A share: 10 or 10%.
+pub(super) fn percent<const MOST: u8>(text: &str) -> Result<u8, String> {
+    let share = number(text, &[("%", 1.0)], 1..=MOST.into()).and_then(|share| share.try_into().ok());
+    share.ok_or_else(|| format!("write a whole number from 1 to {MOST}, such as 10%"))
+}
+
+/// A bandwidth: 256, 256kbit/s or 2Mbit/s.
+pub(super) fn kilobits(text: &str) -> Result<u64, &'static str> {
+    let units =
+        [("kbit", 1.0), ("kbit/s", 1.0), ("kbps", 1.0), ("mbit", 1e3), ("mbit/s", 1e3), ("mbps", 1e3)];
+    // A capital B means bytes.
+    let bits = number(text, &units, 8..=10_000_000).filter(|_| !text.contains("Bps"));
+    bits.ok_or("write a bandwidth such as 256kbit/s or 2Mbit/s, from 8 kbit/s to 10000 Mbit/s")
+}
+
+/// A whole number of the smallest unit. Without a unit it has no point, because 1.000 may mean a thousand.
+fn number(text: &str, units: &[(&str, f64)], range: RangeInclusive<u64>) -> Option<u64> {
+    let text = text.trim().to_lowercase();
+    let with_unit = |(unit, factor): &(&str, f64)| {
+        let value = text.strip_suffix(unit)?.trim_end().parse::<f64>().ok()? * factor;
+        (value >= 0.0 && (value - value.round()).abs() < 1e-6).then(|| value.round() as u64)
+    };
+    text.parse().ok().or_else(|| units.iter().find_map(with_unit)).filter(|value| range.contains(value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_strength_is_read_with_its_unit_or_refused() {
+        assert_eq!(["200", "200ms", "0.2s", " 200 MS"].map(milliseconds), [Ok(200); 4]);
+        assert!(["0.2", "61s", "-1ms", "2m", "nans", ""].iter().all(|text| milliseconds(text).is_err()));
+        assert!(["10", "10%", "10 %"].iter().all(|text| percent::<99>(text) == Ok(10)));
+        assert!(["0", "100%", "0.1", "1.5%"].iter().all(|text| percent::<99>(text).is_err()));
+        assert_eq!(["1500", "1500kbit/s", "1.5Mbps"].map(kilobits), [Ok(1_500); 3]);
+        assert!(["256kB/s", "1MBps", "7"].iter().all(|text| kilobits(text).is_err()));
+    }
+}
