@@ -77,7 +77,10 @@ fn one_file_names_sled_and_one_folder_names_libp2p() {
 #[test]
 fn every_package_can_be_published() {
     let manifest = std::fs::read_to_string(root().join("Cargo.toml")).unwrap();
-    let own = manifest.lines().filter(|line| line.starts_with("synod-")).collect::<Vec<_>>();
+    let own = manifest
+        .lines()
+        .filter(|line| line.starts_with("synod-") && line.contains("path ="))
+        .collect::<Vec<_>>();
     assert_eq!(own.len(), 6);
     // `cargo package` refuses a dependency that has a path and no version.
     let version = format!("version = \"{}\"", env!("CARGO_PKG_VERSION"));
