@@ -46,6 +46,10 @@ impl EPaxos {
         if !self.open.contains_key(&id) {
             let recover_at = self.patience(id.at.member, cx);
             self.open.insert(id, Instance::new(State::default(), recover_at, cx.now()));
+            if self.is_gone(id.at.member, cx.now()) {
+                // Its commit will not come by itself, but another member may have it.
+                self.common.repeats.hurry(cx.now());
+            }
         }
         true
     }

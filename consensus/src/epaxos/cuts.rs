@@ -123,6 +123,8 @@ impl EPaxos {
             self.apply(cut, cx);
         } else if self.ahead.as_ref().is_none_or(|ahead| ahead.last() < cut.last()) {
             self.ahead = Some(cut);
+            // The next repetition asks for the cuts below it.
+            self.common.repeats.hurry(cx.now());
         }
     }
 

@@ -49,7 +49,8 @@
 //!
 //! Each member proposes the transactions of its own clients at once, and those of other nodes' clients only
 //! after a while ([`Pickup`]). The lowest connected member waits less, because many nodes follow without a
-//! vote, and somebody must propose what their clients submit.
+//! vote, and somebody must propose what their clients submit. Just after a connection broke it does not wait at
+//! all: the transactions of a dead member's clients would hold up their senders' later ones.
 //!
 //! A node without a vote takes no part in instances. It follows the certificates, and fetches the blocks.
 //!
@@ -84,7 +85,7 @@ pub use messages::{Ballot, MESSAGE_LIMIT, Message, Record};
 pub use quorums::{Quorums, SIZES};
 pub use vector::{Vector, Vertex};
 
-use self::messages::{Cut, Id, State};
+use self::messages::{Cut, Id, Phase, State};
 use self::status::Figures;
 use crate::committee::{Common, Footprint, MemberIndex, Pickup};
 use crate::effects::Context;
@@ -112,6 +113,12 @@ struct Instance {
 impl Instance {
     fn new(state: State, recover_at: Time, since: Time) -> Self {
         Self { state, touched: Touched::Nothing, lead: None, seen: Ballot::default(), recover_at, since }
+    }
+
+    /// When this member takes the instance over; `None` if it is committed, or waits for this member's votes.
+    fn due(&self) -> Option<Time> {
+        let is_led = matches!(self.lead, Some(Lead::PreAccepting { .. } | Lead::Accepting { .. }));
+        (self.state.phase != Phase::Committed && !is_led).then_some(self.recover_at)
     }
 }
 
@@ -167,6 +174,8 @@ pub struct EPaxos {
     now: Time,
     /// When this member proposes other nodes' transactions, as last reported.
     pickup: Pickup,
+    /// When a connection last broke.
+    broken_at: Option<Time>,
     /// The member whose seal made the last cut that this member computed itself.
     last_sealer: Option<MemberIndex>,
     /// Since when there are committed payloads that could be cut.
@@ -175,6 +184,8 @@ pub struct EPaxos {
     has_news: bool,
     /// The number of recovery rounds, minus the cuts since then. It lengthens the timeout.
     failed: u32,
+    /// Recoveries before this time belong to the last round.
+    doubles_from: Time,
     figures: Figures,
 }
 

@@ -31,8 +31,11 @@ impl EPaxos {
 
     /// Reports when this member picks up other nodes' transactions, if this has changed.
     pub(super) fn tell_pickup(&mut self, cx: &mut Cx<'_>) {
+        let moment_ms = self.common.limits().base_timeout_ms / 8;
+        let has_just_broken = self.broken_at.is_some_and(|at| cx.now().ms_since(at) < moment_ms);
         let pickup = match self.lowest(cx.now()) == self.common.me() {
             _ if self.quorums.members == 1 => Pickup::AtOnce,
+            true if has_just_broken => Pickup::AtOnce,
             true => Pickup::Soon,
             false => Pickup::Late,
         };

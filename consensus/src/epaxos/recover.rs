@@ -8,6 +8,7 @@ use super::messages::{Ballot, Command, Id, Kind, Message, Phase, State, Value};
 use super::quorums::Quorums;
 use super::vector::{Vector, Vertex};
 use super::{Cx, EPaxos, Instance, Lead};
+use crate::committee::rules::Rules as _;
 use crate::committee::{Event, MemberIndex};
 use crate::protocol::Peer;
 use crate::time::Time;
@@ -58,8 +59,14 @@ impl EPaxos {
             let is_first = self.lowest(cx.now()) == self.common.me();
             return if is_first { cx.now() } else { cx.now().plus_ms(wait_ms + cx.random().below(wait_ms)) };
         }
-        let timeout_ms = limits.timeout_ms(self.failed);
-        cx.now().plus_ms(timeout_ms.saturating_add(cx.random().below(timeout_ms)))
+        self.after_timeout(cx)
+    }
+
+    /// One timeout from now, and a random part. Every further attempt waits so long, or two members that each
+    /// believe to be the lowest could interrupt each other for ever.
+    fn after_timeout(&self, cx: &mut Cx<'_>) -> Time {
+        let timeout_ms = self.common.limits().timeout_ms(self.failed);
+        cx.now().plus_ms(timeout_ms.saturating_add(cx.random().below(timeout_ms / 2 + 1)))
     }
 
     /// Whether a member's connection is broken. After a start, the members have one timeout to connect.
@@ -88,6 +95,9 @@ impl EPaxos {
             }
         }
         self.has_news = true;
+        self.broken_at = Some(cx.now());
+        // Its last commits may have reached only some members, so this one asks for them now.
+        self.say_again(None, cx);
         self.recover_late(cx);
         // Its answers are no longer awaited.
         for id in self.open.keys().copied().collect::<Vec<Id>>() {
@@ -132,21 +142,20 @@ impl EPaxos {
             return;
         }
         let now = cx.now();
-        let is_late = |instance: &Instance| {
-            let is_led = matches!(instance.lead, Some(Lead::PreAccepting { .. } | Lead::Accepting { .. }));
-            instance.state.phase != Phase::Committed && !is_led && instance.recover_at <= now
-        };
-        let late = self.open.iter().filter(|(_, instance)| is_late(instance));
+        let late = self.open.iter().filter(|(_, instance)| instance.due().is_some_and(|due| due <= now));
         let late: Vec<Id> = late.map(|(id, _)| *id).collect();
-        self.failed = self.failed.saturating_add(u32::from(!late.is_empty()));
+        // Instances become due one by one, so the timeout doubles at most once within its own length.
+        if !late.is_empty() && now >= self.doubles_from {
+            self.failed = self.failed.saturating_add(1);
+            self.doubles_from = now.plus_ms(self.common.limits().timeout_ms(self.failed));
+        }
         for id in late {
             self.recover_instance(id, cx);
         }
     }
 
     pub(super) fn recover_instance(&mut self, id: Id, cx: &mut Cx<'_>) {
-        let recover_at =
-            self.patience(id.at.member, cx).max(cx.now().plus_ms(self.common.limits().base_timeout_ms));
+        let recover_at = self.after_timeout(cx);
         let (Some(me), Some(instance)) = (self.common.me(), self.open.get_mut(&id)) else { return };
         instance.recover_at = recover_at;
         let round = instance.state.promised.max(instance.seen).round.saturating_add(1);
@@ -180,8 +189,7 @@ impl EPaxos {
     /// Leaves the instance to another member. This member takes it over again if the other one does not
     /// finish it.
     pub(super) fn yield_to(&mut self, id: Id, cx: &mut Cx<'_>) {
-        let recover_at =
-            self.patience(id.at.member, cx).max(cx.now().plus_ms(self.common.limits().base_timeout_ms));
+        let recover_at = self.after_timeout(cx);
         if let Some(instance) = self.open.get_mut(&id) {
             instance.lead = None;
             instance.recover_at = recover_at;
@@ -244,9 +252,16 @@ impl EPaxos {
                 let holder =
                     reports.iter().find(|(member, state)| Some(**member) != self.common.me() && holds(state));
                 let holder = holder.map_or(id.at.member, |(member, _)| *member);
-                if !self.lacks_body(&value.command, holder, cx) {
-                    self.begin_accept(id, ballot, value, cx);
+                if self.lacks_body(&value.command, holder, cx) {
+                    return;
                 }
+                // A member without the payload could vote only at the next repetition.
+                let lacking =
+                    reports.iter().filter(|(member, state)| **member != ballot.member && !holds(state));
+                if let Some(body) = self.body_of(&value.command) {
+                    lacking.for_each(|(member, _)| cx.send(member.peer(), Message::Body(body.clone())));
+                }
+                self.begin_accept(id, ballot, value, cx);
             }
         }
     }

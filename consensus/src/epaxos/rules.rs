@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use alloy_primitives::B256;
 use synod_types::Slot;
 
 use super::messages::{Cut, Id, Kind, Message, Phase, Record};
@@ -56,10 +57,12 @@ impl Rules for EPaxos {
             started: cx.now(),
             now: cx.now(),
             pickup: Pickup::default(),
+            broken_at: None,
             last_sealer: None,
             unsealed_since: None,
             has_news: true,
             failed: 0,
+            doubles_from: cx.now(),
             figures: Figures::default(),
         };
         for record in records {
@@ -166,12 +169,18 @@ impl Rules for EPaxos {
     }
 
     fn deadline(&self) -> Option<Time> {
-        None
+        self.open.values().filter_map(Instance::due).min().filter(|_| self.takes_part())
     }
 
-    /// A seal may be due.
-    fn on_wake(&mut self, _: &mut Cx<'_>) {
+    /// A seal or a recovery may be due.
+    fn on_wake(&mut self, cx: &mut Cx<'_>) {
         self.has_news = true;
+        self.recover_late(cx);
+    }
+
+    /// The connected members. A question to a dead one would cost a repetition.
+    fn holders(&self, _: B256) -> Vec<MemberIndex> {
+        self.common.config.committee.indexes().filter(|member| !self.is_gone(*member, self.now)).collect()
     }
 
     fn is_pending(&self) -> bool {
@@ -198,13 +207,13 @@ impl Rules for EPaxos {
         if !unknown.is_empty() {
             messages.push(Message::Ask(unknown));
         }
-        if self.is_lost() {
-            messages.push(Message::AskCut { last: self.common.delivered });
+        if self.is_lost() || self.ahead.is_some() {
+            messages.push(Message::AskCut { last: self.newest().last().max(self.common.delivered) });
         }
         messages
     }
 
-    /// Late instances get their second exchange, or are taken over.
+    /// Late instances get their second exchange.
     fn repeat(&mut self, cx: &mut Cx<'_>) {
         // Between far continents, an answer takes a quarter of a second.
         let (now, late_ms) = (cx.now(), self.common.limits().base_timeout_ms * 5 / 8);
@@ -212,7 +221,6 @@ impl Rules for EPaxos {
         for id in late.map(|(id, _)| *id).collect::<Vec<Id>>() {
             self.count_pre_accepted(id, true, cx);
         }
-        self.recover_late(cx);
         self.say_again(None, cx);
     }
 }

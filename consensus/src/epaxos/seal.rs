@@ -113,14 +113,15 @@ impl EPaxos {
         (0..members).map(move |turn| MemberIndex((first + turn) % members))
     }
 
-    /// Whether it is this member's turn to seal. No seal may be open. The turn goes to the next connected
-    /// member with open payloads. If there is none, the lowest connected member seals.
+    /// Whether it is this member's turn to seal. No connected member may have an open seal. The turn goes to
+    /// the next connected member with open payloads. If there is none, the lowest connected member seals.
     fn is_next(&self, now: Time) -> bool {
         let has_open = |member: &MemberIndex| {
             let mut payloads = self.open.keys().filter(|id| id.kind == Kind::Payload);
             payloads.any(|id| id.at.member == *member) && !self.is_gone(*member, now)
         };
-        let is_sealed = self.open.keys().any(|id| id.kind == Kind::Seal);
+        // Only this member may know of a dead one's seal. The next seal depends on it, so the lowest takes it over.
+        let is_sealed = self.open.keys().any(|id| id.kind == Kind::Seal && !self.is_gone(id.at.member, now));
         !is_sealed && self.turns().find(has_open).or_else(|| self.lowest(now)) == self.common.me()
     }
 }

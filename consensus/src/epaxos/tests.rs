@@ -1,6 +1,8 @@
 //! Tests of members under EPaxos, step by step. They include the published bugs of other implementations.
 #![allow(clippy::unwrap_used)]
 
+use std::cell::Cell;
+
 use std::collections::BTreeMap;
 
 use super::messages::{Command, Kind, Phase, State, Value};
@@ -209,6 +211,34 @@ fn epx_8_the_lowest_member_takes_over_what_a_dead_one_left() {
     assert_eq!(all.0[1].appended.len(), 1);
 }
 
+/// A member dies after any number of its messages. The others decide their next payload without any timer.
+#[test]
+fn epx_8_no_payload_waits_for_a_timer_after_a_death() {
+    let places = [(0, 1, 2), (0, 2, 1), (2, 0, 1), (2, 1, 0)];
+    for ((dead, next, other), heard) in
+        places.into_iter().flat_map(|it| (0..25).map(move |heard| (it, heard)))
+    {
+        let mut all = Members::new(3);
+        all.0[usize::from(dead)].offer(&body("left"));
+        let left = [Cell::new(heard % 5), Cell::new(heard / 5)];
+        all.talk(|from, to, _| {
+            let left = &left[usize::from(usize::from(to) == next)];
+            from != dead || left.replace(left.get() - 1) > 0
+        });
+        for at in [next, other] {
+            all.0[at].step(Input::Disconnected(Peer(dead.into())));
+        }
+        all.0[next].offer(&body("next"));
+        for _ in 0..4 {
+            all.talk(|from, to, _| from != dead && to != dead);
+            all.0.iter_mut().for_each(|stage| stage.pass_ms(0));
+        }
+        let chains = all.chains();
+        let is_decided = chains[next].contains(body("next").bytes()) && chains[next] == chains[other];
+        assert!(is_decided, "{dead} died, {next} proposed, case {heard}: {chains:?}");
+    }
+}
+
 /// No id is used twice, because a member remembers its proposals after a power cut.
 #[test]
 fn epx_5_no_id_is_used_twice() {
@@ -264,7 +294,8 @@ fn the_lowest_member_picks_up_first() {
     let mut all = Members::new(3);
     assert_eq!([told(&all.0[0]), told(&all.0[1])], [[Pickup::Soon], [Pickup::Late]]);
     all.0[1].step(Input::Disconnected(Peer(0)));
-    assert_eq!(told(&all.0[1]), [Pickup::Late, Pickup::Soon]);
+    all.0[1].pass_ms(2_000);
+    assert_eq!(told(&all.0[1]), [Pickup::Late, Pickup::AtOnce, Pickup::Soon]);
 }
 
 /// EPX-7: when an instance is given up, its payload goes back to the pool.
