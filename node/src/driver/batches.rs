@@ -13,6 +13,9 @@ use crate::network::{Network, Topic};
 pub(super) const BATCH_BYTES: usize = 60 * 1024;
 /// The time between two batches that are not full.
 const BATCH_AGE: Duration = Duration::from_millis(5);
+/// After a batch of several transactions, the next one is collected up to this many times as long. Each receiver
+/// checks a batch in one equation, so a busy network spends less on each signature.
+const LONGEST_AGES: usize = 4;
 
 /// Gossips until the node stops.
 pub(super) fn gossip(outgoing: &Receiver<Bytes>, network: &Network, stop: &Stop) {
@@ -24,7 +27,7 @@ pub(super) fn gossip(outgoing: &Receiver<Bytes>, network: &Network, stop: &Stop)
 }
 
 /// Passes transactions to `send` in batches until the node stops. After a quiet time a batch leaves at once. The
-/// transactions behind it are collected for `age`.
+/// transactions behind it are collected for `age`, or longer under load.
 fn collect(outgoing: &Receiver<Bytes>, age: Duration, stop: &Stop, mut send: impl FnMut(Vec<Bytes>)) {
     let mut due = Instant::now();
     loop {
@@ -42,7 +45,7 @@ fn collect(outgoing: &Receiver<Bytes>, age: Duration, stop: &Stop, mut send: imp
             size += bytes.len() + 8;
             batch.push(bytes);
         }
-        due = Instant::now() + age;
+        due = Instant::now() + age * batch.len().div_ceil(2).min(LONGEST_AGES) as u32;
         send(batch);
     }
 }

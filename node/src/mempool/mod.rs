@@ -36,7 +36,7 @@ mod waiting;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use synod_types::{Address, Height, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
@@ -113,7 +113,8 @@ pub struct Pool {
     height: Height,
     base_fee: BaseFee,
     queues: BTreeMap<Address, Queue>,
-    ids: BTreeMap<TransactionId, (Address, u64)>,
+    /// Only for look-ups, like `incoming`: nothing may depend on their order.
+    ids: HashMap<TransactionId, (Address, u64)>,
     /// Transactions in the order of arrival.
     arrivals: BTreeMap<u64, TransactionId>,
     /// Senders in the order in which they are served.
@@ -123,7 +124,7 @@ pub struct Pool {
     expiries: BTreeSet<(Height, Address, u64)>,
     /// The values that waiting transactions send to each account. Sums are modulo 2^256, so that the order of
     /// additions and subtractions does not matter.
-    incoming: BTreeMap<Address, U256>,
+    incoming: HashMap<Address, U256>,
     bytes: usize,
     local_bytes: usize,
     /// How many transactions follow their account's nonce without a gap.
@@ -142,12 +143,12 @@ impl Pool {
             height: tip.height,
             base_fee: BaseFee::new(tip.base_fee),
             queues: BTreeMap::new(),
-            ids: BTreeMap::new(),
+            ids: HashMap::new(),
             arrivals: BTreeMap::new(),
             line: BTreeMap::new(),
             tails: BTreeSet::new(),
             expiries: BTreeSet::new(),
-            incoming: BTreeMap::new(),
+            incoming: HashMap::new(),
             bytes: 0,
             local_bytes: 0,
             unbroken: 0,

@@ -1,18 +1,17 @@
 //! Checks signatures, once for each transaction, before it enters the pool.
 //!
 //! A bounded pool of threads checks batches by one rule, ZIP-215 (CRY-1), and remembers the valid
-//! transactions. So a block's transactions are not checked again if they came by gossip before. They are
-//! remembered by the hash of their canonical bytes, which include the signature. The same transaction with
-//! another signature is checked again.
+//! transactions. So a block's transactions are not checked again if they came by gossip before, or while that
+//! check still runs. They are found by their signature, and count only if all their fields are equal.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, TrySendError, bounded};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
-use synod_types::hash::sha256;
 use synod_types::transaction::{Chain, TransactionError, verify_transactions};
 use synod_types::{B256, Transaction, VerifiedTransaction};
 
@@ -28,6 +27,8 @@ const CHUNK: usize = 256;
 const REMEMBERED: usize = 65_536;
 /// How many bytes of them are remembered.
 const REMEMBERED_BYTES: usize = 32 * 1024 * 1024;
+/// How long a thread waits for another one's check of the same transaction. Then it checks it, too.
+const PATIENCE: Duration = Duration::from_millis(100);
 
 /// All threads are busy and the queue is full, so the batch was not checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -48,6 +49,8 @@ pub struct Verifier {
 struct Shared {
     chain: Chain,
     remembered: Mutex<Remembered>,
+    /// A check has ended.
+    ended: Condvar,
 }
 
 struct Job {
@@ -62,7 +65,7 @@ impl Verifier {
     /// When the system gives no thread or no randomness.
     pub fn start(threads: usize, chain: Chain) -> std::io::Result<Self> {
         let remembered = Mutex::new(Remembered::new(REMEMBERED, REMEMBERED_BYTES));
-        let shared = Arc::new(Shared { chain, remembered });
+        let shared = Arc::new(Shared { chain, remembered, ended: Condvar::new() });
         let (jobs, queue) = bounded::<Job>(QUEUED_JOBS);
         let mut seed = [0; 32];
         getrandom::fill(&mut seed).map_err(std::io::Error::other)?;
@@ -94,7 +97,7 @@ impl Verifier {
         })
     }
 
-    /// Checks a block's transactions, and waits for the verdicts. Those that were checked before cost one hash each.
+    /// Checks a block's transactions, and waits for the verdicts. Those that were checked before are only looked up.
     /// The calling thread checks the last chunk itself, so a small block needs no thread hand-off.
     pub fn verify(&self, transactions: Vec<Transaction>) -> Verdicts {
         let mut pending = Vec::new();
@@ -164,33 +167,55 @@ fn work(shared: &Shared, queue: &Receiver<Job>, mut randomness: ChaCha20Rng) {
 
 impl Shared {
     fn check(&self, transactions: Vec<Transaction>, randomness: &mut ChaCha20Rng) -> Verdicts {
-        let keys: Vec<(B256, usize)> = transactions.iter().map(key).collect();
-        let mut verdicts: Vec<Option<Result<_, _>>> = {
-            let mut remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
-            keys.iter().map(|(key, _)| remembered.find(key).map(Ok)).collect()
-        };
-        let open = transactions.into_iter().zip(&verdicts).filter(|(_, verdict)| verdict.is_none());
-        let open: Vec<Transaction> = open.map(|(transaction, _)| transaction).collect();
-        let mut fresh = verify_transactions(open, &self.chain, randomness).into_iter();
-        let mut remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
-        for (verdict, (key, bytes)) in verdicts.iter_mut().zip(&keys) {
-            if verdict.is_some() {
-                continue;
-            }
-            let checked = fresh.next().expect("one verdict for each that was open");
-            if let Ok(transaction) = &checked {
-                remembered.insert(*key, transaction.clone(), *bytes);
-            }
-            *verdict = Some(checked);
+        let mut verdicts = vec![Err(TransactionError::BadSignature); transactions.len()];
+        let mut remembered = self.remembered();
+        let unknown = remembered.answer(transactions.into_iter().enumerate(), &mut verdicts);
+        let (own, others): (Vec<_>, Vec<_>) =
+            unknown.into_iter().partition(|(_, one)| remembered.running.insert(key(one)));
+        drop(remembered);
+        self.check_anew(own, &mut verdicts, randomness);
+        // This thread's own checks have ended, so two threads never wait for each other.
+        let is_running = |all: &mut Remembered| others.iter().any(|(_, one)| all.running.contains(&key(one)));
+        let waited = self.ended.wait_timeout_while(self.remembered(), PATIENCE, is_running);
+        let left = waited.unwrap_or_else(PoisonError::into_inner).0.answer(others, &mut verdicts);
+        self.check_anew(left, &mut verdicts, randomness);
+        verdicts
+    }
+
+    /// Checks transactions, writes each verdict at its place, and remembers the valid ones.
+    fn check_anew(&self, placed: Vec<Placed>, verdicts: &mut Verdicts, randomness: &mut ChaCha20Rng) {
+        if placed.is_empty() {
+            return;
         }
-        verdicts.into_iter().map(|verdict| verdict.expect("filled above")).collect()
+        let (places, transactions): (Vec<_>, Vec<_>) =
+            placed.into_iter().map(|(at, one)| ((at, key(&one)), one)).unzip();
+        let fresh = verify_transactions(transactions, &self.chain, randomness);
+        let mut remembered = self.remembered();
+        for ((at, key), verdict) in places.into_iter().zip(fresh) {
+            remembered.running.remove(&key);
+            if let Ok(valid) = &verdict {
+                remembered.insert(key, valid.clone(), valid.transaction().encoded_length());
+            }
+            verdicts[at] = verdict;
+        }
+        self.ended.notify_all();
+    }
+
+    fn remembered(&self) -> MutexGuard<'_, Remembered> {
+        self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The hash and length of the canonical bytes, which include the signature.
-fn key(transaction: &Transaction) -> (B256, usize) {
-    let bytes = transaction.to_bytes();
-    (sha256(&[&bytes]), bytes.len())
+/// A transaction, after its place in a batch.
+type Placed = (usize, Transaction);
+
+/// The second half of the signature. Different transactions may share it, which costs them a further check.
+fn key(transaction: &Transaction) -> B256 {
+    match transaction {
+        Transaction::Native(signed) => B256::from_slice(&signed.signature.0[32..]),
+        Transaction::Ethereum(signed) => signed.signature().s,
+        other => other.id(B256::ZERO).0,
+    }
 }
 
 /// Two generations. When the younger one reaches half of the limit, it replaces the older one.
@@ -198,6 +223,8 @@ fn key(transaction: &Transaction) -> (B256, usize) {
 struct Remembered {
     younger: HashMap<B256, VerifiedTransaction>,
     older: HashMap<B256, VerifiedTransaction>,
+    /// The keys of the transactions that a thread checks now.
+    running: HashSet<B256>,
     younger_bytes: usize,
     limit: usize,
     limit_bytes: usize,
@@ -205,11 +232,25 @@ struct Remembered {
 
 impl Remembered {
     fn new(limit: usize, limit_bytes: usize) -> Self {
-        Self { younger: HashMap::new(), older: HashMap::new(), younger_bytes: 0, limit, limit_bytes }
+        let (younger, older, running) = Default::default();
+        Self { younger, older, running, younger_bytes: 0, limit, limit_bytes }
     }
 
-    fn find(&mut self, key: &B256) -> Option<VerifiedTransaction> {
-        self.younger.get(key).or_else(|| self.older.get(key)).cloned()
+    fn find(&self, key: &B256, transaction: &Transaction) -> Option<VerifiedTransaction> {
+        let found = self.younger.get(key).or_else(|| self.older.get(key));
+        found.filter(|found| found.transaction() == transaction).cloned()
+    }
+
+    /// Writes the verdicts of remembered transactions at their places, and returns the other transactions.
+    fn answer(&self, placed: impl IntoIterator<Item = Placed>, verdicts: &mut Verdicts) -> Vec<Placed> {
+        let mut unknown = Vec::new();
+        for (at, transaction) in placed {
+            match self.find(&key(&transaction), &transaction) {
+                Some(valid) => verdicts[at] = Ok(valid),
+                None => unknown.push((at, transaction)),
+            }
+        }
+        unknown
     }
 
     fn insert(&mut self, key: B256, transaction: VerifiedTransaction, bytes: usize) {
@@ -260,6 +301,26 @@ mod tests {
     }
 
     #[test]
+    fn a_remembered_signature_does_not_cover_another_transaction() {
+        let (verifier, good) = (Verifier::start(1, CHAIN).unwrap(), batch(1).remove(0));
+        let Transaction::Native(mut forged) = good.clone() else { panic!("native") };
+        forged.transaction.nonce += 1;
+        let forged = Transaction::Native(forged);
+        // First while the good one is checked, then while it is remembered.
+        for _ in 0..2 {
+            let verdicts = verifier.verify(vec![forged.clone(), good.clone(), forged.clone(), good.clone()]);
+            assert_eq!(verdicts.iter().map(Result::is_ok).collect::<Vec<_>>(), [false, true, false, true]);
+        }
+    }
+
+    #[test]
+    fn a_transaction_is_not_checked_while_its_first_check_runs() {
+        let verdicts = Verifier::start(1, CHAIN).unwrap().verify([batch(1), batch(1)].concat());
+        let [first, second] = [0, 1].map(|at| verdicts[at].as_ref().unwrap().transaction());
+        assert!(std::ptr::eq(first, second));
+    }
+
+    #[test]
     fn a_full_queue_refuses_and_what_was_taken_is_answered() {
         let verifier = Verifier::start(1, CHAIN).unwrap();
         let (hold, held) = bounded::<()>(0);
@@ -285,17 +346,17 @@ mod tests {
     #[test]
     fn what_is_remembered_is_bounded_by_count_and_bytes() {
         let verified = batch(1).remove(0).verify(&CHAIN).unwrap();
-        let key = |number: u64| sha256(&[&number.to_be_bytes()]);
+        let key = |number: u64| B256::left_padding_from(&number.to_be_bytes());
         let mut remembered = Remembered::new(10, 1000);
         for number in 0..100 {
             remembered.insert(key(number), verified.clone(), 50);
             assert!(remembered.younger.len() + remembered.older.len() <= 10);
-            assert!(remembered.find(&key(number)).is_some());
+            assert!(remembered.find(&key(number), verified.transaction()).is_some());
         }
         for number in 100..200 {
             remembered.insert(key(number), verified.clone(), 250);
             assert!(remembered.younger.len() <= 2);
         }
-        assert!(remembered.find(&key(0)).is_none());
+        assert!(remembered.find(&key(0), verified.transaction()).is_none());
     }
 }
