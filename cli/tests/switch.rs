@@ -1,6 +1,6 @@
 //! A running chain changes its ordering: real processes under load, with members and followers that are down meanwhile.
 //!
-//! `SYNOD_SWITCHES=24` makes every change from one ordering to another, first with all members up, then without the
+//! `SYNOD_SWITCHES=60` makes every change from one ordering to another, first with all members up, then without the
 //! member that is the first leader under PBFT.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
@@ -16,19 +16,11 @@ use support::majority;
 use support::net::Net;
 
 /// Starting from PBFT, this sequence has every change from one ordering to another once.
-const ROUND: [&str; 12] = [
-    "zab",
-    "fast-paxos",
-    "pbft",
-    "paxos",
-    "pbft",
-    "fast-paxos",
-    "paxos",
-    "fast-paxos",
-    "zab",
-    "paxos",
-    "zab",
-    "pbft",
+#[rustfmt::skip]
+const ROUND: [&str; 30] = [
+    "zab", "fast-paxos", "pbft", "epaxos", "zab", "bpcon", "paxos", "bpcon", "zab", "paxos",
+    "zab", "pbft", "bpcon", "epaxos", "pbft", "fast-paxos", "zab", "epaxos", "paxos", "epaxos",
+    "fast-paxos", "epaxos", "bpcon", "fast-paxos", "paxos", "fast-paxos", "bpcon", "pbft", "paxos", "pbft",
 ];
 
 fn order(net: &Net, node: usize, ordering: &str) -> Value {
@@ -94,14 +86,14 @@ fn payments_go_on_under_every_ordering_and_none_is_lost_or_doubled() {
     let switches = std::env::var("SYNOD_SWITCHES").ok().and_then(|text| text.parse().ok()).unwrap_or(3);
     let (net, _) = Net::up(&["--nodes", "4"]);
     let before = balance(&net, 0);
-    let mut paid = switch_under_load(&net, &ROUND[..switches.min(12)], "all up");
+    let mut paid = switch_under_load(&net, &ROUND[..switches.min(30)], "all up");
     net.agree(&[0, 1, 2, 3]);
     assert_eq!(balance(&net, 3), before + paid * SYN);
-    if switches > 12 {
+    if switches > 30 {
         net.json(&["testnet", "stop", "0", "--kill"]);
-        paid += switch_under_load(&net, &ROUND[..switches.min(24) - 12], "one down");
+        paid += switch_under_load(&net, &ROUND[..switches.min(60) - 30], "one down");
         net.json(&["testnet", "start", "0"]);
-        net.until_fact(0, "epoch", &switches.min(24).to_string());
+        net.until_fact(0, "epoch", &switches.min(60).to_string());
         net.agree(&[0, 1, 2, 3]);
         assert_eq!(balance(&net, 0), before + paid * SYN);
     }

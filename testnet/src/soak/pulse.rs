@@ -2,11 +2,15 @@
 
 use std::time::{Duration, Instant};
 
+use synod_types::address::address_of;
 use tokio::sync::watch;
 
 use super::committee::GLANCE;
 use super::milliseconds;
+use crate::accounts::{DEV_ACCOUNTS, dev_key};
 use crate::client::Client;
+use crate::error::TestnetError;
+use crate::load::transfer;
 
 /// Watches a node until it is dropped. It holds the longest pause so far.
 pub(super) struct Pulse(watch::Receiver<Duration>);
@@ -15,6 +19,14 @@ impl Pulse {
     pub(super) fn of(client: &Client) -> Self {
         let (longest, pulse) = watch::channel(Duration::ZERO);
         let (client, mut since, mut height) = (client.clone(), Instant::now(), None);
+        let (payer, watched) = (client.clone(), longest.clone());
+        tokio::spawn(async move {
+            tokio::select! {
+                // If the node fails, the pause shows it.
+                _ = keep_paying(&payer) => {}
+                () = watched.closed() => {}
+            }
+        });
         tokio::spawn(async move {
             while !longest.is_closed() {
                 let status = client.status().await;
@@ -32,5 +44,23 @@ impl Pulse {
 
     pub(super) fn longest_pause_ms(self) -> u64 {
         milliseconds(*self.0.borrow())
+    }
+}
+
+/// Keeps one payment waiting, from the account that the load leaves free. The load rests while it asks for its
+/// receipts, and that rest must not count as a pause.
+async fn keep_paying(client: &Client) -> Result<(), TestnetError> {
+    let (key, status, fees) = (dev_key(DEV_ACCOUNTS - 1), client.status().await?, client.fees().await?);
+    let fee = fees.next_base_fee.saturating_mul(4).saturating_add(fees.suggested_tip);
+    let mut paid = None;
+    loop {
+        let nonce = client.account(&address_of(&key.public())).await?.nonce;
+        if paid.replace(nonce) != Some(nonce) {
+            let (_, payment) =
+                transfer(&key, status.chain_id, status.genesis_hash, nonce, fee, fees.suggested_tip);
+            // The last payment of an earlier watch may still hold this nonce.
+            let _ = client.submit(&payment).await;
+        }
+        tokio::time::sleep(GLANCE).await;
     }
 }
