@@ -134,10 +134,31 @@ fn whoever_was_the_leaders_client_waits_for_another_leader_and_what_was_final_st
 /// A member stands still for hundreds of slots: the others do not keep so many for it, and nothing serves old payloads.
 #[test]
 fn a_member_that_falls_behind_goes_on_after_a_certificate() {
-    let home = Home::new();
-    let load =
-        ["bench", "ordering", "--in-flight", "1000", "--rate", "100", "--for", "10", "--no-sync", "--json"];
-    let bench = home.start(&[&load[..], &["--folder", "net"]].concat());
+    // A slow machine needs a longer load for so many blocks.
+    let result = [10, 30, 55].into_iter().find_map(with_a_member_left_behind).expect("150 blocks in time");
+    let step = &result["steps"][0];
+    assert_eq!((&step["counted"], &step["lost"]), (&step["sent"], &0.into()), "{result}");
+    assert!(step["skipped"][3].as_u64() > Some(0), "{result}");
+    assert!(step["held"][3].as_u64() < step["sent"].as_u64(), "{result}");
+    assert_eq!(step["skipped"][0], 0, "{result}");
+}
+
+/// The result of a bench in which node3 misses 150 blocks. `None` if the load ends before that.
+fn with_a_member_left_behind(seconds: u64) -> Option<serde_json::Value> {
+    let (home, length) = (Home::new(), seconds.to_string());
+    let load = [
+        "bench",
+        "ordering",
+        "--in-flight",
+        "1000",
+        "--rate",
+        "100",
+        "--for",
+        &length,
+        "--no-sync",
+        "--json",
+    ];
+    let mut bench = home.start(&[&load[..], &["--folder", "net"]].concat());
     let folder = |node: u8| home.folder().join(format!("net/members/node{node}"));
     let signal = |flag: &str| {
         let pid = std::fs::read_to_string(folder(3).join("node.pid")).unwrap();
@@ -146,14 +167,17 @@ fn a_member_that_falls_behind_goes_on_after_a_certificate() {
     until("blocks", || height(&folder(0)) > Some(10));
     signal("-STOP");
     let stopped_at = height(&folder(0)).unwrap();
-    until("hundreds of blocks more", || height(&folder(0)) > Some(stopped_at + 150));
+    let (begun, mut is_behind) = (std::time::Instant::now(), false);
+    until("150 blocks more, or the end of the load", || {
+        is_behind = height(&folder(0)) > Some(stopped_at + 150);
+        is_behind || begun.elapsed().as_secs() >= seconds
+    });
     signal("-CONT");
-    let result = support::ran(bench.wait_with_output().unwrap()).json();
-    let step = &result["steps"][0];
-    assert_eq!((&step["counted"], &step["lost"]), (&step["sent"], &0.into()), "{result}");
-    assert!(step["skipped"][3].as_u64() > Some(0), "{result}");
-    assert!(step["held"][3].as_u64() < step["sent"].as_u64(), "{result}");
-    assert_eq!(step["skipped"][0], 0, "{result}");
+    if !is_behind {
+        bench.kill().unwrap();
+    }
+    let output = bench.wait_with_output().unwrap();
+    is_behind.then(|| support::ran(output).json())
 }
 
 /// Up to where everything is final at a member, if it answers.
