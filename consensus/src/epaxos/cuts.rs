@@ -101,8 +101,16 @@ impl EPaxos {
         }
     }
 
+    /// Gives slots to the payloads of all cuts that wait for delivery, and asks for those that are missing.
+    pub(super) fn give_all_slots(&mut self, cx: &mut Cx<'_>) {
+        let waiting = self.cuts.range(Slot(self.common.delivered.0 + 1)..).map(|(_, cut)| cut.clone());
+        for cut in waiting.collect::<Vec<Cut>>() {
+            self.give_slots(&cut, cx);
+        }
+    }
+
     /// Gives each payload of the cut its slot.
-    pub(super) fn give_slots(&mut self, cut: &Cut, cx: &mut Cx<'_>) {
+    fn give_slots(&mut self, cut: &Cut, cx: &mut Cx<'_>) {
         let delivered = self.common.delivered;
         for (slot, digest) in cut.slots().filter(|(slot, _)| *slot > delivered) {
             if let Some(missing) = self.common.decide(slot, Some(digest), cx) {

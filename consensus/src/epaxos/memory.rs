@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_types::{Slot, codec};
 
-use super::messages::{Ballot, Command, Cut, Id, Phase, Record, State};
+use super::messages::{Ballot, Command, Id, Phase, Record, State};
 use super::{Cx, EPaxos, Instance, Lead, Touched};
 use crate::committee::Payload;
 
@@ -37,9 +37,7 @@ impl EPaxos {
             self.open.entry(id).and_modify(|instance| instance.lead = lead);
         }
         self.expect_dependencies(cx);
-        for cut in self.cuts.values().cloned().collect::<Vec<Cut>>() {
-            self.give_slots(&cut, cx);
-        }
+        self.give_all_slots(cx);
     }
 
     fn own_lead(&self, id: Id, state: State) -> Option<Lead> {
@@ -58,6 +56,8 @@ impl EPaxos {
     /// Stores a payload. Without a vote for it, it is kept for one window of slots.
     pub(super) fn hold(&mut self, body: Payload, cx: &mut Cx<'_>) {
         let slot = Slot(self.common.delivered.0.saturating_add(self.common.limits().window));
+        // The cuts of a member that lags may reach further than its window.
+        let slot = self.common.bodies.wanted_for(body.digest()).fold(slot, Slot::max);
         let command = Command::Payload(body.digest());
         if !self.common.bodies.hold(body, slot).is_empty() {
             self.common.deliver(cx);

@@ -115,7 +115,7 @@ pub fn figures<P: Ordering>(members: usize, blocks: u64) -> Figures {
 }
 
 /// A run without faults, with a meter.
-fn undisturbed<P: Ordering>(members: usize) -> World<ModelChain<P>> {
+pub(super) fn undisturbed<P: Ordering>(members: usize) -> World<ModelChain<P>> {
     let options = Options {
         nodes: Some(members),
         byzantine: Some(0),

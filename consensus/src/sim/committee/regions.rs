@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 use serde::Serialize;
 
 use super::application::Node;
+use super::figures::undisturbed;
 use super::ledger::Transfer;
 use super::model::ModelChain;
 use super::ordering::Ordering;
@@ -21,7 +22,7 @@ use crate::paxos::Paxos;
 use crate::pbft::Pbft;
 use crate::random::Random;
 use crate::replica::Replica;
-use crate::sim::report::{Options, Subject, Timing};
+use crate::sim::report::Subject;
 use crate::time::Time;
 use crate::zab::Zab;
 
@@ -111,15 +112,8 @@ pub fn measure(subject: Subject, load: Load) -> Option<Result<Measured, String>>
 }
 
 fn run<P: Ordering>(load: Load) -> Result<Measured, String> {
-    let options = Options {
-        nodes: Some(REGIONS.len()),
-        byzantine: Some(0),
-        timing: Some(Timing::Synchronous),
-        only: Some(Vec::new()),
-        blocks: u64::MAX,
-        ..Options::of(P::SUBJECT, 1)
-    };
-    let mut world = World::<ModelChain<P>>::new(&options);
+    let mut world = undisturbed::<P>(REGIONS.len());
+    world.meter = None;
     // The network has one more node, for runs in which a member runs twice.
     let round_trip_ms = |from: usize, to: usize| ROUND_TRIPS_MS.get(from)?.get(to).copied();
     world.network.take_each(|from, to| 500 * round_trip_ms(from, to).unwrap_or(0));

@@ -220,3 +220,12 @@ fn the_mutants_of_epaxos_die() {
     }
     assert!(survivors.is_empty(), "survived {budget} seeds: {survivors:?}");
 }
+
+/// In these runs a member lags by more than its window, and the others need it for a quorum.
+#[test]
+fn a6_a_member_far_behind_keeps_the_payloads_of_its_cuts() {
+    for (nodes, seed) in [(3, 854), (3, 1882), (4, 1239)] {
+        let report = crate::sim::run(&Options { nodes: Some(nodes), ..Options::of(Subject::EPaxos, seed) });
+        assert!(report.violation.is_none(), "{report:?}");
+    }
+}
