@@ -32,6 +32,8 @@ async function until(what, holds) {
   await until("the cut", async () => (await alone.send("net_peerCount", [])) === "0x0");
   const sent = await notes.note("twice");
   await until("the event", async () => (await poll()) && heard.length);
+  // ethers does not give a removal to the contract's listener. It makes an event of its own, named by the whole log.
+  await alone.on({ orphan: "drop-log", log: { ...heard[0].toJSON(), removed: true } }, (log) => heard.push(log));
   await until("a heavier branch", async () => (await others.getBlockNumber()) > (await alone.getBlockNumber()) + 3);
   testnet("fault", "heal");
   await until("the event's return", async () => (await poll()) >= 3 && heard.length >= 3);
