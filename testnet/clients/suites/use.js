@@ -126,3 +126,5 @@ await assert.rejects(send(safe, "execTransaction", [...payment, await sign([me])
 await send(safe, "execTransaction", [...payment, await sign(owners.slice(1))]);
 assert.equal(await client.getBalance({ address: to }), parseEther("1"));
 console.log("viem: Safe as expected");
+// A timer that is left over would keep the process alive for minutes.
+process.exit(0);
