@@ -41,6 +41,14 @@ impl Common {
         later.next().is_some_and(|(slot, _)| !self.is_past_end(*slot))
     }
 
+    /// The decided payloads that the ledger still needs and that are not here, with their slots. Only a
+    /// limited number of payloads without a vote is held, so one that had arrived may be gone before its turn.
+    pub(super) fn lacking(&self) -> Vec<(Slot, B256)> {
+        let later = self.decided.range(Slot(self.delivered.0 + 1)..);
+        let later = later.filter_map(|(slot, digest)| Some((*slot, (*digest)?)));
+        later.filter(|(_, digest)| self.bodies.get(*digest).is_none()).collect()
+    }
+
     /// Passes decided slots with their payloads to the ledger, in order. Returns whether there were any.
     pub(crate) fn deliver<P: CommitteeProtocol>(&mut self, cx: &mut Context<'_, P>) -> bool {
         let before = self.delivered;

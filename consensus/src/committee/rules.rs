@@ -97,6 +97,9 @@ pub trait Rules: Sized + Debug {
 
     /// Repeats the unanswered messages and this member's uncertified attestations to `to`, or to all members.
     fn say_again(&mut self, to: Option<Peer>, cx: &mut Context<'_, Self>) {
+        for (slot, digest) in self.common().lacking() {
+            self.want_body(digest, slot, cx);
+        }
         let mut messages = self.pending(to, cx);
         for digest in self.common().bodies.missing() {
             self.ask_for_body(digest, cx);

@@ -221,8 +221,6 @@ impl Rules for EPaxos {
         for id in late.map(|(id, _)| *id).collect::<Vec<Id>>() {
             self.count_pre_accepted(id, true, cx);
         }
-        // Only a limited number of payloads without a vote is held, so one may be gone before its turn.
-        self.give_all_slots(cx);
         self.say_again(None, cx);
     }
 }

@@ -438,3 +438,27 @@ fn a_laggard_is_told_what_is_chosen() {
     stage.hear(2, Message::Standing(standing));
     assert_eq!(stage.take_said(), [Message::Chosen { slot: Slot(1), digest: None }]);
 }
+
+/// Behind a gap, more chosen payloads arrive than a member holds without a vote. No certificate may ever come
+/// for them, because it may need this member's attestation.
+#[test]
+fn a_chosen_payload_that_was_dropped_is_requested_again() {
+    let mut stage = Stage::with(3, 1, Limits::default());
+    let payloads: Vec<_> = (2..=70).map(|slot| (Slot(slot), body(&slot.to_string()))).collect();
+    for (slot, payload) in &payloads {
+        stage.hear(0, Message::Chosen { slot: *slot, digest: Some(payload.digest()) });
+        stage.hear(0, Message::Body(payload.clone()));
+    }
+    stage.hear(0, Message::Chosen { slot: Slot(1), digest: None });
+    assert_eq!(stage.appended.len(), 64, "the payload of slot 65 was dropped");
+    for _ in 0..2 {
+        stage.take_said();
+        stage.pass_ms(300);
+        for (_, payload) in &payloads {
+            if stage.has_said(|said| *said == Message::AskBody { digest: payload.digest() }) {
+                stage.hear(0, Message::Body(payload.clone()));
+            }
+        }
+    }
+    assert_eq!(stage.appended.len(), 70);
+}
