@@ -41,11 +41,14 @@
 //! total order. All members execute seals in this order. Between two cuts, they find the same payloads with
 //! the same dependencies.
 //!
-//! Departures from the paper: a fast quorum is n − 1 members for every committee size. With n − 2, committees
-//! of five or seven would need extra recovery rules (Validate, Waiting). Dependencies carry no sequence
-//! number (EPX-4), because clients are answered after execution. Dependencies on payloads that a cut covers
-//! are left out, because cuts are ordered already. A member that missed a cut gets it from others, with its
-//! payloads or as blocks.
+//! Departures from the paper: a fast quorum is n − 1 members for every committee size. Dependencies carry no
+//! sequence number (EPX-4), because clients are answered after execution. Dependencies on payloads that a cut
+//! covers are left out, because cuts are ordered already. A member that missed a cut gets it from others, with
+//! its payloads or as blocks.
+//!
+//! Why not n − 2: that needs the recovery rules Validate and Waiting, and they are unsafe beside cuts. They give
+//! up a payload A if an interfering B is committed and neither depends on the other, because then A cannot be
+//! committed. Here it can: the member that both quorums share has cut B already, and leaves it out.
 //!
 //! Each member proposes the transactions of its own clients at once, and those of other nodes' clients only
 //! after a while ([`Pickup`]). The lowest connected member waits less, because many nodes follow without a
