@@ -17,6 +17,7 @@ use serde::Serialize;
 use synod_types::address::address_of;
 use synod_types::amount::SYN;
 use synod_types::hash::sha256;
+use synod_types::signature::{Claim, verify_batch};
 use synod_types::transaction::{SignedNative, verify_transactions};
 use synod_types::{
     Address, B256, Gas, Genesis, NativeTransaction, PublicKey, Signature, Transaction, U256, UnixMillis,
@@ -43,6 +44,8 @@ pub struct VerifyFigures {
     pub senders: u32,
     /// Checks per second, on one thread.
     pub per_second: f64,
+    /// The same for the signature library's batch alone, without encoding, ids and addresses.
+    pub library_per_second: f64,
 }
 
 /// Checks `batches` batches of transfers from `senders` senders, including forms and ids.
@@ -55,8 +58,24 @@ pub fn verify(batch: u32, batches: u32, senders: u32) -> VerifyFigures {
         .map(|(from, nonce)| transfer(&rules, from, nonce, from.public(), 1).into_transaction())
         .collect();
     let mut randomness = ChaCha20Rng::from_seed([9; 32]);
-    let mut spent = Duration::ZERO;
+    let natives = offered.iter().filter_map(|one| match one {
+        Transaction::Native(signed) => Some((signed, signed.transaction.signed_bytes(rules.chain().genesis))),
+        _ => None,
+    });
+    let natives: Vec<_> = natives.collect();
+    let claims: Vec<_> = natives
+        .iter()
+        .map(|(signed, message)| Claim {
+            key: signed.transaction.sender,
+            message,
+            signature: signed.signature,
+        })
+        .collect();
+    let (mut spent, mut in_library) = (Duration::ZERO, Duration::ZERO);
     for _ in 0..batches {
+        let begun = Instant::now();
+        assert!(!verify_batch(&claims, &mut randomness).contains(&false), "they were just signed");
+        in_library += begun.elapsed();
         let offered = offered.clone();
         let begun = Instant::now();
         let verdicts = verify_transactions(offered, &rules.chain(), &mut randomness);
@@ -64,7 +83,9 @@ pub fn verify(batch: u32, batches: u32, senders: u32) -> VerifyFigures {
         assert!(verdicts.iter().all(Result::is_ok), "they were just signed");
     }
     let transactions = batch * batches;
-    VerifyFigures { transactions, batch, senders, per_second: f64::from(transactions) / spent.as_secs_f64() }
+    let [per_second, library_per_second] =
+        [spent, in_library].map(|time| f64::from(transactions) / time.as_secs_f64());
+    VerifyFigures { transactions, batch, senders, per_second, library_per_second }
 }
 
 /// The speed of computing the state tree's root after batches of updates.

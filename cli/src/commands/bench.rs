@@ -141,8 +141,12 @@ impl Bench {
             Self::Verify { batch, senders, batches } => {
                 let figures = bench::verify(batch.max(1), batches.max(1), senders);
                 let text = format!(
-                    "{:.0} transactions a second on one thread, in batches of {} from {} senders",
-                    figures.per_second, figures.batch, figures.senders
+                    "{:.0} transactions a second on one thread, in batches of {} from {} senders: {:.0} % of the \
+                     signature library's own speed",
+                    figures.per_second,
+                    figures.batch,
+                    figures.senders,
+                    100.0 * figures.per_second / figures.library_per_second
                 );
                 Figures::new(&figures, text)
             }

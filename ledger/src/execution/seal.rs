@@ -2,9 +2,9 @@
 
 use synod_types::block::{FORMAT_VERSION, HEADER_VERSION};
 use synod_types::committee::EpochRecord;
-use synod_types::hash::{list_leaf, root_of_leaves};
+use synod_types::hash::encoded_root;
 use synod_types::receipt::logs_bloom;
-use synod_types::{B256, BlockHash, Commitment, Header, Receipt, UnixMillis, codec};
+use synod_types::{B256, BlockHash, Commitment, Header, Receipt, UnixMillis};
 
 use super::{Outcome, Rules};
 
@@ -21,13 +21,7 @@ pub struct Roots {
 
 /// The root over the receipts' canonical bytes.
 pub fn receipts_root(receipts: &[Receipt]) -> B256 {
-    let mut bytes = Vec::new();
-    let leaf = |receipt: &Receipt| {
-        bytes.clear();
-        codec::encode_into(&mut bytes, receipt);
-        list_leaf(&bytes)
-    };
-    root_of_leaves(receipts.iter().map(leaf).collect())
+    encoded_root(receipts)
 }
 
 /// The header and commitment of an outcome on `parent`. `bits` is the mining target. The nonces are zero.

@@ -24,8 +24,8 @@
 //! frames had been synced. Frames start at sector boundaries, so that writing one never touches a sector that
 //! holds a durable one.
 
-use sha2::{Digest, Sha256};
 use synod_types::B256;
+use synod_types::hash::sha256;
 
 use super::{FrameNumber, LogKind, Salt};
 
@@ -150,13 +150,8 @@ impl FrameHeader {
 
 /// The link of the chain: the next frame repeats it as its previous hash.
 pub(super) fn frame_hash(number: FrameNumber, previous: B256, payload: &[u8]) -> B256 {
-    let mut hasher = Sha256::new();
-    hasher.update(b"synod/log/frame/v1");
-    hasher.update(number.0.to_be_bytes());
-    hasher.update(previous.as_slice());
-    hasher.update((payload.len() as u64).to_be_bytes());
-    hasher.update(payload);
-    B256::new(hasher.finalize().into())
+    let length = (payload.len() as u64).to_be_bytes();
+    sha256(&[b"synod/log/frame/v1", &number.0.to_be_bytes(), previous.as_slice(), &length, payload])
 }
 
 /// The size of a frame in its segment, padded to whole sectors.
@@ -166,19 +161,12 @@ pub(super) fn frame_space(payload: usize) -> usize {
 
 /// The salt of one segment, derived from the caller's, so that each segment made in one run has its own.
 pub(super) fn segment_salt(salt: Salt, segment: u32) -> Salt {
-    let mut hasher = Sha256::new();
-    hasher.update(b"synod/log/salt/v1");
-    hasher.update(salt.0);
-    hasher.update(segment.to_be_bytes());
-    Salt(array(&hasher.finalize()))
+    Salt(array(sha256(&[b"synod/log/salt/v1", &salt.0, &segment.to_be_bytes()]).as_slice()))
 }
 
 /// 8 bytes of a tagged SHA-256. They guard against accidents only, which is enough for a header.
 pub(super) fn short_check(tag: &[u8], bytes: &[u8]) -> [u8; 8] {
-    let mut hasher = Sha256::new();
-    hasher.update(tag);
-    hasher.update(bytes);
-    array(&hasher.finalize())
+    array(sha256(&[tag, bytes]).as_slice())
 }
 
 /// The first `N` bytes; every caller has at least that many.

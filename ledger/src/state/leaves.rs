@@ -1,7 +1,7 @@
 //! The state's leaves in the tree: tagged and hashed keys, and hashes of the values.
 
 use synod_types::codec;
-use synod_types::hash::sha256;
+use synod_types::hash::{sha256, sha256_each};
 use synod_types::{Address, B256, Height};
 
 use super::{
@@ -9,9 +9,11 @@ use super::{
 };
 use crate::trie::{Change, Leaf, Trie};
 
+const ACCOUNT_TAG: &[u8] = b"synod/state/account/v1";
+
 /// An account's key.
 pub fn account_key(address: &Address) -> B256 {
-    sha256(&[b"synod/state/account/v1", address.as_slice()])
+    sha256(&[ACCOUNT_TAG, address.as_slice()])
 }
 
 /// A storage slot's key.
@@ -75,10 +77,14 @@ fn batch(
     record: impl Fn(&RecordChange) -> Option<Record>,
     system: &System,
 ) -> Vec<Change> {
-    let accounts = diff
-        .accounts
-        .iter()
-        .map(|change| Change { key: account_key(&change.address), value: account_value(account(change)) });
+    let keys = sha256_each(&diff.accounts, |change, bytes| {
+        bytes.extend_from_slice(ACCOUNT_TAG);
+        bytes.extend_from_slice(change.address.as_slice());
+    });
+    let accounts = diff.accounts.iter().map(&account);
+    let values = sha256_each(accounts.clone(), |one, bytes| bytes.extend_from_slice(&one.to_leaf_bytes()));
+    let values = accounts.zip(values).map(|(one, value)| (!one.is_empty()).then_some(value));
+    let accounts = keys.into_iter().zip(values).map(|(key, value)| Change { key, value });
     let records = diff.records.iter().map(|change| Change {
         key: record_key(&change.key),
         value: record(change).as_ref().map(record_value),

@@ -11,6 +11,7 @@
 //! first, then the trie is searched again and hashed.
 
 use synod_types::B256;
+use synod_types::hash::{compress_each, digest_of};
 
 use super::{Change, Leaf, Link, Slot, Trie, bit, hash};
 use crate::beside::beside;
@@ -230,26 +231,56 @@ impl Part {
 
     /// Hashes the existing leaves, then every visited node once, children before parents.
     fn rehash(&mut self, batch: &[Change]) {
-        for end in 0..self.ends.len() {
-            let End { change, place, there, .. } = &self.ends[end];
-            let (change, place) = (&batch[*change as usize], *place);
+        let (mut group, leaf, inner) = (Group::default(), hash::leaf_midstate(), hash::inner_midstates());
+        for End { change, place, there, .. } in &self.ends {
+            let change = &batch[*change as usize];
             if let Some(value) = change.value.filter(|_| there.key == change.key) {
-                self.put(place, Leaf { key: change.key, value }.hash());
+                group.push(*place, leaf, hash::joined(&change.key, &value));
             }
         }
-        let midstates = hash::inner_midstates();
+        self.put(&mut group);
         for at in (0..self.nodes.len()).rev() {
+            // Nodes were visited in the order of their parents. So the first of a group is needed first.
+            let is_needed = group.places.first().is_some_and(|first| first.visited == at);
+            if is_needed || group.places.len() == GROUP {
+                self.put(&mut group);
+            }
             let Visited { depth, place, .. } = self.nodes[at];
             let [left, right] = &self.hashes[at];
-            self.put(place, hash::compress(midstates[usize::from(depth)], &hash::joined(left, right)));
+            group.push(place, inner[usize::from(depth)], hash::joined(left, right));
         }
+        self.put(&mut group);
     }
 
-    fn put(&mut self, place: Place, hash: B256) {
-        match self.hashes.get_mut(place.visited) {
-            Some(hashes) => hashes[place.side] = hash,
-            None => self.hash = Some(hash),
+    /// Computes a group's hashes, and moves them to their places.
+    fn put(&mut self, group: &mut Group) {
+        compress_each(&mut group.states, &group.contents);
+        group.contents.clear();
+        for (place, hash) in group.places.drain(..).zip(group.states.drain(..).map(digest_of)) {
+            match self.hashes.get_mut(place.visited) {
+                Some(hashes) => hashes[place.side] = hash,
+                None => self.hash = Some(hash),
+            }
         }
+    }
+}
+
+/// The most inner nodes in a group, so that it stays in the fastest cache.
+const GROUP: usize = 64;
+
+/// Hashes that do not depend on each other, to be computed side by side.
+#[derive(Default)]
+struct Group {
+    places: Vec<Place>,
+    states: Vec<[u32; 8]>,
+    contents: Vec<[u8; 64]>,
+}
+
+impl Group {
+    fn push(&mut self, place: Place, midstate: [u32; 8], content: [u8; 64]) {
+        self.places.push(place);
+        self.states.push(midstate);
+        self.contents.push(content);
     }
 }
 

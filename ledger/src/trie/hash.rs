@@ -11,14 +11,11 @@ use std::sync::LazyLock;
 
 use sha2::block_api::compress256;
 use synod_types::B256;
-use synod_types::hash::sha256;
+use synod_types::hash::words::INITIAL_STATE;
+use synod_types::hash::{digest_of, sha256};
 
 const INNER_TAG: &[u8] = b"synod/trie/inner/v1";
 const LEAF_TAG: &[u8] = b"synod/trie/leaf/v1";
-
-/// SHA-256's initial state (FIPS 180-4, section 5.3.3).
-const INITIAL: [u32; 8] =
-    [0x6a09_e667, 0xbb67_ae85, 0x3c6e_f372, 0xa54f_f53a, 0x510e_527f, 0x9b05_688c, 0x1f83_d9ab, 0x5be0_cd19];
 
 /// The state after an inner node's tag block, for each split depth.
 static INNER: LazyLock<[[u32; 8]; 256]> =
@@ -30,6 +27,11 @@ static LEAF: LazyLock<[u32; 8]> = LazyLock::new(|| midstate(LEAF_TAG, 0));
 /// The midstates of inner nodes, fetched once for a batch.
 pub(super) fn inner_midstates() -> &'static [[u32; 8]; 256] {
     &INNER
+}
+
+/// The midstate of leaves.
+pub(super) fn leaf_midstate() -> [u32; 8] {
+    *LEAF
 }
 
 /// An inner node that splits at bit `depth`. The hash covers the depth and both children, in order.
@@ -58,18 +60,14 @@ pub fn empty_root() -> B256 {
 /// One compression of `content` under `state`.
 pub(super) fn compress(mut state: [u32; 8], content: &[u8; 64]) -> B256 {
     compress256(&mut state, std::slice::from_ref(content));
-    let mut digest = B256::ZERO;
-    for (bytes, word) in digest.0.chunks_exact_mut(4).zip(state) {
-        bytes.copy_from_slice(&word.to_be_bytes());
-    }
-    digest
+    digest_of(state)
 }
 
 fn midstate(tag: &[u8], depth: u8) -> [u32; 8] {
     let mut block = [0; 64];
     block[..tag.len()].copy_from_slice(tag);
     block[63] = depth;
-    let mut state = INITIAL;
+    let mut state = INITIAL_STATE;
     compress256(&mut state, std::slice::from_ref(&block));
     state
 }
@@ -82,7 +80,7 @@ mod tests {
     fn the_compression_is_sha_256s_own() {
         // SHA-256 of a message of 64 bytes is two compressions, the second over the padding.
         let message = [0x61; 64];
-        let mut state = INITIAL;
+        let mut state = INITIAL_STATE;
         compress256(&mut state, std::slice::from_ref(&message));
         let mut padding = [0; 64];
         padding[0] = 0x80;

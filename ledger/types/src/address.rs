@@ -6,16 +6,27 @@
 
 use alloy_primitives::Address;
 
-use crate::hash::sha256;
+use crate::hash::{sha256, sha256_each};
 use crate::keys::PublicKey;
 
 /// The byte for ed25519 in the hashed input of an address.
 pub const SCHEME_ED25519: u8 = 0;
+const TAG: &[u8] = b"synod/address/v1";
 
 /// The address of the account that `key` owns.
 pub fn address_of(key: &PublicKey) -> Address {
-    let digest = sha256(&[b"synod/address/v1", &[SCHEME_ED25519], &key.0]);
+    let digest = sha256(&[TAG, &[SCHEME_ED25519], &key.0]);
     Address::from_slice(&digest[12..])
+}
+
+/// [`address_of`] for many keys.
+pub(crate) fn addresses_of(keys: impl Iterator<Item = PublicKey>) -> Vec<Address> {
+    let digests = sha256_each(keys, |key, bytes| {
+        bytes.extend_from_slice(TAG);
+        bytes.push(SCHEME_ED25519);
+        bytes.extend_from_slice(&key.0);
+    });
+    digests.into_iter().map(Address::from_word).collect()
 }
 
 /// Why a text is not an address.

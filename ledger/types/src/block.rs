@@ -13,7 +13,7 @@ use alloy_primitives::{Address, B256, Bloom, U256, hex};
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{self, BLOCK_LIMIT, DecodeError, fixed};
-use crate::hash::{list_leaf, root_of_leaves, sha256, sha256d};
+use crate::hash::{encoded_root, sha256, sha256d};
 use crate::number::{Gas, Height, Position, UnixMillis};
 use crate::transaction::Transaction;
 
@@ -265,13 +265,7 @@ impl Block {
 
 /// The Merkle root of the transactions' canonical bytes.
 pub fn transactions_root(transactions: &[Transaction]) -> B256 {
-    let mut bytes = Vec::new();
-    let leaf = |transaction: &Transaction| {
-        bytes.clear();
-        codec::encode_into(&mut bytes, transaction);
-        list_leaf(&bytes)
-    };
-    root_of_leaves(transactions.iter().map(leaf).collect())
+    encoded_root(transactions)
 }
 
 #[cfg(test)]

@@ -66,11 +66,12 @@ pub fn encode_into<T: Serialize + ?Sized>(bytes: &mut Vec<u8>, value: &T) {
 }
 
 /// Enough for a transfer, the most common value.
-const USUAL_LENGTH: usize = 256;
+pub(crate) const USUAL_LENGTH: usize = 256;
 
 struct Appending<'a>(&'a mut Vec<u8>);
 
 impl Writer for Appending<'_> {
+    #[inline]
     fn write(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
         self.0.extend_from_slice(bytes);
         Ok(())
@@ -91,7 +92,9 @@ pub fn decode<T: Serialize + DeserializeOwned, const LIMIT: usize>(bytes: &[u8])
     if read != bytes.len() {
         return Err(DecodeError::Trailing(bytes.len() - read));
     }
-    if encode(&value) != bytes {
+    let mut again = Vec::with_capacity(bytes.len());
+    encode_into(&mut again, &value);
+    if again != bytes {
         return Err(DecodeError::NotCanonical);
     }
     Ok(value)

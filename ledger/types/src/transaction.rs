@@ -16,11 +16,11 @@ use std::sync::Arc;
 use alloy_primitives::{Address, B256, Bytes, U256};
 use serde::{Deserialize, Serialize};
 
-use crate::address::address_of;
+use crate::address::{address_of, addresses_of};
 use crate::codec::{self, DecodeError, TRANSACTION_LIMIT, fixed};
 use crate::ethereum::{EthereumError, EthereumTransaction};
 use crate::genesis::Genesis;
-use crate::hash::sha256;
+use crate::hash::{sha256, sha256_each};
 use crate::keys::{PublicKey, SecretKey};
 use crate::number::{Gas, Height};
 use crate::signature::{self, Claim, Signature};
@@ -97,10 +97,14 @@ impl NativeTransaction {
     /// The signed bytes. Their SHA-256 is the id.
     pub fn signed_bytes(&self, genesis: B256) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(320 + self.data.len());
+        self.append_signed_bytes(genesis, &mut bytes);
+        bytes
+    }
+
+    fn append_signed_bytes(&self, genesis: B256, bytes: &mut Vec<u8>) {
         bytes.extend_from_slice(TRANSACTION_TAG);
         bytes.extend_from_slice(genesis.as_slice());
-        codec::encode_into(&mut bytes, self);
-        bytes
+        codec::encode_into(bytes, self);
     }
 
     /// Signs the transaction for the chain of `genesis`. `key` must be the sender's.
@@ -332,7 +336,13 @@ impl Transaction {
     /// # Errors
     /// [`TransactionError`], but never [`TransactionError::BadSignature`].
     pub fn check_form(self, chain: &Chain) -> Result<UnverifiedTransaction, TransactionError> {
-        let signed_for = match &self {
+        self.check_fields(chain)?;
+        let signed_bytes = self.signed_bytes(chain.genesis);
+        Ok(UnverifiedTransaction { transaction: self, signed_bytes })
+    }
+
+    fn check_fields(&self, chain: &Chain) -> Result<(), TransactionError> {
+        let signed_for = match self {
             Self::Native(signed) => signed.transaction.chain_id,
             Self::Ethereum(_) if !chain.takes_ethereum => return Err(TransactionError::NativeOnly),
             Self::Ethereum(signed) => signed.request().chain_id.ok_or(TransactionError::NoChain(chain.id))?,
@@ -347,8 +357,7 @@ impl Transaction {
         if self.public_key().is_some_and(|key| !key.is_encoded_as_an_owner()) {
             return Err(TransactionError::WeakKey);
         }
-        let signed_bytes = self.signed_bytes(chain.genesis);
-        Ok(UnverifiedTransaction { transaction: self, signed_bytes })
+        Ok(())
     }
 
     /// The bytes that a native signature covers. Empty for an Ethereum transaction, which computes its own signing
@@ -372,20 +381,36 @@ pub fn verify_transactions<R: rand_core::CryptoRng>(
     chain: &Chain,
     randomness: &mut R,
 ) -> Vec<Result<VerifiedTransaction, TransactionError>> {
-    let checked: Vec<_> = transactions.into_iter().map(|one| one.check_form(chain)).collect();
-    let claims: Vec<Claim<'_>> = checked.iter().flatten().filter_map(UnverifiedTransaction::claim).collect();
-    let mut verdicts = signature::verify_batch(&claims, randomness).into_iter();
-    checked
+    // The signed bytes of all well-formed native transactions share one buffer.
+    let (mut bytes, mut natives) = (Vec::with_capacity(codec::USUAL_LENGTH * transactions.len()), Vec::new());
+    for transaction in transactions.iter().filter(|one| one.check_fields(chain).is_ok()) {
+        if let Transaction::Native(signed) = transaction {
+            let start = bytes.len();
+            signed.transaction.append_signed_bytes(chain.genesis, &mut bytes);
+            natives.push((signed, start..bytes.len()));
+        }
+    }
+    let claims: Vec<Claim<'_>> = natives
         .into_iter()
-        .map(|one| {
-            let unverified = one?;
-            let holds = match unverified.transaction {
-                Transaction::Native(_) => verdicts.next().expect("one verdict for each claim"),
-                Transaction::Ethereum(_) => unverified.recovers_its_sender(),
-            };
-            if holds { Ok(unverified.into_verified()) } else { Err(TransactionError::BadSignature) }
+        .map(|(signed, at)| Claim {
+            key: signed.transaction.sender,
+            message: &bytes[at],
+            signature: signed.signature,
         })
-        .collect()
+        .collect();
+    let ids = sha256_each(&claims, |claim, bytes| bytes.extend_from_slice(claim.message));
+    let senders = addresses_of(claims.iter().map(|claim| claim.key));
+    let mut results = signature::verify_batch(&claims, randomness).into_iter().zip(ids).zip(senders);
+    let verdict = |transaction: Transaction| {
+        let Transaction::Native(_) = transaction else { return transaction.verify(chain) };
+        transaction.check_fields(chain)?;
+        let ((holds, id), sender) = results.next().expect("one result for each claim");
+        if !holds {
+            return Err(TransactionError::BadSignature);
+        }
+        Ok(VerifiedTransaction(Arc::new(Checked { transaction, id: TransactionId(id), sender })))
+    };
+    transactions.into_iter().map(verdict).collect()
 }
 
 /// A transaction whose signature is not checked yet. All other checks are done.

@@ -9,7 +9,7 @@
 use core::ops::{ControlFlow, Range};
 
 use super::puzzle::{Candidates, Puzzle};
-use super::words::{INITIAL_STATE, PADDING, ROUND_CONSTANTS, round, small_sigma0, small_sigma1};
+use synod_types::hash::words::{INITIAL_STATE, PADDING, ROUND_CONSTANTS, round, small_sigma0, small_sigma1};
 
 /// A vector of 32-bit words, at most 64 of them. All arithmetic wraps.
 pub(super) trait Lanes: Copy {

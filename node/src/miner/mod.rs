@@ -34,7 +34,6 @@ mod sse2;
     not(target_arch = "x86_64"),
     allow(dead_code, reason = "only the kernels for x86-64 use all of it")
 )]
-mod words;
 mod worker;
 
 pub use job::{Job, JobId, Solution, Template};

@@ -33,8 +33,8 @@ pub(super) fn one_by_one(
     nonces: Range<u64>,
     found: &mut dyn FnMut(u32) -> ControlFlow<()>,
 ) -> u64 {
-    use super::words::INITIAL_STATE;
     use sha2::block_api::compress256;
+    use synod_types::hash::words::INITIAL_STATE;
 
     let mut second_chunk = [0; 64];
     second_chunk[..16].copy_from_slice(&puzzle.header(0)[64..]);

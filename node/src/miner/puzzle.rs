@@ -16,7 +16,7 @@ use core::ops::Range;
 use sha2::{Digest, Sha256};
 use synod_types::U256;
 
-use super::words::{INITIAL_STATE, PADDING, ROUND_CONSTANTS, round, small_sigma0, small_sigma1};
+use synod_types::hash::words::{INITIAL_STATE, PADDING, ROUND_CONSTANTS, round, small_sigma0, small_sigma1};
 
 /// One past the last nonce. Ranges of nonces are within `0..NONCES`.
 pub const NONCES: u64 = 1 << 32;

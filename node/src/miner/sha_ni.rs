@@ -19,7 +19,7 @@ use core::arch::x86_64::*;
 use core::ops::{ControlFlow, Range};
 
 use super::puzzle::{Candidates, Puzzle};
-use super::words::{INITIAL_STATE, PADDING, ROUND_CONSTANTS, small_sigma0};
+use synod_types::hash::words::{INITIAL_STATE, PADDING, ROUND_CONSTANTS, small_sigma0};
 
 /// Whether this CPU supports the kernel.
 pub(super) fn available() -> bool {

@@ -21,9 +21,9 @@ use libp2p::gossipsub::{
     WhitelistSubscriptionFilter,
 };
 use prometheus_client::registry::Registry;
-use sha2::{Digest, Sha256};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
+use synod_types::hash::sha256;
 
 /// The gossip behaviour. It accepts our topics only.
 pub(super) type Gossip = Behaviour<Sieve, MaxCountSubscriptionFilter<WhitelistSubscriptionFilter>>;
@@ -61,11 +61,7 @@ pub(super) fn gossip(genesis: &B256, testnet: bool, registry: &mut Registry) -> 
 /// SHA-256 of topic and data. The topic's length comes first, so that two different pairs never hash the same
 /// bytes.
 pub(super) fn content_id(topic: &str, data: &[u8]) -> [u8; 32] {
-    let mut hash = Sha256::new();
-    hash.update((topic.len() as u64).to_be_bytes());
-    hash.update(topic.as_bytes());
-    hash.update(data);
-    hash.finalize().into()
+    sha256(&[&(topic.len() as u64).to_be_bytes(), topic.as_bytes(), data]).0
 }
 
 fn configuration(genesis: &B256, testnet: bool) -> Result<Config, String> {

@@ -1,10 +1,10 @@
 //! SHA-256's constants, and its functions on single words.
 //!
-//! See FIPS 180-4, sections 4.1.2, 4.2.2 and 5.3.3. Whole digests come from the `sha2` crate. The kernels
-//! need the constants separately, because they compute parts of the rounds only once for each header.
+//! See FIPS 180-4, sections 4.1.2, 4.2.2 and 5.3.3. Single digests come from libraries. These parts are for
+//! code that computes many at once: [`sha256_each`](super::sha256_each), and the miner's kernels.
 
 /// The 64 round constants (section 4.2.2).
-pub(super) const ROUND_CONSTANTS: [u32; 64] = [
+pub const ROUND_CONSTANTS: [u32; 64] = [
     0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5,
     0xd807aa98, 0x12835b01, 0x243185be, 0x550c7dc3, 0x72be5d74, 0x80deb1fe, 0x9bdc06a7, 0xc19bf174,
     0xe49b69c1, 0xefbe4786, 0x0fc19dc6, 0x240ca1cc, 0x2de92c6f, 0x4a7484aa, 0x5cb0a9dc, 0x76f988da,
@@ -16,24 +16,27 @@ pub(super) const ROUND_CONSTANTS: [u32; 64] = [
 ];
 
 /// The initial state (section 5.3.3).
-pub(super) const INITIAL_STATE: [u32; 8] =
+pub const INITIAL_STATE: [u32; 8] =
     [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19];
 
 /// The first padding word: the single bit after the message.
-pub(super) const PADDING: u32 = 0x8000_0000;
+pub const PADDING: u32 = 0x8000_0000;
 
 /// σ0 of the message schedule (equation 4.6).
-pub(super) const fn small_sigma0(x: u32) -> u32 {
+#[inline(always)]
+pub const fn small_sigma0(x: u32) -> u32 {
     x.rotate_right(7) ^ x.rotate_right(18) ^ (x >> 3)
 }
 
 /// σ1 of the message schedule (equation 4.7).
-pub(super) const fn small_sigma1(x: u32) -> u32 {
+#[inline(always)]
+pub const fn small_sigma1(x: u32) -> u32 {
     x.rotate_right(17) ^ x.rotate_right(19) ^ (x >> 10)
 }
 
 /// One round (section 6.2.2, step 3) over the state a..h, with the round constant already added to the word.
-pub(super) const fn round(state: [u32; 8], word_plus_constant: u32) -> [u32; 8] {
+#[inline(always)]
+pub const fn round(state: [u32; 8], word_plus_constant: u32) -> [u32; 8] {
     let [a, b, c, d, e, f, g, h] = state;
     let choose = (e & f) ^ (!e & g);
     let majority = (a & b) ^ (a & c) ^ (b & c);

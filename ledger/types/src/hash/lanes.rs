@@ -1,0 +1,143 @@
+//! Independent SHA-256 compressions, side by side in the lanes of vector registers.
+//!
+//! The rounds are plain Rust over arrays, which the compiler turns into vector instructions. `synod bench root`
+//! shows their speed.
+//!
+//! # Safety
+//!
+//! A function with `target_feature` is unsafe to call only because the CPU must have that feature. Each call
+//! follows the check for it. No pointer is dereferenced.
+#![allow(unsafe_code)]
+
+use sha2::block_api::compress256;
+
+/// How many compressions run side by side.
+pub(super) const LANES: usize = 16;
+
+/// Compresses each block into the state at the same place.
+///
+/// # Panics
+/// If their numbers differ.
+pub fn compress_each(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
+    assert_eq!(states.len(), blocks.len(), "each state has one block");
+    for (states, blocks) in states.chunks_mut(LANES).zip(blocks.chunks(LANES)) {
+        #[cfg(target_arch = "x86_64")]
+        if x86::compress(states, blocks) {
+            continue;
+        }
+        one_by_one(states, blocks);
+    }
+}
+
+fn one_by_one(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
+    for (state, block) in states.iter_mut().zip(blocks) {
+        compress256(state, std::slice::from_ref(block));
+    }
+}
+
+#[cfg(target_arch = "x86_64")]
+mod x86 {
+    use std::array::from_fn;
+
+    use super::super::words::{ROUND_CONSTANTS, round, small_sigma0, small_sigma1};
+    use super::LANES;
+
+    /// Fewer compressions are faster one by one.
+    const FEWEST: usize = 4;
+
+    /// Does the compressions if vectors pay here, and returns whether it did. A CPU with SHA-NI needs none.
+    pub(super) fn compress(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) -> bool {
+        let pays = states.len() >= FEWEST && !is_x86_feature_detected!("sha");
+        pays && (by_avx512(states, blocks) || by_avx2(states, blocks))
+    }
+
+    pub(super) fn by_avx512(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) -> bool {
+        #[target_feature(enable = "avx512f,avx512bw,avx512vl")]
+        fn kernel(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
+            side_by_side(states, blocks);
+        }
+        let is_here = is_x86_feature_detected!("avx512f")
+            && is_x86_feature_detected!("avx512bw")
+            && is_x86_feature_detected!("avx512vl");
+        if is_here {
+            // SAFETY: the CPU has all three features.
+            unsafe { kernel(states, blocks) };
+        }
+        is_here
+    }
+
+    pub(super) fn by_avx2(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) -> bool {
+        #[target_feature(enable = "avx2")]
+        fn kernel(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
+            side_by_side(states, blocks);
+        }
+        let is_here = is_x86_feature_detected!("avx2");
+        if is_here {
+            // SAFETY: the CPU has the feature.
+            unsafe { kernel(states, blocks) };
+        }
+        is_here
+    }
+
+    /// Up to [`LANES`] compressions. Each row holds the same word of all lanes.
+    #[inline(always)]
+    #[allow(clippy::needless_range_loop)]
+    fn side_by_side(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
+        let (mut rows, mut schedule) = ([[0_u32; LANES]; 8], [[0_u32; LANES]; 64]);
+        for (lane, (state, block)) in (0..LANES).zip(states.iter().zip(blocks)) {
+            for (row, word) in rows.iter_mut().zip(state) {
+                row[lane] = *word;
+            }
+            for (row, bytes) in schedule.iter_mut().zip(block.as_chunks().0) {
+                row[lane] = u32::from_be_bytes(*bytes);
+            }
+        }
+        for at in 16..64 {
+            for lane in 0..LANES {
+                schedule[at][lane] = small_sigma1(schedule[at - 2][lane])
+                    .wrapping_add(schedule[at - 7][lane])
+                    .wrapping_add(small_sigma0(schedule[at - 15][lane]))
+                    .wrapping_add(schedule[at - 16][lane]);
+            }
+        }
+        for (words, constant) in schedule.iter().zip(ROUND_CONSTANTS) {
+            for lane in 0..LANES {
+                let next = round(from_fn(|row| rows[row][lane]), words[lane].wrapping_add(constant));
+                for (row, word) in rows.iter_mut().zip(next) {
+                    row[lane] = word;
+                }
+            }
+        }
+        for (lane, state) in (0..LANES).zip(states) {
+            for (word, row) in state.iter_mut().zip(&rows) {
+                *word = word.wrapping_add(row[lane]);
+            }
+        }
+    }
+}
+
+#[cfg(all(test, target_arch = "x86_64"))]
+mod tests {
+    use std::array::from_fn;
+
+    use rand_chacha::ChaCha20Rng;
+    use rand_core::{Rng, SeedableRng};
+
+    use super::*;
+
+    #[test]
+    fn each_kernel_of_this_cpu_agrees_with_the_library() {
+        let mut random = ChaCha20Rng::from_seed([1; 32]);
+        for count in 0..=LANES {
+            let states: Vec<[u32; 8]> = (0..count).map(|_| from_fn(|_| random.next_u32())).collect();
+            let blocks: Vec<[u8; 64]> = (0..count).map(|_| from_fn(|_| random.next_u32() as u8)).collect();
+            let mut expected = states.clone();
+            one_by_one(&mut expected, &blocks);
+            for kernel in [x86::by_avx512, x86::by_avx2] {
+                let mut after = states.clone();
+                let has_run = kernel(&mut after, &blocks);
+                assert_eq!(after, *if has_run { &expected } else { &states }, "{count} lanes");
+            }
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! SHA-256, domain tags, and the Merkle root of a list.
+
+mod lanes;
+pub mod words;
+
+use alloy_primitives::B256;
+use serde::Serialize;
+use sha2::block_api::compress256;
+use sha2::{Digest, Sha256};
+
+use self::lanes::LANES;
+pub use self::lanes::compress_each;
+use self::words::INITIAL_STATE;
+use crate::codec;
+
+/// SHA-256 of the concatenated parts.
+pub fn sha256(parts: &[&[u8]]) -> B256 {
+    // Without SHA-NI, `sha2` has only portable code. The assembly of `ring` is half again as fast.
+    #[cfg(target_arch = "x86_64")]
+    if !is_x86_feature_detected!("sha") {
+        let mut hasher = ring::digest::Context::new(&ring::digest::SHA256);
+        for part in parts {
+            hasher.update(part);
+        }
+        return B256::from_slice(hasher.finish().as_ref());
+    }
+    let mut hasher = Sha256::new();
+    for part in parts {
+        hasher.update(part);
+    }
+    B256::new(hasher.finalize().into())
+}
+
+/// The SHA-256 of the bytes that `write` appends for each item. Short messages of similar length are hashed
+/// side by side.
+pub fn sha256_each<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> Vec<B256> {
+    let (mut messages, mut filled) = (<[Vec<u8>; LANES]>::default(), 0);
+    let mut digests = Vec::new();
+    for item in items {
+        messages[filled].clear();
+        messages[filled].reserve(codec::USUAL_LENGTH);
+        write(item, &mut messages[filled]);
+        filled = (filled + 1) % LANES;
+        if filled == 0 {
+            hash_group(&mut messages, &mut digests);
+        }
+    }
+    hash_group(&mut messages[..filled], &mut digests);
+    digests
+}
+
+/// Pads up to [`LANES`] messages, and appends their digests. They go side by side until the shortest one ends.
+fn hash_group(messages: &mut [Vec<u8>], digests: &mut Vec<B256>) {
+    for message in messages.iter_mut() {
+        let bits = 8 * message.len() as u64;
+        message.push(0x80);
+        message.resize((message.len() + 8).next_multiple_of(64) - 8, 0);
+        message.extend_from_slice(&bits.to_be_bytes());
+    }
+    let Some(shortest) = messages.iter().map(|message| message.len() / 64).min() else { return };
+    let (mut states, mut blocks) = ([INITIAL_STATE; LANES], [[0; 64]; LANES]);
+    for at in 0..shortest {
+        for (block, message) in blocks.iter_mut().zip(&*messages) {
+            *block = message.as_chunks().0[at];
+        }
+        compress_each(&mut states[..messages.len()], &blocks[..messages.len()]);
+    }
+    for (mut state, message) in states.into_iter().zip(&*messages) {
+        compress256(&mut state, &message.as_chunks().0[shortest..]);
+        digests.push(digest_of(state));
+    }
+}
+
+/// A state of SHA-256 as a digest.
+#[inline]
+pub fn digest_of(state: [u32; 8]) -> B256 {
+    B256::from_slice(state.map(u32::to_be_bytes).as_flattened())
+}
+
+/// SHA-256 of SHA-256, as Bitcoin hashes its headers.
+pub fn sha256d(bytes: &[u8]) -> B256 {
+    sha256(&[sha256(&[bytes]).as_slice()])
+}
+
+/// The Merkle root of a list of byte strings (transactions, receipts).
+///
+/// Leaves, inner nodes and the list itself have separate tags, and the root includes the length. So no inner
+/// node can be taken for a leaf, and no list for another (CVE-2012-2459; POW-6). An odd last node moves up
+/// without a partner.
+pub fn list_root<T: AsRef<[u8]>>(items: impl IntoIterator<Item = T>) -> B256 {
+    root_of(items, |item, bytes| bytes.extend_from_slice(item.as_ref()))
+}
+
+/// The [`list_root`] of the values' canonical bytes.
+pub fn encoded_root<T: Serialize>(values: &[T]) -> B256 {
+    root_of(values, |value, bytes| codec::encode_into(bytes, value))
+}
+
+fn root_of<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> B256 {
+    let mut level = sha256_each(items, |item, bytes| {
+        bytes.extend_from_slice(b"synod/list/leaf/v1");
+        write(item, bytes);
+    });
+    let length = level.len() as u64;
+    while level.len() > 1 {
+        let (pairs, odd) = level.as_chunks();
+        let mut above = sha256_each(pairs, |[left, right], bytes| {
+            bytes.extend_from_slice(b"synod/list/node/v1");
+            bytes.extend_from_slice(left.as_slice());
+            bytes.extend_from_slice(right.as_slice());
+        });
+        above.extend_from_slice(odd);
+        level = above;
+    }
+    let top = level.first().copied().unwrap_or(B256::ZERO);
+    sha256(&[b"synod/list/root/v1", &length.to_be_bytes(), top.as_slice()])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pow_6_a_list_and_its_doubled_tail_have_different_roots() {
+        let three = list_root([b"a", b"b", b"c"]);
+        let four = list_root([b"a", b"b", b"c", b"c"]);
+        assert_ne!(three, four);
+    }
+
+    #[test]
+    fn pow_6_an_inner_node_is_no_leaf() {
+        let a = sha256(&[b"synod/list/leaf/v1", b"a"]);
+        let b = sha256(&[b"synod/list/leaf/v1", b"b"]);
+        let forged = [a.as_slice(), b.as_slice()].concat();
+        assert_ne!(list_root([forged.as_slice()]), list_root([b"a", b"b"]));
+    }
+
+    #[test]
+    fn sha256d_hashes_the_first_bitcoin_header() {
+        let header = alloy_primitives::hex!(
+            "0100000000000000000000000000000000000000000000000000000000000000000000003ba3edfd7a7b12b27ac72c3e
+             67768f617fc81bc3888a51323a9fb8aa4b1e5e4a29ab5f49ffff001d1dac2b7c"
+        );
+        let mut hash = sha256d(&header);
+        hash.0.reverse();
+        assert_eq!(
+            hash,
+            B256::new(alloy_primitives::hex!(
+                "000000000019d6689c085ae165831e934ff763ae46a2a6c172b3f1b60a8ce26f"
+            ))
+        );
+    }
+
+    #[test]
+    fn many_messages_of_any_length_have_the_digests_of_the_library() {
+        for (count, shortest) in (0..36).flat_map(|count| [0, 55, 56, 119, 240].map(|it| (count, it))) {
+            let message = |number: usize| (0..shortest + number * 7).map(|at| (at + number) as u8).collect();
+            let messages: Vec<Vec<u8>> = (0..count).map(message).collect();
+            let expected: Vec<_> = messages.iter().map(|one| B256::new(Sha256::digest(one).into())).collect();
+            assert_eq!(sha256_each(&messages, |one, bytes| bytes.extend_from_slice(one)), expected);
+            assert_eq!(messages.iter().map(|one| sha256(&[one])).collect::<Vec<_>>(), expected);
+        }
+    }
+
+    /// The value comes from another implementation of the format.
+    #[test]
+    fn the_root_of_a_long_list_never_changes() {
+        let root = list_root((0..75_u8).map(|number| vec![number; 3 * usize::from(number)]));
+        assert_eq!(root.to_string(), "0x5769e732638b920778a78858de2493cea0e91c30430a456b830fa0f5c0b359fb");
+    }
+}
