@@ -2,7 +2,7 @@
 //! that subscribers follow.
 
 use std::sync::atomic::{AtomicU64, Ordering as Atomic};
-use std::sync::{PoisonError, RwLock};
+use std::sync::{Mutex, PoisonError, RwLock};
 
 use alloy_primitives::U256;
 use synod_consensus::pow::Target;
@@ -29,6 +29,9 @@ pub(super) struct Chain<D: Disk> {
     work: RwLock<Vec<U256>>,
     base: u64,
     tips: watch::Sender<Tips>,
+    /// Held from reading the tips to sending them. Ordering and execution both publish, and older tips must not
+    /// arrive last.
+    publishing: Mutex<()>,
     settling: Settling,
 }
 
@@ -61,6 +64,7 @@ impl<D: Disk> Chain<D> {
             work: RwLock::new(work),
             base,
             tips: watch::channel(Tips { head: start, settled: start }).0,
+            publishing: Mutex::default(),
             settling,
         };
         chain.publish();
@@ -92,6 +96,7 @@ impl<D: Disk> Chain<D> {
 
     /// Tells subscribers the new tips.
     pub(super) fn publish(&self) {
+        let _alone = self.publishing.lock().unwrap_or_else(PoisonError::into_inner);
         let head = self.reader.head();
         let settled = self.cursor_at(self.settled_height()).unwrap_or(self.tips.borrow().settled);
         let tips = Tips { head: Cursor { height: head.height(), hash: head.hash }, settled };
@@ -194,4 +199,51 @@ impl<D: Disk> BlockTree for Chain<D> {
 
 fn work_of(header: &Header) -> U256 {
     Target::from_compact(header.bits).map_or(U256::ZERO, |target| target.work().0)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use synod_ledger::disk::SimDisk;
+    use synod_ledger::execution::Proposal;
+    use synod_ledger::log::blocks::BlockLog;
+    use synod_ledger::log::{LogOptions, Salt};
+    use synod_ledger::{Ledger, LoggedHistory, Options, testing};
+    use synod_types::genesis::{Member, Ordering};
+    use synod_types::{Address, Genesis};
+
+    use super::*;
+
+    #[test]
+    fn a_certified_block_stays_settled_while_another_thread_publishes() {
+        let member = |number| Member { name: format!("m{number}"), key: testing::key(number).public() };
+        let genesis =
+            Genesis { ordering: Ordering::Pbft, members: (0..4).map(member).collect(), ..testing::genesis() };
+        let options =
+            LogOptions { segment_bytes: 1 << 20, step_bytes: 4_096, ..LogOptions::blocks(Salt([1; 16])) };
+        let log = BlockLog::create(SimDisk::new(0), options).unwrap();
+        let blocks = SharedBlocks::new(LoggedHistory::new(log, &genesis));
+        let mut ledger = Ledger::open(genesis, blocks.clone(), Options::new([1; 32])).unwrap().0;
+        for _ in 0..200 {
+            let (time, proposer) = (ledger.head().time(), Address::ZERO);
+            ledger
+                .extend(Proposal { time, proposer, fee_recipient: proposer, transactions: Vec::new() })
+                .unwrap();
+            ledger.commit().unwrap();
+        }
+        for _ in 0..200 {
+            let chain = Chain::new(ledger.reader(), blocks.clone(), &[]);
+            std::thread::scope(|scope| {
+                let ordering = scope.spawn(|| {
+                    for height in (1..=200).map(Height) {
+                        chain.certified(height);
+                        assert_eq!(chain.tips().borrow().settled.height, height);
+                    }
+                });
+                while !ordering.is_finished() {
+                    chain.publish();
+                }
+            });
+        }
+    }
 }
