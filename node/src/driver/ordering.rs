@@ -12,8 +12,9 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 
-use crossbeam_channel::{Receiver, Sender, after, never, select};
+use crossbeam_channel::{Receiver, Sender, at, never, select};
 use synod_consensus::journal::Durable;
 use synod_consensus::{Effect, Input, Journal, Protocol, Replica, Status, Time};
 use tokio::sync::watch;
@@ -28,6 +29,10 @@ pub(super) const ANSWER_QUEUE: usize = 4096;
 
 /// How many more waiting inputs join one group of records.
 const GROUP: usize = 64;
+/// Making a status costs as much as a step. So a busy thread makes one only this often, ...
+const STATUS_PAUSE: Duration = Duration::from_millis(5);
+/// ... once it is this far ahead of that pace.
+const STATUS_BURST: Duration = Duration::from_secs(1);
 
 /// Where the effects of ordering go. Its methods must not block.
 pub(super) trait Outlet<P: Protocol>: Send + 'static {
@@ -145,7 +150,7 @@ pub(super) struct Ordering<P: Protocol, J, O> {
     pub(super) outlet: O,
     pub(super) inbox: Inbox<P>,
     pub(super) clock: Clock,
-    /// Updated after every step that changed it.
+    /// Updated after a step, within [`STATUS_PAUSE`].
     pub(super) status: watch::Sender<Status>,
     /// Ends the node.
     pub(super) stop: Stop,
@@ -174,7 +179,7 @@ where
     }
 
     fn run(mut self) {
-        let mut backlog = VecDeque::new();
+        let (mut backlog, mut paced) = (VecDeque::new(), Instant::now());
         loop {
             self.release(&mut backlog);
             if let Err(reason) = self.write_records() {
@@ -192,13 +197,8 @@ where
                 backlog.clear();
                 continue;
             }
-            self.status.send_if_modified(|status| {
-                let current = self.replica.status();
-                let changed = *status != current;
-                *status = current;
-                changed
-            });
-            let Some(input) = self.next_input() else { return };
+            let status_at = self.show_status(&mut paced);
+            let Some(input) = self.next_input(status_at) else { return };
             self.step(input);
             // All inputs that wait already share one frame and one sync.
             for _ in 0..GROUP {
@@ -206,6 +206,17 @@ where
                 self.step(input);
             }
         }
+    }
+
+    /// Updates the status, or returns when to do so. The updates so far are paid for until `paced`.
+    fn show_status(&self, paced: &mut Instant) -> Option<Instant> {
+        let now = Instant::now();
+        if *paced > now + STATUS_BURST {
+            return Some(now + STATUS_PAUSE);
+        }
+        *paced = now.max(*paced) + STATUS_PAUSE;
+        self.status.send_replace(self.replica.status());
+        None
     }
 
     fn step(&mut self, input: Input<P>) {
@@ -243,7 +254,7 @@ where
 
     /// The next input, or `None` when the node stops. Answers come first, because peers may wait for what
     /// they release.
-    fn next_input(&mut self) -> Option<Input<P>> {
+    fn next_input(&mut self, status_at: Option<Instant>) -> Option<Input<P>> {
         if self.stop.is_stopping() {
             return None;
         }
@@ -251,8 +262,7 @@ where
             return Some(input);
         }
         let due = self.replica.wake_at().map(|at| self.clock.instant(at));
-        let wake =
-            due.map_or_else(never, |due| after(due.saturating_duration_since(std::time::Instant::now())));
+        let wake = due.into_iter().chain(status_at).min().map_or_else(never, at);
         select! {
             recv(self.inbox.answers) -> input => input.ok(),
             recv(self.inbox.network) -> input => input.ok(),
@@ -271,7 +281,6 @@ where
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use std::time::Duration;
 
     use serde::{Deserialize, Serialize};
     use synod_consensus::{Context, Frame, FrameNumber, Peer, Verified};
