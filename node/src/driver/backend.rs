@@ -442,7 +442,7 @@ where
                 height: None,
                 depth: None,
                 replaced: submitted.replaced,
-                reason: self.door.waiting(submitted.id).map(|waiting| waiting.to_string()),
+                reason: submitted.waiting.map(|waiting| waiting.to_string()),
             }),
             Err(refused) => self.resubmitted(refused),
         }

@@ -1,15 +1,14 @@
 //! Where transactions enter the pool, from clients and from gossip, and leave for peers.
 //!
-//! Each signature is checked once, here (CRY-1). A client hears that its transaction is pending only after it
-//! was written to the pool log and synced. Submissions that arrive together share one check and one sync.
-//! They are then gossiped in [`batches`].
+//! Each signature is checked once, here (CRY-1). Clients' transactions pass through [`submissions`], and are
+//! gossiped in [`batches`].
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use alloy_primitives::Bytes;
-use crossbeam_channel::{Receiver, Sender, TrySendError, select};
+use crossbeam_channel::{Sender, TrySendError};
 use synod_consensus::Time;
 use synod_consensus::committee::Pickup;
 use synod_ledger::execution::{Rules, fees, intrinsic_gas};
@@ -22,11 +21,13 @@ use synod_types::{
 use tokio::sync::{broadcast, oneshot};
 use tokio::task::AbortHandle;
 
+use super::backlog::Backlog;
 use super::batches::{self, BATCH_BYTES};
 use super::clock::Clock;
 use super::ordering::{Demand, DemandBoard};
 use super::passing::{self, Passing};
 use super::stop::Stop;
+use super::submissions::{self, Submission, Submissions};
 use super::wire::TransactionDoor;
 use crate::mempool::journal::PoolLog;
 use crate::mempool::verify::{Busy, Verdicts, Verifier};
@@ -36,15 +37,12 @@ use crate::mempool::{
 };
 use crate::network::{Demerit, GossipId, Network, PeerName, Verdict};
 
-/// How many transactions may wait to be gossiped. More are dropped, and peers fetch them from the pool
-/// ([`passing`]).
-const OUTGOING: usize = 16_384;
+/// How many groups of transactions may wait to be gossiped, and their largest size. More are dropped, and peers
+/// fetch them from the pool ([`passing`]).
+const OUTGOING: usize = 128;
+const OUTGOING_GROUP: usize = 128;
 /// The largest gossiped batch, in bytes.
 const BATCH_LIMIT: usize = 256 * 1024;
-/// How many submissions may wait. More are refused as busy.
-const SUBMISSIONS: usize = 8_192;
-/// How many submissions share one sync.
-const GROUP: usize = 1_024;
 /// How many ids of new transactions are kept for listeners. A listener that is further behind misses the oldest.
 const ARRIVALS: usize = 4_096;
 /// How often an idle node checks for a lower base fee.
@@ -76,6 +74,9 @@ pub(super) enum Refused {
     /// Too many submissions wait.
     #[error(transparent)]
     Busy(#[from] Busy),
+    /// Clients submit more than the committee orders.
+    #[error("the network gets more transactions than it can order, so this one was not taken")]
+    Overloaded,
     /// The pool log failed, and the node is stopping.
     #[error("the node cannot keep submissions and is stopping")]
     Stopping,
@@ -87,16 +88,12 @@ pub(super) struct Submitted {
     pub(super) id: TransactionId,
     /// The transaction that it replaced.
     pub(super) replaced: Option<TransactionId>,
+    /// What it waits for.
+    pub(super) waiting: Option<Waiting>,
 }
 
 /// The pool's answer to one transaction.
-type Inserted = Result<(VerifiedTransaction, Insertion), Refused>;
-
-/// A client's transaction, and where the answer goes.
-struct Submission {
-    transaction: Transaction,
-    reply: oneshot::Sender<Result<Submitted, Refused>>,
-}
+pub(super) type Inserted = Result<(VerifiedTransaction, Insertion), Refused>;
 
 /// The chain's tip, as the pool last heard of it.
 struct Head {
@@ -119,10 +116,12 @@ struct Told {
 pub(super) struct Door {
     pool: Mutex<Pool>,
     submissions: Sender<Submission>,
+    /// Tells the thread of submissions that the tip has moved.
+    moved: Sender<()>,
     head: Mutex<Head>,
     rules: Rules,
     verifier: Verifier,
-    outgoing: Sender<Bytes>,
+    outgoing: Sender<Vec<Bytes>>,
     network: Network,
     ordering: DemandBoard,
     told: Mutex<Told>,
@@ -158,7 +157,8 @@ impl Door {
     /// The system has no thread or randomness left.
     pub(super) fn open(parts: Parts) -> std::io::Result<(Arc<Self>, [JoinHandle<()>; 2], AbortHandle)> {
         let (outgoing, queued) = crossbeam_channel::bounded(OUTGOING);
-        let (submissions, submitted) = crossbeam_channel::bounded(SUBMISSIONS);
+        let (submissions, submitted) = crossbeam_channel::bounded(submissions::QUEUE);
+        let (moved, moves) = crossbeam_channel::bounded(1);
         let rules = Rules::from(&parts.genesis);
         let verifier = Verifier::start(parts.threads, rules.chain())?;
         let tip = Tip { height: parts.height, base_fee: base_fee(&rules, &parts.view, &parts.clock) };
@@ -175,6 +175,7 @@ impl Door {
         let door = Arc::new(Self {
             pool: Mutex::new(pool),
             submissions,
+            moved,
             head: Mutex::new(Head { view: parts.view, height: parts.height }),
             rules,
             verifier,
@@ -191,10 +192,18 @@ impl Door {
         let batches = std::thread::Builder::new()
             .name("batches".to_owned())
             .spawn(move || batches::gossip(&queued, &gossip, &stop))?;
-        let (taking, log) = (Arc::clone(&door), parts.log);
+        let backlog = Backlog::new(std::time::Instant::now());
+        let is_paced = parts.genesis.ordering.has_committee();
+        let taking = Submissions {
+            door: Arc::clone(&door),
+            log: parts.log,
+            backlog,
+            is_paced,
+            stop: door.stop.clone(),
+        };
         let submissions = std::thread::Builder::new()
             .name("submissions".to_owned())
-            .spawn(move || taking.take_submissions(&submitted, log))?;
+            .spawn(move || taking.run(&submitted, &moves))?;
         let (network, stop) = (door.network.clone(), door.stop.clone());
         let passing = Passing { door: Arc::clone(&door), network, tell, stop }.spawn();
         Ok((door, [batches, submissions], passing))
@@ -228,34 +237,15 @@ impl Door {
         answer.await.unwrap_or(Err(Refused::Stopping))
     }
 
-    /// Takes submissions until the node stops. One thread does all of this, from the pool to the disk. So a
-    /// client that submits the same transaction meanwhile hears "pending" only once it is in the log.
-    fn take_submissions(&self, submitted: &Receiver<Submission>, mut log: PoolLog) {
-        loop {
-            let first = select! {
-                recv(submitted) -> one => one,
-                recv(self.stop.signal()) -> _ => return,
-                default(self.pause()) => {
-                    self.look();
-                    continue;
-                }
-            };
-            let Ok(first) = first else { return };
-            let group = std::iter::once(first).chain(submitted.try_iter().take(GROUP - 1)).collect();
-            self.take_group(group, &mut log);
-            self.look();
-        }
-    }
-
     /// How long nothing changes by itself.
-    fn pause(&self) -> Duration {
+    pub(super) fn pause(&self) -> Duration {
         let due_at = self.told().due_at;
         let wait_ms = due_at.map(|at| at.0.saturating_sub(self.clock.wall().0));
         wait_ms.map_or(LOOK, |wait_ms| LOOK.min(Duration::from_millis(wait_ms.max(1))))
     }
 
     /// Reports what time alone has changed.
-    fn look(&self) {
+    pub(super) fn look(&self) {
         let is_due = self.told().due_at.is_some_and(|at| at <= self.clock.wall());
         if is_due { self.tell_ordering() } else { self.look_at_the_fee() }
     }
@@ -269,41 +259,18 @@ impl Door {
         }
     }
 
-    fn take_group(&self, group: Vec<Submission>, log: &mut PoolLog) {
-        let (transactions, replies): (Vec<_>, Vec<_>) =
-            group.into_iter().map(|one| (one.transaction, one.reply)).unzip();
-        let inserted = self.insert_all(self.verifier.verify(transactions), Origin::Local);
-        let is_new = |insertion: &Insertion| !matches!(insertion, Insertion::Known { newly_local: false });
-        let fresh = inserted.iter().flatten().filter(|(_, insertion)| is_new(insertion));
-        let fresh: Vec<Bytes> = fresh.map(|(verified, _)| verified.transaction().to_bytes().into()).collect();
-        let kept = if fresh.is_empty() { Ok(()) } else { self.journal(log, &fresh) };
-        if kept.is_ok() {
-            fresh.into_iter().for_each(|bytes| self.gossip(bytes));
-        }
-        for (reply, inserted) in replies.into_iter().zip(inserted) {
-            let answer = inserted.and_then(|(verified, insertion)| {
-                kept.as_ref().map_err(|_| Refused::Stopping)?;
-                let replaced = match insertion {
-                    Insertion::Added { replaced, .. } => replaced,
-                    Insertion::Known { .. } => None,
-                };
-                Ok(Submitted { id: verified.id(), replaced })
-            });
-            // The client may have disconnected.
-            let _ = reply.send(answer);
-        }
-    }
-
     /// Restores transactions from the pool log after a restart. The nonce check refuses those that the chain
     /// has by now.
     pub(super) fn restore(&self, transactions: Vec<Transaction>) -> usize {
         let inserted = self.insert_all(self.verifier.verify(transactions), Origin::Local);
         let restored = inserted.into_iter().flatten();
-        restored.map(|(verified, _)| self.gossip(verified.transaction().to_bytes().into())).count()
+        let restored: Vec<Bytes> = restored.map(|(one, _)| one.transaction().to_bytes().into()).collect();
+        self.gossip(&restored);
+        restored.len()
     }
 
     /// Puts valid transactions into the pool, under one lock.
-    fn insert_all(&self, verdicts: Verdicts, origin: Origin) -> Vec<Inserted> {
+    pub(super) fn insert_all(&self, verdicts: Verdicts, origin: Origin) -> Vec<Inserted> {
         let (now, mut pool) = (self.clock.wall(), self.pool());
         // Read under the pool's lock, so that pool and view belong to the same tip.
         let view = self.head().view.clone();
@@ -341,21 +308,6 @@ impl Door {
             // The last listener may have left just before.
             let _ = self.arrivals.send(verified.id());
         }
-    }
-
-    fn journal(&self, log: &mut PoolLog, transactions: &[Bytes]) -> Result<(), Refused> {
-        let kept = log.append(transactions);
-        let live = self.pool().local_bytes();
-        let kept = kept.and_then(|()| if log.is_due(live) { self.compact(log) } else { Ok(()) });
-        kept.map_err(|error| {
-            self.stop.fail(error.to_string());
-            Refused::Stopping
-        })
-    }
-
-    fn compact(&self, log: &mut PoolLog) -> Result<(), crate::mempool::journal::JournalError> {
-        let live: Vec<Transaction> = self.pool().local().map(|one| one.transaction().clone()).collect();
-        log.compact(&live)
     }
 
     /// Reports to ordering what waits.
@@ -417,9 +369,12 @@ impl Door {
         self.offers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn gossip(&self, bytes: Bytes) {
-        if let Err(TrySendError::Full(_)) = self.outgoing.try_send(bytes) {
-            tracing::debug!("a transaction is not gossiped: the queue is full");
+    /// Sends encoded transactions to the peers.
+    pub(super) fn gossip(&self, transactions: &[Bytes]) {
+        for group in transactions.chunks(OUTGOING_GROUP) {
+            if let Err(TrySendError::Full(_)) = self.outgoing.try_send(group.to_vec()) {
+                tracing::debug!("transactions are not gossiped: the queue is full");
+            }
         }
     }
 
@@ -441,7 +396,9 @@ impl Door {
     /// Marks the transactions of a proposed payload as in flight.
     pub(super) fn offered(&self, digest: B256, transactions: &[VerifiedTransaction]) {
         let pool = self.pool();
-        let sized = |one: &VerifiedTransaction| Some((one.id(), pool.find(one.id())?.bytes));
+        let sized = |one: &VerifiedTransaction| {
+            pool.has(one.id()).then(|| (one.id(), one.transaction().encoded_length()))
+        };
         self.offers().begin(digest, transactions.iter().filter_map(sized));
     }
 
@@ -487,6 +444,8 @@ impl Door {
         included.iter().for_each(|(_, id)| offers.included(*id));
         drop(offers);
         drop(pool);
+        // A signal that is still unread says the same.
+        let _ = self.moved.try_send(());
         if !report.returned.is_empty() {
             tracing::info!(
                 transactions = report.returned.len(),
@@ -506,12 +465,6 @@ impl Door {
     /// The base fee of a block that were made now, in wei for each unit of gas.
     pub(super) fn base_fee(&self) -> u128 {
         self.expectation().1
-    }
-
-    /// Why a transaction that was submitted is not in a block yet.
-    pub(super) fn waiting(&self, id: TransactionId) -> Option<Waiting> {
-        let pool = self.pool();
-        pool.waiting(id, self.base_fee())
     }
 
     fn take_batch(self: &Arc<Self>, id: GossipId, from: PeerName, data: &[u8]) -> Result<(), Verdict> {
@@ -537,7 +490,7 @@ impl Door {
     /// Which of these are not in this pool.
     pub(super) fn lacking(&self, entries: &[(u64, TransactionId)]) -> Vec<(u64, TransactionId)> {
         let pool = self.pool();
-        entries.iter().filter(|(_, id)| pool.find(*id).is_none()).copied().collect()
+        entries.iter().filter(|(_, id)| !pool.has(*id)).copied().collect()
     }
 
     /// Batches for peers that cannot ask for them: transactions that were submitted here and stand after a

@@ -10,6 +10,7 @@
 //! - `execution`: the thread that owns the ledger. `history`, `records`: what it and ordering keep on disk.
 //! - `mined`: starts a node under proof of work. `committee`: starts a committee's node.
 //! - `door`: where transactions enter the pool. `passing`: fetches from peers' pools what gossip missed.
+//!   `submissions`: the thread for clients' transactions. `backlog`: slows them down under overload.
 //!   `mining`, `templates`: the node's own miner, and outside ones.
 //! - `chain`, `backend`: what readers and the RPC see. `contracts`, `traces`: calls and traces for them.
 //! - `repair`: mends a damaged block log before the node starts. `progress`: how far a start is. `space`: waits
@@ -17,6 +18,7 @@
 //! - `guard`: stops the node when a part of it has died. `stop`: how a node ends.
 
 mod backend;
+mod backlog;
 mod batches;
 mod chain;
 mod clock;
@@ -41,6 +43,7 @@ mod space;
 mod start;
 mod status;
 mod stop;
+mod submissions;
 mod templates;
 mod traces;
 mod views;

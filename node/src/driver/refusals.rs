@@ -52,6 +52,8 @@ pub(super) fn submission(refused: &Refused) -> Refusal {
         Refused::Invalid(error) => error.into(),
         Refused::Pool { rejection, .. } => (&**rejection).into(),
         Refused::Busy(busy) => (*busy).into(),
+        Refused::Overloaded => Refusal::new(ErrorCode::Busy, refused.to_string())
+            .hint("send more slowly, and submit it again in a few seconds"),
         Refused::Stopping => Refusal::new(ErrorCode::NotReady, refused.to_string())
             .hint("submit the transaction to another node"),
     }

@@ -86,7 +86,7 @@ impl Pool {
     /// Checks everything that does not depend on the account. Returns the length of the canonical encoding.
     fn check_bounds(&self, transaction: &VerifiedTransaction) -> Result<usize, Rejection> {
         let body = transaction.body();
-        let bytes = transaction.transaction().to_bytes().len();
+        let bytes = transaction.transaction().encoded_length();
         let limit = self.limits.transaction_bytes.min(self.rules.block_bytes);
         if bytes > limit {
             return Err(Rejection::TooLarge { bytes, limit });

@@ -65,6 +65,11 @@ impl Pool {
         &self.limits
     }
 
+    /// Whether a transaction waits here.
+    pub fn has(&self, id: TransactionId) -> bool {
+        self.ids.contains_key(&id)
+    }
+
     /// A waiting transaction.
     pub fn find(&self, id: TransactionId) -> Option<Listed<'_>> {
         let (sender, nonce) = self.ids.get(&id)?;

@@ -1,6 +1,6 @@
 //! Moves the pool to a new tip: included transactions leave, and reverted ones return (POW-9, POW-10).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashSet};
 
 use synod_types::{Address, TransactionId, UnixMillis, VerifiedTransaction};
 
@@ -57,13 +57,17 @@ impl Pool {
         let mut report = ResetReport::default();
         self.height = new.tip.height;
         self.ask(new.tip.base_fee, new.now);
-        let included: BTreeSet<TransactionId> = new.included.iter().map(|(_, id)| *id).collect();
+        let included: HashSet<TransactionId> = new.included.iter().map(|(_, id)| *id).collect();
         let mut rivals = Rivals::of(new.included);
         self.expire(&mut report);
         for sender in self.senders_of(new.changed) {
             let account = new.view.account(&sender);
             for entry in self.refresh(sender, account) {
-                report.left(&entry, account.nonce, &included);
+                if included.contains(&entry.transaction.id()) {
+                    report.included.push(entry.transaction.id());
+                    continue;
+                }
+                report.left(&entry, account.nonce);
                 if let Some(rival) = rivals.find(&entry, account.nonce) {
                     self.replaced.note(entry.transaction.id(), rival);
                 }
@@ -112,7 +116,7 @@ impl Pool {
         mut reverted: Vec<VerifiedTransaction>,
         view: &impl AccountView,
         now: UnixMillis,
-        included: &BTreeSet<TransactionId>,
+        included: &HashSet<TransactionId>,
         report: &mut ResetReport,
     ) {
         // The sort is stable. Each sender's transactions are in nonce order, and otherwise the blocks' order
@@ -168,11 +172,9 @@ impl<'a> Rivals<'a> {
 }
 
 impl ResetReport {
-    fn left(&mut self, entry: &Entry, account_nonce: u64, included: &BTreeSet<TransactionId>) {
+    fn left(&mut self, entry: &Entry, account_nonce: u64) {
         let id = entry.transaction.id();
-        if included.contains(&id) {
-            self.included.push(id);
-        } else if entry.nonce() < account_nonce {
+        if entry.nonce() < account_nonce {
             self.conflicted.push(id);
         } else {
             self.dropped.push(id);

@@ -22,13 +22,13 @@ pub type Verdicts = Vec<Result<VerifiedTransaction, TransactionError>>;
 const QUEUED_JOBS: usize = 64;
 /// How many transactions one thread takes at a time. Large batches are checked faster, small ones are spread
 /// over more threads.
-const CHUNK: usize = 256;
+const CHUNK: usize = 512;
 /// How many checked transactions are remembered, in two generations.
 const REMEMBERED: usize = 65_536;
 /// How many bytes of them are remembered.
 const REMEMBERED_BYTES: usize = 32 * 1024 * 1024;
 /// How long a thread waits for another one's check of the same transaction. Then it checks it, too.
-const PATIENCE: Duration = Duration::from_millis(100);
+const PATIENCE: Duration = Duration::from_millis(500);
 
 /// All threads are busy and the queue is full, so the batch was not checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -98,30 +98,36 @@ impl Verifier {
     }
 
     /// Checks a block's transactions, and waits for the verdicts. Those that were checked before are only looked up.
-    /// The calling thread checks the last chunk itself, so a small block needs no thread hand-off.
+    /// The calling thread checks the first chunk of the others itself, so most blocks need no thread hand-off.
     pub fn verify(&self, transactions: Vec<Transaction>) -> Verdicts {
-        let mut pending = Vec::new();
-        let mut rest = transactions;
-        while rest.len() > CHUNK {
-            let later = rest.split_off(CHUNK);
-            let chunk = std::mem::replace(&mut rest, later);
+        let mut verdicts = vec![Err(TransactionError::BadSignature); transactions.len()];
+        let unknown = self.shared.remembered().answer(transactions.into_iter().enumerate(), &mut verdicts);
+        if unknown.is_empty() {
+            return verdicts;
+        }
+        let (places, unknown): (Vec<_>, Vec<_>) = unknown.into_iter().unzip();
+        let size = unknown.len().div_ceil(unknown.len().div_ceil(CHUNK));
+        let mut rest = unknown.into_iter();
+        let (first, mut pending) = (rest.by_ref().take(size).collect(), Vec::new());
+        while rest.len() > 0 {
             let (sender, receiver) = bounded(1);
             let reply = Box::new(move |verdicts| {
                 // The caller may have gone.
                 let _ = sender.send(verdicts);
             });
-            let sent = self.jobs().send(Job { transactions: chunk, reply });
+            let sent = self.jobs().send(Job { transactions: rest.by_ref().take(size).collect(), reply });
             assert!(sent.is_ok(), "the threads outlive the verifier");
             pending.push(receiver);
         }
         let mut randomness =
             ChaCha20Rng::from_rng(&mut *self.seeds.lock().unwrap_or_else(PoisonError::into_inner));
-        let last = self.shared.check(rest, &mut randomness);
-        pending
-            .into_iter()
-            .flat_map(|one: Receiver<Verdicts>| one.recv().expect("each job replies"))
-            .chain(last)
-            .collect()
+        let first = self.shared.check(first, &mut randomness);
+        let later =
+            pending.into_iter().flat_map(|one: Receiver<Verdicts>| one.recv().expect("each job replies"));
+        for (at, verdict) in places.into_iter().zip(first.into_iter().chain(later)) {
+            verdicts[at] = verdict;
+        }
+        verdicts
     }
 
     /// Whether all threads run. A thread that panicked would leave its jobs unanswered for ever.
@@ -174,6 +180,9 @@ impl Shared {
             unknown.into_iter().partition(|(_, one)| remembered.running.insert(key(one)));
         drop(remembered);
         self.check_anew(own, &mut verdicts, randomness);
+        if others.is_empty() {
+            return verdicts;
+        }
         // This thread's own checks have ended, so two threads never wait for each other.
         let is_running = |all: &mut Remembered| others.iter().any(|(_, one)| all.running.contains(&key(one)));
         let waited = self.ended.wait_timeout_while(self.remembered(), PATIENCE, is_running);
@@ -283,7 +292,7 @@ mod tests {
     fn cry_1_batches_over_threads_give_the_verdicts_of_single_checks_in_order() {
         let verifier = Verifier::start(2, CHAIN).unwrap();
         let mut transactions = batch(600);
-        for index in [0, 7, 255, 256, 599] {
+        for index in [0, 7, 299, 300, 599] {
             transactions[index] = spoiled(&transactions[index]);
         }
         let single: Verdicts = transactions.iter().map(|one| one.clone().verify(&CHAIN)).collect();

@@ -1,0 +1,117 @@
+//! A backlog between clients and a committee, in virtual time.
+
+use synod_types::B256;
+
+use super::*;
+
+const TICK: Duration = Duration::from_millis(100);
+const FLOODER: u64 = 0;
+const LONE: u64 = 1;
+
+/// A submission is the number of its sender.
+struct Node {
+    backlog: Backlog<u64>,
+    pool: VecDeque<(TransactionId, u64)>,
+    now: Instant,
+    admitted: u64,
+    refused: Vec<u64>,
+}
+
+fn address(sender: u64) -> Address {
+    Address::left_padding_from(&sender.to_be_bytes())
+}
+
+impl Node {
+    fn new() -> Self {
+        let now = Instant::now();
+        Self { backlog: Backlog::new(now), pool: VecDeque::new(), now, admitted: 0, refused: Vec::new() }
+    }
+
+    fn submit(&mut self, senders: impl IntoIterator<Item = u64>) {
+        for sender in senders {
+            self.refused.extend(self.backlog.hold(address(sender), sender, self.now).err());
+        }
+        loop {
+            for (client, sender) in self.backlog.release(self.now) {
+                self.admitted += 1;
+                let id = TransactionId(B256::left_padding_from(&self.admitted.to_be_bytes()));
+                self.pool.push_back((id, sender));
+                self.backlog.entered(client, address(sender), id, self.now);
+            }
+            self.refused.extend(self.backlog.overdue(self.now));
+            if !self.backlog.has_more(self.now) {
+                return;
+            }
+        }
+    }
+
+    /// After one tick, a block takes the oldest transactions. Returns their senders.
+    fn block(&mut self, room: usize) -> Vec<u64> {
+        self.now += TICK;
+        let taken = self.pool.drain(..room.min(self.pool.len())).map(|(_, sender)| sender).collect();
+        let first = self.pool.front().map(|(id, _)| *id);
+        self.backlog.moved(|id| first.is_some_and(|first| first <= id), self.now);
+        taken
+    }
+
+    /// Ten seconds in which twice as much is offered as blocks take.
+    fn flooded(room: usize) -> Self {
+        let mut node = Self::new();
+        for tick in 0..100 {
+            node.submit(vec![FLOODER; 2 * room]);
+            assert!(node.pool.len() <= (6 * room).max(SHORTEST) + RESERVE, "{} wait", node.pool.len());
+            assert!(node.block(room).len() == room || tick < 5, "block {tick} is not full");
+        }
+        node
+    }
+}
+
+#[test]
+fn at_twice_the_capacity_blocks_stay_full_and_the_rest_is_refused() {
+    for room in [50, 300, 2_000] {
+        let node = Node::flooded(room);
+        let held = node.backlog.quiet.len() + node.backlog.busy.len();
+        assert_eq!(node.admitted as usize + node.refused.len() + held, 200 * room);
+        assert!(held <= HELD.min(40 * room), "{held} are held");
+    }
+}
+
+#[test]
+fn a_lone_payment_passes_a_flood() {
+    let mut node = Node::flooded(300);
+    node.submit([FLOODER, FLOODER]);
+    node.submit([FLOODER, LONE]);
+    assert_eq!(node.pool.back().map(|(_, sender)| *sender), Some(LONE));
+    assert!((0..7).any(|_| node.block(300).contains(&LONE)));
+}
+
+#[test]
+fn a_flood_of_new_accounts_is_limited_too_and_starves_no_regular_sender() {
+    let mut node = Node::new();
+    for tick in 1..100 {
+        node.submit([LONE].into_iter().chain(tick * 600..(tick + 1) * 600));
+        assert!(node.pool.len() <= 1_800 + RESERVE);
+        node.block(300);
+    }
+    assert!(!node.refused.is_empty() && !node.refused.contains(&LONE));
+}
+
+#[test]
+fn a_committee_that_stands_still_refuses_nothing() {
+    let mut node = Node::new();
+    for _ in 0..100 {
+        node.submit([FLOODER; 200]);
+        node.block(0);
+    }
+    assert_eq!((node.admitted, node.refused.len()), (20_000, 0));
+    assert!(node.backlog.entered.len() <= 10_000);
+}
+
+#[test]
+fn only_a_crowd_is_collected() {
+    let mut node = Node::flooded(300);
+    assert_eq!(node.backlog.linger(node.now), LINGER);
+    assert_eq!(node.backlog.linger(node.now + HORIZON), Duration::ZERO);
+    node.block(1);
+    assert_eq!(node.backlog.linger(node.now), Duration::ZERO);
+}
