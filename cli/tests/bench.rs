@@ -15,7 +15,9 @@ fn transfers_are_counted_again_in_the_chain_and_nothing_is_left_behind() {
         ["bench", "transfers", "--rate", "300", "--for", "2", "--senders", "30", "--no-sync", "--json"];
     let result = home.run(&[&line[..], &["--folder", folder.to_str().unwrap()]].concat()).json();
     let step = &result["steps"][0];
-    assert_eq!((&step["sent"], &step["counted"]), (&750.into(), &750.into()), "{result}");
+    assert_eq!((&step["sent"], &step["counted"]), (&760.into(), &760.into()), "with ten lone ones: {result}");
+    assert!(step["lone_after"]["p50"].as_u64() > Some(0), "{result}");
+    assert!(result["limit_per_second"].as_f64() > Some(0.0), "{result}");
     assert_eq!((&step["twice"], &step["lost"]), (&0.into(), &0.into()), "{result}");
     assert_eq!(step["untaken"], 0, "{result}");
     assert!(step["committed_per_second"].as_f64().unwrap() > 0.0, "{result}");

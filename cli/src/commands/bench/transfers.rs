@@ -2,7 +2,7 @@
 //!
 //! Many accounts pay each other, each through one node, at a fixed rate that does not wait for answers. First they
 //! get their money from the funded accounts, over the same RPC. All transfers are signed before a step begins, so
-//! signing is not measured.
+//! signing is not measured. Beside the load, other accounts send lone payments, to show what the load does to them.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -21,6 +21,13 @@ use super::{DiskSync, Figures, Scratch};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
+
+/// The number of connections to each node.
+const LANES: usize = 4;
+/// Lone payments per second.
+const LONE_RATE: u32 = 4;
+/// Each of their senders pays once in half a minute.
+const LONE_SENDERS: u32 = 30 * LONE_RATE;
 
 /// Measure signed transfers through a whole network: how many become final per second, and how fast
 #[derive(Debug, Args)]
@@ -57,6 +64,8 @@ struct TransfersResult {
     steps: Vec<StepResult>,
     /// The highest number of final transfers per second.
     best_per_second: f64,
+    /// The transfers per second if the nodes only checked signatures; unknown for a running network.
+    limit_per_second: Option<f64>,
 }
 
 impl Transfers {
@@ -89,11 +98,19 @@ impl Transfers {
             progress.say(format!("signing transfers for {rate} per second"));
             let steady = Duration::from_secs(u64::from(self.seconds));
             let warm_up = (steady / 4).min(Duration::from_secs(2));
-            let count = (f64::from(rate) * (warm_up + steady).as_secs_f64()) as u32;
-            let (lanes, ids) = payers.transfers(&terms, rate, count, network.nodes.len());
+            let [count, lone] =
+                [rate, LONE_RATE].map(|rate| (f64::from(rate) * (warm_up + steady).as_secs_f64()) as u32);
+            let (mut lanes, mut ids) = payers.transfers(&terms, rate, count, network.nodes.len() * LANES);
+            let mut others = Payers::funded(lone.min(LONE_SENDERS), &terms, &network)?;
+            let (mut lone_lanes, lone_ids) = others.transfers(&terms, LONE_RATE, lone, network.nodes.len());
+            lone_lanes.iter_mut().flatten().for_each(|item| item.number += count);
+            lanes.extend(lone_lanes);
+            ids.extend(lone_ids);
             progress.say(format!("{rate} transfers a second"));
             let method = "synod_submit";
-            let step = Step { network: &network, method, rate, warm_up, steady, lanes, ids }.run()?;
+            let step =
+                Step { network: &network, method, rate, warm_up, steady, lanes, ids, first_lone: count }
+                    .run()?;
             let is_missing = step.lost + step.untaken > 0;
             steps.push(step);
             if is_missing {
@@ -111,12 +128,17 @@ impl Transfers {
             disk,
             steps,
             best_per_second: best,
+            limit_per_second: named.is_empty().then(|| checks_per_second() / network.nodes.len() as f64),
         };
         let lines: Vec<String> = result.steps.iter().map(StepResult::line).collect();
         let kept =
             result.steps.iter().filter(|step| step.kept_up()).map(|step| step.offered_per_second).max();
         let text = format!(
-            "at most {best:.0} transfers final per second; {}\n{}\n{} nodes under {}, {}; {}",
+            "at most {best:.0} transfers final per second{}; {}\n{}\n{} nodes under {}, {}; {}",
+            result.limit_per_second.map_or(String::new(), |limit| format!(
+                ", {:.0} % of the {limit:.0} that signature checks allow",
+                100.0 * best / limit
+            )),
             kept.map_or("the network kept up with no step".to_owned(), |rate| format!(
                 "the network kept up with {rate} per second"
             )),
@@ -132,4 +154,14 @@ impl Transfers {
         );
         Ok(Figures::new(&result, text))
     }
+}
+
+/// `bench verify` on all cores at once.
+fn checks_per_second() -> f64 {
+    let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+    let measure = || synod_ledger::bench::verify(1_024, 8, 1_024).per_second;
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..cores).map(|_| scope.spawn(measure)).collect();
+        threads.into_iter().map(|thread| thread.join().expect("checking does not panic")).sum()
+    })
 }

@@ -17,8 +17,6 @@ use super::lane::{self, Item};
 use super::network::{Network, go_on};
 use crate::failure::{Failure, Outcome};
 
-/// The number of connections to each node.
-const LANES: usize = 4;
 /// The money that each paying account gets, in SYN.
 const FUNDS_SYN: u128 = 10;
 /// How far a sender's nonces may run ahead of its account.
@@ -64,9 +62,8 @@ impl Payers {
         terms: &Terms,
         rate: u32,
         count: u32,
-        nodes: usize,
+        lanes: usize,
     ) -> (Vec<Vec<Item>>, Vec<TransactionId>) {
-        let lanes = nodes * LANES;
         let payers = self.keys.len();
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let (keys, firsts) = (&self.keys, &self.next_nonce);

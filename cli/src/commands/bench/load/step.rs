@@ -37,6 +37,8 @@ pub(crate) struct Step<'a> {
     pub(crate) lanes: Vec<Vec<Item>>,
     /// The items' ids, by number.
     pub(crate) ids: Vec<TransactionId>,
+    /// Items from this number on are lone payments: their senders send nothing else.
+    pub(crate) first_lone: u32,
 }
 
 /// The result of a step.
@@ -62,6 +64,8 @@ pub(crate) struct StepResult {
     pub(crate) blocks: u64,
     /// Microseconds from when an item was due until its block was final at the node that it was sent to.
     pub(crate) final_after: Micros,
+    /// The same for lone payments, whose senders are not part of the load.
+    pub(crate) lone_after: Micros,
     /// Microseconds of a call that submits up to 100 items.
     pub(crate) submit_call: Micros,
     /// Microseconds of other calls during the load: reads of an account.
@@ -102,7 +106,7 @@ impl StepResult {
             untaken => format!(", {untaken} taken by no node in time"),
         };
         format!(
-            "{:>7}/s offered: {:>8.0}/s final, p50 {:.1} ms, p99 {:.1} ms; {} of {} counted in {} blocks, {} twice, {} lost{untaken}\n                   submit p99 {:.1} ms, other calls p50 {:.2} ms, p99 {:.1} ms; processors: {cpu}",
+            "{:>7}/s offered: {:>8.0}/s final, p50 {:.1} ms, p99 {:.1} ms; {} of {} counted in {} blocks, {} twice, {} lost{untaken}\n                   a lone payment p50 {:.1} ms, longest {:.1} ms; {} refusals for the moment\n                   submit p99 {:.1} ms, other calls p50 {:.2} ms, p99 {:.1} ms; processors: {cpu}",
             self.offered_per_second,
             self.committed_per_second,
             ms(self.final_after.p50),
@@ -112,6 +116,9 @@ impl StepResult {
             self.blocks,
             self.twice,
             self.lost,
+            ms(self.lone_after.p50),
+            ms(self.lone_after.max),
+            self.put_off,
             ms(self.submit_call.p99),
             ms(self.rpc.p50),
             ms(self.rpc.p99),
@@ -186,13 +193,14 @@ impl Step<'_> {
             .iter()
             .map(|follower| follower.settled().into_iter().map(|one| (one.height, one.at)).collect())
             .collect();
-        let (mut times, mut steady) = (Vec::with_capacity(self.ids.len()), 0_u32);
+        let (mut times, mut lone, mut steady) = (Vec::with_capacity(self.ids.len()), Vec::new(), 0_u32);
         for (number, lane) in self.lanes.iter().enumerate() {
             let told = &told[number % nodes.len()];
             for item in lane {
                 let Some(at) = told.get(&counted.heights[item.number as usize]) else { continue };
                 steady += u32::from((from..to).contains(at));
                 if begun + item.due >= from {
+                    let times = if item.number < self.first_lone { &mut times } else { &mut lone };
                     times.push(at.saturating_duration_since(begun + item.due));
                 }
             }
@@ -210,6 +218,7 @@ impl Step<'_> {
             put_off: sent.iter().map(|lane| lane.put_off).sum(),
             blocks: counted.blocks,
             final_after: Percentiles::of(times).into(),
+            lone_after: Percentiles::of(lone).into(),
             submit_call: Percentiles::of(calls).into(),
             rpc: Percentiles::of(probes).into(),
             cpu,
