@@ -55,6 +55,7 @@ pub fn alone(path: &str, test: &str, body: impl FnOnce()) {
 #[derive(Debug, Clone, Copy)]
 pub struct Memory {
     start: u64,
+    data_at_start: u64,
 }
 
 impl Memory {
@@ -63,7 +64,7 @@ impl Memory {
         // Writing 5 there resets the system's record of the highest use. Where that fails, the record covers
         // the whole life of the process, so the test is stricter.
         let _ = std::fs::write("/proc/self/clear_refs", "5");
-        Self { start: status("VmRSS:") }
+        Self { start: status("VmRSS:"), data_at_start: status("RssAnon:") }
     }
 
     /// How many bytes the process has grown at most. 0 where the system does not tell.
@@ -71,9 +72,10 @@ impl Memory {
         status("VmHWM:").saturating_sub(self.start)
     }
 
-    /// How many bytes the process has grown until now.
+    /// How many bytes the process's data has grown until now. Its code does not count: the system may map
+    /// megabytes of it at a function's first call.
     pub fn grown(&self) -> u64 {
-        status("VmRSS:").saturating_sub(self.start)
+        status("RssAnon:").saturating_sub(self.data_at_start)
     }
 
     /// Prints the figures, and checks that the process grew by at most [`GROWTH`].
