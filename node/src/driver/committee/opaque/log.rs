@@ -63,6 +63,8 @@ pub(super) struct Scribe {
     log: FrameLog<NodeDisk>,
     desk: Arc<Desk>,
     model: FaultModel,
+    /// Whether a sync may wait for further slots.
+    collects: bool,
     answers: Sender<Input<Agreement>>,
     head: B256,
     /// The newest slot in the log.
@@ -92,6 +94,7 @@ impl Scribe {
             log,
             desk,
             model,
+            collects: model == FaultModel::Crash,
             answers,
             head,
             last,
@@ -99,6 +102,11 @@ impl Scribe {
             written: Vec::new(),
             since: Instant::now(),
         })
+    }
+
+    /// The same for an ordering that proposes the next payload only when the last one is durable.
+    pub(super) fn one_by_one(self) -> Self {
+        Self { collects: false, ..self }
     }
 
     /// Starts the thread.
@@ -182,7 +190,7 @@ impl Scribe {
 
     /// Ends a group, after all waiting tasks were carried out.
     fn end_group(&mut self) -> Result<(), LogError> {
-        if self.model == FaultModel::Crash {
+        if self.collects {
             self.settle();
             let is_late = self.since.elapsed() >= LATEST;
             if self.written.len() < MOST_SLOTS && !is_late {
@@ -324,6 +332,15 @@ mod tests {
         for (mut client, height) in clients.into_iter().zip(1..) {
             assert_eq!(client.try_recv(), Ok(Height(height)));
         }
+    }
+
+    #[test]
+    fn a_proposer_that_waits_for_its_block_waits_for_no_timer() {
+        let mut member = Member::of(FaultModel::Crash);
+        member.scribe = member.scribe.one_by_one();
+        let mut client = member.append(PAYLOAD_BYTES);
+        member.scribe.end_group().unwrap();
+        assert_eq!((client.try_recv(), member.executed()), (Ok(Height(1)), vec![1]));
     }
 
     /// Payloads that were decided before this member fell behind are committed by the skip.

@@ -123,6 +123,8 @@ impl OpaqueMember {
             inputs.answers.clone(),
         )
         .map_err(|error| NodeError::Folder { path: config.folder.join(log::FOLDER), problem: error })?;
+        let is_fast = genesis.ordering == synod_types::genesis::Ordering::FastPaxos;
+        let scribe = if is_fast { scribe.one_by_one() } else { scribe };
         let replica = Replica::recover(
             rules,
             records,
