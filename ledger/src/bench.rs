@@ -17,7 +17,7 @@ use serde::Serialize;
 use synod_types::address::address_of;
 use synod_types::amount::SYN;
 use synod_types::hash::sha256;
-use synod_types::signature::{Claim, verify_batch};
+use synod_types::signature::{Claim, KnownKeys, library_accepts};
 use synod_types::transaction::{SignedNative, verify_transactions};
 use synod_types::{
     Address, B256, Gas, Genesis, NativeTransaction, PublicKey, Signature, Transaction, U256, UnixMillis,
@@ -42,8 +42,10 @@ pub struct VerifyFigures {
     pub batch: u32,
     /// The number of senders.
     pub senders: u32,
-    /// Checks per second, on one thread.
+    /// Checks per second, on one thread, for senders that are new to the node.
     pub per_second: f64,
+    /// The same for senders whose keys the node remembers.
+    pub known_per_second: f64,
     /// The same for the signature library's batch alone, without encoding, ids and addresses.
     pub library_per_second: f64,
 }
@@ -71,21 +73,25 @@ pub fn verify(batch: u32, batches: u32, senders: u32) -> VerifyFigures {
             signature: signed.signature,
         })
         .collect();
-    let (mut spent, mut in_library) = (Duration::ZERO, Duration::ZERO);
+    let (offered, chain): (Vec<_>, _) = (offered.iter().collect(), rules.chain());
+    let (none, known) = (KnownKeys::default(), KnownKeys::new(8 * batch.min(senders) as usize));
+    verify_transactions(&offered, &chain, &known, &mut randomness);
+    let mut spent = [Duration::ZERO; 3];
     for _ in 0..batches {
+        for (keys, spent) in [&none, &known].into_iter().zip(&mut spent) {
+            let begun = Instant::now();
+            let verdicts = verify_transactions(&offered, &chain, keys, &mut randomness);
+            *spent += begun.elapsed();
+            assert!(verdicts.iter().all(Result::is_ok), "they were just signed");
+        }
         let begun = Instant::now();
-        assert!(!verify_batch(&claims, &mut randomness).contains(&false), "they were just signed");
-        in_library += begun.elapsed();
-        let offered = offered.clone();
-        let begun = Instant::now();
-        let verdicts = verify_transactions(offered, &rules.chain(), &mut randomness);
-        spent += begun.elapsed();
-        assert!(verdicts.iter().all(Result::is_ok), "they were just signed");
+        assert!(library_accepts(&claims, &mut randomness), "they were just signed");
+        spent[2] += begun.elapsed();
     }
     let transactions = batch * batches;
-    let [per_second, library_per_second] =
-        [spent, in_library].map(|time| f64::from(transactions) / time.as_secs_f64());
-    VerifyFigures { transactions, batch, senders, per_second, library_per_second }
+    let [per_second, known_per_second, library_per_second] =
+        spent.map(|time| f64::from(transactions) / time.as_secs_f64());
+    VerifyFigures { transactions, batch, senders, per_second, known_per_second, library_per_second }
 }
 
 /// The speed of computing the state tree's root after batches of updates.

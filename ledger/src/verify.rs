@@ -9,6 +9,7 @@ use std::collections::{HashMap, VecDeque};
 
 use rand_core::CryptoRng;
 use synod_types::hash::sha256;
+use synod_types::signature::KnownKeys;
 use synod_types::transaction::{TransactionError, verify_transactions};
 use synod_types::{B256, Transaction, VerifiedTransaction};
 
@@ -84,8 +85,9 @@ pub fn verify<R: CryptoRng>(
 ) -> Vec<Result<VerifiedTransaction, TransactionError>> {
     let known: Vec<_> = transactions.iter().map(|transaction| door.verified(transaction)).collect();
     let unknown = transactions.iter().zip(&known).filter(|(_, known)| known.is_none());
-    let unknown = unknown.map(|(transaction, _)| transaction.clone()).collect();
-    let mut verdicts = verify_transactions(unknown, &rules.chain(), randomness).into_iter();
+    let unknown: Vec<_> = unknown.map(|(transaction, _)| transaction).collect();
+    let mut verdicts =
+        verify_transactions(&unknown, &rules.chain(), &KnownKeys::default(), randomness).into_iter();
     let mut next = || verdicts.next().expect("one verdict for each unknown transaction");
     known.into_iter().map(|known| known.map_or_else(&mut next, Ok)).collect()
 }

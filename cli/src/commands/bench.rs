@@ -142,11 +142,12 @@ impl Bench {
                 let figures = bench::verify(batch.max(1), batches.max(1), senders);
                 let text = format!(
                     "{:.0} transactions a second on one thread, in batches of {} from {} senders: {:.0} % of the \
-                     signature library's own speed",
+                     signature library's own speed; {:.0} a second from senders that have paid before",
                     figures.per_second,
                     figures.batch,
                     figures.senders,
-                    100.0 * figures.per_second / figures.library_per_second
+                    100.0 * figures.per_second / figures.library_per_second,
+                    figures.known_per_second
                 );
                 Figures::new(&figures, text)
             }

@@ -4,11 +4,14 @@
 //! single check always agree. `ed25519-dalek` signs but never verifies here: its three verification functions
 //! disagree on crafted signatures, and a disagreement between nodes would split the chain.
 
+mod batch;
+
 use std::fmt;
 
-use ed25519_zebra::{VerificationKey, VerificationKeyBytes, batch};
+use ed25519_zebra::{VerificationKey, VerificationKeyBytes};
 use serde::{Deserialize, Serialize};
 
+pub use self::batch::KnownKeys;
 use crate::codec::fixed;
 use crate::keys::PublicKey;
 
@@ -57,36 +60,9 @@ impl ReadyKey {
     }
 }
 
-/// Returns the result of each claim. It equals that of [`verify`], whatever else is in the batch.
-///
-/// One equation covers the whole batch. If it fails, each half is checked, down to single signatures.
-/// `randomness` must be unpredictable for the signers, since it weights the equation.
-pub fn verify_batch<R: rand_core::CryptoRng>(claims: &[Claim<'_>], randomness: &mut R) -> Vec<bool> {
-    let mut verdicts = vec![true; claims.len()];
-    check_range(claims, &mut verdicts, randomness);
-    verdicts
-}
-
-/// Up to this many claims, single checks are as fast as smaller batches.
-const SINGLY: usize = 4;
-
-fn check_range<R: rand_core::CryptoRng>(claims: &[Claim<'_>], verdicts: &mut [bool], randomness: &mut R) {
-    if claims.len() <= SINGLY {
-        for (claim, verdict) in claims.iter().zip(verdicts) {
-            *verdict = verify(&claim.key, claim.message, &claim.signature);
-        }
-        return;
-    }
-    if holds(claims, randomness) {
-        return;
-    }
-    let middle = claims.len() / 2;
-    check_range(&claims[..middle], &mut verdicts[..middle], randomness);
-    check_range(&claims[middle..], &mut verdicts[middle..], randomness);
-}
-
-fn holds<R: rand_core::CryptoRng>(claims: &[Claim<'_>], randomness: &mut R) -> bool {
-    let mut verifier = batch::Verifier::new();
+/// Returns whether all claims are valid, by the library's own batch. It is the yardstick of `synod bench verify`.
+pub fn library_accepts(claims: &[Claim<'_>], randomness: &mut dyn rand_core::CryptoRng) -> bool {
+    let mut verifier = ed25519_zebra::batch::Verifier::new();
     for claim in claims {
         let signature = ed25519_zebra::Signature::from_bytes(&claim.signature.0);
         verifier.queue((VerificationKeyBytes::from(claim.key.0), signature, &claim.message));
@@ -120,13 +96,15 @@ mod tests {
         let mut rng = ChaCha20Rng::seed_from_u64(seed);
         let single: Vec<bool> =
             claims.iter().map(|claim| verify(&claim.key, claim.message, &claim.signature)).collect();
-        assert_eq!(verify_batch(claims, &mut rng), single);
+        let known = KnownKeys::new(16);
+        assert_eq!(known.verify_batch(claims, &mut rng), single);
         for _ in 0..20 {
             let chosen: Vec<usize> =
                 (0..(rng.next_u32() % 40) + 1).map(|_| rng.next_u32() as usize % claims.len()).collect();
             let batch: Vec<Claim<'_>> = chosen.iter().map(|&index| claims[index]).collect();
             let expected: Vec<bool> = chosen.iter().map(|&index| single[index]).collect();
-            assert_eq!(verify_batch(&batch, &mut rng), expected);
+            assert_eq!(known.verify_batch(&batch, &mut rng), expected);
+            assert_eq!(library_accepts(&batch, &mut rng), !expected.contains(&false));
         }
         single
     }
@@ -224,7 +202,8 @@ mod tests {
                     Claim { key: key.public(), message, signature }
                 })
                 .collect();
-            let verdicts = verify_batch(&claims, &mut ChaCha20Rng::seed_from_u64(bad as u64));
+            let verdicts =
+                KnownKeys::default().verify_batch(&claims, &mut ChaCha20Rng::seed_from_u64(bad as u64));
             let refused: Vec<usize> = (0..verdicts.len()).filter(|&index| !verdicts[index]).collect();
             assert_eq!(refused, [bad]);
         }

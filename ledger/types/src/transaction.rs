@@ -23,7 +23,7 @@ use crate::genesis::Genesis;
 use crate::hash::{sha256, sha256_each};
 use crate::keys::{PublicKey, SecretKey};
 use crate::number::{Gas, Height};
-use crate::signature::{self, Claim, Signature};
+use crate::signature::{self, Claim, KnownKeys, Signature};
 
 /// The domain tag in the signed bytes of a native transaction.
 pub const TRANSACTION_TAG: &[u8] = b"synod/transaction/v1";
@@ -316,31 +316,24 @@ impl Transaction {
     /// # Errors
     /// [`TransactionError`].
     pub fn verify(self, chain: &Chain) -> Result<VerifiedTransaction, TransactionError> {
-        let unverified = self.check_form(chain)?;
-        let holds = match unverified.claim() {
-            Some(claim) => signature::verify(&claim.key, claim.message, &claim.signature),
-            None => unverified.recovers_its_sender(),
+        self.check_fields(chain)?;
+        let holds = match &self {
+            Self::Native(SignedNative { transaction, signature }) => {
+                signature::verify(&transaction.sender, &transaction.signed_bytes(chain.genesis), signature)
+            }
+            Self::Ethereum(signed) => signed.recover() == Some(signed.sender()),
         };
-        if holds { Ok(unverified.into_verified()) } else { Err(TransactionError::BadSignature) }
+        if holds { Ok(self.accepted_before(chain.genesis)) } else { Err(TransactionError::BadSignature) }
     }
 
     /// Skips all checks. Use it only for transactions of blocks that this node has already accepted, read
     /// from its own checksummed log.
     pub fn accepted_before(self, genesis: B256) -> VerifiedTransaction {
-        let signed_bytes = self.signed_bytes(genesis);
-        UnverifiedTransaction { transaction: self, signed_bytes }.into_verified()
+        let (id, sender) = (self.id(genesis), self.sender());
+        VerifiedTransaction(Arc::new(Checked { transaction: self, id, sender }))
     }
 
-    /// Makes all checks except the signature, and computes the signed bytes.
-    ///
-    /// # Errors
-    /// [`TransactionError`], but never [`TransactionError::BadSignature`].
-    pub fn check_form(self, chain: &Chain) -> Result<UnverifiedTransaction, TransactionError> {
-        self.check_fields(chain)?;
-        let signed_bytes = self.signed_bytes(chain.genesis);
-        Ok(UnverifiedTransaction { transaction: self, signed_bytes })
-    }
-
+    /// Makes all checks except the signature.
     fn check_fields(&self, chain: &Chain) -> Result<(), TransactionError> {
         let signed_for = match self {
             Self::Native(signed) => signed.transaction.chain_id,
@@ -359,15 +352,6 @@ impl Transaction {
         }
         Ok(())
     }
-
-    /// The bytes that a native signature covers. Empty for an Ethereum transaction, which computes its own signing
-    /// hash.
-    fn signed_bytes(&self, genesis: B256) -> Vec<u8> {
-        match self {
-            Self::Native(signed) => signed.transaction.signed_bytes(genesis),
-            Self::Ethereum(_) => Vec::new(),
-        }
-    }
 }
 
 fn id_of(signed_bytes: &[u8]) -> TransactionId {
@@ -376,14 +360,16 @@ fn id_of(signed_bytes: &[u8]) -> TransactionId {
 
 /// Verifies many transactions, the native ones in batches (CRY-1). Returns a result for each, in order, equal to that
 /// of [`Transaction::verify`].
-pub fn verify_transactions<R: rand_core::CryptoRng>(
-    transactions: Vec<Transaction>,
+pub fn verify_transactions(
+    transactions: &[&Transaction],
     chain: &Chain,
-    randomness: &mut R,
+    keys: &KnownKeys,
+    randomness: &mut dyn rand_core::CryptoRng,
 ) -> Vec<Result<VerifiedTransaction, TransactionError>> {
+    let forms: Vec<_> = transactions.iter().map(|one| one.check_fields(chain).map(|()| *one)).collect();
     // The signed bytes of all well-formed native transactions share one buffer.
     let (mut bytes, mut natives) = (Vec::with_capacity(codec::USUAL_LENGTH * transactions.len()), Vec::new());
-    for transaction in transactions.iter().filter(|one| one.check_fields(chain).is_ok()) {
+    for transaction in forms.iter().flatten() {
         if let Transaction::Native(signed) = transaction {
             let start = bytes.len();
             signed.transaction.append_signed_bytes(chain.genesis, &mut bytes);
@@ -400,47 +386,17 @@ pub fn verify_transactions<R: rand_core::CryptoRng>(
         .collect();
     let ids = sha256_each(&claims, |claim, bytes| bytes.extend_from_slice(claim.message));
     let senders = addresses_of(claims.iter().map(|claim| claim.key));
-    let mut results = signature::verify_batch(&claims, randomness).into_iter().zip(ids).zip(senders);
-    let verdict = |transaction: Transaction| {
+    let mut results = keys.verify_batch(&claims, randomness).into_iter().zip(ids).zip(senders);
+    let verdict = |form: Result<&Transaction, TransactionError>| {
+        let transaction = form?.clone();
         let Transaction::Native(_) = transaction else { return transaction.verify(chain) };
-        transaction.check_fields(chain)?;
         let ((holds, id), sender) = results.next().expect("one result for each claim");
         if !holds {
             return Err(TransactionError::BadSignature);
         }
         Ok(VerifiedTransaction(Arc::new(Checked { transaction, id: TransactionId(id), sender })))
     };
-    transactions.into_iter().map(verdict).collect()
-}
-
-/// A transaction whose signature is not checked yet. All other checks are done.
-#[derive(Debug, Clone)]
-pub struct UnverifiedTransaction {
-    transaction: Transaction,
-    signed_bytes: Vec<u8>,
-}
-
-impl UnverifiedTransaction {
-    /// The signature of a native transaction, still to be checked. `None` for an Ethereum one.
-    fn claim(&self) -> Option<Claim<'_>> {
-        let Transaction::Native(signed) = &self.transaction else { return None };
-        let (key, signature) = (signed.transaction.sender, signed.signature);
-        Some(Claim { key, message: &self.signed_bytes, signature })
-    }
-
-    /// Whether the signature of an Ethereum transaction belongs to the sender that it names.
-    fn recovers_its_sender(&self) -> bool {
-        matches!(&self.transaction, Transaction::Ethereum(signed) if signed.recover() == Some(signed.sender()))
-    }
-
-    fn into_verified(self) -> VerifiedTransaction {
-        let sender = self.transaction.sender();
-        let id = match &self.transaction {
-            Transaction::Native(_) => id_of(&self.signed_bytes),
-            Transaction::Ethereum(signed) => TransactionId(signed.hash()),
-        };
-        VerifiedTransaction(Arc::new(Checked { transaction: self.transaction, id, sender }))
-    }
+    forms.into_iter().map(verdict).collect()
 }
 
 /// A transaction with a checked signature. The pool and the ledger accept only this type, so that each
@@ -551,11 +507,10 @@ mod tests {
 
     #[test]
     fn cry_3_the_signature_is_no_part_of_the_id() {
-        let unverified = signed().check_form(&chain()).expect("form");
         let Transaction::Native(mut other) = signed() else { unreachable!() };
         other.signature.0[0] ^= 1;
-        let other = Transaction::Native(other).check_form(&chain()).expect("form");
-        assert_eq!(unverified.into_verified().id(), other.into_verified().id());
+        let verified = signed().verify(&chain()).expect("valid");
+        assert_eq!(verified.id(), Transaction::Native(other).id(chain().genesis));
     }
 
     #[test]

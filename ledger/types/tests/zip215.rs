@@ -13,7 +13,7 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 use sha2::{Digest, Sha512};
 use synod_types::hostile::Mutator;
-use synod_types::signature::{Claim, verify, verify_batch};
+use synod_types::signature::{Claim, KnownKeys, verify};
 use synod_types::{PublicKey, SecretKey, Signature};
 
 /// The order of the prime-order subgroup, little-endian.
@@ -187,6 +187,8 @@ fn cry_1_one_verdict_in_every_batch_composition() {
     let (mut tried, mut held, mut batches) = (0, 0, 0);
     // Every published case as it is comes first, in batches of every size.
     let mut first = published.clone();
+    // Few places, so that keys are both found and pushed out.
+    let known = KnownKeys::new(64);
     while tried < total || !first.is_empty() {
         let size = match mutator.below(4) {
             0 => mutator.below(9),
@@ -207,7 +209,7 @@ fn cry_1_one_verdict_in_every_batch_composition() {
             cases.swap(0, at);
         }
         let claims: Vec<Claim<'_>> = cases.iter().map(Case::claim).collect();
-        let batch = verify_batch(&claims, &mut randomness);
+        let batch = known.verify_batch(&claims, &mut randomness);
         for (number, (case, in_batch)) in cases.iter().zip(&batch).enumerate() {
             let alone = verify(&PublicKey(case.key), &case.message, &Signature(case.signature));
             let expected = holds(case);

@@ -4,14 +4,15 @@
 //! transactions. So a block's transactions are not checked again if they came by gossip before, or while that
 //! check still runs. They are found by their signature, and count only if all their fields are equal.
 
-use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, TrySendError, bounded};
+use foldhash::{HashMap, HashSet};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
+use synod_types::signature::KnownKeys;
 use synod_types::transaction::{Chain, TransactionError, verify_transactions};
 use synod_types::{B256, Transaction, VerifiedTransaction};
 
@@ -27,6 +28,11 @@ const CHUNK: usize = 512;
 const REMEMBERED: usize = 65_536;
 /// How many bytes of them are remembered.
 const REMEMBERED_BYTES: usize = 32 * 1024 * 1024;
+/// How many senders' keys are kept ready: 7 MB at most.
+const KNOWN_KEYS: usize = 32_768;
+/// Up to this many transactions, a second check is as cheap as waiting for another thread's. A short payload
+/// holds no more, so its check never waits.
+const FEW: usize = 10;
 /// How long a thread waits for another one's check of the same transaction. Then it checks it, too.
 const PATIENCE: Duration = Duration::from_millis(500);
 
@@ -48,6 +54,7 @@ pub struct Verifier {
 #[derive(Debug)]
 struct Shared {
     chain: Chain,
+    keys: KnownKeys,
     remembered: Mutex<Remembered>,
     /// A check has ended.
     ended: Condvar,
@@ -65,7 +72,8 @@ impl Verifier {
     /// When the system gives no thread or no randomness.
     pub fn start(threads: usize, chain: Chain) -> std::io::Result<Self> {
         let remembered = Mutex::new(Remembered::new(REMEMBERED, REMEMBERED_BYTES));
-        let shared = Arc::new(Shared { chain, remembered, ended: Condvar::new() });
+        let shared =
+            Arc::new(Shared { chain, keys: KnownKeys::new(KNOWN_KEYS), remembered, ended: Condvar::new() });
         let (jobs, queue) = bounded::<Job>(QUEUED_JOBS);
         let mut seed = [0; 32];
         getrandom::fill(&mut seed).map_err(std::io::Error::other)?;
@@ -101,33 +109,32 @@ impl Verifier {
     /// The calling thread checks the first chunk of the others itself, so most blocks need no thread hand-off.
     pub fn verify(&self, transactions: Vec<Transaction>) -> Verdicts {
         let mut verdicts = vec![Err(TransactionError::BadSignature); transactions.len()];
-        let unknown = self.shared.remembered().answer(transactions.into_iter().enumerate(), &mut verdicts);
+        let unknown = self.shared.remembered().answer(transactions.iter().enumerate(), &mut verdicts);
         if unknown.is_empty() {
             return verdicts;
         }
-        let (places, unknown): (Vec<_>, Vec<_>) = unknown.into_iter().unzip();
-        let size = unknown.len().div_ceil(unknown.len().div_ceil(CHUNK));
-        let mut rest = unknown.into_iter();
-        let (first, mut pending) = (rest.by_ref().take(size).collect(), Vec::new());
-        while rest.len() > 0 {
-            let (sender, receiver) = bounded(1);
-            let reply = Box::new(move |verdicts| {
-                // The caller may have gone.
-                let _ = sender.send(verdicts);
-            });
-            let sent = self.jobs().send(Job { transactions: rest.by_ref().take(size).collect(), reply });
-            assert!(sent.is_ok(), "the threads outlive the verifier");
-            pending.push(receiver);
-        }
+        let (first, rest) = unknown.split_at(unknown.len().div_ceil(unknown.len().div_ceil(CHUNK)));
+        let pending: Vec<_> = rest.chunks(first.len()).map(|chunk| self.hand_over(chunk)).collect();
         let mut randomness =
             ChaCha20Rng::from_rng(&mut *self.seeds.lock().unwrap_or_else(PoisonError::into_inner));
-        let first = self.shared.check(first, &mut randomness);
-        let later =
-            pending.into_iter().flat_map(|one: Receiver<Verdicts>| one.recv().expect("each job replies"));
-        for (at, verdict) in places.into_iter().zip(first.into_iter().chain(later)) {
-            verdicts[at] = verdict;
+        self.shared.check(first.iter().copied(), &mut verdicts, &mut randomness);
+        let later = pending.into_iter().flat_map(|one| one.recv().expect("each job replies"));
+        for ((at, _), verdict) in rest.iter().zip(later) {
+            verdicts[*at] = verdict;
         }
         verdicts
+    }
+
+    /// Queues a job, and returns where its verdicts arrive.
+    fn hand_over(&self, placed: &[Placed<'_>]) -> Receiver<Verdicts> {
+        let (sender, receiver) = bounded(1);
+        let reply = Box::new(move |verdicts| {
+            // The caller may have gone.
+            let _ = sender.send(verdicts);
+        });
+        let transactions = placed.iter().map(|(_, one)| Transaction::clone(one)).collect();
+        assert!(self.jobs().send(Job { transactions, reply }).is_ok(), "the threads outlive the verifier");
+        receiver
     }
 
     /// Whether all threads run. A thread that panicked would leave its jobs unanswered for ever.
@@ -161,46 +168,51 @@ fn work(shared: &Shared, queue: &Receiver<Job>, mut randomness: ChaCha20Rng) {
             count += more.transactions.len();
             jobs.push(more);
         }
-        let (lots, replies): (Vec<_>, Vec<_>) =
-            jobs.into_iter().map(|job| (job.transactions, job.reply)).unzip();
-        let lengths: Vec<usize> = lots.iter().map(Vec::len).collect();
-        let mut verdicts = shared.check(lots.into_iter().flatten().collect(), &mut randomness).into_iter();
-        for (reply, length) in replies.into_iter().zip(lengths) {
-            reply(verdicts.by_ref().take(length).collect());
+        let mut verdicts = vec![Err(TransactionError::BadSignature); count];
+        let all = jobs.iter().flat_map(|job| &job.transactions).enumerate();
+        shared.check(all, &mut verdicts, &mut randomness);
+        let mut verdicts = verdicts.into_iter();
+        for Job { transactions, reply } in jobs {
+            reply(verdicts.by_ref().take(transactions.len()).collect());
         }
     }
 }
 
 impl Shared {
-    fn check(&self, transactions: Vec<Transaction>, randomness: &mut ChaCha20Rng) -> Verdicts {
-        let mut verdicts = vec![Err(TransactionError::BadSignature); transactions.len()];
+    /// Writes the verdict of each transaction at its place.
+    fn check<'a>(
+        &self,
+        placed: impl Iterator<Item = Placed<'a>>,
+        verdicts: &mut Verdicts,
+        randomness: &mut ChaCha20Rng,
+    ) {
         let mut remembered = self.remembered();
-        let unknown = remembered.answer(transactions.into_iter().enumerate(), &mut verdicts);
+        let unknown = remembered.answer(placed, verdicts);
         let (own, others): (Vec<_>, Vec<_>) =
             unknown.into_iter().partition(|(_, one)| remembered.running.insert(key(one)));
         drop(remembered);
-        self.check_anew(own, &mut verdicts, randomness);
+        self.check_anew(&own, verdicts, randomness);
         if others.is_empty() {
-            return verdicts;
+            return;
         }
         // This thread's own checks have ended, so two threads never wait for each other.
         let is_running = |all: &mut Remembered| others.iter().any(|(_, one)| all.running.contains(&key(one)));
-        let waited = self.ended.wait_timeout_while(self.remembered(), PATIENCE, is_running);
-        let left = waited.unwrap_or_else(PoisonError::into_inner).0.answer(others, &mut verdicts);
-        self.check_anew(left, &mut verdicts, randomness);
-        verdicts
+        let patience = if others.len() <= FEW { Duration::ZERO } else { PATIENCE };
+        let waited = self.ended.wait_timeout_while(self.remembered(), patience, is_running);
+        let left = waited.unwrap_or_else(PoisonError::into_inner).0.answer(others, verdicts);
+        self.check_anew(&left, verdicts, randomness);
     }
 
     /// Checks transactions, writes each verdict at its place, and remembers the valid ones.
-    fn check_anew(&self, placed: Vec<Placed>, verdicts: &mut Verdicts, randomness: &mut ChaCha20Rng) {
+    fn check_anew(&self, placed: &[Placed<'_>], verdicts: &mut Verdicts, randomness: &mut ChaCha20Rng) {
         if placed.is_empty() {
             return;
         }
-        let (places, transactions): (Vec<_>, Vec<_>) =
-            placed.into_iter().map(|(at, one)| ((at, key(&one)), one)).unzip();
-        let fresh = verify_transactions(transactions, &self.chain, randomness);
+        let transactions: Vec<&Transaction> = placed.iter().map(|(_, one)| *one).collect();
+        let fresh = verify_transactions(&transactions, &self.chain, &self.keys, randomness);
         let mut remembered = self.remembered();
-        for ((at, key), verdict) in places.into_iter().zip(fresh) {
+        for (&(at, transaction), verdict) in placed.iter().zip(fresh) {
+            let key = key(transaction);
             remembered.running.remove(&key);
             if let Ok(valid) = &verdict {
                 remembered.insert(key, valid.clone(), valid.transaction().encoded_length());
@@ -216,24 +228,25 @@ impl Shared {
 }
 
 /// A transaction, after its place in a batch.
-type Placed = (usize, Transaction);
+type Placed<'a> = (usize, &'a Transaction);
 
-/// The second half of the signature. Different transactions may share it, which costs them a further check.
-fn key(transaction: &Transaction) -> B256 {
-    match transaction {
+/// Eight bytes of the signature. Different transactions may share them, which costs them a further check.
+fn key(transaction: &Transaction) -> u64 {
+    let half = match transaction {
         Transaction::Native(signed) => B256::from_slice(&signed.signature.0[32..]),
         Transaction::Ethereum(signed) => signed.signature().s,
         other => other.id(B256::ZERO).0,
-    }
+    };
+    u64::from_le_bytes(half.as_chunks().0[1])
 }
 
 /// Two generations. When the younger one reaches half of the limit, it replaces the older one.
 #[derive(Debug)]
 struct Remembered {
-    younger: HashMap<B256, VerifiedTransaction>,
-    older: HashMap<B256, VerifiedTransaction>,
+    younger: HashMap<u64, VerifiedTransaction>,
+    older: HashMap<u64, VerifiedTransaction>,
     /// The keys of the transactions that a thread checks now.
-    running: HashSet<B256>,
+    running: HashSet<u64>,
     younger_bytes: usize,
     limit: usize,
     limit_bytes: usize,
@@ -245,16 +258,20 @@ impl Remembered {
         Self { younger, older, running, younger_bytes: 0, limit, limit_bytes }
     }
 
-    fn find(&self, key: &B256, transaction: &Transaction) -> Option<VerifiedTransaction> {
-        let found = self.younger.get(key).or_else(|| self.older.get(key));
+    fn find(&self, key: u64, transaction: &Transaction) -> Option<VerifiedTransaction> {
+        let found = self.younger.get(&key).or_else(|| self.older.get(&key));
         found.filter(|found| found.transaction() == transaction).cloned()
     }
 
     /// Writes the verdicts of remembered transactions at their places, and returns the other transactions.
-    fn answer(&self, placed: impl IntoIterator<Item = Placed>, verdicts: &mut Verdicts) -> Vec<Placed> {
+    fn answer<'a>(
+        &self,
+        placed: impl IntoIterator<Item = Placed<'a>>,
+        verdicts: &mut Verdicts,
+    ) -> Vec<Placed<'a>> {
         let mut unknown = Vec::new();
         for (at, transaction) in placed {
-            match self.find(&key(&transaction), &transaction) {
+            match self.find(key(transaction), transaction) {
                 Some(valid) => verdicts[at] = Ok(valid),
                 None => unknown.push((at, transaction)),
             }
@@ -262,9 +279,10 @@ impl Remembered {
         unknown
     }
 
-    fn insert(&mut self, key: B256, transaction: VerifiedTransaction, bytes: usize) {
+    fn insert(&mut self, key: u64, transaction: VerifiedTransaction, bytes: usize) {
         if self.younger.len() >= self.limit / 2 || self.younger_bytes + bytes > self.limit_bytes / 2 {
-            self.older = std::mem::take(&mut self.younger);
+            std::mem::swap(&mut self.older, &mut self.younger);
+            self.younger.clear();
             self.younger_bytes = 0;
         }
         self.younger.insert(key, transaction);
@@ -330,6 +348,18 @@ mod tests {
     }
 
     #[test]
+    fn many_transactions_wait_for_the_check_of_another_thread_and_a_few_do_not() {
+        for (count, waits) in [(FEW, false), (FEW + 1, true)] {
+            let (verifier, transactions) = (Verifier::start(1, CHAIN).unwrap(), batch(count as u64));
+            // That other check never ends.
+            verifier.shared.remembered().running.extend(transactions.iter().map(key));
+            let begun = std::time::Instant::now();
+            assert!(verifier.verify(transactions).iter().all(Result::is_ok));
+            assert_eq!(begun.elapsed() >= PATIENCE, waits);
+        }
+    }
+
+    #[test]
     fn a_full_queue_refuses_and_what_was_taken_is_answered() {
         let verifier = Verifier::start(1, CHAIN).unwrap();
         let (hold, held) = bounded::<()>(0);
@@ -355,17 +385,16 @@ mod tests {
     #[test]
     fn what_is_remembered_is_bounded_by_count_and_bytes() {
         let verified = batch(1).remove(0).verify(&CHAIN).unwrap();
-        let key = |number: u64| B256::left_padding_from(&number.to_be_bytes());
         let mut remembered = Remembered::new(10, 1000);
         for number in 0..100 {
-            remembered.insert(key(number), verified.clone(), 50);
+            remembered.insert(number, verified.clone(), 50);
             assert!(remembered.younger.len() + remembered.older.len() <= 10);
-            assert!(remembered.find(&key(number), verified.transaction()).is_some());
+            assert!(remembered.find(number, verified.transaction()).is_some());
         }
         for number in 100..200 {
-            remembered.insert(key(number), verified.clone(), 250);
+            remembered.insert(number, verified.clone(), 250);
             assert!(remembered.younger.len() <= 2);
         }
-        assert!(remembered.find(&key(0), verified.transaction()).is_none());
+        assert!(remembered.find(0, verified.transaction()).is_none());
     }
 }

@@ -108,8 +108,9 @@ impl Judge {
         let read: Result<Vec<Transaction>, _> =
             batch.iter().map(|bytes| Transaction::from_bytes(bytes)).collect();
         let Ok(transactions) = read else { return false };
+        let (all, chain): (Vec<_>, _) = (transactions.iter().collect(), Chain::native(7, GENESIS));
         let verdicts =
-            transaction::verify_transactions(transactions, &Chain::native(7, GENESIS), &mut self.randomness);
+            transaction::verify_transactions(&all, &chain, &Default::default(), &mut self.randomness);
         verdicts.iter().all(Result::is_ok)
     }
 }

@@ -1,0 +1,197 @@
+//! The batch equation of ZIP-215, with a memory of keys.
+//!
+//! For signatures (R, s) by keys A, with challenges k and random weights z of 128 bits:
+//!
+//! ```text
+//! [8] (Σ [z]R + Σ [z·k]A − [Σ z·s]B) = 0
+//! ```
+//!
+//! `ed25519-zebra` checks the same equation, but computes each key's point again in every batch. That square root
+//! is a third of the work, and accounts sign more than once. All curve arithmetic is `curve25519-dalek`'s.
+
+use std::sync::{Mutex, PoisonError};
+
+use curve25519_dalek::constants::ED25519_BASEPOINT_POINT;
+use curve25519_dalek::edwards::CompressedEdwardsY;
+use curve25519_dalek::traits::{IsIdentity, VartimeMultiscalarMul};
+use curve25519_dalek::{EdwardsPoint, Scalar};
+use rand_core::CryptoRng;
+use sha2::{Digest, Sha512};
+
+use super::{Claim, verify};
+use crate::keys::PublicKey;
+
+/// Up to this many claims, single checks are as fast as smaller batches.
+const SINGLY: usize = 4;
+
+/// The points of keys that signed lately, about 200 bytes each. Threads may share it. It saves time and changes no
+/// result, so a flood of new keys costs only that saving. The default remembers nothing.
+#[derive(Debug, Default)]
+pub struct KnownKeys(Box<[Mutex<Pair>]>);
+
+/// The two places that a key can have, the newer one first.
+type Pair = [Option<Box<(PublicKey, EdwardsPoint)>>; 2];
+
+/// One signature's part of the equation.
+struct Term<'a> {
+    /// Its place in the batch.
+    place: usize,
+    claim: &'a Claim<'a>,
+    a: EdwardsPoint,
+    r: EdwardsPoint,
+    s: Scalar,
+    k: Scalar,
+}
+
+impl KnownKeys {
+    /// Remembers at most this many keys.
+    pub fn new(keys: usize) -> Self {
+        Self((0..keys / 2).map(|_| Mutex::default()).collect())
+    }
+
+    /// Returns the result of each claim. It equals that of [`verify`], whatever else is in the batch.
+    ///
+    /// One equation covers the whole batch. If it fails, each half is checked, down to single signatures.
+    /// `randomness` must be unpredictable for the signers, since it weights the equation.
+    pub fn verify_batch(&self, claims: &[Claim<'_>], randomness: &mut dyn CryptoRng) -> Vec<bool> {
+        if claims.len() <= SINGLY {
+            return claims.iter().map(is_valid).collect();
+        }
+        // The signatures of one key share its point, so they stand together.
+        let mut places: Vec<usize> = (0..claims.len()).collect();
+        places.sort_unstable_by_key(|place| prefix(&claims[*place].key));
+        let mut terms = Vec::with_capacity(claims.len());
+        for places in places.chunk_by(|one, other| claims[*one].key == claims[*other].key) {
+            let Some(a) = self.point(&claims[places[0]].key) else { continue };
+            terms.extend(places.iter().filter_map(|place| Term::new(*place, &claims[*place], a)));
+        }
+        let mut verdicts = vec![false; claims.len()];
+        judge(&terms, &mut verdicts, randomness);
+        verdicts
+    }
+
+    /// The key's point; `None` if its bytes are not a point.
+    fn point(&self, key: &PublicKey) -> Option<EdwardsPoint> {
+        let compute = || CompressedEdwardsY(key.0).decompress();
+        let Some(at) = prefix(key).checked_rem(self.0.len() as u64) else { return compute() };
+        let mut pair = self.0[at as usize].lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = pair.iter().flatten().find(|known| known.0 == *key) {
+            return Some(known.1);
+        }
+        let point = compute()?;
+        *pair = [Some(Box::new((*key, point))), pair[0].take()];
+        Some(point)
+    }
+}
+
+impl<'a> Term<'a> {
+    /// `None` if R is not a point, or s is not below the group's order.
+    fn new(place: usize, claim: &'a Claim<'a>, a: EdwardsPoint) -> Option<Self> {
+        let (r, s) = (claim.signature.0.first_chunk()?, claim.signature.0.last_chunk()?);
+        let hash = Sha512::new().chain_update(r).chain_update(claim.key.0).chain_update(claim.message);
+        Some(Self {
+            place,
+            claim,
+            a,
+            s: Scalar::from_canonical_bytes(*s).into_option()?,
+            r: CompressedEdwardsY(*r).decompress()?,
+            k: Scalar::from_bytes_mod_order_wide(&hash.finalize().into()),
+        })
+    }
+}
+
+/// Marks the valid signatures among `terms`.
+fn judge(terms: &[Term<'_>], verdicts: &mut [bool], randomness: &mut dyn CryptoRng) {
+    if terms.len() <= SINGLY {
+        terms.iter().for_each(|term| verdicts[term.place] = is_valid(term.claim));
+    } else if holds(terms, randomness) {
+        terms.iter().for_each(|term| verdicts[term.place] = true);
+    } else {
+        let (first, second) = terms.split_at(terms.len() / 2);
+        judge(first, verdicts, randomness);
+        judge(second, verdicts, randomness);
+    }
+}
+
+fn holds(terms: &[Term<'_>], randomness: &mut dyn CryptoRng) -> bool {
+    let most = 2 * terms.len() + 1;
+    let (mut scalars, mut points) = (Vec::with_capacity(most), Vec::with_capacity(most));
+    let mut of_base = Scalar::ZERO;
+    for of_one_key in terms.chunk_by(|one, other| one.claim.key == other.claim.key) {
+        let mut of_key = Scalar::ZERO;
+        for term in of_one_key {
+            let mut weight = [0; 16];
+            randomness.fill_bytes(&mut weight);
+            let z = Scalar::from(u128::from_le_bytes(weight));
+            of_base -= z * term.s;
+            of_key += z * term.k;
+            scalars.push(z);
+            points.push(&term.r);
+        }
+        scalars.push(of_key);
+        points.push(&of_one_key[0].a);
+    }
+    scalars.push(of_base);
+    points.push(&ED25519_BASEPOINT_POINT);
+    EdwardsPoint::vartime_multiscalar_mul(&scalars, points).mul_by_cofactor().is_identity()
+}
+
+fn is_valid(claim: &Claim<'_>) -> bool {
+    verify(&claim.key, claim.message, &claim.signature)
+}
+
+fn prefix(key: &PublicKey) -> u64 {
+    u64::from_le_bytes(key.0.as_chunks().0[0])
+}
+
+#[cfg(test)]
+mod tests {
+    use rand_chacha::ChaCha20Rng;
+    use rand_core::SeedableRng;
+
+    use super::*;
+    use crate::SecretKey;
+
+    const MESSAGE: &[u8] = b"a message";
+
+    fn claims(signers: impl IntoIterator<Item = u8>) -> Vec<Claim<'static>> {
+        let keys = signers.into_iter().map(|seed| SecretKey::from_seed(&[seed; 32]));
+        keys.map(|key| Claim { key: key.public(), message: MESSAGE, signature: key.sign(MESSAGE) }).collect()
+    }
+
+    fn terms<'a>(claims: &'a [Claim<'a>]) -> Vec<Term<'a>> {
+        let term = |claim: &'a Claim<'a>| Term::new(0, claim, KnownKeys::default().point(&claim.key)?);
+        claims.iter().map(|claim| term(claim).expect("well formed")).collect()
+    }
+
+    /// Single checks would hide an equation that never holds.
+    #[test]
+    fn the_equation_holds_for_valid_signatures_of_repeated_keys() {
+        let claims = claims([1, 1, 1, 2, 3, 3, 1]);
+        assert!(holds(&terms(&claims), &mut ChaCha20Rng::seed_from_u64(1)));
+    }
+
+    #[test]
+    fn cry_1_two_errors_that_cancel_are_found_because_the_weights_differ() {
+        let mut claims = claims([1, 1, 2, 3, 4, 5]);
+        for (claim, error) in claims.iter_mut().zip([Scalar::ONE, -Scalar::ONE]) {
+            let s = claim.signature.0.last_chunk_mut().expect("64 bytes");
+            *s = (Scalar::from_bytes_mod_order(*s) + error).to_bytes();
+        }
+        let verdicts = KnownKeys::default().verify_batch(&claims, &mut ChaCha20Rng::seed_from_u64(1));
+        assert_eq!(verdicts, [false, false, true, true, true, true]);
+    }
+
+    #[test]
+    fn keys_that_share_a_place_get_their_own_points_and_only_two_stay() {
+        let (known, claims) = (KnownKeys::new(2), claims([1, 2, 1, 3, 2, 1]));
+        // The negative of a key differs in its last bit alone.
+        let mut negative = claims[5].key;
+        negative.0[31] ^= 0x80;
+        for key in claims.iter().map(|claim| claim.key).chain([negative]) {
+            assert_eq!(known.point(&key), CompressedEdwardsY(key.0).decompress());
+        }
+        let kept: Vec<_> = known.0[0].lock().expect("a lock").iter().flatten().map(|one| one.0).collect();
+        assert_eq!(kept, [negative, claims[5].key]);
+    }
+}
