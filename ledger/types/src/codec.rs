@@ -78,6 +78,18 @@ impl Writer for Appending<'_> {
     }
 }
 
+/// The bytes that an encoding must go on with.
+struct Comparing<'a>(&'a [u8]);
+
+impl Writer for Comparing<'_> {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
+        let Some(rest) = self.0.strip_prefix(bytes) else { return Err(EncodeError::UnexpectedEnd) };
+        self.0 = rest;
+        Ok(())
+    }
+}
+
 /// Decodes a value from its canonical encoding, which may have at most `LIMIT` bytes.
 ///
 /// # Errors
@@ -92,9 +104,8 @@ pub fn decode<T: Serialize + DeserializeOwned, const LIMIT: usize>(bytes: &[u8])
     if read != bytes.len() {
         return Err(DecodeError::Trailing(bytes.len() - read));
     }
-    let mut again = Vec::with_capacity(bytes.len());
-    encode_into(&mut again, &value);
-    if again != bytes {
+    let mut rest = Comparing(bytes);
+    if bincode::serde::encode_into_writer(&value, &mut rest, ENCODE).is_err() || !rest.0.is_empty() {
         return Err(DecodeError::NotCanonical);
     }
     Ok(value)
@@ -148,10 +159,12 @@ pub mod fixed {
         ($type:ty, $length:literal, $to:expr, $from:expr) => {
             impl Fixed for $type {
                 type Array = [u8; $length];
+                #[inline]
                 fn to_array(&self) -> Self::Array {
                     let to: fn(&Self) -> [u8; $length] = $to;
                     to(self)
                 }
+                #[inline]
                 fn from_array(array: Self::Array) -> Self {
                     let from: fn([u8; $length]) -> Self = $from;
                     from(array)
@@ -182,6 +195,7 @@ pub mod fixed {
 
     /// Splits bytes into big-endian numbers, which the codec writes as those same bytes. A hash then takes
     /// two steps instead of 32.
+    #[inline]
     fn pieces(bytes: &[u8]) -> (&[[u8; 16]], &[[u8; 4]], &[u8]) {
         let (words, rest) = bytes.as_chunks();
         let (halves, single) = rest.as_chunks();
@@ -307,6 +321,15 @@ mod tests {
         let bytes = encode(&sample());
         assert_eq!(bytes.len(), 4 + 32 + (1 + 32) + (8 + 32));
         assert_eq!(decode::<Sample, 1024>(&bytes), Ok(sample()));
+    }
+
+    #[test]
+    fn cry_4_a_second_encoding_of_a_value_is_refused() {
+        // A set is written in order, and each member once.
+        let as_set = |list: &[u8]| decode::<std::collections::BTreeSet<u8>, 64>(&encode(list));
+        assert_eq!(as_set(&[1, 2]), Ok([1, 2].into()));
+        assert_eq!(as_set(&[2, 1]), Err(DecodeError::NotCanonical));
+        assert_eq!(as_set(&[1, 1]), Err(DecodeError::NotCanonical));
     }
 
     #[test]

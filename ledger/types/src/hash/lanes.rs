@@ -14,6 +14,14 @@ use sha2::block_api::compress256;
 /// How many compressions run side by side.
 pub(super) const LANES: usize = 16;
 
+/// Whether lanes are faster here than one message after another. With SHA-NI they are not.
+pub(super) fn are_faster() -> bool {
+    #[cfg(target_arch = "x86_64")]
+    return is_x86_feature_detected!("avx2") && !is_x86_feature_detected!("sha");
+    #[cfg(not(target_arch = "x86_64"))]
+    false
+}
+
 /// Compresses each block into the state at the same place.
 ///
 /// # Panics
@@ -45,9 +53,9 @@ mod x86 {
     /// Fewer compressions are faster one by one.
     const FEWEST: usize = 4;
 
-    /// Does the compressions if vectors pay here, and returns whether it did. A CPU with SHA-NI needs none.
+    /// Does the compressions if vectors pay here, and returns whether it did.
     pub(super) fn compress(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) -> bool {
-        let pays = states.len() >= FEWEST && !is_x86_feature_detected!("sha");
+        let pays = states.len() >= FEWEST && super::are_faster();
         pays && (by_avx512(states, blocks) || by_avx2(states, blocks))
     }
 

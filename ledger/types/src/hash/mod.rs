@@ -32,8 +32,21 @@ pub fn sha256(parts: &[&[u8]]) -> B256 {
 }
 
 /// The SHA-256 of the bytes that `write` appends for each item. Short messages of similar length are hashed
-/// side by side.
+/// side by side, if that is faster on this CPU.
 pub fn sha256_each<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> Vec<B256> {
+    if lanes::are_faster() {
+        return side_by_side(items, write);
+    }
+    let mut message = Vec::with_capacity(codec::USUAL_LENGTH);
+    let digest = |item| {
+        message.clear();
+        write(item, &mut message);
+        sha256(&[&message])
+    };
+    items.into_iter().map(digest).collect()
+}
+
+fn side_by_side<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> Vec<B256> {
     let (mut messages, mut filled) = (<[Vec<u8>; LANES]>::default(), 0);
     let mut digests = Vec::new();
     for item in items {
@@ -158,6 +171,7 @@ mod tests {
             let messages: Vec<Vec<u8>> = (0..count).map(message).collect();
             let expected: Vec<_> = messages.iter().map(|one| B256::new(Sha256::digest(one).into())).collect();
             assert_eq!(sha256_each(&messages, |one, bytes| bytes.extend_from_slice(one)), expected);
+            assert_eq!(side_by_side(&messages, |one, bytes| bytes.extend_from_slice(one)), expected);
             assert_eq!(messages.iter().map(|one| sha256(&[one])).collect::<Vec<_>>(), expected);
         }
     }
