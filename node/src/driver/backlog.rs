@@ -11,9 +11,10 @@
 //! If blocks take nothing for [`STALL`], the cause is not load: members are missing, or the leader censors. Then
 //! only the pool's own limits apply.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use foldhash::HashSet;
 use synod_types::{Address, TransactionId};
 
 /// About how long a transaction waits in a full backlog.
@@ -92,7 +93,7 @@ impl<T> Backlog<T> {
     pub(super) fn release(&mut self, now: Instant) -> Vec<(Client, T)> {
         self.entered.drain(..self.entered.partition_point(|(at, ..)| *at + STUCK <= now));
         if self.period + PERIOD <= now || self.senders[0].len() >= SENDERS {
-            (self.senders, self.period) = ([HashSet::new(), std::mem::take(&mut self.senders[0])], now);
+            (self.senders, self.period) = ([HashSet::default(), std::mem::take(&mut self.senders[0])], now);
         }
         let (quiet, busy) = self.next_group(now);
         let quiet = self.quiet.drain(..quiet).map(|(_, one)| (Client::Quiet, one));

@@ -28,7 +28,7 @@ impl Pool {
 
     fn recognise(&mut self, id: TransactionId, origin: Origin) -> Option<Insertion> {
         let (sender, nonce) = self.ids.get(&id)?;
-        let entry = self.queues.get_mut(sender)?.entries.get_mut(nonce)?;
+        let entry = self.queues.get_mut(sender)?.entry_mut(*nonce)?;
         let newly_local = origin == Origin::Local && entry.origin == Origin::Network;
         if newly_local {
             entry.origin = Origin::Local;
@@ -47,7 +47,7 @@ impl Pool {
         funded: bool,
     ) -> Result<Insertion, Rejection> {
         let (sender, id) = (transaction.sender(), transaction.id());
-        let bytes = self.check_bounds(&transaction)?;
+        self.check_bounds(&transaction)?;
         self.check_nonce(transaction.body().nonce, account)?;
         let cost = self.check_funds(&transaction, account, funded)?;
         let existing = self.check_replacement(&transaction)?;
@@ -56,13 +56,13 @@ impl Pool {
         let nonce = transaction.body().nonce;
         let replaced = existing.and_then(|_| self.take(sender, nonce));
         let ticket = self.ticket();
-        let (received, origin) = (arrival.now, arrival.origin);
-        self.put(account, Entry { transaction, bytes, cost, received, ticket, origin, offered: None });
+        self.put(account, Entry::new(transaction, cost, arrival, ticket));
         self.settle(sender);
+        self.index_if_crowded();
         match self.plan_eviction((sender, nonce)) {
             Ok(victims) => {
                 let evicted = victims.iter().filter_map(|tail| self.take(tail.sender, tail.nonce));
-                let evicted = evicted.map(|entry| entry.transaction.id()).collect();
+                let evicted = evicted.map(|entry| entry.id).collect();
                 for tail in &victims {
                     self.settle(tail.sender);
                 }
@@ -77,14 +77,14 @@ impl Pool {
                     self.put(account, before);
                 }
                 self.settle(sender);
-                let cheapest = self.tails.first().map_or(rank.max_fee, |tail| tail.rank.max_fee);
+                let cheapest = self.cheapest().next().map_or(rank.max_fee, |tail| tail.rank.max_fee);
                 Err(Rejection::PoolFull { cheapest })
             }
         }
     }
 
-    /// Checks everything that does not depend on the account. Returns the length of the canonical encoding.
-    fn check_bounds(&self, transaction: &VerifiedTransaction) -> Result<usize, Rejection> {
+    /// Checks everything that does not depend on the account.
+    fn check_bounds(&self, transaction: &VerifiedTransaction) -> Result<(), Rejection> {
         let body = transaction.body();
         let bytes = transaction.transaction().encoded_length();
         let limit = self.limits.transaction_bytes.min(self.rules.block_bytes);
@@ -108,7 +108,7 @@ impl Pool {
             Some(valid_until) if valid_until < self.next_height() => {
                 Err(Rejection::Expired { valid_until, next: self.next_height() })
             }
-            _ => Ok(bytes),
+            _ => Ok(()),
         }
     }
 
@@ -149,8 +149,8 @@ impl Pool {
     ) -> Result<Option<TransactionId>, Rejection> {
         let body = transaction.body();
         let queue = self.queues.get(&transaction.sender());
-        let Some(entry) = queue.and_then(|queue| queue.entries.get(&body.nonce)) else { return Ok(None) };
-        let (existing, held) = (entry.transaction.id(), entry.transaction.body());
+        let Some(entry) = queue.and_then(|queue| queue.entry(body.nonce)) else { return Ok(None) };
+        let (existing, held) = (entry.id, entry.transaction.body());
         let (fee_needed, tip_needed) = (raised(held.max_fee), raised(held.max_tip));
         if body.max_fee < fee_needed || body.max_tip < tip_needed || held.max_fee == u128::MAX {
             return Err(Rejection::ReplacementUnderpriced { existing, fee_needed, tip_needed });
@@ -167,8 +167,8 @@ impl Pool {
         }
         queue.account = account;
         let window = self.limits.nonces_per_sender;
-        let outside = |nonce: &&u64| **nonce < account.nonce || **nonce - account.nonce >= window;
-        let dropped: Vec<u64> = queue.entries.keys().filter(outside).copied().collect();
+        let outside = |nonce: &u64| *nonce < account.nonce || *nonce - account.nonce >= window;
+        let dropped: Vec<u64> = queue.entries().iter().map(|entry| entry.nonce).filter(outside).collect();
         let dropped = dropped.into_iter().filter_map(|nonce| self.take(sender, nonce)).collect();
         self.settle(sender);
         dropped

@@ -3,6 +3,9 @@
 //! Only the last transaction of a queue may leave, so that no queue gets a gap. The cheapest one leaves
 //! first. Those that no block could take now leave before all others, however much they offer, since such an
 //! offer costs their sender nothing.
+//!
+//! The index of last transactions costs time at every change. So it is made when the pool is half full, and dropped
+//! when less than a quarter is left.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -10,6 +13,10 @@ use std::collections::BTreeSet;
 use synod_types::Address;
 
 use super::Pool;
+use super::queue::Queue;
+
+/// The pool keeps room for this many senders.
+const USUAL_SENDERS: usize = 4_096;
 
 /// How valuable a transaction is for the pool. The lowest rank leaves first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,13 +37,51 @@ pub(super) struct Tail {
     pub(super) bytes: usize,
 }
 
+/// Brings a queue's entry in the index up to date.
+pub(super) fn index(tails: &mut BTreeSet<Tail>, sender: Address, queue: &mut Queue) {
+    let tail = queue.tail(sender);
+    if queue.indexed_tail.as_deref() == tail.as_ref() {
+        return;
+    }
+    if let Some(old) = &queue.indexed_tail {
+        tails.remove(old);
+    }
+    tails.extend(tail.clone());
+    queue.indexed_tail = tail.map(Box::new);
+}
+
 impl Pool {
+    /// Makes the index once the pool is half full.
+    pub(super) fn index_if_crowded(&mut self) {
+        if self.tails.is_none() && self.bytes > self.limits.bytes / 2 {
+            let tails = self.tails.insert(BTreeSet::new());
+            self.queues.iter_mut().for_each(|(sender, queue)| index(tails, *sender, queue));
+        }
+    }
+
+    /// Drops the index once a crowd has left, and gives back the memory of its queues.
+    pub(super) fn relax(&mut self) {
+        if self.bytes < self.limits.bytes / 4 && self.tails.take().is_some() {
+            self.queues.values_mut().for_each(|queue| queue.indexed_tail = None);
+        }
+        // A scan of the queues takes as long as their room is large.
+        let needed = self.queues.len().max(USUAL_SENDERS);
+        if self.queues.capacity() > 4 * needed {
+            self.queues.shrink_to(needed);
+        }
+    }
+
+    /// The last transactions of a crowded pool's queues, the cheapest first.
+    pub(super) fn cheapest(&self) -> impl Iterator<Item = &Tail> {
+        self.tails.iter().flatten()
+    }
+
     /// The transactions that must leave to bring the pool within its limit. If the newcomer would have to
     /// leave itself, this is an error with its rank: no transaction leaves, and the newcomer is refused.
     pub(super) fn plan_eviction(&self, newcomer: (Address, u64)) -> Result<Vec<Tail>, Rank> {
         let mut victims = Vec::new();
         let mut excess = self.bytes.saturating_sub(self.limits.bytes);
-        let mut indexed = self.tails.iter().peekable();
+        let mut indexed = self.cheapest().peekable();
         let mut exposed: BTreeSet<Tail> = BTreeSet::new();
         while excess > 0 {
             let from_exposed = match (exposed.first(), indexed.peek()) {
@@ -61,7 +106,7 @@ impl Pool {
     pub fn fee_to_enter(&self) -> u128 {
         let room = self.limits.bytes.saturating_sub(self.bytes);
         let full = room < self.limits.transaction_bytes.min(self.limits.bytes / 8);
-        let cheapest = self.tails.iter().find(|tail| tail.rank.executable);
+        let cheapest = self.cheapest().find(|tail| tail.rank.executable);
         cheapest.filter(|_| full).map_or(0, |tail| tail.rank.max_fee.saturating_add(1))
     }
 }

@@ -73,7 +73,7 @@ impl Pool {
     /// A waiting transaction.
     pub fn find(&self, id: TransactionId) -> Option<Listed<'_>> {
         let (sender, nonce) = self.ids.get(&id)?;
-        self.queues.get(sender)?.entries.get(nonce).map(|entry| Listed::from(&**entry))
+        self.queues.get(sender)?.entry(*nonce).map(Listed::from)
     }
 
     /// The transactions after a place in the order of arrival, each with its own place. Places begin at 1,
@@ -90,15 +90,12 @@ impl Pool {
 
     /// All waiting transactions, by sender and nonce.
     pub fn all(&self) -> impl Iterator<Item = Listed<'_>> {
-        self.queues.values().flat_map(|queue| queue.entries.values().map(|entry| Listed::from(&**entry)))
+        self.sorted_senders().into_iter().flat_map(|sender| self.of_sender(sender))
     }
 
     /// One sender's waiting transactions, by nonce.
     pub fn of_sender(&self, sender: Address) -> impl Iterator<Item = Listed<'_>> {
-        self.queues
-            .get(&sender)
-            .into_iter()
-            .flat_map(|queue| queue.entries.values().map(|entry| Listed::from(&**entry)))
+        self.queues.get(&sender).into_iter().flat_map(|queue| queue.entries().iter().map(Listed::from))
     }
 
     /// The transactions that were submitted to this node, by sender and nonce. The pool log must keep them.

@@ -36,8 +36,10 @@ mod waiting;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::hash_map::Entry as Place;
+use std::collections::{BTreeMap, BTreeSet};
 
+use foldhash::HashMap;
 use synod_types::{Address, Height, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
 pub use limits::{BlockRoom, ChainRules, PoolLimits};
@@ -112,15 +114,15 @@ pub struct Pool {
     /// The height of the tip.
     height: Height,
     base_fee: BaseFee,
-    queues: BTreeMap<Address, Queue>,
-    /// Only for look-ups, like `incoming`: nothing may depend on their order.
+    /// Nothing may depend on the order of these, of `ids` or of `incoming`.
+    queues: HashMap<Address, Queue>,
     ids: HashMap<TransactionId, (Address, u64)>,
     /// Transactions in the order of arrival.
     arrivals: BTreeMap<u64, TransactionId>,
     /// Senders in the order in which they are served.
     line: BTreeMap<u64, Address>,
-    /// The last transaction of each queue. The first of these is evicted first.
-    tails: BTreeSet<Tail>,
+    /// The last transaction of each queue. The first of these is evicted first. Only a crowded pool keeps this index.
+    tails: Option<BTreeSet<Tail>>,
     expiries: BTreeSet<(Height, Address, u64)>,
     /// The values that waiting transactions send to each account. Sums are modulo 2^256, so that the order of
     /// additions and subtractions does not matter.
@@ -142,13 +144,13 @@ impl Pool {
             rules,
             height: tip.height,
             base_fee: BaseFee::new(tip.base_fee),
-            queues: BTreeMap::new(),
-            ids: HashMap::new(),
+            queues: HashMap::default(),
+            ids: HashMap::default(),
             arrivals: BTreeMap::new(),
             line: BTreeMap::new(),
-            tails: BTreeSet::new(),
+            tails: None,
             expiries: BTreeSet::new(),
-            incoming: HashMap::new(),
+            incoming: HashMap::default(),
             bytes: 0,
             local_bytes: 0,
             unbroken: 0,
@@ -173,29 +175,27 @@ impl Pool {
 
     /// Adds an entry to its queue and to all indexes except `tails`. [`Self::settle`] must follow.
     fn put(&mut self, account: AccountState, entry: Entry) {
-        let (sender, nonce) = (entry.transaction.sender(), entry.nonce());
-        if !self.queues.contains_key(&sender) {
-            let turn = self.ticket();
-            self.line.insert(turn, sender);
-            self.queues.insert(sender, Queue::new(account, turn));
-        }
-        self.ids.insert(entry.transaction.id(), (sender, nonce));
-        self.arrivals.insert(entry.ticket, entry.transaction.id());
+        let (sender, nonce) = (entry.transaction.sender(), entry.nonce);
+        self.ids.insert(entry.id, (sender, nonce));
+        self.arrivals.insert(entry.ticket, entry.id);
         if let Some(height) = entry.transaction.body().valid_until {
             self.expiries.insert((height, sender, nonce));
         }
         self.credit(&entry, U256::wrapping_add);
         self.bytes += entry.bytes;
         self.local_bytes += entry.local_bytes();
-        let queue = self.queues.get_mut(&sender).expect("inserted above");
-        let before = queue.entries.insert(nonce, Box::new(entry));
-        debug_assert!(before.is_none(), "the earlier transaction with this nonce was removed");
+        if let Some(queue) = self.queues.get_mut(&sender) {
+            return queue.insert(entry);
+        }
+        let turn = self.ticket();
+        self.line.insert(turn, sender);
+        self.queues.entry(sender).insert_entry(Queue::new(account, turn)).into_mut().insert(entry);
     }
 
     /// Removes an entry from its queue and from all indexes except `tails`. [`Self::settle`] must follow.
     fn take(&mut self, sender: Address, nonce: u64) -> Option<Entry> {
-        let entry = self.queues.get_mut(&sender)?.entries.remove(&nonce)?;
-        self.ids.remove(&entry.transaction.id());
+        let entry = self.queues.get_mut(&sender)?.remove(nonce)?;
+        self.ids.remove(&entry.id);
         self.arrivals.remove(&entry.ticket);
         if let Some(height) = entry.transaction.body().valid_until {
             self.expiries.remove(&(height, sender, nonce));
@@ -203,40 +203,49 @@ impl Pool {
         self.credit(&entry, U256::wrapping_sub);
         self.bytes -= entry.bytes;
         self.local_bytes -= entry.local_bytes();
-        Some(*entry)
+        Some(entry)
     }
 
     fn credit(&mut self, entry: &Entry, change: fn(U256, U256) -> U256) {
         let body = entry.transaction.body();
         let Some(to) = body.to.filter(|_| !body.value.is_zero()) else { return };
-        let sum = change(self.incoming.get(&to).copied().unwrap_or_default(), body.value);
-        if sum.is_zero() {
-            self.incoming.remove(&to);
-        } else {
-            self.incoming.insert(to, sum);
+        match self.incoming.entry(to) {
+            Place::Vacant(place) => _ = place.insert(change(U256::ZERO, body.value)),
+            Place::Occupied(mut place) => match change(*place.get(), body.value) {
+                U256::ZERO => _ = place.remove(),
+                sum => _ = place.insert(sum),
+            },
         }
     }
 
-    /// Updates what the pool knows of the queue: its entry in `tails`, and its unbroken run. Removes an empty queue.
+    /// Updates what the pool knows of the queue: its head, its entry in `tails`, and its unbroken run. Removes an
+    /// empty queue.
     fn settle(&mut self, sender: Address) {
         let Some(queue) = self.queues.get_mut(&sender) else { return };
         let unbroken = queue.unbroken();
         self.unbroken = self.unbroken + unbroken - queue.counted;
         queue.counted = unbroken;
-        let tail = queue.tail(sender);
-        if queue.indexed_tail != tail {
-            if let Some(old) = &queue.indexed_tail {
-                self.tails.remove(old);
-            }
-            if let Some(new) = &tail {
-                self.tails.insert(new.clone());
-            }
-            queue.indexed_tail = tail;
+        let head = queue.executable().next().map(|entry| (entry.max_fee, entry.received));
+        queue.head = head;
+        if let Some(tails) = &mut self.tails {
+            eviction::index(tails, sender, queue);
         }
-        if queue.entries.is_empty() {
+        if queue.entries().is_empty() {
             self.line.remove(&queue.turn);
             self.queues.remove(&sender);
         }
+    }
+
+    /// The senders with waiting transactions, by address.
+    fn sorted_senders(&self) -> Vec<Address> {
+        let mut senders: Vec<Address> = self.queues.keys().copied().collect();
+        senders.sort_unstable();
+        senders
+    }
+
+    /// The queues, in the order in which they are served.
+    fn in_line(&self) -> impl Iterator<Item = &Queue> {
+        self.line.values().filter_map(|sender| self.queues.get(sender))
     }
 
     /// The next block's base fee, as the pool last heard of it, in wei for each unit of gas.

@@ -3,8 +3,9 @@
 //! Their transactions stay in the pool until a block contains them. Until then no other payload may take
 //! them.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
+use foldhash::HashMap;
 use synod_types::{B256, TransactionId};
 
 /// The payloads, by digest.

@@ -62,7 +62,7 @@ impl Pool {
     pub fn offered_elsewhere(&mut self, ids: impl IntoIterator<Item = TransactionId>, now: UnixMillis) {
         for id in ids {
             let Some((sender, nonce)) = self.ids.get(&id) else { continue };
-            let entry = self.queues.get_mut(sender).and_then(|queue| queue.entries.get_mut(nonce));
+            let entry = self.queues.get_mut(sender).and_then(|queue| queue.entry_mut(*nonce));
             if let Some(entry) = entry {
                 entry.offered = Some(now);
             }
@@ -72,15 +72,15 @@ impl Pool {
     /// The transactions that this node may propose now, without those in `offers`. Counting stops at `most` bytes.
     pub fn due(&self, offers: &Offers, waits: Waits, now: UnixMillis, most: usize) -> Due {
         let mut due = Due::default();
-        for queue in self.queues.values() {
-            let entries = queue.executable().filter(|entry| !offers.has(entry.transaction.id()));
+        for queue in self.in_line() {
+            let entries = queue.executable().filter(|entry| !offers.has(entry.id));
             let payable = entries.take_while(|entry| {
                 let is_over = waits.is_over(entry, now);
                 if !is_over {
                     let ends_at = waits.ends_at(entry);
                     due.next_at = Some(due.next_at.map_or(ends_at, |known| known.min(ends_at)));
                 }
-                is_over && entry.transaction.body().max_fee >= self.base_fee.now()
+                is_over && entry.max_fee >= self.base_fee.now()
             });
             due.bytes += payable.map(|entry| entry.bytes).sum::<usize>();
             if due.bytes >= most {

@@ -1,17 +1,20 @@
 //! One sender's waiting transactions by nonce, and what its account can pay.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
-use synod_types::{Address, U256, UnixMillis, VerifiedTransaction};
+use synod_types::{Address, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
 use super::eviction::{Rank, Tail};
-use super::{AccountState, Origin};
+use super::{AccountState, Arrival, Origin};
 
-/// A waiting transaction.
+/// A waiting transaction. It repeats the fields that scans of the pool read, because the transaction itself is
+/// elsewhere in memory.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
     pub(super) transaction: VerifiedTransaction,
+    pub(super) id: TransactionId,
+    pub(super) nonce: u64,
+    pub(super) max_fee: u128,
     /// The length of its canonical encoding.
     pub(super) bytes: usize,
     /// The most that it can cost: gas limit times fee, plus the value.
@@ -25,8 +28,19 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    pub(super) fn nonce(&self) -> u64 {
-        self.transaction.body().nonce
+    pub(super) fn new(transaction: VerifiedTransaction, cost: U256, arrival: Arrival, ticket: u64) -> Self {
+        Self {
+            id: transaction.id(),
+            nonce: transaction.body().nonce,
+            max_fee: transaction.body().max_fee,
+            bytes: transaction.transaction().encoded_length(),
+            transaction,
+            cost,
+            received: arrival.now,
+            ticket,
+            origin: arrival.origin,
+            offered: None,
+        }
     }
 
     /// Since when it waits for another node to propose it.
@@ -53,36 +67,70 @@ pub(super) struct Queue {
     pub(super) account: AccountState,
     /// The sender's place in the line of senders.
     pub(super) turn: u64,
-    /// The transactions by nonce, never below the account's nonce. They are boxed because a tree node
-    /// reserves room for eleven entries. Without that, a flood of senders with one transaction each would
-    /// cost many times the pool's bytes.
-    pub(super) entries: BTreeMap<u64, Box<Entry>>,
-    /// This queue's entry in the pool's eviction index.
-    pub(super) indexed_tail: Option<Tail>,
+    /// The transactions by nonce, never below the account's nonce. Their memory grows from one entry and shrinks
+    /// again. Otherwise a flood of senders with one transaction each would cost many times the pool's bytes.
+    entries: Vec<Entry>,
+    /// This queue's entry in the pool's eviction index, while there is one.
+    pub(super) indexed_tail: Option<Box<Tail>>,
     /// Its part of the pool's count of unbroken transactions.
     pub(super) counted: usize,
+    /// The fee and the arrival of the first entry, if that is executable.
+    pub(super) head: Option<(u128, UnixMillis)>,
 }
 
 impl Queue {
     pub(super) fn new(account: AccountState, turn: u64) -> Self {
-        Self { account, turn, entries: BTreeMap::new(), indexed_tail: None, counted: 0 }
+        Self { account, turn, entries: Vec::with_capacity(1), indexed_tail: None, counted: 0, head: None }
+    }
+
+    /// All entries, by nonce.
+    pub(super) fn entries(&self) -> &[Entry] {
+        &self.entries
+    }
+
+    pub(super) fn entry(&self, nonce: u64) -> Option<&Entry> {
+        self.place(nonce).ok().map(|at| &self.entries[at])
+    }
+
+    pub(super) fn entry_mut(&mut self, nonce: u64) -> Option<&mut Entry> {
+        self.place(nonce).ok().map(|at| &mut self.entries[at])
+    }
+
+    /// Adds an entry, whose nonce must be free.
+    pub(super) fn insert(&mut self, entry: Entry) {
+        let at = self.place(entry.nonce).expect_err("the earlier transaction with this nonce was removed");
+        self.entries.insert(at, entry);
+    }
+
+    pub(super) fn remove(&mut self, nonce: u64) -> Option<Entry> {
+        let entry = self.entries.remove(self.place(nonce).ok()?);
+        if (1..self.entries.capacity() / 4).contains(&self.entries.len()) {
+            self.entries.shrink_to_fit();
+        }
+        Some(entry)
+    }
+
+    fn place(&self, nonce: u64) -> Result<usize, usize> {
+        self.entries.binary_search_by_key(&nonce, |entry| entry.nonce)
+    }
+
+    fn below(&self, nonce: u64) -> &[Entry] {
+        &self.entries[..self.entries.partition_point(|entry| entry.nonce < nonce)]
     }
 
     /// The entries that a block could take now, if the base fee is low enough: all from the account's nonce
     /// up to the first gap, as far as the balance covers the highest cost of each and all before it.
     pub(super) fn executable(&self) -> impl Iterator<Item = &Entry> {
         let mut left = self.account.balance;
-        self.entries.range(self.account.nonce..).zip(self.account.nonce..).map_while(
-            move |((&nonce, entry), expected)| {
-                left = left.checked_sub(entry.cost)?;
-                (nonce == expected).then_some(&**entry)
-            },
-        )
+        self.entries.iter().zip(self.account.nonce..).map_while(move |(entry, expected)| {
+            left = left.checked_sub(entry.cost)?;
+            (entry.nonce == expected).then_some(entry)
+        })
     }
 
     /// How many entries follow the account's nonce without a gap.
     pub(super) fn unbroken(&self) -> usize {
-        self.entries.keys().zip(self.account.nonce..).take_while(|(held, next)| **held == *next).count()
+        self.entries.iter().zip(self.account.nonce..).take_while(|(held, next)| held.nonce == *next).count()
     }
 
     /// The next nonce after the account's unbroken run.
@@ -92,28 +140,26 @@ impl Queue {
 
     /// The most that all entries below `nonce` can cost together.
     pub(super) fn cost_below(&self, nonce: u64) -> U256 {
-        self.entries.range(..nonce).fold(U256::ZERO, |sum, (_, entry)| sum.saturating_add(entry.cost))
+        self.below(nonce).iter().fold(U256::ZERO, |sum, entry| sum.saturating_add(entry.cost))
     }
 
     /// The last entry, as the eviction index stores it.
     pub(super) fn tail(&self, sender: Address) -> Option<Tail> {
-        self.entries.last_key_value().map(|(&nonce, entry)| self.tail_of(sender, nonce, entry))
+        self.entries.last().map(|entry| self.tail_of(sender, entry))
     }
 
     /// The last entry that would be left without `nonce` and all above it.
     pub(super) fn tail_below(&self, sender: Address, nonce: u64) -> Option<Tail> {
-        let (&nonce, entry) = self.entries.range(..nonce).next_back()?;
-        Some(self.tail_of(sender, nonce, entry))
+        self.below(nonce).last().map(|entry| self.tail_of(sender, entry))
     }
 
-    fn tail_of(&self, sender: Address, nonce: u64, entry: &Entry) -> Tail {
-        let body = entry.transaction.body();
+    fn tail_of(&self, sender: Address, entry: &Entry) -> Tail {
         let rank = Rank {
-            executable: self.executable().any(|one| one.nonce() == nonce),
-            max_fee: body.max_fee,
-            max_tip: body.max_tip,
+            executable: self.executable().any(|one| one.nonce == entry.nonce),
+            max_fee: entry.max_fee,
+            max_tip: entry.transaction.body().max_tip,
             age: Reverse(entry.ticket),
         };
-        Tail { rank, sender, nonce, bytes: entry.bytes }
+        Tail { rank, sender, nonce: entry.nonce, bytes: entry.bytes }
     }
 }

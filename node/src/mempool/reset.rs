@@ -1,7 +1,8 @@
 //! Moves the pool to a new tip: included transactions leave, and reverted ones return (POW-9, POW-10).
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 
+use foldhash::HashSet;
 use synod_types::{Address, TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::queue::Entry;
@@ -63,24 +64,25 @@ impl Pool {
         for sender in self.senders_of(new.changed) {
             let account = new.view.account(&sender);
             for entry in self.refresh(sender, account) {
-                if included.contains(&entry.transaction.id()) {
-                    report.included.push(entry.transaction.id());
+                if included.contains(&entry.id) {
+                    report.included.push(entry.id);
                     continue;
                 }
                 report.left(&entry, account.nonce);
                 if let Some(rival) = rivals.find(&entry, account.nonce) {
-                    self.replaced.note(entry.transaction.id(), rival);
+                    self.replaced.note(entry.id, rival);
                 }
             }
         }
         self.rotate(new.included);
         self.take_back(new.reverted, new.view, new.now, &included, &mut report);
+        self.relax();
         report
     }
 
     fn senders_of(&self, changed: Changed<'_>) -> Vec<Address> {
         match changed {
-            Changed::Unknown => self.queues.keys().copied().collect(),
+            Changed::Unknown => self.sorted_senders(),
             Changed::Accounts(accounts) => {
                 accounts.iter().filter(|account| self.queues.contains_key(*account)).copied().collect()
             }
@@ -94,7 +96,7 @@ impl Pool {
                 break;
             }
             if let Some(entry) = self.take(sender, nonce) {
-                report.expired.push(entry.transaction.id());
+                report.expired.push(entry.id);
             }
             self.settle(sender);
         }
@@ -157,7 +159,7 @@ impl<'a> Rivals<'a> {
     /// nonce just below the account's, the one before it the next lower one, and so on, because blocks
     /// contain a sender's nonces without gaps.
     fn find(&mut self, entry: &Entry, account_nonce: u64) -> Option<TransactionId> {
-        let from_the_end = usize::try_from(account_nonce.checked_sub(entry.nonce())?).ok()?;
+        let from_the_end = usize::try_from(account_nonce.checked_sub(entry.nonce)?).ok()?;
         let by_sender = self.by_sender.get_or_insert_with(|| {
             let mut by_sender = BTreeMap::<_, Vec<_>>::new();
             for (sender, id) in self.included {
@@ -167,14 +169,14 @@ impl<'a> Rivals<'a> {
         });
         let ids = by_sender.get(&entry.transaction.sender())?;
         let rival = *ids.get(ids.len().checked_sub(from_the_end)?)?;
-        (rival != entry.transaction.id()).then_some(rival)
+        (rival != entry.id).then_some(rival)
     }
 }
 
 impl ResetReport {
     fn left(&mut self, entry: &Entry, account_nonce: u64) {
-        let id = entry.transaction.id();
-        if entry.nonce() < account_nonce {
+        let id = entry.id;
+        if entry.nonce < account_nonce {
             self.conflicted.push(id);
         } else {
             self.dropped.push(id);

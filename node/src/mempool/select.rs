@@ -35,13 +35,11 @@ impl Pool {
         mut room: BlockRoom,
         base_fee: u128,
     ) -> Vec<VerifiedTransaction> {
-        let may_enter =
-            |entry: &Entry| entry.transaction.body().max_fee >= base_fee && waits.is_over(entry, now);
+        let may_enter = |entry: &Entry| entry.max_fee >= base_fee && waits.is_over(entry, now);
         let mut selected = Vec::new();
-        let queues = self.line.values().filter_map(|sender| self.queues.get(sender));
-        let mut senders: Vec<_> = queues.map(|queue| queue.executable()).collect();
+        let mut senders: Vec<_> = self.in_line().map(|queue| queue.executable()).collect();
         while !senders.is_empty() && room.transactions > 0 {
-            senders.retain_mut(|entries| match entries.find(|entry| !offers.has(entry.transaction.id())) {
+            senders.retain_mut(|entries| match entries.find(|entry| !offers.has(entry.id)) {
                 Some(entry) if may_enter(entry) && room.take(entry) => {
                     selected.push(entry.transaction.clone());
                     true
@@ -55,11 +53,8 @@ impl Pool {
     /// Since when a block could take the oldest transaction that can run now: since it arrived, or since the
     /// base fee fell to what it pays.
     pub fn oldest_executable(&self) -> Option<UnixMillis> {
-        let first = self.queues.values().filter_map(|queue| queue.executable().next());
-        let since = |entry: &Entry| {
-            Some(self.base_fee.paid_since(entry.transaction.body().max_fee)?.max(entry.received))
-        };
-        first.filter_map(since).min()
+        let heads = self.queues.values().filter_map(|queue| queue.head);
+        heads.filter_map(|(max_fee, received)| Some(self.base_fee.paid_since(max_fee)?.max(received))).min()
     }
 }
 

@@ -52,9 +52,9 @@ impl Pool {
         let (sender, wanted) = self.ids.get(&id)?;
         let queue = self.queues.get(sender)?;
         let mut needed = U256::ZERO;
-        for ((&nonce, entry), expected) in queue.entries.iter().zip(queue.account.nonce..) {
+        for (entry, expected) in queue.entries().iter().zip(queue.account.nonce..) {
             needed = needed.saturating_add(entry.cost);
-            let max_fee = entry.transaction.body().max_fee;
+            let (nonce, max_fee) = (entry.nonce, entry.max_fee);
             let balance = queue.account.balance;
             let obstacle = if nonce != expected {
                 // The missing nonce blocks all later ones alike.
