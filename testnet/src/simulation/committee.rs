@@ -92,6 +92,7 @@ impl Validity for Checks {
         check_payload(payload, &self.limits, |transactions: Vec<Transaction>| {
             verify(&transactions, &self.rules, &(), &mut *randomness)
         })
+        .map(drop)
     }
 
     fn footprint(&self, payload: &Payload) -> Footprint {

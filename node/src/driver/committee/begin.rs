@@ -15,6 +15,7 @@ use synod_types::committee::EpochRecord;
 use synod_types::{B256, BlockHash, Genesis, Height, SecretKey, Slot};
 
 use super::certificates::Certificates;
+use super::checked::CheckedPayloads;
 use super::epoch::{Current, Epochs, Now};
 use super::memory::{Memory, Opened};
 use super::wire::{Payloads, Writer};
@@ -42,6 +43,7 @@ pub(super) struct Beginner {
     pub(super) certificates: Certificates<NodeDisk>,
     pub(super) epochs: Epochs<NodeDisk>,
     pub(super) door: Arc<Door>,
+    pub(super) checked: CheckedPayloads,
     pub(super) clock: Clock,
 }
 
@@ -73,7 +75,11 @@ impl Beginner {
     pub(super) fn begin(&self, committee: &Committee, has_ended: bool) -> Result<Begun, NodeError> {
         let Opened { memory, records, signer } =
             Memory::open(&self.folder, self.sync, committee, self.validator.as_ref())?;
-        let validity = Payloads { door: Arc::clone(&self.door), limits: self.genesis.limits.clone() };
+        let validity = Payloads {
+            door: Arc::clone(&self.door),
+            limits: self.genesis.limits.clone(),
+            checked: self.checked.clone(),
+        };
         let config = Config::new(committee.clone(), signer, Arc::new(validity), &self.genesis.limits)?;
         let replica = Replica::recover(
             config.clone(),

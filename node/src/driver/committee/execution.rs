@@ -15,8 +15,9 @@ use synod_types::{
     Address, B256, Block, BlockHash, Height, Position, Transaction, UnixMillis, VerifiedTransaction,
 };
 
+use super::checked::CheckedPayloads;
 use super::liar::Censor;
-use super::payload::{payload_of, payload_room, proposal_of};
+use super::payload::{after, payload_of, payload_room, proposal_of};
 use crate::driver::execution::{Desk, Worker};
 use crate::mempool::BlockRoom;
 
@@ -52,6 +53,7 @@ pub(in crate::driver) struct Executor {
     pub(super) fee_recipient: Address,
     /// The record of the epoch of the next block.
     pub(super) record: EpochRecord,
+    pub(super) checked: CheckedPayloads,
     /// Only in a member of a test network that censors.
     pub(super) censor: Option<Censor>,
 }
@@ -132,7 +134,7 @@ impl Executor {
         if position != next {
             return Err(format!("ordering appends {position}, but {next} is next: this is a bug"));
         }
-        let payload = match self.read(body, head.time(), desk) {
+        let payload = match self.read(body, digest, head.time(), desk) {
             Ok(payload) => payload,
             Err(reason) => {
                 desk.commit()?;
@@ -176,12 +178,21 @@ impl Executor {
         }
     }
 
-    fn read<D>(&self, body: &[u8], parent: UnixMillis, desk: &CommitteeDesk<D>) -> Result<Proposal, String>
+    fn read<D>(
+        &self,
+        body: &[u8],
+        digest: Option<B256>,
+        parent: UnixMillis,
+        desk: &CommitteeDesk<D>,
+    ) -> Result<Proposal, String>
     where
         D: Disk + Send + 'static,
         D::File: Send + Sync,
     {
-        proposal_of(body, parent, |transactions| desk.door.verifier().verify(transactions))
+        match digest.and_then(|digest| self.checked.take(digest)) {
+            Some(content) => Ok(after(parent, content)),
+            None => proposal_of(body, parent, |transactions| desk.door.verifier().verify(transactions)),
+        }
     }
 
     fn assemble<D>(
@@ -208,8 +219,10 @@ impl Executor {
         if selected.is_empty() {
             return None;
         }
-        let payload = payload_of(time, self.proposer, self.fee_recipient, &selected)?;
+        let (proposer, fee_recipient) = (self.proposer, self.fee_recipient);
+        let payload = payload_of(time, proposer, fee_recipient, &selected)?;
         desk.door.offered(payload.digest(), &selected);
+        self.checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions: selected });
         Some(payload)
     }
 

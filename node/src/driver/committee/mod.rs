@@ -27,6 +27,7 @@
 mod balances;
 mod begin;
 mod certificates;
+mod checked;
 mod contacts;
 mod epoch;
 mod evidence;

@@ -13,6 +13,7 @@ use crate::mempool::{BlockRoom, Verdicts};
 const FRAME: usize = 64;
 
 /// Whether a member may vote for a payload: it decodes, fits into a block, and all signatures are valid.
+/// Returns its content.
 ///
 /// # Errors
 /// The problem with the payload.
@@ -20,7 +21,7 @@ pub fn check_payload(
     payload: &Payload,
     limits: &Limits,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
-) -> Result<(), String> {
+) -> Result<Proposal, String> {
     let bytes = payload.bytes();
     if bytes.len() > limits.block_bytes as usize + 1024 {
         return Err(format!("{} bytes are more than a block has room for", bytes.len()));
@@ -31,11 +32,22 @@ pub fn check_payload(
     if count > limits.block_transactions as usize {
         return Err(format!("{count} transactions are more than a block has room for"));
     }
-    let verdicts = verify(decoded.transactions);
-    match verdicts.into_iter().enumerate().find_map(|(index, verdict)| Some((index, verdict.err()?))) {
-        Some((index, error)) => Err(format!("transaction {index}: {error}")),
-        None => Ok(()),
-    }
+    content_of(decoded, verify)
+}
+
+fn content_of(
+    Decoded { time, proposer, fee_recipient, transactions }: Decoded,
+    verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
+) -> Result<Proposal, String> {
+    let verdicts = verify(transactions).into_iter().enumerate();
+    let valid =
+        verdicts.map(|(index, verdict)| verdict.map_err(|error| format!("transaction {index}: {error}")));
+    Ok(Proposal { time, proposer, fee_recipient, transactions: valid.collect::<Result<_, _>>()? })
+}
+
+/// A payload's content as the proposal for a block, whose time is never before its parent's.
+pub(super) fn after(parent: UnixMillis, content: Proposal) -> Proposal {
+    Proposal { time: content.time.max(parent), ..content }
 }
 
 /// The proposal in a decided payload. An empty payload becomes an empty block with its parent's time.
@@ -54,13 +66,7 @@ pub fn proposal_of(
         return Ok(Proposal { time: parent, proposer, fee_recipient, transactions: Vec::new() });
     }
     let payload: Decoded = codec::decode::<_, BLOCK_LIMIT>(body).map_err(|error| error.to_string())?;
-    let transactions: Result<Vec<_>, _> = verify(payload.transactions).into_iter().collect();
-    Ok(Proposal {
-        time: payload.time.max(parent),
-        proposer: payload.proposer,
-        fee_recipient: payload.fee_recipient,
-        transactions: transactions.map_err(|error| error.to_string())?,
-    })
+    Ok(after(parent, content_of(payload, verify)?))
 }
 
 /// The room for transactions in a payload of at most this many bytes and transactions. `whole` is a block's

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 
 use super::begin::{Beginner, Begun};
 use super::certificates::Certificates;
+use super::checked::CheckedPayloads;
 use super::contacts::{Acquainting, Contacts, Own};
 use super::epoch::{Current, Epochs, Now};
 use super::evidence::EvidenceFolder;
@@ -69,6 +70,7 @@ pub(in crate::driver) fn start(
     let epochs = Epochs::new(Arc::clone(chain), certificates.clone(), inherited);
     let attack = node.p2p.attack;
     let (folder, twin) = liar::prepare(node, parts.stop)?;
+    let checked = CheckedPayloads::default();
     let beginner = Beginner {
         folder,
         sync: node.storage.sync,
@@ -78,6 +80,7 @@ pub(in crate::driver) fn start(
         certificates: certificates.clone(),
         epochs: epochs.clone(),
         door: Arc::clone(door),
+        checked: checked.clone(),
         clock,
     };
     let (committee, has_ended) = beginner.standing()?;
@@ -108,6 +111,7 @@ pub(in crate::driver) fn start(
             proposer,
             fee_recipient: node.mining.reward_to.unwrap_or(proposer),
             record: record_at_tip(chain)?,
+            checked,
             censor: (attack == Some(Attack::Censor)).then(Censor::default),
         },
         commands: command_queue,

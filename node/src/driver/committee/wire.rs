@@ -1,7 +1,7 @@
 //! Between the network and a committee's ordering: turns bytes into checked messages, and effects into bytes.
 //!
 //! Reading has a thread of its own, which checks signatures; each sender's messages keep their order. The
-//! checks of a payload's transactions are spread over the pool's threads. A member's votes are checked by the
+//! checks of a payload's transactions are spread over the pool's threads. A member's short messages are checked by the
 //! task that reads them from the stream, unless this thread still has earlier messages of that member. Fewer
 //! thread hand-offs make payments final sooner. Votes go directly from member to member, and are never
 //! gossiped (P2P-4).
@@ -21,6 +21,7 @@ use synod_types::codec;
 use synod_types::genesis::Limits;
 use synod_types::{Epoch, Height};
 
+use super::checked::CheckedPayloads;
 use super::contacts::Contacts;
 use super::epoch::{Current, Known, Now};
 use super::evidence::EvidenceFolder;
@@ -45,6 +46,8 @@ const WIRE_LIMIT: usize = MESSAGE_LIMIT + 1024;
 
 /// The longest message that is decoded where it is read from its stream.
 const SHORT: usize = 4 * 1024;
+/// The same for a message with a payload, which then has fewer than ten transactions to check.
+const SHORT_WITH_BODY: usize = 1024;
 
 /// The pause before the same peer is sent another certificate that it lacks.
 const SHOWING_PAUSE: Duration = Duration::from_millis(250);
@@ -81,6 +84,7 @@ enum Wire {
 pub(super) struct Payloads {
     pub(super) door: Arc<Door>,
     pub(super) limits: Limits,
+    pub(super) checked: CheckedPayloads,
 }
 
 impl std::fmt::Debug for Payloads {
@@ -91,11 +95,13 @@ impl std::fmt::Debug for Payloads {
 
 impl Validity for Payloads {
     fn check(&self, payload: &Payload) -> Result<(), String> {
-        check_payload(payload, &self.limits, |transactions| {
+        let content = check_payload(payload, &self.limits, |transactions| {
             let verdicts = self.door.verifier().verify(transactions);
             self.door.offered_elsewhere(&verdicts);
             verdicts
-        })
+        })?;
+        self.checked.keep(payload, content);
+        Ok(())
     }
 
     fn footprint(&self, payload: &Payload) -> Footprint {
@@ -352,13 +358,15 @@ impl<T: TransactionDoor, K: Known> Reader<T, K> {
     }
 }
 
-/// Takes a member's vote, or another short message that this thread does not need. Nothing here blocks.
+/// Takes a member's vote, the proposal of a lone payment, or another short message. Nothing here waits for
+/// another thread's work or for room.
 /// Messages that find no room or fail a check go to the reading thread, which slows the sender down or blames
 /// it.
 fn take_vote(now: &Now, heights: &PeerTable, from: PeerName, data: &[u8]) -> Option<()> {
     let (current, data) = (now.current(), Some(data).filter(|data| data.len() <= SHORT)?);
     let Ok(Wire::Ordering { epoch, message }) = codec::decode::<Wire, SHORT>(data) else { return None };
-    if epoch != current.epoch() || message.as_certified().is_some() || message.has_body() {
+    let is_heavy = message.has_body() && data.len() > SHORT_WITH_BODY;
+    if epoch != current.epoch() || message.as_certified().is_some() || is_heavy {
         return None;
     }
     let member = current.members.member(from)?.peer();
