@@ -18,6 +18,7 @@ mod sim;
 
 use std::fmt;
 use std::io;
+use std::sync::LazyLock;
 
 pub use folders::{Folders, RealFolders};
 pub use real::{LOCK_NAME, RealDisk, RealFile};
@@ -66,11 +67,16 @@ pub trait DiskFile {
     /// Extends the file by zeros from its end at `offset`. The zeros are written, so that later writes in
     /// place need no new space. If nothing is ever synced, a hole is enough.
     fn grow_by_zeros(&self, offset: u64, length: usize) -> Result<(), DiskError> {
-        self.write_at(offset, &vec![0; length])
+        static ZEROS: LazyLock<Vec<u8>> = LazyLock::new(|| vec![0; 1 << 20]);
+        let mut starts = (0..length).step_by(ZEROS.len());
+        starts.try_for_each(|at| self.write_at(offset + at as u64, &ZEROS[..ZEROS.len().min(length - at)]))
     }
 
     /// Makes all writes to this file so far durable, and its length too (`fdatasync`).
     fn sync_data(&self) -> Result<(), DiskError>;
+
+    /// Advises the system that the file's synced bytes need not stay in memory. No content changes.
+    fn release_memory(&self) {}
 }
 
 /// The operation that failed.

@@ -149,6 +149,12 @@ impl DiskFile for RealFile {
     fn sync_data(&self) -> Result<(), DiskError> {
         self.file.sync_data().map_err(|error| DiskError::from_io(Operation::Sync, &self.name, error))
     }
+
+    #[cfg(target_os = "linux")]
+    fn release_memory(&self) {
+        // It is only advice.
+        let _ = rustix::fs::fadvise(&self.file, 0, None, rustix::fs::Advice::DontNeed);
+    }
 }
 
 /// Creates the folder and its missing parents, and syncs each into its parent.

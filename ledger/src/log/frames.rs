@@ -325,6 +325,11 @@ impl<D: Disk> FrameLog<D> {
             self.fatal_unless_full(stepped)?;
         }
         if let Spare::Ready(next) = std::mem::replace(&mut self.spare, Spare::None) {
+            // A log that only grows would take fresh pages for ever, which costs more than writing them. A log
+            // that reuses its segments writes to the same pages again.
+            if self.options.keeps == 0 {
+                self.current.file.release_memory();
+            }
             self.current = next;
             self.offset = FRAMES_START;
         }

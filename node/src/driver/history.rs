@@ -270,4 +270,10 @@ impl DiskFile for NodeFile {
     fn sync_data(&self) -> Result<(), DiskError> {
         if self.sync { counted(|| self.real.sync_data()) } else { Ok(()) }
     }
+
+    fn release_memory(&self) {
+        if self.sync {
+            self.real.release_memory();
+        }
+    }
 }

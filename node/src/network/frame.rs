@@ -8,7 +8,7 @@
 //! whole genesis hash, the agent's name. The protocol's name holds only four bytes of the genesis hash, so
 //! only the hello proves that both sides have the same genesis.
 
-use super::config::KIB;
+use super::multiplexer::PIECE;
 use alloy_primitives::{B256, Bytes};
 use libp2p::futures::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use std::io;
@@ -21,7 +21,7 @@ pub(super) const WIRE_VERSION: u16 = 1;
 const HELLO_LIMIT: usize = 128;
 const MAGIC: [u8; 4] = *b"SYND";
 /// How much is written or read before the timeout is checked again.
-const CHUNK: usize = 64 * KIB;
+const CHUNK: usize = PIECE;
 
 /// Why a frame could not be read or written.
 #[derive(Debug, thiserror::Error)]
@@ -66,9 +66,14 @@ pub(super) async fn read_body(
 
 /// Appends a frame to a buffer.
 pub(super) fn append(buffer: &mut Vec<u8>, body: &[u8]) {
+    append_length(buffer, body);
+    buffer.extend_from_slice(body);
+}
+
+/// Appends the beginning of a frame. Its body must be written next.
+pub(super) fn append_length(buffer: &mut Vec<u8>, body: &[u8]) {
     let length = u32::try_from(body.len()).expect("callers send at most a few MiB");
     buffer.extend_from_slice(&length.to_be_bytes());
-    buffer.extend_from_slice(body);
 }
 
 /// Writes and flushes a buffer. Each chunk must be written within `patience`. So a slow reader keeps its

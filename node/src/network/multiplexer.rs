@@ -12,7 +12,7 @@ use std::task::{Context, Poll, Waker, ready};
 use std::{io, iter, pin::Pin};
 use yamux::{Connection, ConnectionError, DEFAULT_CREDIT, Mode, Stream};
 
-use super::config::MIB;
+use super::config::{KIB, MIB};
 
 /// How many streams a peer may hold open on one connection. Honest peers need one for direct messages, one
 /// each way for gossip, and some for requests.
@@ -22,6 +22,10 @@ pub(super) const STREAMS: usize = 32;
 const GROWTH: usize = 4 * MIB;
 /// How many bytes may be in flight to one connection's streams, or buffered there.
 pub(super) const WINDOW: usize = STREAMS * DEFAULT_CREDIT as usize + GROWTH;
+
+/// The longest frame that this node sends. It fits into one message of Noise, and takes a quarter of the system
+/// calls that the default takes.
+pub(super) const PIECE: usize = 60 * KIB;
 
 /// The upgrade from an encrypted connection to one with streams.
 #[derive(Clone, Debug)]
@@ -33,6 +37,7 @@ impl Multiplexer {
         // The order matters: yamux refuses a window below 256 KiB for each stream.
         config.set_max_num_streams(STREAMS);
         config.set_max_connection_receive_window(Some(WINDOW));
+        config.set_split_send_size(PIECE);
         Self(config)
     }
 }

@@ -196,11 +196,14 @@ impl Session {
     async fn write(&self, mut stream: impl AsyncWrite + Unpin, mut shutdown: watch::Receiver<bool>) -> End {
         let mut buffer = Vec::new();
         loop {
-            let (leaving, _gathered) = self.gather(&mut buffer, &mut shutdown).await;
-            if let Err(error) = frame::write(&mut stream, &buffer, self.clocks.dead).await {
-                return error.into();
+            let (leaving, gathered) = self.gather(&mut buffer, &mut shutdown).await;
+            let long = gathered.last().filter(|last| is_long(last)).map(|last| &last.data[..]);
+            for bytes in [&buffer[..]].into_iter().chain(long) {
+                if let Err(error) = frame::write(&mut stream, bytes, self.clocks.dead).await {
+                    return error.into();
+                }
             }
-            if leaving {
+            if leaving && self.link.outbox.len() == 0 {
                 // The connection is closed next, so an error changes nothing.
                 let _ = stream.close().await;
                 return End::Shutdown;
@@ -209,14 +212,14 @@ impl Session {
     }
 
     /// Fills the buffer with waiting messages, or with a sign of life after a silence. Returns `true` at
-    /// shutdown, and the messages in the buffer, which count as waiting until they are written.
+    /// shutdown, and the messages in the buffer, which count as waiting until they are written. A long message is
+    /// the last one, and only its length is in the buffer.
     async fn gather(
         &self,
         buffer: &mut Vec<u8>,
         shutdown: &mut watch::Receiver<bool>,
     ) -> (bool, Vec<Outgoing>) {
         buffer.clear();
-        buffer.shrink_to(2 * GATHER);
         let (mut leaving, mut gathered) = (false, Vec::new());
         tokio::select! {
             biased;
@@ -226,7 +229,7 @@ impl Session {
                 Err(_) => frame::append(buffer, &[]),
             }
         }
-        while buffer.len() < GATHER || leaving {
+        while buffer.len() < GATHER && !gathered.last().is_some_and(is_long) {
             let Some(message) = self.link.outbox.try_next() else { break };
             self.put(buffer, message, &mut gathered);
         }
@@ -235,9 +238,15 @@ impl Session {
 
     fn put(&self, buffer: &mut Vec<u8>, message: Outgoing, gathered: &mut Vec<Outgoing>) {
         self.metrics.sent(Carrier::Direct, message.data.len());
-        frame::append(buffer, &message.data);
+        let append = if is_long(&message) { frame::append_length } else { frame::append };
+        append(buffer, &message.data);
         gathered.push(message);
     }
+}
+
+/// A long message is written from where it is, without a copy.
+fn is_long(message: &Outgoing) -> bool {
+    message.data.len() >= GATHER
 }
 
 impl Ending {

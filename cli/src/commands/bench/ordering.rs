@@ -516,7 +516,7 @@ fn write_payload(body: &mut Vec<u8>, lane: u32, number: u64) {
     let end = body.len() + 2 * PAYLOAD;
     body.extend_from_slice(format!("{lane:08x}{number:016x}").as_bytes());
     // Filled in one step, since the load generator shares the processors with the members.
-    body.resize(end, b'0');
+    body.extend_from_slice(&[b'0'; 2 * PAYLOAD][..end - body.len()]);
 }
 
 /// The contents of the members' logs.

@@ -132,6 +132,7 @@ impl Desk {
         let mut content = self.clock.wall().0.to_be_bytes().to_vec();
         let mut replies = Vec::new();
         let mut state = self.state();
+        content.reserve_exact(room.min(state.waiting_bytes));
         while let Some(call) = state.waiting.front()
             && content.len() - 8 + call.bytes.len() <= room
         {
