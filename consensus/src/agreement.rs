@@ -248,7 +248,7 @@ impl Message {
 
     /// Whether the message carries a payload. Votes have priority over such messages.
     pub fn has_body(&self) -> bool {
-        each!(Message: self, message => CommitteeMessage::has_body(message))
+        each!(Message: self, message => message.payload().is_some())
     }
 }
 

@@ -94,7 +94,7 @@ impl Running {
         let (stop, stopped) = tokio::sync::oneshot::channel();
         let mine = config.clone();
         let ended = tokio::spawn(async move {
-            let node = Box::pin(Node::start(mine, None)).await.unwrap();
+            let node = Node::start(mine, None).await.unwrap();
             let stopper = node.stopper();
             tokio::spawn(async move {
                 stopped.await.unwrap();

@@ -88,7 +88,7 @@ async fn call(client: &HttpClient, method: &str, parameters: Vec<Value>) -> Valu
 }
 
 async fn started(config: &Config) -> (HttpClient, Box<dyn Fn() + Send>, tokio::task::JoinHandle<Reason>) {
-    let node = Box::pin(Node::start(config.clone(), None)).await.unwrap();
+    let node = Node::start(config.clone(), None).await.unwrap();
     let client = HttpClientBuilder::default().build(format!("http://{}", config.rpc.listen)).unwrap();
     (client, Box::new(node.stopper()), tokio::spawn(node.run()))
 }

@@ -14,14 +14,8 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
-use synod_consensus::bpcon::Bpcon;
-use synod_consensus::epaxos::EPaxos;
-use synod_consensus::fast_paxos::FastPaxos;
-use synod_consensus::paxos::Paxos;
-use synod_consensus::pbft::Pbft;
 use synod_consensus::sim::committee::{figures, twins};
 use synod_consensus::sim::{self, Fault, Options, RangeReport, Report, Subject, Timing};
-use synod_consensus::zab::Zab;
 use synod_node::files;
 
 use self::processor::Clock;
@@ -30,8 +24,6 @@ use crate::failure::{Exit, Failure, Outcome};
 
 /// The longest report that is read; one of a million findings is shorter.
 const REPORT_LIMIT: usize = 256 << 20;
-/// The committees for which `--figures` compares PBFT and BPCon.
-const SIZES: [usize; 6] = [4, 7, 10, 16, 22, 31];
 
 /// Simulate whole networks in virtual time, with all kinds of faults
 ///
@@ -153,32 +145,8 @@ impl Sim {
         }
         if self.twins || self.figures {
             return match (self.protocol, self.twins) {
-                (Subject::Pbft, true) => self.try_twins(twins::run_case_under::<Pbft>, context),
-                (Subject::Bpcon, true) => self.try_twins(twins::run_case_under::<Bpcon>, context),
-                (Subject::Pbft, false) => {
-                    print_figures(context, &SIZES.map(|n| figures::figures::<Pbft>(n, 20)))
-                }
-                (Subject::Paxos, false) => {
-                    print_figures(context, &[3, 5, 7, 9].map(|n| figures::figures::<Paxos>(n, 50)))
-                }
-                (Subject::Zab, false) => {
-                    print_figures(context, &[3, 5, 7, 9].map(|n| figures::figures::<Zab>(n, 50)))
-                }
-                (Subject::FastPaxos, false) => {
-                    print_figures(context, &[4, 5, 7, 9].map(|n| figures::figures::<FastPaxos>(n, 50)))
-                }
-                (Subject::Bpcon, false) => {
-                    print_figures(context, &SIZES.map(|n| figures::figures::<Bpcon>(n, 20)))
-                }
-                (Subject::EPaxos, false) => {
-                    print_figures(context, &[3, 4, 5, 7].map(|n| figures::figures::<EPaxos>(n, 50)))
-                }
-                (Subject::Paxos | Subject::Zab | Subject::FastPaxos | Subject::EPaxos, true) => {
-                    Err(Failure::usage(
-                        "protocol",
-                        "twins lie, but this protocol assumes that members do not: give --protocol pbft or bpcon",
-                    ))
-                }
+                (Subject::Pbft, true) => self.try_twins(twins::run_case, context),
+                (Subject::Bpcon, true) => self.try_twins(twins::run_bpcon_case, context),
                 (Subject::Switching, _) => Err(Failure::usage(
                     "protocol",
                     "this needs one ordering, and `switching` runs all of them in turn",
@@ -187,6 +155,14 @@ impl Sim {
                     "protocol",
                     "this needs a committee: give --protocol pbft, paxos, zab, fast-paxos, bpcon or epaxos",
                 )),
+                (_, true) => Err(Failure::usage(
+                    "protocol",
+                    "twins lie, but this protocol assumes that members do not: give --protocol pbft or bpcon",
+                )),
+                (protocol, false) => {
+                    context.output.result(&Costs { rows: figures::table(protocol).unwrap_or_default() });
+                    Ok(())
+                }
             };
         }
         if self.mutant.is_some() && !cfg!(feature = "mutants") {
@@ -351,11 +327,6 @@ impl Sim {
             "to resume it, give the same range, jobs and options; to start a new search, name another file",
         ))
     }
-}
-
-fn print_figures(context: &Context, rows: &[figures::Figures]) -> Outcome<()> {
-    context.output.result(&Costs { rows: rows.to_vec() });
-    Ok(())
 }
 
 #[derive(Serialize)]

@@ -78,10 +78,6 @@ pub trait CommitteeMessage: Sized {
     fn executed(&self) -> Option<Slot>;
     /// The message's payload, if it carries one.
     fn payload(&self) -> Option<&Payload>;
-    /// Whether the message carries a payload. Votes have priority over such messages.
-    fn has_body(&self) -> bool {
-        self.payload().is_some()
-    }
 }
 
 /// Implements [`CommitteeMessage`] for an enum whose common variants have the usual names. Each `$proposal`

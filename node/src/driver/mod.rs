@@ -58,5 +58,5 @@ pub use history::SharedBlocks;
 pub use ordering::RecordJournal;
 pub use records::{DiskRecords, RecordsError};
 pub(crate) use space::{is_full, wait_for_room};
-pub use start::{Node, NodeError};
+pub use start::{Node, NodeError, Starting};
 pub use stop::Reason;

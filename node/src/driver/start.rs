@@ -200,6 +200,9 @@ pub(super) struct Parts<'a> {
     pub(super) stop: &'a Stop,
 }
 
+/// A node that starts.
+pub type Starting = std::pin::Pin<Box<dyn Future<Output = Result<Node, NodeError>> + Send>>;
+
 /// A running ordering.
 pub(super) struct Running {
     pub(super) status: watch::Receiver<Status>,
@@ -291,7 +294,13 @@ impl Node {
     ///
     /// # Errors
     /// [`NodeError`].
-    pub async fn start(config: Config, password: Option<Password>) -> Result<Self, NodeError> {
+    // The body of an `async fn` is compiled in each crate that awaits it, and this one reaches the whole node.
+    #[inline(never)]
+    pub fn start(config: Config, password: Option<Password>) -> Starting {
+        Box::pin(Self::start_parts(config, password))
+    }
+
+    async fn start_parts(config: Config, password: Option<Password>) -> Result<Self, NodeError> {
         Self::check(&config)?;
         let home = Home::open(&config.folder)?;
         let genesis = home.genesis().clone();

@@ -53,6 +53,13 @@ pub(super) fn json<T: Serialize>(view: &T) -> Box<RawValue> {
     to_raw_value(view).expect("the views are plain structs with text keys")
 }
 
+/// A read and the writing of its JSON. All have one type, so the pool's code is compiled once.
+type Reading<B> = Box<dyn FnOnce(&B) -> Answer + Send>;
+
+fn as_json<B, T: Serialize>(read: impl FnOnce(&B) -> Result<T, Refusal> + Send + 'static) -> Reading<B> {
+    Box::new(move |backend| Ok(json(&read(backend)?)))
+}
+
 /// One call of a method.
 pub(super) struct Call<'a, B> {
     pub(super) arguments: Arguments<'a>,
@@ -93,7 +100,7 @@ impl<'a, B: Backend> Call<'a, B> {
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
         let executors = &self.context.executors;
-        self.answer_on(executors, execute).await
+        self.answer_on(executors, as_json(execute)).await
     }
 
     /// Answers a short query, on a thread that no long query can occupy.
@@ -103,7 +110,7 @@ impl<'a, B: Backend> Call<'a, B> {
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
         let readers = &self.context.quick_readers;
-        self.answer_on(readers, look).await
+        self.answer_on(readers, as_json(look)).await
     }
 
     /// Reads on a reader's thread.
@@ -113,23 +120,19 @@ impl<'a, B: Backend> Call<'a, B> {
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
         let readers = &self.context.readers;
-        self.answer_on(readers, read).await
+        self.answer_on(readers, as_json(read)).await
     }
 
     /// Reads, and writes the answer's JSON, on a thread of `pool`. Many calls may be admitted while there is room for
     /// one large answer, so the room is checked again when the call runs.
-    async fn answer_on<T, F>(self, pool: &Readers, read: F) -> Answer
-    where
-        T: Serialize,
-        F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
-    {
+    async fn answer_on(self, pool: &Readers, read: Reading<B>) -> Answer {
         let (backend, caller) = (Arc::clone(&self.context.backend), self.caller.cloned());
         self.arguments.end()?;
         pool.run(move || {
             if caller.is_some_and(|caller| !caller.outbox.has_room()) {
                 return Err(no_room());
             }
-            Ok(json(&read(&backend)?))
+            read(&backend)
         })
         .await
     }

@@ -3,6 +3,7 @@
 //! The server registers the rows and `docs/rpc.md` lists them, so neither can have a method that the other lacks. The
 //! function reads its parameters through [`Call`], which takes their names and forms from the row.
 
+use std::pin::Pin;
 use std::sync::Arc;
 
 use jsonrpsee::core::RegisterMethodError;
@@ -10,7 +11,7 @@ use jsonrpsee::server::{RpcModule, StopHandle};
 
 use super::arguments::Parameter;
 use super::backend::Backend;
-use super::context::{Call, Context};
+use super::context::{Answer, Call, Context};
 use super::limits::RpcLimits;
 use super::{chain, committee, contracts, discover, ethereum, mining, subscriptions};
 
@@ -43,6 +44,20 @@ pub(super) fn register<B: Backend>(
     Ok(module)
 }
 
+/// The function that answers a method. All have one type, so the server's code around them is compiled once.
+type Answering<B> = for<'a> fn(Call<'a, B>) -> Pin<Box<dyn Future<Output = Answer> + Send + 'a>>;
+
+pub(super) fn register_call<B: Backend>(
+    module: &mut RpcModule<Context<B>>,
+    method: &'static Method,
+    answer: Answering<B>,
+) -> Result<(), RegisterMethodError> {
+    module.register_async_method(method.name, move |params, context, extensions| async move {
+        answer(Call::new(method, &params, &context, &extensions)?).await
+    })?;
+    Ok(())
+}
+
 macro_rules! methods {
     ($($name:literal [$($parameter:expr),*] => $answer:path, $returns:literal;)*) => {
         pub(super) const CALLS: &[Method] =
@@ -54,9 +69,7 @@ macro_rules! methods {
             let mut rows = CALLS.iter();
             $(
                 let method = rows.next().expect("each function has a row");
-                module.register_async_method(method.name, move |params, context, extensions| async move {
-                    $answer(Call::new(method, &params, &context, &extensions)?).await
-                })?;
+                $crate::rpc::methods::register_call(module, method, |call| Box::pin($answer(call)))?;
             )*
             Ok(())
         }

@@ -160,8 +160,7 @@ impl Started {
             log: Default::default(),
         };
         let runtime = tokio::runtime::Runtime::new().map_err(|error| failed(&error))?;
-        let node =
-            runtime.block_on(Box::pin(RunningNode::start(config, None))).map_err(|error| failed(&error))?;
+        let node = runtime.block_on(RunningNode::start(config, None)).map_err(|error| failed(&error))?;
         let stop = Box::new(node.stopper());
         let running = runtime.spawn(node.run());
         let url = Url::parse(&format!("http://{rpc}")).map_err(|error| failed(&error))?;

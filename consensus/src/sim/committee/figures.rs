@@ -10,9 +10,15 @@ use super::application::Node;
 use super::model::ModelChain;
 use super::ordering::Ordering;
 use super::{Packet, World};
+use crate::bpcon::Bpcon;
 use crate::committee::Payload;
-use crate::sim::report::{Options, Timing};
+use crate::epaxos::EPaxos;
+use crate::fast_paxos::FastPaxos;
+use crate::paxos::Paxos;
+use crate::pbft::Pbft;
+use crate::sim::report::{Options, Subject, Timing};
 use crate::time::Time;
+use crate::zab::Zab;
 
 /// The duration of every sync while syncs are counted, in microseconds.
 const SYNC_US: u64 = 1_000;
@@ -94,6 +100,24 @@ pub fn syncs<P: Ordering>(members: usize) -> u64 {
     }
     decide(&mut world, 12);
     world.meter.and_then(|meter| meter.shortest_us).unwrap_or(0) / SYNC_US
+}
+
+/// The figures of an ordering for several numbers of members; `None` if the subject is not one committee protocol.
+pub fn table(subject: Subject) -> Option<Vec<Figures>> {
+    fn rows<P: Ordering>(sizes: &[usize], blocks: u64) -> Vec<Figures> {
+        sizes.iter().map(|members| figures::<P>(*members, blocks)).collect()
+    }
+    /// The committees for which PBFT and BPCon are compared.
+    const BYZANTINE: &[usize] = &[4, 7, 10, 16, 22, 31];
+    Some(match subject {
+        Subject::Pbft => rows::<Pbft>(BYZANTINE, 20),
+        Subject::Bpcon => rows::<Bpcon>(BYZANTINE, 20),
+        Subject::Paxos => rows::<Paxos>(&[3, 5, 7, 9], 50),
+        Subject::Zab => rows::<Zab>(&[3, 5, 7, 9], 50),
+        Subject::FastPaxos => rows::<FastPaxos>(&[4, 5, 7, 9], 50),
+        Subject::EPaxos => rows::<EPaxos>(&[3, 4, 5, 7], 50),
+        Subject::Switching | Subject::Pow => return None,
+    })
 }
 
 /// Decides `blocks` payloads of at most eight small transfers among `members`, and counts the messages.

@@ -11,6 +11,7 @@ use super::application::Chain;
 use super::model::ModelChain;
 use super::ordering::Ordering;
 use super::{World, known_committee};
+use crate::bpcon::Bpcon;
 use crate::pbft::Pbft;
 use crate::sim::report::{Options, Report, Timing};
 use crate::sim::scheduler::Scheduler;
@@ -40,6 +41,11 @@ pub const CASES: u64 = MEMBERS as u64 * SPLITS * SPLITS * FIRST_ROUND_US.len() a
 /// Runs one case under PBFT.
 pub fn run_case(case: u64) -> Report {
     run_case_under::<Pbft>(case)
+}
+
+/// Runs one case under BPCon.
+pub fn run_bpcon_case(case: u64) -> Report {
+    run_case_under::<Bpcon>(case)
 }
 
 /// Runs one case of an ordering whose members may lie.

@@ -6,7 +6,7 @@ use jsonrpsee::server::RpcModule;
 use super::{accounts, blocks, calls, debug, fees, filters, logs, network, pool, submit};
 use crate::rpc::arguments::Parameter;
 use crate::rpc::backend::Backend;
-use crate::rpc::context::{Call, Context};
+use crate::rpc::context::Context;
 use crate::rpc::methods::{Method, methods};
 
 methods! {

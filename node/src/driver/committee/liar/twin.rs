@@ -85,7 +85,7 @@ fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
 fn run(config: Config, connected: &Sender<()>, stop: &Stop) -> Result<(), NodeError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.map_err(NodeError::System)?.block_on(async {
-        let twin = Box::pin(Node::start(config, None)).await?;
+        let twin = Node::start(config, None).await?;
         while twin.network.peers().is_empty() && !stop.is_stopping() {
             tokio::time::sleep(PAUSE).await;
         }

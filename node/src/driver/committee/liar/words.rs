@@ -76,7 +76,7 @@ pub(super) trait Lies: CommitteeMessage + Clone {
 
     /// The message without its payload; `None` if nothing else is in it.
     fn without_payload(&self) -> Option<Self> {
-        (!self.has_body()).then(|| self.clone())
+        self.payload().is_none().then(|| self.clone())
     }
 
     /// The message with a signature that is not valid.
