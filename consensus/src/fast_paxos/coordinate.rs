@@ -7,7 +7,7 @@ use alloy_primitives::B256;
 use synod_types::{Slot, mutant};
 
 use super::messages::{Ballot, Message, Record, Round, Vote};
-use super::{Common, Cx, FastPaxos, Open};
+use super::{Common, Cx, FastPaxos, Open, SlotState};
 use crate::ballots::leadership::Leadership;
 use crate::ballots::{ByBallots, Election, usual_ballots};
 use crate::committee::Payload;
@@ -70,19 +70,17 @@ impl FastPaxos {
     /// may have crashed, so no quorum voted for it. In a new ballot that this holder does not answer, the
     /// leader need not propose it.
     fn lacks_a_body_for_long(&self, ballot: Ballot, cx: &Cx<'_>) -> bool {
-        let patience_ms = self.leadership.timeout_ms(&self.common).saturating_mul(2);
         let is_ours = |vote: &Vote| vote.round.ballot == ballot;
         let mut open = self.slots.range(Slot(self.common.certified().0 + 1)..);
         open.any(|(slot, state)| {
-            let is_long = state.since.is_some_and(|at| cx.now().ms_since(at) >= patience_ms);
             let digest = state.proposed.filter(is_ours).and_then(|vote| vote.digest);
             let lacks = digest.is_some_and(|digest| self.common.bodies.get(digest).is_none());
-            is_long && lacks && self.common.decided(*slot).is_none()
+            self.is_long_open(state, cx) && lacks && self.common.decided(*slot).is_none()
         })
     }
 
     /// Finishes slots that have been open for long. Either too few members answer for a fast quorum, or a
-    /// slot below is a gap.
+    /// slot below is a gap, or members wait for a payload whose only holder has crashed (FPX-12).
     fn end_what_waits(&mut self, cx: &mut Cx<'_>) {
         let (now, late_ms) = (cx.now(), self.common.limits().base_timeout_ms / 4);
         let next = Slot(self.common.delivered.0 + 1);
@@ -91,12 +89,25 @@ impl FastPaxos {
         let late: Vec<Slot> = late.map(|(slot, _)| *slot).collect();
         let is_gap = self.common.decided(next).is_none() && !self.slots.contains_key(&next);
         if is_gap && (!late.is_empty() || self.common.holds_back()) && self.is_open(next) {
-            cx.broadcast(Message::Propose { slot: next, body: None });
-            self.on_propose(next, None, cx);
+            self.propose_no_op(next, cx);
         }
         for slot in late {
+            if self.is_open(slot) && self.slots.get(&slot).is_some_and(|state| self.is_long_open(state, cx)) {
+                self.propose_no_op(slot, cx);
+            }
             self.recover_slot(slot, true, cx);
         }
+    }
+
+    /// Whether a slot has been known for so long that its payload should have arrived.
+    fn is_long_open(&self, state: &SlotState, cx: &Cx<'_>) -> bool {
+        let patience_ms = self.leadership.timeout_ms(&self.common).saturating_mul(2);
+        state.since.is_some_and(|at| cx.now().ms_since(at) >= patience_ms)
+    }
+
+    fn propose_no_op(&mut self, slot: Slot, cx: &mut Cx<'_>) {
+        cx.broadcast(Message::Propose { slot, body: None });
+        self.on_propose(slot, None, cx);
     }
 }
 

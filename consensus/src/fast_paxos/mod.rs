@@ -23,6 +23,8 @@
 //! - FPX-9 `recover`: after many collisions, only the leader proposes for a while, in a new ballot.
 //! - FPX-10: the ledger executes a payload only once, even if it is chosen twice.
 //! - FPX-11 [`crate::ballots`]: a ballot is durable before it is used, and never used twice.
+//! - FPX-12 `coordinate`, `vote`: the leader proposes the no-op for a slot that stays open. Members that still lack
+//!   the slot's first payload vote for the no-op instead.
 //!
 //! Departures from the paper: leaders have ballots as in Multi-Paxos, and phase 1 covers all slots at once. A
 //! member also treats a vote for a payload as its proposal, so a proposal that only some members received

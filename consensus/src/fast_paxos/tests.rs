@@ -207,6 +207,28 @@ fn fpx_9_after_many_collisions_the_leader_proposes_alone() {
     assert!(stage.has_said(asks), "a ballot whose fast round stays closed");
 }
 
+/// FPX-12: member 3 has voted for its own payload, which nobody received, and has crashed.
+#[test]
+fn fpx_12_the_leader_ends_a_slot_whose_payload_died_with_its_holder() {
+    let mut stage = Stage::new(0);
+    let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
+    let lost = fast(ours, 1, &body("lost"));
+    stage.hear(3, Message::Voted(lost));
+    let wait = |stage: &mut Stage, tenths| {
+        for _ in 0..tenths {
+            stage.pass_ms(100);
+            [1, 2].into_iter().for_each(|member| stage.hear(member, Message::Following { ballot: ours }));
+        }
+        stage.has_said(|said| *said == Message::Propose { slot: Slot(1), body: None })
+    };
+    assert!(!wait(&mut stage, 5), "the payload may still be on its way");
+    assert!(wait(&mut stage, 30));
+    let no_op = Vote { digest: None, ..lost };
+    assert_eq!(stage.votes().first(), Some(&no_op));
+    [1, 2].into_iter().for_each(|member| stage.hear(member, Message::Voted(no_op)));
+    assert_eq!(stage.appended.len(), 1);
+}
+
 /// A leader without a fast quorum decides with a classic one.
 #[test]
 fn silent_members_cost_a_delay_and_not_the_order() {

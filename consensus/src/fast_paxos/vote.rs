@@ -32,11 +32,16 @@ impl FastPaxos {
         self.open.is_some_and(|open| open.ballot == self.leadership.promised() && slot >= open.from)
     }
 
-    /// Receives a member's proposal: a payload, or the no-op.
+    /// Receives a member's proposal: a payload, or the no-op. The first one counts, but the no-op replaces a
+    /// payload that is not here (FPX-12).
     pub(super) fn on_propose(&mut self, slot: Slot, body: Option<Payload>, cx: &mut Cx<'_>) {
         if self.common.is_within_reach(slot) {
             let digest = body.as_ref().map(Payload::digest);
-            self.slot(slot, cx).offered.get_or_insert(digest);
+            let first = *self.slot(slot, cx).offered.get_or_insert(digest);
+            let is_missing = first.is_some_and(|first| self.common.bodies.get(first).is_none());
+            if body.is_none() && is_missing && !mutant!("fpx-12-waits-for-ever") {
+                self.slot(slot, cx).offered = Some(None);
+            }
             self.go_on_with(slot, body, cx);
         }
     }

@@ -68,6 +68,18 @@ pub(super) fn members_pick_from_all_votes() -> bool {
     !is_early && stage.votes().last() == Some(&classic(first, 1, &body("two")))
 }
 
+/// FPX-12: the no-op replaces a payload that is missing, but not one that is here and waits for its round.
+pub(super) fn the_no_op_replaces_a_missing_payload() -> bool {
+    let (mut stage, first, lost, here) = (Stage::new(1), ballot(1, 0), body("lost"), body("here"));
+    stage.hear(3, Message::Voted(fast(first, 1, &lost)));
+    stage.hear(2, Message::Propose { slot: Slot(2), body: Some(here.clone()) });
+    for slot in [1, 2] {
+        stage.hear(0, Message::Propose { slot: Slot(slot), body: None });
+    }
+    stage.follow(first);
+    stage.votes().iter().map(|vote| vote.digest).eq([None, Some(here.digest())])
+}
+
 #[cfg(test)]
 mod tests {
     #[test]

@@ -47,4 +47,10 @@ pub const MUTANTS: &[Mutant] = &[
         "FPX-8",
         members_pick_from_all_votes
     ),
+    drilled!(
+        "fpx-12-waits-for-ever",
+        "a member waits for the first payload that it heard of, even if nobody has it",
+        "FPX-12",
+        the_no_op_replaces_a_missing_payload
+    ),
 ];
