@@ -1,13 +1,12 @@
 //! Answers the RPC from the ledger's reader, the pool, the network and ordering's status.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use alloy_primitives::U256;
 use crossbeam_channel::{Sender, bounded};
+use synod_consensus::Status;
 use synod_consensus::committee::Certificate;
-use synod_consensus::pow::{Outcome, ProofOfWork};
-use synod_consensus::{Input, Status};
 use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::Snapshots;
 use synod_ledger::state::StateRead;
@@ -19,18 +18,15 @@ use synod_types::{
 };
 use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
-use tokio::sync::{broadcast, oneshot, watch};
+use tokio::sync::{broadcast, watch};
 
 use super::chain::Chain;
 use super::clock::Clock;
 use super::committee::CommitteeSide;
 use super::door::{Door, Refused};
-use super::execution::Command;
-use super::execution::mining::Task;
-use super::mining::OwnMiner;
 use super::peers::PeerTable;
+use super::pow::MiningSide;
 use super::refusals;
-use super::templates::Templates;
 use super::views;
 use crate::config::Config;
 use crate::mempool::{Listed, Waiting};
@@ -45,8 +41,6 @@ use crate::rpc::types::{
     TransactionStatusView,
 };
 
-/// How long a miner's request for a new template is held open.
-const LONG_POLL: Duration = Duration::from_secs(30);
 /// How long a reader waits for the ledger's thread.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// The pause before an account is proven in a later state.
@@ -59,18 +53,6 @@ const SUGGESTED_TIP: u128 = 1_000_000_000;
 /// Asks the ledger's thread to prove an account in the tip's state. Returns `false` when the thread is too
 /// busy.
 pub(super) type Prove = Box<dyn Fn(Address, Sender<AccountProof>) -> bool + Send + Sync>;
-
-/// Only under proof of work.
-pub(super) struct MiningSide {
-    /// Solutions, for ordering.
-    pub(super) answers: Sender<Input<ProofOfWork>>,
-    /// Commands for the ledger's thread.
-    pub(super) commands: Sender<Command<Task>>,
-    /// The templates that outside miners have.
-    pub(super) templates: Arc<Mutex<Templates>>,
-    pub(super) miner: Option<Arc<OwnMiner>>,
-    pub(super) reversals: Arc<std::sync::atomic::AtomicU64>,
-}
 
 /// The node, as the RPC reads it.
 pub(super) struct NodeBackend<D: Disk> {
@@ -453,29 +435,7 @@ where
         reward_to: Address,
         wait_for_change_of: Option<String>,
     ) -> Result<TemplateView, Refusal> {
-        let mining = self.mining()?;
-        if let Some(id) = wait_for_change_of {
-            let mut base = self.base.clone();
-            let parent = base.borrow_and_update().as_ref().map(|base| base.parent);
-            // If the tip has moved since the miner got its template, there is nothing to wait for.
-            let may_wait =
-                mining.templates.lock().unwrap_or_else(PoisonError::into_inner).may_wait(&id, parent);
-            if may_wait {
-                // After this time the miner gets a template on the same tip, with a newer time.
-                let _ = tokio::time::timeout(LONG_POLL, base.changed()).await;
-            }
-        }
-        let (reply, answer) = oneshot::channel();
-        mining.commands.try_send(Command::Task(Task::Template { reward_to, reply })).map_err(|_| {
-            Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds")
-        })?;
-        answer.await.ok().flatten().ok_or_else(|| {
-            Refusal::new(
-                ErrorCode::NotReady,
-                "the node is still synchronising, so there is no template to mine on",
-            )
-            .hint("wait until `synod chain status` shows that it is in sync")
-        })
+        self.mining()?.template(reward_to, wait_for_change_of).await
     }
 
     async fn solve(
@@ -485,21 +445,8 @@ where
         time: u32,
         nonce: u32,
     ) -> Result<SolveView, Refusal> {
-        let mining = self.mining()?;
         let (tip, now) = (self.chain.reader().head().hash, self.clock.wall());
-        let numbers = (extra_nonce, time, nonce);
-        let mut templates = mining.templates.lock().unwrap_or_else(PoisonError::into_inner);
-        let (view, body) = templates.solve(&template_id, numbers, tip, now);
-        if let Some(body) = body
-            && mining.answers.try_send(Input::Done(Outcome::Solved(body))).is_err()
-        {
-            templates.take_back(&template_id, numbers);
-            return Err(Refusal::new(
-                ErrorCode::Busy,
-                "the node is too busy to take a block: send the solution again",
-            ));
-        }
-        Ok(view)
+        self.mining()?.solve(&template_id, (extra_nonce, time, nonce), tip, now)
     }
 }
 

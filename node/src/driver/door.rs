@@ -28,7 +28,6 @@ use super::ordering::{Demand, DemandBoard};
 use super::passing::{self, Passing};
 use super::stop::Stop;
 use super::submissions::{self, Submission, Submissions};
-use super::wire::TransactionDoor;
 use crate::mempool::journal::PoolLog;
 use crate::mempool::verify::{Busy, Verdicts, Verifier};
 use crate::mempool::{
@@ -533,6 +532,18 @@ impl Door {
             (false, false) => Verdict::Ignore,
         }
     }
+}
+
+/// Where messages about transactions go; see [`crate::mempool`].
+pub(super) trait TransactionDoor: Send + 'static {
+    /// A batch came by gossip. The implementation reports a verdict for `id`.
+    fn gossiped(&self, id: GossipId, from: PeerName, data: Bytes);
+
+    /// A peer asks about this pool. `None` when the question is malformed.
+    fn asked(&self, question: &[u8]) -> Option<Bytes>;
+
+    /// A peer sends transactions that wait in its pool.
+    fn told(&self, from: PeerName, batch: Vec<Bytes>);
 }
 
 impl TransactionDoor for Arc<Door> {

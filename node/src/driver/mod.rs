@@ -6,12 +6,13 @@
 //!                 └──── effects ───────┘   └── miner   └──► chain (readers), pool
 //! ```
 //!
-//! - `ordering`: the thread that owns the replica. `wire`: turns bytes into checked messages, and back.
+//! `pow` has the parts that only proof of work needs, and `committee` those of all committee protocols. Each has its own
+//! `wire`, which turns bytes into checked messages and back. All orderings share the rest:
+//!
+//! - `ordering`: the thread that owns the replica.
 //! - `execution`: the thread that owns the ledger. `history`, `records`: what it and ordering keep on disk.
-//! - `mined`: starts a node under proof of work. `committee`: starts a committee's node.
 //! - `door`: where transactions enter the pool. `passing`: fetches from peers' pools what gossip missed.
 //!   `submissions`: the thread for clients' transactions. `backlog`: slows them down under overload.
-//!   `mining`, `templates`: the node's own miner, and outside ones.
 //! - `chain`, `backend`: what readers and the RPC see. `contracts`, `traces`: calls and traces for them.
 //! - `repair`: mends a damaged block log before the node starts. `progress`: how far a start is. `space`: waits
 //!   while the disk is full.
@@ -29,12 +30,10 @@ mod execution;
 mod guard;
 mod history;
 mod metrics;
-mod mined;
-mod mining;
 mod ordering;
-mod outlet;
 mod passing;
 mod peers;
+mod pow;
 mod progress;
 mod records;
 mod refusals;
@@ -44,10 +43,8 @@ mod start;
 mod status;
 mod stop;
 mod submissions;
-mod templates;
 mod traces;
 mod views;
-mod wire;
 
 pub use committee::{
     BalancesError, CertifiedBalances, MemberMemory, OpaqueMember, StoredChain, StoredChainError,

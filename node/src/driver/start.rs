@@ -9,7 +9,7 @@ use prometheus_client::registry::Registry;
 use synod_consensus::Status;
 use synod_consensus::agreement::{Agreement, UnknownOrdering};
 use synod_consensus::committee::RecordError;
-use synod_consensus::pow::{self, ProofOfWork, Rules};
+use synod_consensus::pow::{ProofOfWork, Rules, RulesError};
 use synod_ledger::disk::RealFolders;
 use synod_ledger::history::{HistoryError, LoggedHistory};
 use synod_ledger::log::blocks::{BlockLog, BlockLogError, OpenedBlocks, finish_replacement, forget_replaced};
@@ -21,7 +21,7 @@ use synod_types::{Genesis, Header, Height, SecretKey};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
-use super::backend::{MiningSide, NodeBackend, Prove};
+use super::backend::{NodeBackend, Prove};
 use super::chain::Chain;
 use super::clock::Clock;
 use super::committee::{self, CommitteeSide};
@@ -30,9 +30,9 @@ use super::execution::Command;
 use super::guard::Guard;
 use super::history::{HeaderChain, NodeDisk, SharedBlocks};
 use super::metrics::{MinersFigures, NodeFigures};
-use super::mined;
 use super::ordering::{self, DemandBoard, Inbox, Inputs};
 use super::peers::PeerTable;
+use super::pow::{self, MiningSide};
 use super::progress::Progress;
 use super::records::RecordsError;
 use super::repair::{Repair, cut};
@@ -65,7 +65,7 @@ pub enum NodeError {
     Identity(#[from] IdentityError),
     /// The genesis has no valid rules for proof of work.
     #[error(transparent)]
-    Rules(#[from] pow::RulesError),
+    Rules(#[from] RulesError),
     /// The genesis names no committee.
     #[error("genesis.json: members: {0}")]
     Committee(#[from] RecordError),
@@ -361,7 +361,7 @@ impl Node {
             stop: &stop,
         };
         let running = match lane {
-            Lane::Pow(inputs, inbox) => mined::start(parts, inputs, inbox)?,
+            Lane::Pow(inputs, inbox) => pow::start(parts, inputs, inbox)?,
             Lane::Committee(inputs, inbox) => {
                 let validator = identity::open_validator(&config.folder, genesis.testnet, password.as_ref())?;
                 committee::start(parts, validator, inputs, inbox)?
@@ -423,8 +423,8 @@ impl Node {
         running.tasks.into_iter().for_each(|(name, task)| guard.task(name, task));
         let checking = Arc::clone(&backend);
         guard.other("the pool of threads that check signatures", move || checking.door.verifier().is_whole());
-        if let Some(miner) = backend.mining.as_ref().and_then(|side| side.miner.clone()) {
-            guard.other("the miner", move || miner.is_whole());
+        if let Some(mining) = &backend.mining {
+            mining.guard(&mut guard);
         }
         guard.task("the task that fetches waiting transactions from peers", passing);
         guard.task("the RPC server", rpc.accepting());

@@ -2,14 +2,15 @@
 
 use synod_ledger::Executed;
 use synod_ledger::disk::Disk;
-use synod_types::{Height, U256, UnixMillis};
+use synod_types::{Height, UnixMillis};
 
 use super::backend::NodeBackend;
-use super::{mining, space, views};
+use super::pow::MiningSide;
+use super::{space, views};
 use crate::diagnosis::{self, CommitteeFacts};
 use crate::faults;
 use crate::network::LinkInfo;
-use crate::rpc::types::{Concern, LinkView, MempoolSummary, MiningView, StatusView, SyncView};
+use crate::rpc::types::{Concern, LinkView, MempoolSummary, StatusView, SyncView};
 
 /// A node that is further behind than this many blocks counts as synchronising.
 const BEHIND: u64 = 6;
@@ -55,10 +56,7 @@ where
             head: views::executed_summary(&head),
             safe_height: self.chain.safe_height(),
             settled_height: self.chain.settled_height(),
-            settled_reversals: self
-                .mining
-                .as_ref()
-                .map_or(0, |mining| mining.reversals.load(std::sync::atomic::Ordering::Relaxed)),
+            settled_reversals: self.mining.as_ref().map_or(0, MiningSide::reversals),
             base_height: self.chain.reader().base(),
             snapshot_height: self.snapshots.as_ref().and_then(|all| all.newest()).map(|one| one.height()),
             base_fee: head.commitment.base_fee,
@@ -66,7 +64,10 @@ where
             peers: u32::try_from(self.network.peers().len()).unwrap_or(u32::MAX),
             configured_peers: u32::try_from(self.config.p2p.peers.len()).unwrap_or(u32::MAX),
             mempool,
-            mining: self.mining_view(),
+            mining: self
+                .mining
+                .as_ref()
+                .and_then(|side| side.view(self.config.mining.reward_to.unwrap_or_default())),
             ready: reason.is_none(),
             reason,
             concerns,
@@ -120,23 +121,6 @@ where
             target_height: best,
             current_height: height,
             waiting_for: status.waits_for.clone(),
-        })
-    }
-
-    fn mining_view(&self) -> Option<MiningView> {
-        let miner = self.mining.as_ref()?.miner.as_ref()?;
-        let figures = miner.figures();
-        let settings = miner.settings();
-        let bits = self.base.borrow().as_ref().map(|base| base.bits);
-        Some(MiningView {
-            enabled: figures.searching,
-            threads: u32::try_from(settings.threads).unwrap_or(u32::MAX),
-            hash_rate: figures.hash_rates.iter().sum(),
-            hash_rates: figures.hash_rates,
-            difficulty: bits.map_or(U256::ZERO, mining::difficulty),
-            kernel: settings.kernel.name().to_owned(),
-            reward_to: self.config.mining.reward_to.unwrap_or_default(),
-            blocks_found: figures.found,
         })
     }
 }

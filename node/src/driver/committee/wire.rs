@@ -1,10 +1,10 @@
 //! Between the network and a committee's ordering: turns bytes into checked messages, and effects into bytes.
 //!
 //! Reading has a thread of its own, which checks signatures; each sender's messages keep their order. The
-//! checks of a payload's transactions are spread over the pool's threads. A member's short messages are checked by the
-//! task that reads them from the stream, unless this thread still has earlier messages of that member. Fewer
-//! thread hand-offs make payments final sooner. Votes go directly from member to member, and are never
-//! gossiped (P2P-4).
+//! checks of a payload's transactions are spread over the pool's threads. A member's short messages are
+//! checked by the task that reads them from the stream, unless this thread still has earlier messages of that
+//! member. Fewer thread hand-offs make payments final sooner. Votes go directly from member to member, and
+//! are never gossiped (P2P-4).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,11 +32,10 @@ use super::payload::check_payload;
 use super::readiness;
 use super::reads::stand;
 use crate::driver::chain::Chain;
-use crate::driver::door::Door;
+use crate::driver::door::{Door, TransactionDoor};
 use crate::driver::history::NodeDisk;
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
-use crate::driver::wire::TransactionDoor;
 use crate::network::{
     Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Reply, Subject, Topic, Verdict,
 };
@@ -359,9 +358,8 @@ impl<T: TransactionDoor, K: Known> Reader<T, K> {
 }
 
 /// Takes a member's vote, the proposal of a lone payment, or another short message. Nothing here waits for
-/// another thread's work or for room.
-/// Messages that find no room or fail a check go to the reading thread, which slows the sender down or blames
-/// it.
+/// another thread's work or for room. Messages that find no room or fail a check go to the reading thread,
+/// which slows the sender down or blames it.
 fn take_vote(now: &Now, heights: &PeerTable, from: PeerName, data: &[u8]) -> Option<()> {
     let (current, data) = (now.current(), Some(data).filter(|data| data.len() <= SHORT)?);
     let Ok(Wire::Ordering { epoch, message }) = codec::decode::<Wire, SHORT>(data) else { return None };

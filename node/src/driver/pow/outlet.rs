@@ -8,11 +8,11 @@ use synod_consensus::Effect;
 use synod_consensus::pow::{Event, Job, ProofOfWork};
 use synod_types::Block;
 
-use super::execution::Command;
-use super::execution::mining::Task;
-use super::mining::OwnMiner;
-use super::ordering::Outlet;
+use super::execution::Task;
+use super::miner::OwnMiner;
 use super::wire::{TipBits, Writer};
+use crate::driver::execution::Command;
+use crate::driver::ordering::Outlet;
 
 /// The outlet of a node under proof of work.
 pub(super) struct PowOutlet {

@@ -3,9 +3,7 @@
 //! Commands arrive in order through one bounded queue. Blocks that were appended together are committed
 //! together, with one sync for the group. Only then does ordering hear that they are executed (`Executed`
 //! means durable), the pool moves to the new tip, and subscribers are told. Tasks that depend on the ordering
-//! are in a [`Worker`]: [`mining`] under proof of work, `committee::execution` under a committee.
-
-pub(super) mod mining;
+//! are in a [`Worker`]: `pow::execution` under proof of work, `committee::execution` under a committee.
 
 use std::cell::RefCell;
 use std::sync::Arc;

@@ -11,15 +11,15 @@ use synod_ledger::{AppendError, Refused};
 use synod_types::{Address, Block, BlockHash, Height, Position, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
-use super::{Desk, Worker};
+use super::templates::{Templates, pays};
+use crate::driver::execution::{Desk, Worker};
 use crate::driver::history::SharedBlocks;
-use crate::driver::templates::{Templates, pays};
 use crate::mempool::BlockRoom;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::TemplateView;
 
 /// A task that ordering gives to the ledger under proof of work.
-pub(in crate::driver) enum Task {
+pub(super) enum Task {
     /// Execute, append and commit a block. The answer is `Executed` or `Refused`.
     Append {
         position: Position,
@@ -41,15 +41,15 @@ pub(in crate::driver) enum Task {
 }
 
 /// The worker under proof of work.
-pub(in crate::driver) struct Mining<D: Disk> {
+pub(super) struct Mining<D: Disk> {
     /// Every block in the log, also those off the chain.
-    pub(in crate::driver) blocks: SharedBlocks<D>,
+    pub(super) blocks: SharedBlocks<D>,
     /// The block that templates build on. Updated when it changes.
-    pub(in crate::driver) base: watch::Sender<Option<TemplateBase>>,
+    pub(super) base: watch::Sender<Option<TemplateBase>>,
     /// The templates that outside miners have.
-    pub(in crate::driver) templates: Arc<Mutex<Templates>>,
+    pub(super) templates: Arc<Mutex<Templates>>,
     /// The address for the own miner's rewards. `None` when this node does not mine.
-    pub(in crate::driver) reward_to: Option<Address>,
+    pub(super) reward_to: Option<Address>,
 }
 
 type MinedDesk<D> = Desk<D, ProofOfWork>;

@@ -8,22 +8,22 @@ use synod_consensus::{Durable, Replica};
 use synod_ledger::log::{LogOptions, Salt};
 use tokio::sync::watch;
 
-use super::backend::MiningSide;
-use super::execution::mining::Mining;
-use super::execution::{COMMAND_QUEUE, Desk, Execution, Group};
-use super::mining::OwnMiner;
-use super::ordering::{Inbox, Inputs, Ordering};
+use super::execution::Mining;
+use super::miner::OwnMiner;
 use super::outlet::PowOutlet;
-use super::records::DiskRecords;
-use super::start::{NodeError, Parts, Running, open_disk, prove_through, random};
+use super::side::MiningSide;
 use super::wire::{Reader, TipBits, Writer};
 use crate::config::Config;
+use crate::driver::execution::{COMMAND_QUEUE, Desk, Execution, Group};
+use crate::driver::ordering::{Inbox, Inputs, Ordering};
+use crate::driver::records::DiskRecords;
+use crate::driver::start::{NodeError, Parts, Running, open_disk, prove_through, random};
 
 /// Starts ordering, the ledger's thread and the miner.
 ///
 /// # Errors
 /// [`NodeError`].
-pub(super) fn start(
+pub(in crate::driver) fn start(
     parts: Parts<'_>,
     inputs: Inputs<ProofOfWork>,
     inbox: Inbox<ProofOfWork>,
@@ -108,7 +108,14 @@ pub(super) fn start(
     Ok(Running {
         status: status_watch,
         prove: prove_through(commands.clone()),
-        mining: Some(MiningSide { answers: inputs.answers, commands, templates, miner, reversals }),
+        mining: Some(MiningSide {
+            answers: inputs.answers,
+            commands,
+            base: base_watch.clone(),
+            templates,
+            miner,
+            reversals,
+        }),
         committee: None,
         base: base_watch,
         threads,

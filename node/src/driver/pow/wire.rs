@@ -13,9 +13,10 @@ use crossbeam_channel::Sender;
 use synod_consensus::pow::{self, Fault, Message, ProofOfWork, Target};
 use synod_consensus::{Input, Peer, Protocol};
 
-use super::peers::PeerTable;
+use crate::driver::door::TransactionDoor;
+use crate::driver::peers::PeerTable;
 use crate::network::{
-    Class, Demerit, GossipId, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,
+    Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,
 };
 
 /// A gossiped block whose target is this many times easier than the tip's is not passed on, because anybody
@@ -41,18 +42,6 @@ impl TipBits {
         };
         theirs.to_number() / synod_types::U256::from(EASIER_LIMIT) <= tip.to_number()
     }
-}
-
-/// Where messages about transactions go; see [`crate::mempool`].
-pub(super) trait TransactionDoor: Send + 'static {
-    /// A batch came by gossip. The implementation reports a verdict for `id`.
-    fn gossiped(&self, id: GossipId, from: PeerName, data: Bytes);
-
-    /// A peer asks about this pool. `None` when the question is malformed.
-    fn asked(&self, question: &[u8]) -> Option<Bytes>;
-
-    /// A peer sends transactions that wait in its pool.
-    fn told(&self, from: PeerName, batch: Vec<Bytes>);
 }
 
 /// The reading side.

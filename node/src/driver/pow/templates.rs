@@ -9,7 +9,7 @@ use std::collections::{BTreeSet, VecDeque};
 use synod_consensus::pow::{Body, Target};
 use synod_types::{Block, BlockHash, Header, Height, U256, UnixMillis};
 
-use super::mining::OpenTemplate;
+use super::miner::OpenTemplate;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::{SolveOutcome, SolveView, TemplateView};
 
