@@ -200,6 +200,32 @@ fn a_full_pool_evicts_the_cheapest_tail_and_refuses_what_is_cheaper_still() {
     assert!(pool.find(dear).is_some());
 }
 
+/// The eviction index is dropped when the pool empties. A sender that stayed must be in the next one.
+#[test]
+fn a_pool_that_fills_for_the_second_time_evicts_what_stayed_from_the_first() {
+    let size = verified(&Terms::default()).transaction().to_bytes().len();
+    let limits = PoolLimits { bytes: 8 * size, ..PoolLimits::default() };
+    let (mut pool, mut accounts) = (pool(limits), Accounts::rich());
+    let of = |sender, nonce, max_fee| Terms { sender, nonce, max_fee, ..Terms::default() };
+    let cheap = added(&mut pool, &accounts, of(0, 0, 60));
+    let crowd = |nonce| (1..8).map(move |sender| of(sender, nonce, 200));
+    for terms in crowd(0) {
+        added(&mut pool, &accounts, terms);
+    }
+    assert_eq!(pool.fee_to_enter(), 61);
+
+    let block: Vec<_> = crowd(0).map(|terms| verified(&terms)).collect();
+    (1..8).for_each(|sender| accounts.set(sender, 1, u128::MAX));
+    assert_eq!(step(&mut pool, &accounts, &block).included.len(), 7);
+    assert_eq!((pool.cheapest().count(), pool.fee_to_enter()), (0, 0));
+
+    for terms in crowd(1) {
+        added(&mut pool, &accounts, terms);
+    }
+    let entered = insert(&mut pool, &accounts, of(8, 0, 100)).unwrap();
+    assert_eq!(entered, Insertion::Added { replaced: None, evicted: vec![cheap] });
+}
+
 #[test]
 fn promises_that_cannot_be_called_in_leave_first() {
     let size = verified(&Terms::default()).transaction().to_bytes().len();
