@@ -1,6 +1,7 @@
 //! `synod`: one binary for everything. This file lists its commands; each one is a file or folder in `commands`.
 
 mod chart;
+mod choice;
 mod client;
 mod commands;
 mod context;

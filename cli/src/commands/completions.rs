@@ -13,6 +13,7 @@ use crate::failure::Outcome;
 )]
 pub(crate) struct Completions {
     /// The shell
+    #[arg(ignore_case = true)]
     shell: Shell,
 }
 

@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 
 use clap::Args;
-use clap::builder::{PossibleValuesParser, TypedValueParser};
 use synod_node::config::{LogFormat, Settings};
 use synod_node::network::PeerAddress;
 use synod_testnet::accounts;
 use synod_types::Address;
 use synod_types::address::parse_address;
 
+use crate::choice::{Choice, one_of};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::names::Names;
@@ -60,9 +60,11 @@ pub(crate) struct SettingsOptions {
     log_level: Option<String>,
 }
 
-fn log_format() -> impl TypedValueParser<Value = LogFormat> {
-    PossibleValuesParser::new(["text", "json"])
-        .map(|word| if word == "json" { LogFormat::Json } else { LogFormat::Text })
+fn log_format() -> Choice<LogFormat> {
+    one_of(
+        [LogFormat::Text, LogFormat::Json],
+        |format| if format == LogFormat::Json { "json" } else { "text" },
+    )
 }
 
 impl SettingsOptions {

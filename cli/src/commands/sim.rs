@@ -19,6 +19,7 @@ use synod_consensus::sim::{self, Fault, Options, RangeReport, Report, Subject, T
 use synod_node::files;
 
 use self::processor::Clock;
+use crate::choice::{one_of, word_of};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 
@@ -37,8 +38,8 @@ const REPORT_LIMIT: usize = 256 << 20;
 pub(crate) struct Sim {
     #[command(subcommand)]
     lesson: Option<Lesson>,
-    /// The ordering protocol: pow, pbft, paxos, zab, fast-paxos, bpcon, epaxos; `switching` changes it and the members while the chain runs
-    #[arg(long, default_value = "pow", value_parser = parse_subject)]
+    /// The ordering protocol; `switching` changes it and the members while the chain runs
+    #[arg(long, default_value = "pow", value_parser = one_of(Subject::ALL.iter().copied(), Subject::name))]
     protocol: Subject,
     /// Run this seed
     #[arg(long, conflicts_with = "seeds", required_unless_present_any = ["seeds", "mutants", "twins", "figures"])]
@@ -61,20 +62,20 @@ pub(crate) struct Sim {
     /// Number of members that lie (pbft, bpcon) [default: drawn from the seed, at most as many as the committee tolerates]
     #[arg(long)]
     byzantine: Option<usize>,
-    /// The timing assumption for a committee's network: synchronous, asynchronous, unknown-moment, unknown-bound
-    #[arg(long, value_parser = parse_timing)]
+    /// The timing assumption for a committee's network
+    #[arg(long, value_parser = one_of(Timing::ALL.iter().copied(), Timing::name))]
     timing: Option<Timing>,
     /// The height at which faults end and the network heals
     #[arg(long, default_value_t = 24)]
     blocks: u64,
     /// The storage to simulate: a fast model, or the real ledger and block log on simulated disks
-    #[arg(long, default_value = "model", value_parser = ["model", "real"])]
+    #[arg(long, default_value = "model", value_parser = word_of(["model", "real"]))]
     ledger: String,
     /// Fault classes to leave out
-    #[arg(long, value_delimiter = ',', value_parser = parse_fault)]
+    #[arg(long, value_delimiter = ',', value_parser = one_of(Fault::ALL.iter().copied(), Fault::name))]
     without: Vec<Fault>,
-    /// Use exactly these fault classes
-    #[arg(long, value_delimiter = ',', value_parser = parse_fault)]
+    /// Use exactly these fault classes, named as for --without
+    #[arg(long, hide_possible_values = true, value_delimiter = ',', value_parser = one_of(Fault::ALL.iter().copied(), Fault::name))]
     only: Option<Vec<Fault>>,
     /// Print every event
     #[arg(long)]
@@ -517,27 +518,6 @@ fn parse_duration(text: &str) -> Result<Duration, String> {
     };
     let number: u64 = text[..text.len() - 1].parse().map_err(|_| wrong())?;
     number.checked_mul(unit).map(Duration::from_secs).ok_or_else(wrong)
-}
-
-fn parse_subject(text: &str) -> Result<Subject, String> {
-    Subject::ALL.iter().copied().find(|subject| subject.name() == text).ok_or_else(|| {
-        let names: Vec<&str> = Subject::ALL.iter().map(|subject| subject.name()).collect();
-        format!("no such protocol; choose one of {}", names.join(", "))
-    })
-}
-
-fn parse_timing(text: &str) -> Result<Timing, String> {
-    Timing::ALL.iter().copied().find(|timing| timing.name() == text).ok_or_else(|| {
-        let names: Vec<&str> = Timing::ALL.iter().map(|timing| timing.name()).collect();
-        format!("no such timing; choose one of {}", names.join(", "))
-    })
-}
-
-fn parse_fault(text: &str) -> Result<Fault, String> {
-    Fault::ALL.iter().copied().find(|fault| fault.name() == text).ok_or_else(|| {
-        let names: Vec<&str> = Fault::ALL.iter().map(|fault| fault.name()).collect();
-        format!("no such fault; choose one of {}", names.join(", "))
-    })
 }
 
 #[cfg(test)]

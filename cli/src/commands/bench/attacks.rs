@@ -22,6 +22,7 @@ use super::load::payers::{Payers, Terms};
 use super::load::step::{agree, sleep_until, tip};
 use super::load::window::{self, Timed};
 use super::{Figures, Micros, Scratch};
+use crate::choice::one_of;
 use crate::commands::testnet::{failure, kinds};
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
@@ -36,8 +37,8 @@ const FIRST_CHANGE: Duration = Duration::from_secs(3);
 )]
 pub(crate) struct Attacks {
     /// The ordering
-    #[arg(long, default_value = "pbft", value_parser = ["pbft", "bpcon"])]
-    protocol: String,
+    #[arg(long, default_value = "pbft", value_parser = one_of([Ordering::Pbft, Ordering::Bpcon], Ordering::name))]
+    protocol: Ordering,
     /// Only these kinds, separated by commas
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = kinds())]
     only: Vec<Attack>,
@@ -99,7 +100,7 @@ impl Attacks {
             self.seconds
         );
         let result = AttacksResult {
-            ordering: &self.protocol,
+            ordering: self.protocol.name(),
             in_flight: self.in_flight,
             seconds: self.seconds,
             runs,
@@ -108,8 +109,7 @@ impl Attacks {
     }
 
     fn run(&self, attack: Option<Attack>, folder: &Path) -> Outcome<Run> {
-        let ordering = Ordering::from_name(&self.protocol).expect("the parser accepts no other name");
-        let network = Network::start(folder, ordering, None, true)?;
+        let network = Network::start(folder, self.protocol, None, true)?;
         let (testnet, nodes) = network.own().expect("it was started here");
         let mut connection = Connection::open(&network.nodes[0])?;
         let terms = Terms::of(&connection.call("synod_status", json!([]))?, &mut connection)?;

@@ -18,8 +18,8 @@ use super::load::connection::Connection;
 use super::load::follower::Follower;
 use super::load::network::{Network, go_on};
 use super::load::payers::Terms;
-use super::ordering::committees;
 use super::{DiskSync, Figures, Micros, Scratch};
+use crate::choice::committees;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 

@@ -17,7 +17,6 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::B256;
 use clap::Args;
-use clap::builder::{PossibleValuesParser, TypedValueParser};
 use serde::Serialize;
 use serde_json::{Value, json};
 use synod_ledger::log::bench::Percentiles;
@@ -31,6 +30,7 @@ use super::load::members::Members;
 use super::load::network::go_on;
 use super::load::step::{Cpu, own_cpu, sleep_until};
 use super::{DiskSync, Figures, Micros, Scratch};
+use crate::choice::committees;
 use crate::client::http::Url;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
@@ -92,11 +92,6 @@ pub(crate) struct Member {
     /// Its node.toml
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-}
-
-pub(super) fn committees() -> impl TypedValueParser<Value = Ordering> {
-    let names = Ordering::ALL.into_iter().filter(|ordering| ordering.has_committee()).map(Ordering::name);
-    PossibleValuesParser::new(names).map(|name| Ordering::from_name(&name).unwrap_or(Ordering::Pbft))
 }
 
 #[derive(Serialize)]

@@ -7,12 +7,12 @@
 use std::str::FromStr;
 
 use clap::Args;
-use clap::builder::{PossibleValuesParser, TypedValueParser};
 use synod_consensus::fast_paxos;
 use synod_types::PublicKey;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
 
+use crate::choice::orderings;
 use crate::commands::validator::{parse_key, too_many};
 use crate::failure::{Failure, Outcome};
 use crate::wallet::names::{Name, NameError};
@@ -45,11 +45,6 @@ impl FromStr for NamedKey {
         let name = name.parse().map_err(|error: NameError| error.to_string())?;
         Ok(Self { name, key: parse_key(key)? })
     }
-}
-
-fn orderings() -> impl TypedValueParser<Value = Ordering> {
-    let names = Ordering::ALL.map(Ordering::name);
-    PossibleValuesParser::new(names).map(|name| Ordering::from_name(&name).unwrap_or(Ordering::Pow))
 }
 
 impl CommitteeOptions {

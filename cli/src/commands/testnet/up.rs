@@ -6,7 +6,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
-use clap::builder::PossibleValuesParser;
 use serde::Serialize;
 use synod_node::miner::{Kernel, measure};
 use synod_testnet::folder::Endpoints;
@@ -18,6 +17,7 @@ use synod_types::genesis::Ordering;
 
 use super::failure;
 use super::nodes::Done;
+use crate::choice::orderings;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
@@ -42,8 +42,8 @@ pub(crate) struct Up {
     #[arg(long)]
     nodes: Option<usize>,
     /// The protocol that orders the transactions [default: pbft]
-    #[arg(long, value_parser = PossibleValuesParser::new(Ordering::ALL.map(Ordering::name)))]
-    ordering: Option<String>,
+    #[arg(long, value_parser = orderings())]
+    ordering: Option<Ordering>,
     /// Under proof of work: mining threads per node; 0 turns mining off [default: 1]
     #[arg(long)]
     mine: Option<usize>,
@@ -110,11 +110,11 @@ impl Up {
 
     /// Refuses to start a network whose ordering protocol is not the one that `--ordering` names.
     fn check_ordering(&self, existing: Ordering) -> Outcome<()> {
-        match &self.ordering {
-            Some(wanted) if self.ordering() != existing => {
+        match self.ordering {
+            Some(wanted) if wanted != existing => {
                 let message = format!("the existing network was made with {existing}, not with {wanted}");
                 let afresh = format!("synod testnet reset --only && synod testnet up --ordering {wanted}");
-                let hint = if existing.has_committee() && self.ordering().has_committee() {
+                let hint = if existing.has_committee() && wanted.has_committee() {
                     format!(
                         "start it with `synod testnet up`, then change its ordering with `synod validator order {wanted}`; \
                          or make a new one (this deletes its chain): {afresh}"
@@ -153,7 +153,7 @@ impl Up {
     }
 
     fn ordering(&self) -> Ordering {
-        self.ordering.as_deref().and_then(Ordering::from_name).unwrap_or(Ordering::Pbft)
+        self.ordering.unwrap_or(Ordering::Pbft)
     }
 
     /// Refuses flags for proof of work under a committee. `existing` is the ordering of the network that is there.

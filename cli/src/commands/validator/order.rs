@@ -1,13 +1,13 @@
 //! `synod validator order`: another protocol orders the transactions from the next epoch on.
 
 use clap::Args;
-use clap::builder::{PossibleValuesParser, TypedValueParser};
 use synod_types::committee::Member;
 use synod_types::genesis::Ordering;
 
 use super::change::{self, Standing};
 use super::ready::{self, Force};
 use super::{ChangeOptions, parse_key};
+use crate::choice::committees;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::shown;
@@ -22,7 +22,7 @@ use crate::output::shown;
 )]
 pub(crate) struct Order {
     /// The new ordering
-    #[arg(value_parser = orderings())]
+    #[arg(value_parser = committees())]
     ordering: Ordering,
     /// Add a member in the same change: NAME for a node of the local test network, else NAME=KEY; may be given again
     #[arg(long, value_name = "NAME[=KEY]")]
@@ -34,11 +34,6 @@ pub(crate) struct Order {
     force: Force,
     #[command(flatten)]
     options: ChangeOptions,
-}
-
-fn orderings() -> impl TypedValueParser<Value = Ordering> {
-    let names = Ordering::ALL.into_iter().filter(|ordering| ordering.has_committee()).map(Ordering::name);
-    PossibleValuesParser::new(names).map(|name| Ordering::from_name(&name).unwrap_or(Ordering::Pbft))
 }
 
 impl Order {

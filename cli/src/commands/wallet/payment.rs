@@ -37,7 +37,7 @@ pub(super) struct Order {
 #[derive(Debug, Clone, Args)]
 pub(crate) struct WaitOptions {
     /// How long to wait
-    #[arg(long, value_enum, default_value_t = Wait::Included)]
+    #[arg(long, value_enum, ignore_case = true, default_value_t = Wait::Included)]
     pub(crate) wait: Wait,
     /// Give up with exit code 5 after this many seconds without progress
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]

@@ -14,7 +14,7 @@ use std::fmt;
 use std::time::Duration;
 
 use clap::Args;
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::builder::PossibleValue;
 use serde::Serialize;
 use synod_node::attack::Attack;
 use synod_node::driver::has_lied;
@@ -24,6 +24,7 @@ use synod_testnet::network::Testnet;
 use self::witness::{Seen, Witness};
 use super::failure;
 use super::fault::time;
+use crate::choice::{Choice, one_of};
 use crate::client::http::Url;
 use crate::client::locate::Located;
 use crate::client::{CallError, Node, Settle, interrupt};
@@ -67,10 +68,8 @@ pub(crate) struct AttackCommand {
 }
 
 /// Reads the name of an attack. The help shows what each one does.
-pub(crate) fn kinds() -> impl TypedValueParser<Value = Attack> {
-    let alone = Attack::ALL.map(|attack| PossibleValue::new(attack.name()).help(attack.does()));
-    PossibleValuesParser::new(alone)
-        .map(|name| Attack::from_name(&name).expect("the parser accepts no other name"))
+pub(crate) fn kinds() -> Choice<Attack> {
+    one_of(Attack::ALL, |attack| PossibleValue::new(attack.name()).help(attack.does()))
 }
 
 impl AttackCommand {

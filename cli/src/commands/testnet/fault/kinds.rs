@@ -6,6 +6,7 @@ use clap::Args;
 
 use super::place::{offset, time};
 use super::units::{kilobits, milliseconds, percent};
+use crate::choice::word_of;
 
 /// The names by which faults are healed.
 const NAMES: [&str; 12] = [
@@ -224,7 +225,7 @@ pub(crate) struct Disk {
 #[command(after_help = "Examples:\n  synod testnet fault heal\n  synod testnet fault heal loss delay")]
 pub(crate) struct Heal {
     /// The kinds of faults [default: all]
-    #[arg(value_parser = NAMES)]
+    #[arg(value_parser = word_of(NAMES))]
     pub(super) names: Vec<String>,
 }
 

@@ -1,0 +1,97 @@
+//! Arguments that are one word of a fixed list. Letter case does not matter: `PBFT` is `pbft`.
+
+use std::ffi::OsStr;
+
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{Arg, Command};
+use synod_types::genesis::Ordering;
+
+/// Reads one of several values by its name. Help texts, errors and completions list the names.
+#[derive(Debug, Clone)]
+pub(crate) struct Choice<T>(Vec<(PossibleValue, T)>);
+
+/// A choice among these values. Their names must be in lower case.
+pub(crate) fn one_of<T: Copy, N: Into<PossibleValue>>(
+    values: impl IntoIterator<Item = T>,
+    name: impl Fn(T) -> N,
+) -> Choice<T> {
+    Choice(values.into_iter().map(|value| (name(value).into(), value)).collect())
+}
+
+/// A choice among these words.
+pub(crate) fn word_of(words: impl IntoIterator<Item = &'static str>) -> Choice<String> {
+    Choice(words.into_iter().map(|word| (word.into(), word.to_owned())).collect())
+}
+
+/// A choice among all orderings.
+pub(crate) fn orderings() -> Choice<Ordering> {
+    one_of(Ordering::ALL, Ordering::name)
+}
+
+/// A choice among the orderings that have a committee.
+pub(crate) fn committees() -> Choice<Ordering> {
+    one_of(Ordering::ALL.into_iter().filter(|ordering| ordering.has_committee()), Ordering::name)
+}
+
+impl<T: Clone + Send + Sync + 'static> TypedValueParser for Choice<T> {
+    type Value = T;
+
+    fn parse_ref(&self, command: &Command, argument: Option<&Arg>, typed: &OsStr) -> Result<T, clap::Error> {
+        let found = self.0.iter().find(|(name, _)| typed.eq_ignore_ascii_case(name.get_name()));
+        found.map(|(_, value)| value.clone()).ok_or_else(|| {
+            // Clap's own error lists the names, and suggests the nearest.
+            let names = PossibleValuesParser::new(self.0.iter().map(|(name, _)| name.clone()));
+            names.parse_ref(command, argument, typed).expect_err("no name equals the word")
+        })
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        Some(Box::new(self.0.iter().map(|(name, _)| name.clone())))
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use clap::CommandFactory;
+    use clap::builder::ValueParser;
+
+    use super::*;
+
+    fn command_with(parser: impl Into<ValueParser>, ignore_case: bool) -> Command {
+        Command::new("synod").arg(Arg::new("word").value_parser(parser.into()).ignore_case(ignore_case))
+    }
+
+    #[test]
+    fn a_name_in_any_letter_case_is_its_own_value_and_a_slip_is_refused() {
+        let read = |word| command_with(committees(), false).try_get_matches_from(["synod", word]);
+        for (word, meant) in
+            [("ZAB", Ordering::Zab), ("Fast-Paxos", Ordering::FastPaxos), ("EPaxos", Ordering::EPaxos)]
+        {
+            assert_eq!(read(word).unwrap().get_one::<Ordering>("word"), Some(&meant));
+        }
+        assert!(read("pow").is_err());
+        let told = read("paxso").unwrap_err().to_string();
+        assert!(told.contains("possible values: pbft, paxos") && told.contains("exists: 'paxos'"), "{told}");
+    }
+
+    #[test]
+    fn every_list_of_words_takes_capitals() {
+        fn walk(command: &Command, tried: &mut usize) {
+            for argument in command.get_arguments().filter(|argument| argument.get_action().takes_values()) {
+                for name in argument.get_possible_values() {
+                    let word = name.get_name().to_uppercase();
+                    let alone =
+                        command_with(argument.get_value_parser().clone(), argument.is_ignore_case_set());
+                    let is_taken = alone.try_get_matches_from(["synod", &word]).is_ok();
+                    assert!(is_taken, "{} refuses {word} for {}", command.get_name(), argument.get_id());
+                    *tried += 1;
+                }
+            }
+            command.get_subcommands().for_each(|part| walk(part, tried));
+        }
+        let mut tried = 0;
+        walk(&crate::Synod::command(), &mut tried);
+        assert!(tried > 100, "only {tried} words were found");
+    }
+}
