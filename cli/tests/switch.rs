@@ -29,6 +29,13 @@ fn order(net: &Net, node: usize, ordering: &str) -> Value {
     told
 }
 
+/// The error of a command that must fail with this exit code.
+fn refusal(net: &Net, arguments: &[&str], exit: i32) -> Value {
+    let refused = net.synod(&[arguments, &["--json"]].concat());
+    assert_eq!(refused.status.code(), Some(exit), "{refused:?}");
+    serde_json::from_slice::<Value>(&refused.stderr).unwrap()["error"].take()
+}
+
 fn balance(net: &Net, node: usize) -> u128 {
     let told = net.json(&["wallet", "balance", "dev5", "--rpc", &net.rpc(node)]);
     let wei = told["accounts"][0]["spendable"].as_str().unwrap_or_else(|| panic!("{told}"));
@@ -151,11 +158,9 @@ fn a_switch_after_which_nobody_could_decide_is_refused() {
         net.json(&["testnet", "stop", node, "--kill"]);
     }
     net.pay(0);
-    let refused = net.synod(&["validator", "order", "pbft", "--json"]);
-    assert_eq!(refused.status.code(), Some(3), "{refused:?}");
-    let told: Value = serde_json::from_slice(&refused.stderr).unwrap();
-    assert_eq!(told["error"]["code"], "not_ready", "{told}");
-    let message = told["error"]["message"].as_str().unwrap();
+    let told = refusal(&net, &["validator", "order", "pbft"], 3);
+    assert_eq!(told["code"], "not_ready", "{told}");
+    let message = told["message"].as_str().unwrap();
     let expected = "4 of 5 members must vote, and 3 are ready: node3 does not answer; node4 does not answer";
     assert!(message.contains(expected), "{message}");
     net.pay(1);
@@ -163,4 +168,33 @@ fn a_switch_after_which_nobody_could_decide_is_refused() {
     let told = net.json(&["validator", "order", "pbft", "--remove", "node4"]);
     assert_eq!((&told["ordering"], &told["quorum"]), (&json!("pbft"), &json!(3)), "{told}");
     net.pay(0);
+}
+
+#[test]
+fn after_a_switch_commands_name_the_present_ordering_and_not_that_of_the_genesis() {
+    let (net, _) = Net::up(&["--ordering", "zab"]);
+    net.json(&["testnet", "join"]);
+    let twice = refusal(&net, &["validator", "order", "pbft", "--add", "node2"], 2);
+    assert_eq!(twice["message"], "node2 is a member already");
+    let told = net.json(&["validator", "order", "PBFT", "--add", "node3"]);
+    assert_eq!((&told["ordering"], &told["quorum"]), (&json!("pbft"), &json!(3)), "{told}");
+    net.until_fact(3, "votes", "true");
+    net.pay(0);
+    net.json(&["testnet", "down"]);
+
+    let file = net.0.path().join("balances.txt").display().to_string();
+    let next = net.synod(&["validator", "balances", "0", "--out", &file]);
+    assert!(String::from_utf8_lossy(&next.stdout).contains("init NAME --ordering pbft "), "{next:?}");
+
+    let states = || {
+        let status = net.json(&["testnet", "status"]);
+        status["nodes"].as_array().unwrap().iter().map(|node| node["state"].clone()).collect::<Vec<_>>()
+    };
+    let old = refusal(&net, &["testnet", "up", "--ordering", "zab"], 1);
+    assert_eq!(old["message"], "the existing network is ordered by pbft, not by zab");
+    assert_eq!(states(), ["stopped"; 4]);
+    assert_eq!(net.json(&["testnet", "up", "--ordering", "pbft"])["endpoints"]["ordering"], "pbft");
+    net.json(&["testnet", "stop", "3"]);
+    refusal(&net, &["testnet", "up", "--ordering", "paxos"], 1);
+    assert_eq!(states(), ["ready", "ready", "ready", "stopped"], "the refusal changes nothing");
 }

@@ -44,7 +44,7 @@ pub struct Endpoints {
     pub chain_id: u64,
     /// The genesis hash in hex, which identifies the network.
     pub genesis_hash: String,
-    /// The ordering protocol.
+    /// The ordering protocol of the genesis. A committee may have changed it since.
     pub ordering: String,
     /// The nodes.
     pub nodes: Vec<Endpoint>,
@@ -54,7 +54,7 @@ pub struct Endpoints {
 
 impl Endpoints {
     /// Whether the nodes serve miners.
-    pub(crate) fn has_miners(&self) -> bool {
+    pub fn has_miners(&self) -> bool {
         self.ordering == synod_types::genesis::Ordering::Pow.name()
     }
 }

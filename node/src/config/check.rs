@@ -56,8 +56,7 @@ impl Config {
         if let Some((key, _)) =
             mines.into_iter().find(|(_, enabled)| *enabled && genesis.ordering.has_committee())
         {
-            let problem =
-                format!("must be false: {} orders this network, and nothing is mined", genesis.ordering);
+            let problem = "must be false: a committee orders this network, and nothing is mined".to_owned();
             return Err(ConfigError::Value { key, problem });
         }
         self.check_getwork(Some(genesis.testnet))?;

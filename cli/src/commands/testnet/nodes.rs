@@ -4,7 +4,8 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_testnet::folder::read_endpoints;
+use synod_node::rpc::types::StatusView;
+use synod_testnet::folder::{Endpoint, read_endpoints};
 use synod_testnet::network::{NodeStatus, Testnet};
 
 use super::browser::AddedChain;
@@ -120,8 +121,7 @@ struct Row {
 
 impl Row {
     fn new(node: NodeStatus) -> Self {
-        let url = node.pid.and_then(|_| Url::parse(&node.endpoint.rpc).ok());
-        let told = url.and_then(|url| Node::new(Located { url, how_to_start: String::new() }).status().ok());
+        let told = node.pid.and_then(|_| status_of(&node.endpoint));
         let (height, block_hash, peers) = match told {
             Some(told) => {
                 (Some(told.head.height.0), Some(told.head.hash.to_string()), Some(told.peers as u64))
@@ -130,6 +130,12 @@ impl Row {
         };
         Self { node, height, block_hash, peers }
     }
+}
+
+/// A node's status, if it answers.
+pub(super) fn status_of(node: &Endpoint) -> Option<StatusView> {
+    let url = Url::parse(&node.rpc).ok()?;
+    Node::new(Located { url, how_to_start: String::new() }).status().ok()
 }
 
 impl fmt::Display for Rows {

@@ -16,7 +16,7 @@ use synod_types::committee::usual_members;
 use synod_types::genesis::Ordering;
 
 use super::failure;
-use super::nodes::Done;
+use super::nodes::{Done, status_of};
 use crate::choice::orderings;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -90,11 +90,15 @@ impl Up {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let existing = testnet.options().ok();
         if let Some(existing) = &existing {
-            self.check_ordering(existing.ordering)?;
+            self.check_kind(existing.ordering)?;
         }
         self.check(existing.as_ref().map(|existing| existing.ordering))?;
         let progress = context.output.progress("measuring this machine, starting nodes");
-        let started = testnet.up(&self.options(existing.is_some())).map_err(failure)?;
+        let mut started = testnet.up(&self.options(existing.is_some())).map_err(failure)?;
+        if !started.created && !started.endpoints.has_miners() {
+            started.endpoints.ordering = present_ordering(&started.endpoints);
+            self.check_ordering(testnet, &started)?;
+        }
         drop(progress);
         let ignored = existing.map(|existing| self.ignored(&existing)).unwrap_or_default();
         if !started.created && !ignored.is_empty() {
@@ -108,26 +112,34 @@ impl Up {
         Ok(())
     }
 
-    /// Refuses to start a network whose ordering protocol is not the one that `--ordering` names.
-    fn check_ordering(&self, existing: Ordering) -> Outcome<()> {
-        match self.ordering {
-            Some(wanted) if wanted != existing => {
-                let message = format!("the existing network was made with {existing}, not with {wanted}");
-                let afresh = format!("synod testnet reset --only && synod testnet up --ordering {wanted}");
-                let hint = if existing.has_committee() && wanted.has_committee() {
-                    format!(
-                        "start it with `synod testnet up`, then change its ordering with `synod validator order {wanted}`; \
-                         or make a new one (this deletes its chain): {afresh}"
-                    )
-                } else {
-                    format!(
-                        "start it as it is with `synod testnet up`, or make a new one (this deletes its chain): {afresh}"
-                    )
-                };
-                Err(Failure::failed("other_ordering", message).hint(hint))
+    /// Refuses to start a mined network when `--ordering` names a committee's protocol, and the reverse.
+    fn check_kind(&self, first: Ordering) -> Outcome<()> {
+        let Some(wanted) = self.ordering.filter(|wanted| wanted.has_committee() != first.has_committee())
+        else {
+            return Ok(());
+        };
+        let message = format!("the existing network was made with {first}, not with {wanted}");
+        let hint = format!("start it as it is with `synod testnet up`, or {}", anew_with(wanted));
+        Err(Failure::failed("other_ordering", message).hint(hint))
+    }
+
+    /// Stops the nodes that were just started if the committee's ordering is not the one that `--ordering` names. A
+    /// committee can change its ordering, so only its running nodes know it.
+    fn check_ordering(&self, testnet: &Testnet, started: &Started) -> Outcome<()> {
+        let present = &started.endpoints.ordering;
+        let Some(wanted) = self.ordering.filter(|wanted| wanted.name() != present) else { return Ok(()) };
+        if started.started.len() == started.endpoints.nodes.len() {
+            testnet.down(false).map_err(failure)?;
+        } else {
+            for name in &started.started {
+                testnet.stop(name, false).map_err(failure)?;
             }
-            _ => Ok(()),
         }
+        let message = format!("the existing network is ordered by {present}, not by {wanted}");
+        Err(Failure::failed("other_ordering", message).hint(format!(
+            "start it with `synod testnet up`, then change its ordering with `synod validator order {wanted}`; or {}",
+            anew_with(wanted)
+        )))
     }
 
     fn options(&self, exists: bool) -> Options {
@@ -167,7 +179,7 @@ impl Up {
         match mined.into_iter().find(|(_, given)| *given) {
             Some((flag, _)) if ordering.has_committee() => Err(Failure::usage(
                 "no_mining",
-                format!("{flag} needs proof of work, but this network is ordered by {ordering}"),
+                format!("{flag} needs proof of work, but a committee orders this network"),
             )
             .hint(hint)),
             _ => Ok(()),
@@ -227,6 +239,18 @@ pub(super) fn tell_moved(context: &Context, started: &Started) {
     for Moved { name, from, to } in &started.moved {
         context.output.note(format_args!("{from} is taken, so {name} now listens on {to}"));
     }
+}
+
+/// The ordering at the node that is furthest ahead, or that of the genesis if no node answers.
+fn present_ordering(endpoints: &Endpoints) -> String {
+    let furthest = endpoints.nodes.iter().filter_map(status_of).max_by_key(|status| status.head.height);
+    furthest.map_or_else(|| endpoints.ordering.clone(), |status| status.ordering)
+}
+
+fn anew_with(ordering: Ordering) -> String {
+    format!(
+        "make a new one (this deletes its chain): synod testnet reset --only && synod testnet up --ordering {ordering}"
+    )
 }
 
 /// The hash rate of one thread on this machine.

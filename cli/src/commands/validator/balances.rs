@@ -13,7 +13,6 @@ use synod_node::driver::{CertifiedBalances, certified_balances};
 use synod_testnet::accounts::is_public;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
-use synod_types::genesis::Ordering;
 use synod_types::{Address, B256, Height, U256};
 
 use super::change::folder_of_node;
@@ -61,7 +60,7 @@ struct Written {
     block_hash: String,
     signers: usize,
     #[serde(skip)]
-    ordering: Ordering,
+    ordering: String,
     accounts: usize,
     /// How many of them have keys that everybody knows, and stand in the file as comments.
     public_accounts: usize,
@@ -105,7 +104,7 @@ impl Balances {
             height: found.height,
             block_hash: found.block_hash.to_string(),
             signers: found.signers,
-            ordering: found.genesis.ordering,
+            ordering: found.ordering,
             accounts: balances.len(),
             public_accounts: balances.iter().filter(|(address, _)| is_public(address)).count(),
             total: Wei(sum(&balances)),
@@ -196,6 +195,7 @@ mod tests {
     fn contracts_money_goes_to_the_heir_or_is_left_out() {
         let found = CertifiedBalances {
             genesis: synod_ledger::testing::genesis(),
+            ordering: "pbft".to_owned(),
             height: Height(7),
             block_hash: synod_types::BlockHash::default(),
             signers: 3,

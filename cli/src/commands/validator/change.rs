@@ -14,6 +14,7 @@ use synod_types::{B256, Epoch, PublicKey, SecretKey};
 use crate::client::Settle;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
+use crate::output::shown;
 use crate::wallet::password::PasswordSource;
 
 /// How long an epoch may take to begin.
@@ -162,6 +163,17 @@ fn find(members: &[Member], name: &str) -> Outcome<usize> {
         Failure::usage("no_such_member", format!("there is no member {name:?}"))
             .hint(format!("the members are {}", known.join(", ")))
     })
+}
+
+/// Refuses to add a key that one of these members has.
+pub(super) fn check_is_new(members: &[Member], key: &PublicKey) -> Outcome<()> {
+    match members.iter().find(|member| member.key == *key) {
+        Some(member) => {
+            Err(Failure::usage("is_member", format!("{} is a member already", shown(&member.name)))
+                .hint("if it lost its votes, readmit it with `synod validator rejoin`"))
+        }
+        None => Ok(()),
+    }
 }
 
 pub(super) fn refused(error: &ChangeError) -> Failure {

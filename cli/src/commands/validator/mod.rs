@@ -144,10 +144,7 @@ impl Add {
         };
         let name = change::full_name(&self.name);
         let mut members = standing.record.members.clone();
-        if let Some(member) = members.iter().find(|member| member.key == key) {
-            return Err(Failure::usage("is_member", format!("{} is a member already", member.name))
-                .hint("if it lost its votes, readmit it with `synod validator rejoin`"));
-        }
+        change::check_is_new(&members, &key)?;
         members.push(Member::new(name.as_str(), key));
         let change = standing.change(members)?;
         self.options.pursue(context, standing, change, &format!("add {name}"))

@@ -1,5 +1,7 @@
 //! `synod validator order`: another protocol orders the transactions from the next epoch on.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 use synod_types::committee::Member;
 use synod_types::genesis::Ordering;
@@ -41,17 +43,21 @@ impl Order {
         let standing = Standing::ask(context)?;
         let name = self.ordering.name();
         if standing.record.ordering == name {
-            return Err(Failure::usage("same_ordering", format!("{name} orders this network already")));
+            let failure = Failure::usage("same_ordering", format!("{name} orders this network already"));
+            let hint = "to change only the members, use `synod validator add` or `synod validator remove`";
+            let has_members = !(self.add.is_empty() && self.remove.is_empty());
+            return Err(if has_members { failure.hint(hint) } else { failure });
         }
         let mut members = standing.record.members.clone();
         let mut what = format!("order by {name}");
-        for gone in &self.remove {
-            let gone = &standing.record.members[standing.find(gone)?];
+        let leaving: Outcome<BTreeSet<usize>> = self.remove.iter().map(|name| standing.find(name)).collect();
+        for gone in leaving?.into_iter().map(|at| &standing.record.members[at]) {
             members.retain(|member| member.key != gone.key);
             what += &format!(", remove {}", shown(&gone.name));
         }
         for new in &self.add {
             let new = joining(context, new)?;
+            change::check_is_new(&members, &new.key)?;
             what += &format!(", add {}", shown(&new.name));
             members.push(new);
         }

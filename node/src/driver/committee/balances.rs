@@ -28,6 +28,8 @@ use crate::home::{Home, HomeError};
 pub struct CertifiedBalances {
     /// The network.
     pub genesis: Genesis,
+    /// The ordering of the certified block's epoch.
+    pub ordering: String,
     /// The balances are those after this block.
     pub height: Height,
     /// Its hash.
@@ -107,6 +109,7 @@ pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesEr
     let unproven = || BalancesError::Unproven(height);
     let signers = certificate.signatures.members().count();
     let ends = epochs.successions(certificate.statement.position.epoch).ok_or_else(unproven)?;
+    let ordering = ends.last().map_or(genesis.ordering.name(), |end| &end.next.ordering).to_owned();
     let proof = Proof { ends, certificate, headers: Vec::new() };
     let is_here = chain.is_best(height, block_hash);
     if !(is_here && proof.proves(&genesis, height, block_hash)) {
@@ -121,5 +124,5 @@ pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesEr
         }
     }
     let uncertified = tip.0.saturating_sub(height.0);
-    Ok(CertifiedBalances { genesis, height, block_hash, signers, uncertified, accounts, contracts })
+    Ok(CertifiedBalances { genesis, ordering, height, block_hash, signers, uncertified, accounts, contracts })
 }
