@@ -28,8 +28,8 @@
 //! - BPX-5 `check`: a promise with an invalid proof is refused. If no promise reports an accepted proposal
 //!   for a slot, the slot is free.
 //! - BPX-6 `change`: a member that promised a ballot votes in no lower one, even after a restart.
-//! - BPX-7 `change`, `rules`: timers and rotation as in PBFT (PBFT-12 to 14, 18, 20). If the primary does not
-//!   answer, a member repeats its votes to all members, and every member gathers them.
+//! - BPX-7 `change`, `rules`: timers and rotation as in PBFT (PBFT-12 to 14, 18, 20, 24). If the primary does
+//!   not answer, a member repeats its votes to all members, and every member gathers them.
 //! - BPX-8: five delays, O(n) messages of O(n) bytes. Signatures are not checked in batches, because that
 //!   would need randomness.
 //! - [`evidence`]: the pairs of statements that prove that a member lied.

@@ -167,6 +167,7 @@ impl Rules for Bpcon {
     /// The window moves on.
     fn on_settled(&mut self, cx: &mut Cx<'_>) {
         self.settled_at = cx.now();
+        self.timers.certificate_came(cx.now());
         self.forget_old();
         self.vote_for_all(cx);
     }

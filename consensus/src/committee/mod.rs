@@ -49,4 +49,6 @@ pub use succession::{Succession, SuccessionError};
 pub use synod_types::committee::{EpochRecord, FaultModel, Member, QuorumError, Quorums, RecordError};
 
 #[cfg(test)]
+mod last_block;
+#[cfg(test)]
 mod tests;

@@ -9,8 +9,9 @@ use alloy_primitives::{B256, Bytes};
 use synod_types::{BlockHash, Epoch, Height, Position, SecretKey, Slot, UnixMillis};
 
 use super::{
-    Attestation, Attested, Certificate, Committee, CommitteeProtocol, Config, EpochRecord, Event, Fault,
-    History, Job, Limits, Member, MemberIndex, Outcome, Payload, Signatures, Signer, Validity,
+    Attestation, Attested, Certificate, Committee, CommitteeMessage as _, CommitteeProtocol, Config,
+    EpochRecord, Event, Fault, History, Job, Limits, Member, MemberIndex, Outcome, Payload, Signatures,
+    Signer, Validity,
 };
 use crate::effects::Effect;
 use crate::journal::{Durable, FrameNumber, Journal};
@@ -193,6 +194,19 @@ impl<P: CommitteeProtocol> Stage<P> {
     pub(crate) fn execute(&mut self, slot: u64) {
         let position = Position { epoch: Epoch(0), slot: Slot(slot) };
         self.step(Input::Executed { position, block_hash: hash(slot) });
+    }
+
+    /// Lets ten idle seconds pass after the first block. It may end the epoch, and its certificate may come
+    /// after one second.
+    pub(crate) fn wait_after_block_one(&mut self, has_ended: bool, is_certified: bool) {
+        if has_ended {
+            self.step(Input::Done(Outcome::Ended { position: Position { epoch: Epoch(0), slot: Slot(1) } }));
+        }
+        self.pass_ms(1_000);
+        if is_certified {
+            self.hear(2, P::Message::certified(self.certificate(1)));
+        }
+        self.pass_ms(9_000);
     }
 
     /// A quorum's certificate for the block that [`Stage::execute`] makes.

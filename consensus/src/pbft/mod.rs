@@ -18,6 +18,7 @@
 //! - PBFT-16 `messages`: signatures on everything that can be passed on. PBFT-17 `check`,
 //!   [`crate::views::horizon`]: cheap checks first.
 //! - PBFT-18, PBFT-20 [`crate::views`]: demand, patience, back-off. PBFT-19: the pool handles fairness.
+//! - PBFT-24 [`crate::views`]: a view in which executed blocks get no certificate is given up.
 //! - PBFT-21: no read-only shortcut; reads go by height and certificate. PBFT-23: no fast commit.
 //! - [`crate::views::evidence`]: statements that prove that a member lied.
 //!

@@ -156,6 +156,7 @@ impl Rules for Pbft {
 
     /// The low watermark rises.
     fn on_settled(&mut self, cx: &mut Cx<'_>) {
+        self.timers.certificate_came(cx.now());
         self.forget_old();
         self.accept_all(cx);
     }

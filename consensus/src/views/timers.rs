@@ -1,4 +1,4 @@
-//! Timeouts after which members give up a primary (PBFT-13, PBFT-18, PBFT-20).
+//! Timeouts after which members give up a primary (PBFT-13, PBFT-18, PBFT-20, PBFT-24).
 //!
 //! Timeouts never affect safety. The back-off doubles with each failed view, goes back to its base when a
 //! block is committed in the current view, and is capped.
@@ -9,7 +9,7 @@ use crate::committee::{Common, Limits, Payload};
 use crate::time::Time;
 
 /// If a transaction waits for this many timeouts although batches had room, the primary is slow or censors
-/// (PBFT-18).
+/// (PBFT-18). An executed block waits at least this many base timeouts for its certificate (PBFT-24).
 const PATIENCE: u64 = 4;
 /// How far a new proposal's time may be ahead of the local clock, in milliseconds.
 const FUTURE_LIMIT_MS: u64 = 10_000;
@@ -22,6 +22,8 @@ pub(crate) struct Timers {
     view_began: Time,
     /// When a slot was last passed to the ledger, or executed.
     progress_at: Time,
+    /// When the newest certificate arrived.
+    certified_at: Time,
     /// When a batch that may have been full was last accepted.
     full_at: Time,
     /// The number of views that failed in a row.
@@ -32,7 +34,15 @@ pub(crate) struct Timers {
 
 impl Timers {
     pub(crate) fn new(now: Time) -> Self {
-        Self { started: now, view_began: now, progress_at: now, full_at: now, failed: 0, wanted_until: None }
+        Self {
+            started: now,
+            view_began: now,
+            progress_at: now,
+            certified_at: now,
+            full_at: now,
+            failed: 0,
+            wanted_until: None,
+        }
     }
 
     /// How long a view may go without progress (PBFT-20).
@@ -63,6 +73,10 @@ impl Timers {
         if is_committed && !mutant!("pbft-20-no-reset") {
             self.failed = 0;
         }
+    }
+
+    pub(crate) fn certificate_came(&mut self, now: Time) {
+        self.certified_at = now;
     }
 
     pub(crate) fn batch_was_full(&mut self, now: Time) {
@@ -100,7 +114,8 @@ impl Common {
         let progress = is_active.then(|| self.stalled_since(timers, open_since)).flatten();
         let progress = progress.map(|at| at.plus_ms(timeout_ms));
         let patience = self.patience_deadline(timers).filter(|_| is_active);
-        [timers.wanted_until, progress, patience].into_iter().flatten().min()
+        let certificate = self.certificate_deadline(timers).filter(|_| is_active);
+        [timers.wanted_until, progress, patience, certificate].into_iter().flatten().min()
     }
 
     /// Whether the view's timer may run: this member votes, has all certified blocks, and the epoch goes on.
@@ -124,5 +139,20 @@ impl Common {
         let patience = timers.timeout_ms(&self.config.limits).saturating_mul(PATIENCE);
         let from = oldest.max(timers.view_began).max(timers.full_at);
         Some(from.plus_ms(patience)).filter(|_| !mutant!("pbft-18-patient"))
+    }
+
+    /// When this member gives up a view in which its executed blocks get no certificate (PBFT-24).
+    ///
+    /// Decisions are not durable. After a power cut, a member that lacks one may get it only from a new view,
+    /// and the certificate may need that member. No other timer runs here if no transaction waits, or if the
+    /// block ended the epoch. A quorum accepted the block, so f + 1 honest members run this timer or that of
+    /// an open proposal, and the others join them.
+    fn certificate_deadline(&self, timers: &Timers) -> Option<Time> {
+        let is_owed = self.votes() && self.executed > self.certified() && !mutant!("pbft-24-content");
+        let limits = &self.config.limits;
+        // A member that is only faster than the others must not leave the view alone.
+        let patience = timers.timeout_ms(limits).max(limits.base_timeout_ms.saturating_mul(PATIENCE));
+        let from = timers.view_began.max(timers.progress_at).max(timers.certified_at);
+        is_owed.then(|| from.plus_ms(patience))
     }
 }

@@ -5,9 +5,9 @@
 //! ledger and logs that the crate `testnet` provides ([`application`]).
 //!
 //! A run has three phases. First, all drawn faults may happen. Then a random quorum of honest members is
-//! healed, and all others lose their power. Finally, every transaction must be executed within the time limit
-//! of A6, (f+1)·T_cap + 8Δ. If more members lie than the committee tolerates, the members may disagree, but
-//! then the auditor must name f + 1 liars.
+//! healed, and all others lose their power. Finally, every transaction must be executed and final within the
+//! time limit of A6, (f+1)·T_cap + 8Δ. If more members lie than the committee tolerates, the members may
+//! disagree, but then the auditor must name f + 1 liars.
 
 pub mod application;
 mod books;

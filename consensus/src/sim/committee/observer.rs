@@ -32,8 +32,8 @@ pub(super) struct Observer {
     /// The block at each height, as the first honest member appended it.
     chain: BTreeMap<u64, BlockHash>,
     certified: BTreeMap<u64, BlockHash>,
-    /// When all submitted transactions were first seen as executed.
-    done_since: Option<Time>,
+    /// When all submitted transactions were first seen as executed, and the highest block then.
+    done_since: Option<(Time, u64)>,
 }
 
 impl<C: Chain> World<C> {
@@ -257,11 +257,7 @@ impl<C: Chain> World<C> {
             }
         }
         if let Some((at, transaction)) = late {
-            let waits: Vec<String> = self
-                .processes
-                .iter()
-                .map(|process| process.replica.as_ref().map_or("down".to_owned(), |it| it.status().waits_for))
-                .collect();
+            let waits = self.waits();
             return self.violate("A6", || {
                 format!(
                     "process {at} did not execute {transaction:?} within {bound} ms; waiting for: {waits:?}"
@@ -273,21 +269,38 @@ impl<C: Chain> World<C> {
         }
     }
 
-    /// A5: every member of the core must have all certified blocks within the time limit of A6. Then the run
-    /// is over.
+    /// Within the time limit of A6, every member of the core must have all certified blocks (A5), and know that
+    /// the executed transactions are final (A6). Then the run is over.
     fn demand_what_is_certified(&mut self, now: Time, bound: u64) {
-        let since = *self.observer.done_since.get_or_insert(now);
+        let length = |at: &usize| self.processes[*at].node.length();
+        let longest = self.core.iter().map(length).max().unwrap_or(0);
+        let (since, executed) = *self.observer.done_since.get_or_insert((now, longest));
         let last = self.observer.certified.last_key_value().map_or(0, |(height, _)| *height);
-        match self.core.iter().copied().find(|at| self.processes[*at].node.length() < last) {
-            None => {
+        let lacking = self.core.iter().copied().find(|at| length(at) < last);
+        let unsure = self.core.iter().copied().find(|at| self.processes[*at].certified_height() < executed);
+        let is_late = now > since.plus_ms(bound);
+        match (lacking, unsure) {
+            (None, None) => {
                 self.count("healed");
                 self.is_over = true;
             }
-            Some(at) if now > since.plus_ms(bound) => {
+            (Some(at), _) if is_late => {
                 self.violate("A5", || format!("process {at} lacks height {last}, which is certified"));
             }
-            Some(_) => {}
+            (_, Some(at)) if is_late => {
+                let waits = self.waits();
+                self.violate("A6", || {
+                    format!("process {at} has no certificate for height {executed} after {bound} ms; waiting for: {waits:?}")
+                });
+            }
+            _ => {}
         }
+    }
+
+    /// What each process waits for.
+    fn waits(&self) -> Vec<String> {
+        let replicas = self.processes.iter().map(|process| process.replica.as_ref());
+        replicas.map(|replica| replica.map_or("down".to_owned(), |it| it.status().waits_for)).collect()
     }
 
     fn check_bounds(&mut self, at: usize) {

@@ -104,6 +104,12 @@ impl<N: Node<Record = P::Record>, P: Ordering> Process<N, P> {
         self.node.length() > 0
     }
 
+    /// The height of the newest certificate that it knows; 0 while it is down.
+    pub(super) fn certified_height(&self) -> u64 {
+        let common = self.replica.as_ref().map(|replica| replica.protocol().common());
+        common.map_or(0, |common| common.height(common.certified()).0)
+    }
+
     pub(super) fn start(
         &mut self,
         config: P::Config,

@@ -184,6 +184,20 @@ pub(super) fn whoever_is_behind_is_shown_the_ballot() -> bool {
     stage.has_said(|said| matches!(said, Message::NewBallot(_)))
 }
 
+/// A member leaves the ballot if its last block gets no certificate, whether or not that block ends the epoch.
+/// With the certificate it stays.
+pub(super) fn a_ballot_without_certificates_is_left() -> bool {
+    let leaves = |has_ended: bool, is_certified: bool| {
+        let (mut stage, one) = (Stage::new(1), choice(0, 1, &body("one")));
+        stage.propose(one, &body("one"));
+        stage.hear(0, stage.decision(one));
+        stage.execute(1);
+        stage.wait_after_block_one(has_ended, is_certified);
+        stage.has_said(|said| matches!(said, Message::Promise(_)))
+    };
+    [false, true].into_iter().all(|has_ended| leaves(has_ended, false) && !leaves(has_ended, true))
+}
+
 /// An unanswered vote is sent again.
 pub(super) fn what_is_pending_is_said_again() -> bool {
     let mut stage = Stage::new(1);

@@ -113,4 +113,10 @@ pub const MUTANTS: &[Mutant] = &[
         "BPX-7",
         whoever_is_behind_is_shown_the_ballot
     ),
+    drilled!(
+        "pbft-24-content",
+        "members wait for ever for the certificate of a block that they executed",
+        "PBFT-24",
+        a_ballot_without_certificates_is_left
+    ),
 ];

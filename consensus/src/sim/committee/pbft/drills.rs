@@ -363,6 +363,18 @@ pub(super) fn lulls_are_excused() -> bool {
     !stage.has_said(|said| matches!(said, Message::ViewChange(_)))
 }
 
+/// A member leaves the view if its last block gets no certificate, whether or not that block ends the epoch.
+/// With the certificate it stays.
+pub(super) fn a_view_without_certificates_is_left() -> bool {
+    let leaves = |has_ended: bool, is_certified: bool| {
+        let mut stage = Stage::new(1);
+        execute(&mut stage, choice(0, 1, &body("one")), body("one"), [0, 2, 3]);
+        stage.wait_after_block_one(has_ended, is_certified);
+        stage.has_said(|said| matches!(said, Message::ViewChange(_)))
+    };
+    [false, true].into_iter().all(|has_ended| leaves(has_ended, false) && !leaves(has_ended, true))
+}
+
 /// A committed block in the current view resets the timeout to its base.
 pub(super) fn progress_ends_the_back_off() -> bool {
     let mut stage = Stage::new(3);

@@ -197,4 +197,10 @@ pub const MUTANTS: &[Mutant] = &[
         "PBFT-20",
         progress_ends_the_back_off
     ),
+    drilled!(
+        "pbft-24-content",
+        "members wait for ever for the certificate of a block that they executed",
+        "PBFT-24",
+        a_view_without_certificates_is_left
+    ),
 ];

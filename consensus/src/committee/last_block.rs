@@ -1,0 +1,146 @@
+//! An executed block becomes final although no transaction follows it, under every ordering (A6, PBFT-24).
+//!
+//! One of four members misses a proposal. Soon after the first member has executed it, the power is cut, and
+//! another member never returns. All decisions are forgotten, and the certificate needs the member that knows
+//! nothing.
+
+use synod_types::{Slot, mutant};
+
+use super::stage::{Stage, body, hash};
+use super::{CommitteeProtocol, Event, History, Job, Limits, Outcome};
+use crate::bpcon::Bpcon;
+use crate::epaxos::EPaxos;
+use crate::fast_paxos::FastPaxos;
+use crate::paxos::Paxos;
+use crate::pbft::Pbft;
+use crate::protocol::{Input, Peer};
+use crate::zab::Zab;
+
+const MEMBERS: usize = 4;
+/// The time that a message takes.
+const DELAY_MS: u64 = 20;
+
+/// Four members, and the last slot that each has executed.
+struct Members<P: CommitteeProtocol> {
+    stages: Vec<Stage<P>>,
+    executed: [u64; MEMBERS],
+    /// Whether the first block ends the epoch.
+    ends: bool,
+}
+
+impl<P: CommitteeProtocol> Members<P> {
+    /// Members that have had the time to choose a leader.
+    fn new(ends: bool) -> Self {
+        let stages = (0..MEMBERS).map(|me| Stage::of(MEMBERS as u8, me, Limits::default())).collect();
+        let mut members = Self { stages, executed: [0; MEMBERS], ends };
+        (0..1_000 / DELAY_MS).for_each(|_| members.exchange(None));
+        members
+    }
+
+    /// Gives a payload to the first member that asks for one, and returns that member.
+    fn propose(&mut self) -> usize {
+        let asks = |stage: &mut Stage<P>| {
+            stage.step(Input::Demand { oldest_since: Some(stage.now), bytes: 10 });
+            stage.jobs.iter().any(|job| matches!(job, Job::Assemble { .. }))
+        };
+        let proposer = self.stages.iter_mut().position(asks).expect("a member may propose");
+        self.stages[proposer].step(Input::Done(Outcome::Assembled(Some(body("one")))));
+        self.stages.iter_mut().for_each(|stage| stage.step(Input::Demand { oldest_since: None, bytes: 0 }));
+        proposer
+    }
+
+    /// Lets one message delay pass. The member `away` neither hears nor is heard.
+    fn exchange(&mut self, away: Option<usize>) {
+        let said: Vec<_> = self.stages.iter_mut().map(|stage| std::mem::take(&mut stage.said)).collect();
+        for at in (0..MEMBERS).filter(|at| Some(*at) != away) {
+            self.stages[at].pass_ms(DELAY_MS);
+            for from in (0..MEMBERS).filter(|from| *from != at && Some(*from) != away) {
+                let heard = said[from].iter().filter(|(to, _)| to.is_none_or(|to| to == Peer(at as u64)));
+                heard.for_each(|(_, message)| self.stages[at].hear(from as u8, message.clone()));
+            }
+            self.execute(at);
+        }
+    }
+
+    fn execute(&mut self, at: usize) {
+        for (position, _) in std::mem::take(&mut self.stages[at].appended) {
+            if self.ends && self.executed[at] > 0 {
+                break;
+            }
+            if self.ends {
+                self.stages[at].step(Input::Done(Outcome::Ended { position }));
+            }
+            self.executed[at] = position.slot.0;
+            self.stages[at].execute(position.slot.0);
+        }
+    }
+
+    /// Restarts all members with their journals and blocks, and without certificates.
+    fn cut_power(&mut self) {
+        for (stage, executed) in self.stages.iter_mut().zip(self.executed) {
+            (stage.said, stage.appended, stage.told) = Default::default();
+            stage.restart(History {
+                executed: Slot(executed),
+                block_hash: hash(executed),
+                certificate: None,
+                uncertified: (1..=executed).map(hash).collect(),
+                has_ended: self.ends && executed > 0,
+            });
+        }
+    }
+
+    fn has_certificate(&self, at: usize) -> bool {
+        self.stages[at].told.iter().any(|event| matches!(event, Event::Certified(_)))
+    }
+}
+
+/// Whether the living members get a certificate within ten seconds; `None` if none of them had the block. The
+/// cut comes `moment` delays after the first execution. The member at `distance` after the proposer dies.
+fn becomes_final<P: CommitteeProtocol>(ends: bool, moment: u64, distance: usize) -> Option<bool> {
+    let mut members = Members::<P>::new(ends);
+    let proposer = members.propose();
+    let (absent, dead) = ((proposer + 1) % MEMBERS, (proposer + distance) % MEMBERS);
+    let is_executed = (0..2_000 / DELAY_MS).any(|_| {
+        members.exchange(Some(absent));
+        members.executed != [0; MEMBERS]
+    });
+    assert!(is_executed, "{}: three of four members decide", P::NAME);
+    (0..moment).for_each(|_| members.exchange(Some(absent)));
+    let living = || (0..MEMBERS).filter(|at| *at != dead);
+    living().find(|at| members.executed[*at] > 0)?;
+    members.cut_power();
+    Some((0..10_000 / DELAY_MS).any(|_| {
+        members.exchange(Some(dead));
+        living().all(|at| members.has_certificate(at))
+    }))
+}
+
+/// The cases in which the block never becomes final.
+fn stuck<P: CommitteeProtocol>(ends: bool) -> Vec<String> {
+    let cases = (0..=2).flat_map(|moment| [0, 2, 3].map(|distance| (moment, distance)));
+    let tried = cases.filter_map(|case| Some((case, becomes_final::<P>(ends, case.0, case.1)?)));
+    let tried: Vec<_> = tried.collect();
+    assert!(tried.len() >= 3, "{}: too few cuts come after the block: {tried:?}", P::NAME);
+    let stuck = tried.into_iter().filter(|(_, is_final)| !is_final);
+    stuck
+        .map(|((moment, dead), _)| format!("{}: cut after {moment} delays, proposer + {dead} dead", P::NAME))
+        .collect()
+}
+
+#[test]
+fn a6_the_last_block_becomes_final_on_an_idle_chain_and_at_the_end_of_an_epoch() {
+    let all =
+        [stuck::<Pbft>, stuck::<Bpcon>, stuck::<Paxos>, stuck::<Zab>, stuck::<FastPaxos>, stuck::<EPaxos>];
+    for ends in [false, true] {
+        let stuck: Vec<String> = all.iter().flat_map(|stuck| stuck(ends)).collect();
+        assert_eq!(stuck, Vec::<String>::new(), "the block ends the epoch: {ends}");
+    }
+}
+
+#[test]
+fn pbft_24_without_its_timer_the_block_never_becomes_final() {
+    for ends in [false, true] {
+        assert_eq!(mutant::with("pbft-24-content", || becomes_final::<Pbft>(ends, 1, 0)), Some(false));
+        assert_eq!(mutant::with("pbft-24-content", || becomes_final::<Bpcon>(ends, 1, 0)), Some(false));
+    }
+}
