@@ -176,6 +176,8 @@ fn after_a_switch_commands_name_the_present_ordering_and_not_that_of_the_genesis
     net.json(&["testnet", "join"]);
     let twice = refusal(&net, &["validator", "order", "pbft", "--add", "node2"], 2);
     assert_eq!(twice["message"], "node2 is a member already");
+    let unknown = refusal(&net, &["validator", "order", "pbft", "--add", "paris"], 2);
+    assert_eq!(unknown["hint"], "give the public key for its votes as --add NAME=KEY");
     let told = net.json(&["validator", "order", "PBFT", "--add", "node3"]);
     assert_eq!((&told["ordering"], &told["quorum"]), (&json!("pbft"), &json!(3)), "{told}");
     net.until_fact(3, "votes", "true");

@@ -72,7 +72,7 @@ impl CarryOptions {
             return Err(Failure::new(
                 Exit::Refused,
                 "too_few_approvals",
-                format!("{approvals} members have approved the change, but {needed} are needed"),
+                format!("the change has {approvals} of the {needed} approvals that it needs"),
             )
             .hint(
                 "sign for more members with --member FOLDER, or write the change for others to sign with --out FILE",

@@ -192,18 +192,18 @@ pub(super) fn folder_of_node(context: &Context, name: &str) -> Outcome<PathBuf> 
     if folder.is_dir() {
         return Ok(folder);
     }
-    Err(Failure::usage("no_folder", format!("there is no node {name:?} in the local network"))
-        .hint("give the node's folder with --folder, or its key with --key"))
+    Err(Failure::usage("no_folder", format!("there is no node {name:?} in the local network")))
 }
 
-/// The public key for the votes of the local network's node with this name.
-pub(super) fn key_of_node(context: &Context, name: &str) -> Outcome<PublicKey> {
-    let folder = folder_of_node(context, name)?;
+/// The public key for the votes of the local network's node with this name. `otherwise` says how the command takes a key
+/// instead.
+pub(super) fn key_of_node(context: &Context, name: &str, otherwise: &str) -> Outcome<PublicKey> {
+    let hint = format!("give the public key for its votes {otherwise}");
+    let folder = folder_of_node(context, name).map_err(|failure| failure.hint(&hint))?;
     let key = identity::open_validator(&folder, true, None)
         .map_err(|error| Failure::failed("validator_key", error.to_string()))?;
     key.map(|key| key.public()).ok_or_else(|| {
-        Failure::failed("no_validator_key", format!("{} has no validator.key", folder.display()))
-            .hint("give the public key for its votes with --key")
+        Failure::failed("no_validator_key", format!("{} has no validator.key", folder.display())).hint(hint)
     })
 }
 

@@ -140,7 +140,7 @@ impl Add {
         let standing = Standing::ask(context)?;
         let key = match self.key {
             Some(key) => key,
-            None => change::key_of_node(context, &self.name)?,
+            None => change::key_of_node(context, &self.name, "with --key")?,
         };
         let name = change::full_name(&self.name);
         let mut members = standing.record.members.clone();
@@ -172,7 +172,8 @@ impl Rejoin {
         let member = &mut members[at];
         let folder = match self.folder {
             Some(folder) => folder,
-            None => change::folder_of_node(context, &member.name)?,
+            None => change::folder_of_node(context, &member.name)
+                .map_err(|failure| failure.hint("give the node's folder with --folder"))?,
         };
         if is_lying(&folder) {
             let message = format!("{} still lies to the others, so it cannot rejoin", member.name);

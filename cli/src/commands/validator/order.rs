@@ -70,7 +70,7 @@ impl Order {
 fn joining(context: &Context, text: &str) -> Outcome<Member> {
     let (name, key) = match text.split_once('=') {
         Some((name, key)) => (name, parse_key(key).map_err(|problem| Failure::usage("key", problem))?),
-        None => (text, change::key_of_node(context, text)?),
+        None => (text, change::key_of_node(context, text, "as --add NAME=KEY")?),
     };
     Ok(Member::new(change::full_name(name), key))
 }

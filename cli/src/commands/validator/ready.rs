@@ -156,8 +156,9 @@ impl Next<'_> {
         let ready = members - absent.len();
         Ok((ready < quorum).then(|| {
             format!(
-                "under {} {quorum} of {members} members must vote, and {ready} are ready: {}",
+                "under {} {quorum} of {members} members must vote, and {ready} {} ready: {}",
                 self.change.ordering,
+                if ready == 1 { "is" } else { "are" },
                 absent.join("; ")
             )
         }))
