@@ -115,13 +115,14 @@ impl<C: Chain> World<C> {
     /// After a start: checks that the member still remembers all its promises (A10), and still has all
     /// attested blocks (A5).
     pub(super) fn check_kept(&mut self, at: usize) {
-        let process = &self.processes[at];
+        let process = &mut self.processes[at];
         let Some(replica) = process.replica.as_ref().filter(|_| process.is_honest()) else { return };
         if process.signer.is_none() {
             return;
         }
-        if let Some(lost) = lost_promise(replica.protocol(), &process.node, &process.sent, &process.attested)
-        {
+        let lost = lost_promise(replica.protocol(), &process.node, &process.sent, &process.attested);
+        replica.protocol().note_restored(&mut process.sent);
+        if let Some(lost) = lost {
             self.violate("A10", || format!("process {at} forgot {lost}"));
         }
     }

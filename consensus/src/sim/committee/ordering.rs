@@ -57,6 +57,9 @@ pub trait Ordering: CommitteeProtocol + 'static {
     }
     /// A promise that this machine no longer remembers (A10).
     fn lost_promise(&self, sent: &Self::Sent) -> Option<String>;
+    /// After a start: counts promises as sent that are in the journal, but had not left before the power cut.
+    /// Only orderings that repeat votes of earlier ballots need this.
+    fn note_restored(&self, _sent: &mut Self::Sent) {}
     /// Whether the evidence is valid.
     fn is_proof(evidence: &Evidence, committee: &Committee) -> bool;
     /// The kind of a message, for counting.

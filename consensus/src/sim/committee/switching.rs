@@ -176,6 +176,12 @@ impl Ordering for Agreement {
         }
     }
 
+    fn note_restored(&self, sent: &mut Sent) {
+        if let Self::FastPaxos(machine) = self {
+            machine.note_restored(&mut sent.fast_paxos);
+        }
+    }
+
     fn is_proof(evidence: &Evidence, committee: &Committee) -> bool {
         agreement::proves(evidence, committee).is_some()
     }

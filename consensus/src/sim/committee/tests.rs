@@ -180,6 +180,14 @@ fn a1_to_a15_hold_while_the_ordering_is_switched() {
     }
 }
 
+/// Under Fast Paxos a vote is durable, but has not left when the power is cut. After the start the member promises a
+/// higher ballot, and then repeats that vote. This breaks no promise, because its answer to the ballot reports the vote.
+#[test]
+fn a10_a_vote_from_before_a_power_cut_may_leave_after_a_higher_promise() {
+    let report = run(&Options::of(Subject::Switching, 2_014_616));
+    assert_eq!(report.violation, None, "{}", report.command);
+}
+
 #[cfg(feature = "mutants")]
 #[test]
 fn the_mutants_of_the_boundary_die() {

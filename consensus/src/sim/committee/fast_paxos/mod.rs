@@ -56,6 +56,10 @@ impl Ordering for FastPaxos {
         None
     }
 
+    fn note_restored(&self, sent: &mut Sent) {
+        sent.voted.extend(self.promises().voted);
+    }
+
     fn is_proof(evidence: &Evidence, committee: &Committee) -> bool {
         evidence.is_double_attestation(committee)
     }
