@@ -85,7 +85,7 @@ fn nobody_mines_where_a_committee_orders() {
     assert_eq!(config.check_with(&genesis).map_err(|error| error.to_string()), Ok(()));
     config.mining = MiningConfig { enabled: true, threads: 1, reward_to: Some(Address::repeat_byte(1)) };
     let refused = config.check_with(&genesis).expect_err("refused").to_string();
-    assert!(refused.contains("mining.enabled") && refused.contains("pbft"), "{refused}");
+    assert!(refused.contains("mining.enabled") && refused.contains("a committee"), "{refused}");
     config.mining.enabled = false;
     config.getwork.enabled = true;
     assert!(config.check_with(&genesis).expect_err("refused").to_string().contains("getwork.enabled"));
