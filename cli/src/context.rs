@@ -4,7 +4,7 @@ use std::io::{BufRead, IsTerminal, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use synod_node::rpc::types::StatusView;
+use synod_api::types::StatusView;
 use synod_types::{B256, Genesis};
 
 use crate::client::locate::{Located, endpoints, locate, locate_all};

@@ -6,6 +6,7 @@ mod client;
 mod commands;
 mod context;
 mod contract;
+mod duration;
 mod failure;
 mod genesis;
 mod home;

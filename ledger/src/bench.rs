@@ -30,7 +30,7 @@ use crate::log::blocks::{BlockLog, BlockLogError, OpenedBlocks};
 use crate::log::{LogOptions, Salt};
 use crate::testing::{genesis, key, transfer, unsigned};
 use crate::trie::{Change, Leaf, Trie};
-use crate::verify::Door;
+use crate::verify::AlreadyVerified;
 use crate::{Ledger, LoggedHistory, Options};
 
 /// The speed of checking signatures in batches.
@@ -136,7 +136,7 @@ pub fn root(keys: u64, updates: u64, rounds: u32) -> RootFigures {
     RootFigures {
         keys,
         updates,
-        median_ms: milliseconds(times[times.len() / 2]),
+        median_ms: median_ms(&times),
         fastest_ms: milliseconds(times[0]),
         build_ms,
         memory_bytes: trie.memory_bytes(),
@@ -235,8 +235,8 @@ pub fn apply(folder: &Path, load: ApplyLoad) -> Result<ApplyFigures, BenchError>
         transfers: load.transfers,
         synced: load.sync,
         blocks_per_second: wholes.len() as f64 / total.as_secs_f64(),
-        append_ms: milliseconds(middle(&mut appends)),
-        commit_ms: milliseconds(middle(&mut commits)),
+        append_ms: median_ms(&appends),
+        commit_ms: median_ms(&commits),
         slowest_ms: milliseconds(wholes.iter().copied().max().unwrap_or_default()),
         restart_ms,
         restart_from: report.replayed_from.0,
@@ -342,7 +342,7 @@ impl Crowd {
 /// Acts as a pool that has checked every transaction.
 struct Vouching(B256);
 
-impl Door for Vouching {
+impl AlreadyVerified for Vouching {
     fn verified(&self, transaction: &Transaction) -> Option<VerifiedTransaction> {
         Some(transaction.clone().accepted_before(self.0))
     }
@@ -415,9 +415,8 @@ fn failed(error: impl std::fmt::Display) -> BenchError {
     BenchError::Ledger(error.to_string())
 }
 
-fn middle(times: &mut [Duration]) -> Duration {
-    times.sort_unstable();
-    times.get(times.len() / 2).copied().unwrap_or_default()
+fn median_ms(times: &[Duration]) -> f64 {
+    milliseconds(synod_types::median(times).unwrap_or_default())
 }
 
 fn milliseconds(time: Duration) -> f64 {

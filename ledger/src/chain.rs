@@ -39,7 +39,7 @@ use crate::recent::{Executed, Recent, included};
 use crate::state::{State, StateRead, View, leaves};
 use crate::store::{SledPages, StoreError};
 use crate::trie::{Change, Trie};
-use crate::verify::{Door, verify};
+use crate::verify::{AlreadyVerified, verify};
 
 /// The ledger over a block log.
 pub struct Ledger<H> {
@@ -182,14 +182,14 @@ impl<H: BlockHistory> Ledger<H> {
         fees::base_fee_at(&self.rules, time, &self.state.view().system())
     }
 
-    /// Checks transactions' forms and signatures. Those that `door` does not remember are checked in one
+    /// Checks transactions' forms and signatures. Those that `remembered` does not remember are checked in one
     /// batch.
     pub fn verify(
         &mut self,
         transactions: &[Transaction],
-        door: &dyn Door,
+        remembered: &dyn AlreadyVerified,
     ) -> Vec<Result<VerifiedTransaction, TransactionError>> {
-        verify(transactions, &self.rules, door, &mut self.randomness)
+        verify(transactions, &self.rules, remembered, &mut self.randomness)
     }
 
     /// Builds a block from `proposal` on the head, with the target `bits` (0 under a committee). The ledger
@@ -216,13 +216,18 @@ impl<H: BlockHistory> Ledger<H> {
     ///
     /// # Errors
     /// [`AppendError`]. After [`AppendError::Refused`] the ledger is unchanged.
-    pub fn append(&mut self, block: &Block, door: &dyn Door) -> Result<Arc<Executed>, AppendError<H::Error>> {
+    pub fn append(
+        &mut self,
+        block: &Block,
+        remembered: &dyn AlreadyVerified,
+    ) -> Result<Arc<Executed>, AppendError<H::Error>> {
         let head = self.head().hash;
         if block.header.parent != head {
             let parent = block.header.parent;
             return Err(Refused::NotOnHead { parent, head }.into());
         }
-        let (body, attempt) = beside(is_large(block), || block.check_body(), || self.attempt(block, door));
+        let (body, attempt) =
+            beside(is_large(block), || block.check_body(), || self.attempt(block, remembered));
         // The body's verdict comes first. If the body is wrong, its execution says nothing about the header
         // (POW-6).
         let verdict = body.map_err(Refused::Body);
@@ -355,8 +360,8 @@ impl<H: BlockHistory> Ledger<H> {
         execute(&mut self.vm, &self.rules, &head.view, &parent, proposal)
     }
 
-    fn proposal_of(&mut self, block: &Block, door: &dyn Door) -> Result<Proposal, Refused> {
-        let verdicts = self.verify(&block.transactions, door).into_iter().enumerate();
+    fn proposal_of(&mut self, block: &Block, remembered: &dyn AlreadyVerified) -> Result<Proposal, Refused> {
+        let verdicts = self.verify(&block.transactions, remembered).into_iter().enumerate();
         let transactions: Result<Vec<_>, _> = verdicts
             .map(|(index, verdict)| verdict.map_err(|error| Refused::Transaction { index, error }))
             .collect();
@@ -370,8 +375,8 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// Executes a block on the head, updates the tree to the state after it, and compares the result with the
     /// block.
-    fn attempt(&mut self, block: &Block, door: &dyn Door) -> Result<Attempt, Refused> {
-        let proposal = self.proposal_of(block, door)?;
+    fn attempt(&mut self, block: &Block, remembered: &dyn AlreadyVerified) -> Result<Attempt, Refused> {
+        let proposal = self.proposal_of(block, remembered)?;
         let outcome = self.execute(proposal);
         if let Some((transaction, reason)) = outcome.left_out.first() {
             return Err(Refused::LeftOut { id: transaction.id(), reason: Box::new(reason.clone()) });

@@ -16,13 +16,16 @@ use synod_types::{B256, Transaction, VerifiedTransaction};
 use crate::execution::Rules;
 
 /// Remembers checked transactions.
-pub trait Door {
+pub trait AlreadyVerified {
     /// The checked form of exactly this transaction, including its signature, if it is remembered.
     fn verified(&self, transaction: &Transaction) -> Option<VerifiedTransaction>;
 }
 
+#[deprecated(since = "0.3.0", note = "use `AlreadyVerified`")]
+pub use self::AlreadyVerified as Door;
+
 /// Remembers nothing.
-impl Door for () {
+impl AlreadyVerified for () {
     fn verified(&self, _: &Transaction) -> Option<VerifiedTransaction> {
         None
     }
@@ -66,7 +69,7 @@ impl VerifiedCache {
     }
 }
 
-impl Door for VerifiedCache {
+impl AlreadyVerified for VerifiedCache {
     fn verified(&self, transaction: &Transaction) -> Option<VerifiedTransaction> {
         self.known.get(&digest(transaction)).cloned()
     }
@@ -76,14 +79,14 @@ fn digest(transaction: &Transaction) -> B256 {
     sha256(&[b"synod/verified/v1", &transaction.to_bytes()])
 }
 
-/// The verdict on each transaction, in order. Those that `door` does not remember are checked in one batch.
+/// The verdict on each transaction, in order. Those that `remembered` does not remember are checked in one batch.
 pub fn verify<R: CryptoRng>(
     transactions: &[Transaction],
     rules: &Rules,
-    door: &dyn Door,
+    remembered: &dyn AlreadyVerified,
     randomness: &mut R,
 ) -> Vec<Result<VerifiedTransaction, TransactionError>> {
-    let known: Vec<_> = transactions.iter().map(|transaction| door.verified(transaction)).collect();
+    let known: Vec<_> = transactions.iter().map(|transaction| remembered.verified(transaction)).collect();
     let unknown = transactions.iter().zip(&known).filter(|(_, known)| known.is_none());
     let unknown: Vec<_> = unknown.map(|(transaction, _)| transaction).collect();
     let mut verdicts =

@@ -7,12 +7,13 @@
 //!
 //! A process runs one node, so the switches are shared by the whole process.
 
-use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use synod_files::full_disk;
+use synod_network::disorder;
 use synod_types::Genesis;
 
 use crate::config::Config;
@@ -26,11 +27,6 @@ const PAUSE: Duration = Duration::from_millis(200);
 const LIMIT: usize = 4 * 1024;
 
 static CLOCK_MS: AtomicI64 = AtomicI64::new(0);
-static FULL_DISK: AtomicBool = AtomicBool::new(false);
-static DUPLICATE: AtomicU8 = AtomicU8::new(0);
-static REORDER: AtomicU8 = AtomicU8::new(0);
-/// How many messages were duplicated or reordered since the process started.
-static DISORDERED: AtomicU64 = AtomicU64::new(0);
 
 /// The switches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -68,9 +64,8 @@ pub(crate) fn refresh(folder: &Path) {
         },
     };
     CLOCK_MS.store(switches.clock_ms, Ordering::Relaxed);
-    FULL_DISK.store(switches.full_disk, Ordering::Relaxed);
-    DUPLICATE.store(switches.duplicate, Ordering::Relaxed);
-    REORDER.store(switches.reorder, Ordering::Relaxed);
+    full_disk::set(switches.full_disk);
+    disorder::set(switches.duplicate, switches.reorder);
 }
 
 fn read(folder: &Path) -> Option<Switches> {
@@ -90,30 +85,8 @@ pub(crate) fn clock_ms() -> i64 {
     CLOCK_MS.load(Ordering::Relaxed)
 }
 
-/// Whether files cannot grow.
-pub(crate) fn is_disk_full() -> bool {
-    FULL_DISK.load(Ordering::Relaxed)
-}
-
-/// Fails as the system does when a file has to grow on a full disk.
-pub(crate) fn room_to_grow() -> io::Result<()> {
-    if is_disk_full() { Err(io::Error::from_raw_os_error(libc::ENOSPC)) } else { Ok(()) }
-}
-
-/// How many of 100 short messages to deliver twice, and how many after the next one.
-pub(crate) fn disorder() -> (u8, u8) {
-    (DUPLICATE.load(Ordering::Relaxed), REORDER.load(Ordering::Relaxed))
-}
-
-/// Counts a message that was duplicated or reordered.
-pub(crate) fn count_disordered() {
-    DISORDERED.fetch_add(1, Ordering::Relaxed);
-}
-
-/// How many messages were duplicated or reordered so far.
-pub(crate) fn disordered() -> u64 {
-    DISORDERED.load(Ordering::Relaxed)
-}
+pub(crate) use synod_files::full_disk::is_on as is_disk_full;
+pub(crate) use synod_network::disorder::{count as disordered, rates as disorder};
 
 #[cfg(test)]
 mod tests {

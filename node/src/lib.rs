@@ -11,26 +11,29 @@
 //!   breaks on purpose.
 //! - [`files`]: reads files that users supply. [`password`]: the forms in which a typed password may match.
 //! - [`run`]: a node as a process. [`ports`]: ports for the nodes of a bench or a test.
+//!
+//! The network, the pool, the miner, the RPC's types and the files are crates of their own, below this folder.
 
 pub mod attack;
 pub mod config;
-pub mod diagnosis;
 pub mod driver;
 pub mod faults;
-pub mod files;
 pub mod getwork;
 pub mod home;
 pub mod identity;
-pub mod keyfile;
 pub mod logging;
-pub mod mempool;
-pub mod miner;
-pub mod network;
-pub mod password;
-pub mod ports;
 pub mod rpc;
 pub mod run;
 mod serving;
 #[cfg(test)]
 mod testing;
 pub mod web;
+
+pub use synod_api::diagnosis;
+pub use synod_files::{keyfile, password, read as files};
+pub use synod_miner as miner;
+pub use synod_network as network;
+pub use synod_network::ports;
+pub use synod_pool as mempool;
+
+extern crate synod_consensus_core as synod_consensus;

@@ -36,7 +36,7 @@ pub use self::page::Page;
 use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::stream::{GuardedStream, Outbox};
 use crate::serving::listen::Listener;
-use crate::serving::places::{Place, Places};
+use crate::serving::slots::{Slot, Slots};
 
 /// How long a request's head may take, and how long a connection may be idle between requests.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
@@ -147,8 +147,8 @@ impl WebServer {
                 Some(page) => page.routes(),
                 None => Router::new().route("/", get(page::off)),
             });
-        let places = Places::new("web", connections, connections);
-        let accepting = tokio::spawn(accept(listener, router, places, stopped)).abort_handle();
+        let slots = Slots::new("web", connections, connections);
+        let accepting = tokio::spawn(accept(listener, router, slots, stopped)).abort_handle();
         Ok(Self { address, stop, pages, page, accepting })
     }
 
@@ -210,7 +210,7 @@ async fn ready(State(pages): State<watch::Receiver<Pages>>) -> (StatusCode, Stri
 async fn accept(
     mut listener: Listener,
     router: Router,
-    places: Arc<Places>,
+    slots: Arc<Slots>,
     mut stopped: watch::Receiver<bool>,
 ) {
     let unread = Arc::new(AtomicUsize::new(0));
@@ -219,24 +219,24 @@ async fn accept(
             accepted = listener.accept() => accepted,
             () = stopping(&mut stopped) => return,
         };
-        let Some(place) = places.enter(address).await else { continue };
-        let visitor = visitor(address, place, &unread);
+        let Some(slot) = slots.enter(address).await else { continue };
+        let visitor = visitor(address, slot, &unread);
         tokio::spawn(serve(socket, router.clone(), stopped.clone(), visitor));
     }
 }
 
-fn visitor(address: IpAddr, place: Place, unread: &Arc<AtomicUsize>) -> Arc<Visitor> {
+fn visitor(address: IpAddr, slot: Slot, unread: &Arc<AtomicUsize>) -> Arc<Visitor> {
     let outbox = Arc::new(Outbox::new(Arc::clone(unread), UNREAD, UNREAD_OF_ALL));
-    place.count_unsent(outbox.own());
-    Arc::new(Visitor { address, place: Arc::new(place), outbox })
+    slot.count_unsent(outbox.own());
+    Arc::new(Visitor { address, slot: Arc::new(slot), outbox })
 }
 
 async fn serve(socket: TcpStream, router: Router, mut stopped: watch::Receiver<bool>, visitor: Arc<Visitor>) {
-    let place = &visitor.place;
+    let slot = &visitor.slot;
     let service = hyper::service::service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
         let (router, visitor) = (router.clone(), Arc::clone(&visitor));
         async move {
-            let _under_way = visitor.place.request();
+            let _under_way = visitor.slot.request();
             request.extensions_mut().insert(Arc::clone(&visitor));
             let response = router.oneshot(request.map(axum::body::Body::new)).await;
             Ok::<_, Infallible>(response.unwrap_or_else(|never| match never {}))
@@ -254,8 +254,8 @@ async fn serve(socket: TcpStream, router: Router, mut stopped: watch::Receiver<b
         // It does not matter how a monitor's connection ended.
         _ = &mut connection => return,
         // The connection was idle when it was chosen. A request that arrived since then is still answered.
-        () = place.sent_away() => {
-            if !place.is_busy() {
+        () = slot.sent_away() => {
+            if !slot.is_busy() {
                 return;
             }
         }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use synod_node::rpc::types::{
+use synod_api::client::{AsyncClient, Url};
+use synod_api::types::{
     AccountView, BlockReference, BlockView, CommitteeView, FeesView, ReadIndexView, StatusView, SubmitView,
     TransactionStatusView,
 };
@@ -18,7 +18,7 @@ use crate::error::TestnetError;
 #[derive(Debug, Clone)]
 pub struct Client {
     name: String,
-    http: HttpClient,
+    http: AsyncClient,
 }
 
 impl Client {
@@ -27,11 +27,8 @@ impl Client {
     /// # Errors
     /// When the URL is not valid.
     pub fn new(name: &str, url: &str) -> Result<Self, TestnetError> {
-        let http = HttpClientBuilder::default()
-            .request_timeout(Duration::from_secs(5))
-            .build(url)
-            .map_err(|error| TestnetError::Rpc { node: name.to_owned(), problem: error.to_string() })?;
-        Ok(Self { name: name.to_owned(), http })
+        let url = Url::parse(url).map_err(|problem| TestnetError::Rpc { node: name.to_owned(), problem })?;
+        Ok(Self { name: name.to_owned(), http: AsyncClient::new(url, Duration::from_secs(5)) })
     }
 
     /// The node's name.
@@ -44,13 +41,7 @@ impl Client {
         method: &str,
         parameters: Vec<Value>,
     ) -> Result<T, TestnetError> {
-        use jsonrpsee_core::client::{ClientT, Error};
-        let mut answer = self.http.request(method, parameters.clone()).await;
-        if let Err(Error::Transport(_)) = answer {
-            // The node may have closed the idle connection. Every call may safely be made twice: transactions have
-            // nonces.
-            answer = self.http.request(method, parameters).await;
-        }
+        let answer = self.http.call(method, parameters.into()).await;
         answer.map_err(|error| TestnetError::Rpc { node: self.name.clone(), problem: error.to_string() })
     }
 

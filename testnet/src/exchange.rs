@@ -84,7 +84,6 @@ impl<'a> Exchange<'a> {
         let list: Vec<Exchanged> = paths.iter().map(exchanged).collect();
         let written = self.incoming().join(LIST);
         write_json(&written, &list)?;
-        sync(&written)?;
         rename(&written, &self.root.join(LIST))?;
         sync(self.root)
     }

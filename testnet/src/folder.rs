@@ -412,11 +412,9 @@ pub(crate) fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), Tes
     write_text(path, &text)
 }
 
-/// Writes a temporary file and renames it, so that a reader never sees half a file.
+/// Writes a file whole, so that a reader never sees half of it.
 pub(crate) fn write_text(path: &Path, text: &str) -> Result<(), TestnetError> {
-    let beside = path.with_extension("new");
-    std::fs::write(&beside, text).map_err(|source| file_error(&beside, source))?;
-    std::fs::rename(&beside, path).map_err(|source| file_error(path, source))
+    synod_files::write::replace(path, text.as_bytes()).map_err(|source| file_error(path, source))
 }
 
 /// Removes a file or a folder, if it is there.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use alloy_primitives::{Address, B256, Bytes, U256};
-use synod_node::rpc::types::TransactionStatus;
+use synod_api::types::TransactionStatus;
 use synod_types::{Gas, NativeTransaction, SecretKey, Transaction, TransactionId};
 
 use crate::accounts;

@@ -1,8 +1,7 @@
 //! Runs one node as a process: starts it detached, checks whether it is ready, and sends it signals.
 
 use std::ffi::OsStr;
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -11,14 +10,17 @@ use std::time::{Duration, Instant};
 
 pub use rustix::process::Signal;
 use rustix::process::{Pid, WaitOptions, kill_process, test_kill_process, waitpid};
+use synod_api::client::{self, HttpError, Patience, Url, http};
+use synod_api::types::StatusView;
 use synod_node::home::{GENESIS_FILE, PID_FILE};
-use synod_node::rpc::types::StatusView;
 
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, file_error};
 
 /// How long a node may take to become ready or to stop.
 pub const PATIENCE: Duration = Duration::from_secs(60);
+/// How long a running node may take to answer.
+const ANSWER: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(3);
 
 /// The state of a node's process.
@@ -227,34 +229,17 @@ pub fn is_calm(endpoint: &Endpoint) -> bool {
 
 /// The node's answer to `synod_status`.
 fn status(endpoint: &Endpoint) -> Option<StatusView> {
-    #[derive(serde::Deserialize)]
-    struct Answer {
-        result: StatusView,
-    }
-    let address: SocketAddr = endpoint.rpc.strip_prefix("http://")?.parse().ok()?;
-    let body = r#"{"jsonrpc":"2.0","id":1,"method":"synod_status","params":[]}"#;
-    let head = format!(
-        "POST / HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: {}",
-        body.len()
-    );
-    let response = http(address, &format!("{head}\r\n\r\n{body}")).ok()?;
-    let (_, body) = response.split_once("\r\n\r\n")?;
-    serde_json::from_str::<Answer>(body).ok().map(|answer| answer.result)
+    let call = client::request(1, "synod_status", serde_json::json!([]));
+    let body = http::post(&Url::parse(&endpoint.rpc).ok()?, &call, Patience::of(ANSWER)).ok()?;
+    client::answer(&body).ok()?.ok()
 }
 
-/// A plain HTTP GET to a node on this machine; reads at most 1 MiB.
+/// The whole answer of a node on this machine to an HTTP GET.
 pub fn http_get(address: SocketAddr, path: &str) -> std::io::Result<String> {
-    http(address, &format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n"))
-}
-
-fn http(address: SocketAddr, request: &str) -> std::io::Result<String> {
-    let mut stream = TcpStream::connect_timeout(&address, Duration::from_secs(1))?;
-    stream.set_read_timeout(Some(Duration::from_secs(2)))?;
-    stream.set_write_timeout(Some(Duration::from_secs(2)))?;
-    stream.write_all(request.as_bytes())?;
-    let mut response = String::new();
-    stream.take(1 << 20).read_to_string(&mut response)?;
-    Ok(response)
+    http::get(&Url::at(address, path), Patience::of(ANSWER)).map_err(|error| match error {
+        HttpError::Connect(error) | HttpError::Broken(error) => error,
+        other => std::io::Error::other(other),
+    })
 }
 
 fn slow(endpoint: &Endpoint, what: &'static str) -> TestnetError {

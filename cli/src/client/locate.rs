@@ -3,9 +3,9 @@
 
 use serde::Deserialize;
 
-use super::http::Url;
 use crate::failure::{Failure, Outcome};
 use crate::home::Home;
+use synod_api::client::Url;
 
 /// The node to ask when nothing names one.
 const DEFAULT_URL: &str = "http://127.0.0.1:8545";

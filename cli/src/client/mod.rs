@@ -1,6 +1,5 @@
 //! A client for a node: JSON-RPC calls that return the node's own structs.
 //!
-//! - [`http`]: one request on a socket.
 //! - [`locate`]: which node is asked.
 //! - [`interrupt`]: Ctrl-C, seen in the middle of a call.
 //!
@@ -8,17 +7,16 @@
 //! ([`CallError::Refused`]); nothing was sent ([`CallError::Unreachable`]); or the outcome is unknown
 //! ([`CallError::Silent`]).
 
-pub(crate) mod http;
 pub(crate) mod interrupt;
 pub(crate) mod locate;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use synod_node::rpc::types::{
+use synod_api::client::{self, HttpError, Patience, Url, http};
+use synod_api::types::{
     AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView, CommitteeView,
     ErrorCode, EstimateView, EvidenceView, FeesView, HistoryPage, LogsPage, LogsRequest, PoolView, ProofView,
     ReadIndexView, ReadinessView, Refusal, SolveView, StatusView, SubmitView, TemplateView, TraceView,
@@ -27,7 +25,6 @@ use synod_node::rpc::types::{
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, TransactionId};
 
-use self::http::{HttpError, Url};
 use self::locate::Located;
 use crate::failure::{Exit, Failure, Outcome};
 
@@ -248,34 +245,10 @@ impl Node {
         timeout: Duration,
     ) -> Result<T, CallError> {
         let id = self.next_request.fetch_add(1, Ordering::Relaxed);
-        let request = json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params}).to_string();
-        let answer = http::post(&self.url, request.as_bytes(), timeout, self.interrupted)
+        let patience = Patience::of(timeout).unless(self.interrupted);
+        let body = http::post(&self.url, &client::request(id, method, params), patience)
             .map_err(|error| self.no_answer(error))?;
-        self.read(method, &answer)
-    }
-
-    fn read<T: DeserializeOwned>(&self, method: &str, answer: &[u8]) -> Result<T, CallError> {
-        #[derive(Deserialize)]
-        struct Answer {
-            result: Option<Value>,
-            error: Option<ErrorObject>,
-        }
-        #[derive(Deserialize)]
-        struct ErrorObject {
-            code: i32,
-            message: String,
-            data: Option<Value>,
-        }
-        let answer: Answer = serde_json::from_slice(answer).map_err(|error| self.garbled(method, &error))?;
-        if let Some(error) = answer.error {
-            return Err(CallError::Refused(Refusal::from_error(
-                error.code,
-                &error.message,
-                error.data.as_ref(),
-            )));
-        }
-        serde_json::from_value(answer.result.unwrap_or(Value::Null))
-            .map_err(|error| self.garbled(method, &error))
+        client::answer(&body).map_err(|error| self.garbled(method, &error))?.map_err(CallError::Refused)
     }
 
     fn no_answer(&self, error: HttpError) -> CallError {

@@ -48,7 +48,7 @@ pub(crate) struct Sim {
     #[arg(long, value_parser = parse_range)]
     seeds: Option<(u64, u64)>,
     /// Stop after this time: 90s, 30m, 2h; the time of earlier runs in the report counts
-    #[arg(long = "for", value_parser = parse_duration, requires = "seeds", value_name = "TIME")]
+    #[arg(long = "for", value_parser = crate::duration::any, requires = "seeds", value_name = "TIME")]
     duration: Option<Duration>,
     /// Number of threads
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=256))]
@@ -378,10 +378,7 @@ impl fmt::Display for Costs {
 
 fn write_report(path: &Path, saved: &Saved) -> Outcome<()> {
     let text = serde_json::to_string_pretty(saved).expect("reports serialize");
-    let beside = path.with_extension("new");
-    std::fs::write(&beside, text)
-        .and_then(|()| std::fs::rename(&beside, path))
-        .map_err(|error| Failure::file(path, &error))
+    synod_files::write::replace(path, text.as_bytes()).map_err(|error| Failure::file(path, &error))
 }
 
 fn violated(count: usize, first: &str) -> Failure {
@@ -507,28 +504,13 @@ fn parse_range(text: &str) -> Result<(u64, u64), String> {
     if range.0 < range.1 { Ok(range) } else { Err("the range is empty".to_owned()) }
 }
 
-/// Reads a time such as 90s, 30m or 2h.
-fn parse_duration(text: &str) -> Result<Duration, String> {
-    let wrong = || "write a time such as 90s, 30m or 2h".to_owned();
-    let unit = match text.chars().last() {
-        Some('s') => 1,
-        Some('m') => 60,
-        Some('h') => 3600,
-        _ => return Err(wrong()),
-    };
-    let number: u64 = text[..text.len() - 1].parse().map_err(|_| wrong())?;
-    number.checked_mul(unit).map(Duration::from_secs).ok_or_else(wrong)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn ranges_and_times_are_read() {
+    fn ranges_are_read() {
         assert_eq!(parse_range("0..10"), Ok((0, 10)));
         assert!(parse_range("10..0").is_err() && parse_range("10").is_err());
-        assert_eq!(parse_duration("30m"), Ok(Duration::from_secs(1800)));
-        assert!(parse_duration("30").is_err() && parse_duration("m").is_err());
     }
 }

@@ -12,13 +12,14 @@ use std::path::PathBuf;
 use alloy_json_abi::JsonAbi;
 use alloy_primitives::Address;
 use serde::{Deserialize, Serialize};
+use synod_files::write::{Existing, write_private};
 use synod_types::address::{format_address, parse_address};
 
 use super::argument::Addresses;
 use super::reason::Reason;
 use super::show::Titles;
 use crate::failure::{Failure, Outcome};
-use crate::home::{Existing, Home, private_folder, write_private};
+use crate::home::{Home, private_folder};
 use crate::suggest;
 use crate::wallet::names::{Name, Names};
 use crate::wallet::network::Network;

@@ -12,7 +12,7 @@ use crate::suggest;
 
 /// A decoded log.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Told {
+pub(crate) struct DecodedEvent {
     /// The event's name.
     pub(crate) name: String,
     /// `Transfer(from: alice, to: bob, value: 5)`
@@ -27,7 +27,7 @@ pub(crate) fn tell<'a>(
     data: &[u8],
     interfaces: impl IntoIterator<Item = &'a JsonAbi>,
     titles: &dyn Titles,
-) -> Option<Told> {
+) -> Option<DecodedEvent> {
     interfaces.into_iter().flat_map(JsonAbi::events).find_map(|event| read(event, topics, data, titles))
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn selectors(abi: &JsonAbi, name: &str) -> Outcome<Vec<B256>> {
     })
 }
 
-fn read(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Option<Told> {
+fn read(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Option<DecodedEvent> {
     // An anonymous event matches any log of its shape, so a match would be a guess.
     let indexed = event.inputs.iter().filter(|param| param.indexed).count();
     if event.anonymous || topics.first() != Some(&event.selector()) || topics.len() != indexed + 1 {
@@ -75,7 +75,7 @@ fn read(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Opt
     let told = show::named_texts(names(), &values, titles).join(", ");
     let pairs = event.inputs.iter().zip(&values);
     let pairs = pairs.map(|(param, value)| (param.name.as_str(), show::json(value, &param.components)));
-    Some(Told {
+    Some(DecodedEvent {
         name: event.name.clone(),
         text: format!("{}({told})", event.name),
         arguments: show::keyed(pairs.collect()),
@@ -106,7 +106,7 @@ mod tests {
         .unwrap()
     }
 
-    fn tell_one(topics: &[B256], data: &[u8]) -> Option<Told> {
+    fn tell_one(topics: &[B256], data: &[u8]) -> Option<DecodedEvent> {
         tell(topics, data, [&abi()], &Alice)
     }
 

@@ -8,7 +8,7 @@
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
-use synod_node::rpc::types::{ErrorCode, TransactionStatus, TransactionStatusView};
+use synod_api::types::{ErrorCode, TransactionStatus, TransactionStatusView};
 use synod_types::TransactionId;
 
 use super::outbox::{Outbox, Record, Slot};
@@ -218,7 +218,7 @@ impl Delivery<'_> {
     }
 
     /// Handles a refusal after a lost answer: the node may have accepted the earlier attempt.
-    fn after_doubt(&self, record: &Record, refusal: &synod_node::rpc::types::Refusal) -> Outcome<()> {
+    fn after_doubt(&self, record: &Record, refusal: &synod_api::types::Refusal) -> Outcome<()> {
         let known = self.node.transaction(record.id).settle()?;
         if known.status != TransactionStatus::Unknown {
             return Ok(());

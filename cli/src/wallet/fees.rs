@@ -4,7 +4,7 @@
 //! before a block includes the transaction; only the actual fee is charged.
 
 use clap::Args;
-use synod_node::rpc::types::FeesView;
+use synod_api::types::FeesView;
 use synod_types::amount::{format_gwei, parse_amount};
 use synod_types::{Gas, Height, U256};
 

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use synod_files::write::{Existing, write_private};
 use synod_node::files::{self, FileError};
 use synod_node::keyfile::{AccountKey, Freshness, KeyFile, KeyFileError};
 use synod_types::{Address, SecretKey};
@@ -10,7 +11,7 @@ use zeroize::Zeroizing;
 use super::names::Name;
 use super::password::Password;
 use crate::failure::{Failure, Outcome};
-use crate::home::{Existing, private_folder, write_private};
+use crate::home::private_folder;
 
 /// The longest key file that is read; one has some 500 bytes.
 const LENGTH_LIMIT: usize = 16 * 1024;

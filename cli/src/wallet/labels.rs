@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use synod_files::write::{Existing, write_private};
 use synod_node::files::{self, FileError};
 use synod_types::Address;
 use synod_types::address::format_address;
 
 use crate::failure::{Failure, Outcome};
-use crate::home::{Existing, private_folder, write_private};
+use crate::home::private_folder;
 
 /// The longest label, in characters.
 const LENGTH_LIMIT: usize = 80;

@@ -8,11 +8,12 @@
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use synod_node::rpc::types::StatusView;
+use synod_api::types::StatusView;
+use synod_files::write::{Existing, write_private};
 use synod_types::B256;
 
 use crate::failure::{Exit, Failure, Outcome};
-use crate::home::{Existing, private_folder, write_private};
+use crate::home::private_folder;
 
 /// A network, as a signature binds it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

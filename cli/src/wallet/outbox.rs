@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
+use synod_files::write::{Existing, write_private};
 use synod_types::address::format_address;
 use synod_types::transaction::Chain;
 use synod_types::{Address, Bytes, Transaction, TransactionId, U256};
@@ -22,7 +23,7 @@ use synod_types::{Address, Bytes, Transaction, TransactionId, U256};
 use super::draft::Unsigned;
 use super::network::Network;
 use crate::failure::{Failure, Outcome};
-use crate::home::{Existing, private_folder, write_private};
+use crate::home::private_folder;
 
 /// The longest record that is read: the largest transaction in hex, and the other fields.
 const LENGTH_LIMIT: u64 = 300 * 1024;

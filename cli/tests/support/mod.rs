@@ -1,6 +1,6 @@
 //! Shared by the tests of the command: a temporary home for each test, and a fake node that misbehaves on request.
 
-#![allow(dead_code, clippy::unwrap_used, missing_docs, unreachable_pub)]
+#![allow(dead_code, missing_docs, unreachable_pub)]
 
 pub mod browser;
 pub mod majority;

@@ -10,7 +10,7 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use synod_node::rpc::types::{
+use synod_api::types::{
     AccountView, BlockSummary, FeesView, HistoryPage, MempoolSummary, PoolView, ReceiptView, SolveOutcome,
     SolveView, StatusView, SubmitOutcome, SubmitView, TemplateView, TransactionStatus, TransactionStatusView,
     TransactionView,

@@ -1,11 +1,10 @@
-//! A WebSocket client without a library, and a subscriber that uses it.
+//! A WebSocket that speaks JSON, and a subscriber that uses it.
 
-use std::io::{self, Read, Write};
-use std::net::TcpStream;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use synod_api::client::{HttpError, Patience, Url, WebSocket};
 
 /// The most unread messages.
 const WAITING: usize = 1 << 16;
@@ -57,65 +56,28 @@ impl Subscriber {
     }
 }
 
-/// The few parts of RFC 6455 that a subscriber needs.
-pub struct Socket(TcpStream);
+pub struct Socket(WebSocket);
 
 impl Socket {
     fn open(url: &str) -> Self {
-        Self::connect(url, "/", "Host: localhost\r\n").unwrap_or_else(|answer| panic!("{answer}"))
+        Self(WebSocket::open(&Url::parse(url).unwrap(), Patience::of(PATIENCE)).unwrap())
     }
 
-    /// The WebSocket of a node's page, for a page of `origin`. A refusal is the answer's text.
+    /// The WebSocket of a node's page, for a page of `origin`. A refusal is the answer's status line.
     pub fn of_page(url: &str, host: &str, origin: &str) -> Result<Self, String> {
-        Self::connect(url, "/page/rpc", &format!("Host: {host}\r\nOrigin: {origin}\r\n"))
-    }
-
-    fn connect(url: &str, path: &str, headers: &str) -> Result<Self, String> {
-        let mut socket = Self(TcpStream::connect(url.strip_prefix("http://").unwrap()).unwrap());
-        socket.0.set_read_timeout(Some(PATIENCE)).unwrap();
-        let head = format!(
-            "GET {path} HTTP/1.1\r\n{headers}Connection: Upgrade\r\nUpgrade: websocket\r\n\
-             Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
-        );
-        socket.0.write_all(head.as_bytes()).unwrap();
-        let mut answer = Vec::new();
-        while !answer.ends_with(b"\r\n\r\n") {
-            answer.extend(socket.bytes(1).unwrap());
-        }
-        let answer = String::from_utf8_lossy(&answer).into_owned();
-        if answer.starts_with("HTTP/1.1 101") { Ok(socket) } else { Err(answer) }
-    }
-
-    pub fn say(&mut self, call: &Value) -> io::Result<()> {
-        let call = call.to_string();
-        // A mask of zeros leaves the bytes as they are.
-        self.0.write_all(&[&[0x81, 0x80 | call.len() as u8, 0, 0, 0, 0], call.as_bytes()].concat())
-    }
-
-    /// The next message; pings before it are answered.
-    pub fn message(&mut self) -> io::Result<Value> {
-        loop {
-            let head = self.bytes(2)?;
-            let length = match head[1] {
-                126 => usize::from(u16::from_be_bytes(self.bytes(2)?.try_into().unwrap())),
-                127 => u64::from_be_bytes(self.bytes(8)?.try_into().unwrap()) as usize,
-                short => usize::from(short),
-            };
-            let payload = self.bytes(length)?;
-            match head[0] & 0x0f {
-                1 => return Ok(serde_json::from_slice(&payload).unwrap()),
-                9 => {
-                    let pong = [&[0x8a, 0x80 | payload.len() as u8, 0, 0, 0, 0], &payload[..]].concat();
-                    self.0.write_all(&pong)?;
-                }
-                other => return Err(io::Error::other(format!("a frame of kind {other}"))),
-            }
+        let url = Url::parse(&format!("{url}/page/rpc")).unwrap();
+        let headers = format!("Host: {host}\r\nOrigin: {origin}\r\n");
+        match WebSocket::open_with(&url, &headers, Patience::of(PATIENCE)) {
+            Err(HttpError::Answer(status)) => Err(status),
+            opened => Ok(Self(opened.unwrap())),
         }
     }
 
-    fn bytes(&mut self, count: usize) -> io::Result<Vec<u8>> {
-        let mut bytes = vec![0; count];
-        self.0.read_exact(&mut bytes)?;
-        Ok(bytes)
+    pub fn say(&mut self, call: &Value) -> Result<(), HttpError> {
+        self.0.send(call.to_string().as_bytes())
+    }
+
+    pub fn message(&mut self) -> Result<Value, HttpError> {
+        Ok(serde_json::from_slice(&self.0.message(Patience::of(PATIENCE))?).unwrap())
     }
 }

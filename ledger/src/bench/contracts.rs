@@ -15,7 +15,7 @@ use synod_types::{
 };
 use synod_vm::{Account, Host, Vm, World};
 
-use super::{ApplyLoad, BenchError, Crowd, Vouching, failed, middle, milliseconds, public};
+use super::{ApplyLoad, BenchError, Crowd, Vouching, failed, median_ms, milliseconds, public};
 use crate::disk::Disk;
 use crate::execution::contract::{BlockHost, environment, for_machine};
 use crate::state::DiffBuilder;
@@ -112,7 +112,7 @@ pub fn contracts(folder: &Path, load: &ContractLoad) -> Result<ContractFigures, 
         states.push(appended.saturating_sub(machine + root));
         commits.push(whole - appended);
     }
-    let block = middle(&mut wholes);
+    let block = synod_types::median(&wholes).unwrap_or_default();
     Ok(ContractFigures {
         holders: load.holders,
         transfers: load.transfers,
@@ -120,10 +120,10 @@ pub fn contracts(folder: &Path, load: &ContractLoad) -> Result<ContractFigures, 
         gas,
         block_ms: milliseconds(block),
         transfers_per_second: f64::from(load.transfers) / block.as_secs_f64(),
-        vm_ms: milliseconds(middle(&mut machines)),
-        state_ms: milliseconds(middle(&mut states)),
-        root_ms: milliseconds(middle(&mut roots)),
-        commit_ms: milliseconds(middle(&mut commits)),
+        vm_ms: median_ms(&machines),
+        state_ms: median_ms(&states),
+        root_ms: median_ms(&roots),
+        commit_ms: median_ms(&commits),
     })
 }
 

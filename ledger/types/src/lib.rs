@@ -24,6 +24,7 @@ pub mod genesis;
 pub mod hash;
 pub mod hostile;
 pub mod keys;
+mod median;
 pub mod mutant;
 pub mod number;
 pub mod receipt;
@@ -34,6 +35,8 @@ pub use alloy_primitives::{Address, B256, Bloom, Bytes, U256};
 pub use block::{Block, BlockHash, Commitment, Header, Payload};
 pub use genesis::Genesis;
 pub use keys::{PublicKey, SecretKey};
+#[doc(hidden)]
+pub use median::median;
 pub use number::{Epoch, Gas, Height, Position, Slot, UnixMillis};
 pub use receipt::{Log, Receipt};
 pub use signature::Signature;

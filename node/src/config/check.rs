@@ -6,8 +6,8 @@ use synod_types::Genesis;
 
 use super::{Config, ConfigError};
 use crate::rpc::hosts;
-use crate::serving::listen;
 use crate::{logging, web};
+use synod_network::listen;
 
 /// A node without peer exchange and with fewer outbound peers is easy to eclipse (P2P-11).
 const ENOUGH_PEERS: usize = 3;

@@ -435,7 +435,7 @@ pub(super) fn directly(network: Network) -> Tell {
 mod tests {
     use super::*;
     use crate::mempool::PoolLimits;
-    use crate::mempool::tests::fixture::{Accounts, CHAIN, NOW, Terms, pool, verified};
+    use crate::mempool::fixture::{Accounts, CHAIN, NOW, Terms, pool, verified};
     use synod_types::{Gas, Transaction};
 
     const LATER: UnixMillis = UnixMillis(NOW.0 + GRACE_MS);

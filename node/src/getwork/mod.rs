@@ -9,7 +9,7 @@
 //!   at once for a new tip, within seconds for new transactions.
 //! - Every other method is unknown. Miners that first ask for `getblocktemplate` then use `getwork`.
 //!
-//! From the inside out: [`layout`] has the byte formats, `units` the work that was handed out. `desk` turns
+//! From the inside out: [`layout`] has the byte formats, `units` the work that was handed out. `dispatcher` turns
 //! templates into work, and solutions into blocks. `call` reads and writes the JSON, `credentials`
 //! authenticates, and [`server`] handles connections. All of it uses the same
 //! [`Backend`](crate::rpc::Backend) as the RPC, like any miner that calls `synod_template` and `synod_solve`.
@@ -17,7 +17,7 @@
 mod call;
 mod config;
 mod credentials;
-mod desk;
+mod dispatcher;
 pub mod layout;
 pub mod server;
 mod units;

@@ -26,13 +26,13 @@ use tokio::task::AbortHandle;
 use super::call::{self, Call, Fault};
 use super::config::GetworkConfig;
 use super::credentials::{Credentials, Denied};
-use super::desk::{Desk, Verdict};
+use super::dispatcher::{Dispatcher, Verdict};
 use crate::rpc::Backend;
 use crate::rpc::limits::Rate;
 use crate::rpc::rate::Rates;
 use crate::rpc::types::Refusal;
 use crate::serving::listen::Listener;
-use crate::serving::places::{Place, Places};
+use crate::serving::slots::{Slot, Slots};
 
 /// How many connections one address may have, except loopback.
 const CONNECTIONS_OF_ONE: usize = 64;
@@ -104,7 +104,7 @@ pub struct GetworkServer {
 
 /// The data that all connections share.
 struct House<B> {
-    desk: Desk<B>,
+    dispatcher: Dispatcher<B>,
     credentials: Credentials,
     wrong_passwords: Rates,
     requests: Rates,
@@ -132,18 +132,18 @@ impl GetworkServer {
                                       network");
         }
         let house = Arc::new(House {
-            desk: Desk::new(backend, first_extra_nonce),
+            dispatcher: Dispatcher::new(backend, first_extra_nonce),
             credentials: Credentials::new(config, reward_to),
             wrong_passwords: Rates::new(WRONG_PASSWORDS, WRONG_PASSWORDS_HERE),
             requests: Rates::new(REQUESTS, REQUESTS_HERE),
         });
-        let places = Places::new("getwork", connections, CONNECTIONS_OF_ONE.min(connections.div_ceil(2)));
+        let slots = Slots::new("getwork", connections, CONNECTIONS_OF_ONE.min(connections.div_ceil(2)));
         let figures: Figures = {
-            let (house, places) = (Arc::clone(&house), Arc::clone(&places));
-            Arc::new(move || house.figures(&places))
+            let (house, slots) = (Arc::clone(&house), Arc::clone(&slots));
+            Arc::new(move || house.figures(&slots))
         };
         let (stop, stopped) = watch::channel(false);
-        let accepting = tokio::spawn(accept(listener, house, places, stopped)).abort_handle();
+        let accepting = tokio::spawn(accept(listener, house, slots, stopped)).abort_handle();
         Ok(Self { address, stop, figures, accepting })
     }
 
@@ -172,7 +172,7 @@ impl GetworkServer {
 async fn accept<B: Backend>(
     mut listener: Listener,
     house: Arc<House<B>>,
-    places: Arc<Places>,
+    slots: Arc<Slots>,
     mut stopped: watch::Receiver<bool>,
 ) {
     loop {
@@ -180,8 +180,8 @@ async fn accept<B: Backend>(
             accepted = listener.accept() => accepted,
             () = stopping(&mut stopped) => return,
         };
-        let Some(place) = places.enter(address).await else { continue };
-        tokio::spawn(serve(socket, address, Arc::clone(&house), place, stopped.clone()));
+        let Some(slot) = slots.enter(address).await else { continue };
+        tokio::spawn(serve(socket, address, Arc::clone(&house), slot, stopped.clone()));
     }
 }
 
@@ -189,16 +189,16 @@ async fn serve<B: Backend>(
     socket: TcpStream,
     address: IpAddr,
     house: Arc<House<B>>,
-    place: Place,
+    slot: Slot,
     mut stopped: watch::Receiver<bool>,
 ) {
     // Without this option the socket is slower, but works.
     let _ = socket.set_nodelay(true);
     let service = hyper::service::service_fn(|request| {
-        let (house, place) = (&house, &place);
+        let (house, slot) = (&house, &slot);
         async move {
-            let _under_way = place.request();
-            Ok::<_, Infallible>(house.respond(request, address, place).await)
+            let _under_way = slot.request();
+            Ok::<_, Infallible>(house.respond(request, address, slot).await)
         }
     });
     let connection = hyper::server::conn::http1::Builder::new()
@@ -211,7 +211,7 @@ async fn serve<B: Backend>(
         // It does not matter how a miner's connection ended.
         _ = &mut connection => return,
         // The connection was idle when it was chosen. A request that arrived since then is still answered.
-        () = place.sent_away() => match place.is_busy() {
+        () = slot.sent_away() => match slot.is_busy() {
             true => LAST_ANSWER_TIMEOUT,
             false => return,
         },
@@ -221,7 +221,7 @@ async fn serve<B: Backend>(
     connection.as_mut().graceful_shutdown();
     tokio::select! {
         _ = tokio::time::timeout(last_answer, connection) => {}
-        () = place.sent_away() => {}
+        () = slot.sent_away() => {}
         () = stopping(&mut stopped), if last_answer == LAST_ANSWER_TIMEOUT => {}
     }
 }
@@ -237,9 +237,9 @@ impl<B: Backend> House<B> {
         &self,
         request: Request<Incoming>,
         address: IpAddr,
-        place: &Place,
+        slot: &Slot,
     ) -> Response<Full<Bytes>> {
-        let account = match self.let_in(&request, address, place) {
+        let account = match self.let_in(&request, address, slot) {
             Ok(account) => account,
             Err(answer) => return *answer,
         };
@@ -263,9 +263,11 @@ impl<B: Backend> House<B> {
         };
         let (id, call) = call::read(&body);
         match call {
-            Ok(Call::Work) if is_long_poll => work(&id, self.desk.better_work((address, account)).await),
-            Ok(Call::Work) => work(&id, self.desk.work((address, account)).await),
-            Ok(Call::Solution(Some(solved))) => verdict(&id, self.desk.submit(&solved).await),
+            Ok(Call::Work) if is_long_poll => {
+                work(&id, self.dispatcher.better_work((address, account)).await)
+            }
+            Ok(Call::Work) => work(&id, self.dispatcher.work((address, account)).await),
+            Ok(Call::Solution(Some(solved))) => verdict(&id, self.dispatcher.submit(&solved).await),
             Ok(Call::Solution(None)) => verdict(&id, Ok(Verdict::Wrong("no header"))),
             Ok(Call::Unknown) => not_found(&id, takes_codes),
             Err(fault) => fault_answer(StatusCode::BAD_REQUEST, &id, fault),
@@ -277,17 +279,17 @@ impl<B: Backend> House<B> {
         &self,
         request: &Request<Incoming>,
         address: IpAddr,
-        place: &Place,
+        slot: &Slot,
     ) -> Result<Address, Box<Response<Full<Bytes>>>> {
         let too_fast =
             || Box::new(plain(StatusCode::TOO_MANY_REQUESTS, "too many requests from this address\n"));
-        if !self.requests.take(address) || !(place.is_trusted() || self.wrong_passwords.has(address)) {
+        if !self.requests.take(address) || !(slot.is_trusted() || self.wrong_passwords.has(address)) {
             return Err(too_fast());
         }
         let authorization = request.headers().get(header::AUTHORIZATION).map(HeaderValue::as_bytes);
         match self.credentials.account(authorization) {
             Ok(account) => {
-                place.trust();
+                slot.trust();
                 Ok(account)
             }
             Err(Denied::NoReward) => Err(Box::new(plain(
@@ -305,10 +307,10 @@ impl<B: Backend> House<B> {
         }
     }
 
-    fn figures(&self, places: &Places) -> GetworkFigures {
-        let counts = &self.desk.counts;
+    fn figures(&self, slots: &Slots) -> GetworkFigures {
+        let counts = &self.dispatcher.counts;
         GetworkFigures {
-            connections: places.taken() as u64,
+            connections: slots.taken() as u64,
             units: counts.units.load(Ordering::Relaxed),
             accepted: counts.accepted.load(Ordering::Relaxed),
             stale: counts.stale.load(Ordering::Relaxed),

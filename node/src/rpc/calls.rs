@@ -1,5 +1,5 @@
 //! The checks of each call, over HTTP, in a batch, or over a WebSocket: the rate of its address, room for the answer,
-//! the name of the method, the depth of the parameters, and a free place among the calls in progress.
+//! the name of the method, the depth of the parameters, and a free slot among the calls in progress.
 
 use std::future::poll_fn;
 use std::net::IpAddr;
@@ -10,7 +10,7 @@ use std::task::Poll;
 use jsonrpsee::core::middleware::{Batch, BatchEntry, Notification};
 use jsonrpsee::server::middleware::rpc::RpcServiceT;
 use jsonrpsee::server::{BatchResponseBuilder, MethodResponse};
-use jsonrpsee::types::{ErrorObjectOwned, Request};
+use jsonrpsee::types::Request;
 use tokio::sync::Semaphore;
 
 use super::depth::is_deeper_than;
@@ -40,9 +40,9 @@ pub(super) struct CallLimits {
     pub(super) methods: Vec<&'static str>,
     pub(super) json_depth: usize,
     pub(super) response_bytes: usize,
-    /// Places for calls over WebSocket, where a client may send many at once. Over HTTP a connection has one call at a
+    /// Slots for calls over WebSocket, where a client may send many at once. Over HTTP a connection has one call at a
     /// time.
-    pub(super) places: Semaphore,
+    pub(super) slots: Semaphore,
 }
 
 impl<S> Calls<S> {
@@ -94,8 +94,8 @@ where
             if let Err(refusal) = shared.check(&request, &caller) {
                 return MethodResponse::error(request.id, refusal);
             }
-            let place = if caller.websocket { shared.places.try_acquire().map(Some) } else { Ok(None) };
-            let Ok(_place) = place else {
+            let slot = if caller.websocket { shared.slots.try_acquire().map(Some) } else { Ok(None) };
+            let Ok(_slot) = slot else {
                 let refusal = Refusal::new(ErrorCode::Busy, "the node is answering too many calls");
                 return MethodResponse::error(request.id, refusal.hint("try again shortly"));
             };
@@ -199,11 +199,4 @@ async fn start(calls: &mut [Started<'_>]) {
 /// The refusal for a client that has not read its earlier answers.
 pub(super) fn no_room() -> Refusal {
     Refusal::new(ErrorCode::Busy, "earlier answers were not read yet").hint("read them, then call again")
-}
-
-impl From<Refusal> for ErrorObjectOwned {
-    fn from(refusal: Refusal) -> Self {
-        let data = refusal.to_data();
-        Self::owned(refusal.code.number(), refusal.message, Some(data))
-    }
 }

@@ -26,12 +26,10 @@ mod mining;
 pub mod ordered;
 pub(crate) mod rate;
 mod readers;
-mod refusals;
 mod requests;
 pub mod server;
 pub(crate) mod stream;
 mod subscriptions;
-pub mod types;
 
 #[cfg(test)]
 mod tests;
@@ -40,3 +38,4 @@ pub use arguments::{Form, Parameter};
 pub use backend::{Backend, Boundary, ChangesQuery, Pending, TemplateBase, Tips, Traced, Trial};
 pub use limits::{RpcConfig, RpcLimits};
 pub use server::{RpcServer, ServerError};
+pub use synod_api::types;

@@ -1,20 +1,19 @@
 //! A rate for each address: a bucket of tokens, refilled with time (RPC-1).
 //!
 //! The table is bounded. When it is full, buckets that have filled up again are dropped, since a new one would be the
-//! same. If there are none, new addresses share one bucket.
+//! same. If there are none, new addresses share a bucket: one for strangers, and one for this machine.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Mutex, PoisonError};
 
+use synod_network::bucket::Bucket;
 use tokio::time::Instant;
 
 use super::limits::Rate;
 
 /// How many addresses have a bucket of their own.
 const ADDRESSES: usize = 4096;
-/// A token is this many parts, so that slow refills lose nothing to rounding.
-const PARTS: u64 = 1_000_000;
 
 /// The rates of all addresses.
 #[derive(Debug)]
@@ -22,32 +21,6 @@ pub(crate) struct Rates {
     stranger: Rate,
     loopback: Rate,
     buckets: Mutex<HashMap<IpAddr, Bucket>>,
-}
-
-#[derive(Debug, Clone, Copy)]
-struct Bucket {
-    parts: u64,
-    filled_at: Instant,
-}
-
-impl Bucket {
-    fn full(rate: Rate, now: Instant) -> Self {
-        Self { parts: u64::from(rate.burst) * PARTS, filled_at: now }
-    }
-
-    fn refill(&mut self, rate: Rate, now: Instant) {
-        let micros = u64::try_from(now.duration_since(self.filled_at).as_micros()).unwrap_or(u64::MAX);
-        // One token a second is one part a microsecond.
-        let gained = micros.saturating_mul(u64::from(rate.per_second));
-        self.parts = self.parts.saturating_add(gained).min(u64::from(rate.burst) * PARTS);
-        self.filled_at = now;
-    }
-
-    fn is_full(&self, rate: Rate, now: Instant) -> bool {
-        let mut copy = *self;
-        copy.refill(rate, now);
-        copy.parts == u64::from(rate.burst) * PARTS
-    }
 }
 
 impl Rates {
@@ -63,37 +36,33 @@ impl Rates {
     /// Whether this address has a token; none is taken.
     pub(crate) fn has(&self, address: IpAddr) -> bool {
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
-        let stranger = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
-        let is_full = buckets.len() >= ADDRESSES;
         let key = network(address);
-        let key = if is_full && !buckets.contains_key(&key) { stranger } else { key };
-        let rate = self.rate_of(address);
-        buckets.get_mut(&key).is_none_or(|bucket| {
-            bucket.refill(rate, Instant::now());
-            bucket.parts >= PARTS
-        })
+        let key =
+            if buckets.len() >= ADDRESSES && !buckets.contains_key(&key) { shared(address) } else { key };
+        buckets.get_mut(&key).is_none_or(|bucket| bucket.has(Instant::now().into_std()))
     }
 
     fn take_at(&self, address: IpAddr, now: Instant) -> bool {
-        let rate = self.rate_of(address);
+        let (rate, now) = (self.rate_of(address), now.into_std());
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
         let mut key = network(address);
         if !buckets.contains_key(&key) && buckets.len() >= ADDRESSES {
-            buckets.retain(|address, bucket| !bucket.is_full(self.rate_of(*address), now));
+            buckets.retain(|_, bucket| !bucket.is_full(now));
             if buckets.len() >= ADDRESSES {
-                key = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
+                key = shared(address);
             }
         }
-        let bucket = buckets.entry(key).or_insert_with(|| Bucket::full(rate, now));
-        bucket.refill(rate, now);
-        let has = bucket.parts >= PARTS;
-        bucket.parts -= if has { PARTS } else { 0 };
-        has
+        buckets.entry(key).or_insert_with(|| Bucket::new(rate.burst, rate.per_second, now)).take(now)
     }
 
     fn rate_of(&self, address: IpAddr) -> Rate {
         if address.is_loopback() { self.loopback } else { self.stranger }
     }
+}
+
+/// The bucket of an address that has no room in the table.
+fn shared(address: IpAddr) -> IpAddr {
+    IpAddr::V6(if address.is_loopback() { Ipv6Addr::LOCALHOST } else { Ipv6Addr::UNSPECIFIED })
 }
 
 /// An IPv6 customer has a whole /64, so that is what counts as one address.
@@ -153,6 +122,7 @@ mod tests {
         let beyond = (0..100).filter(|number| rates.take_at(stranger(1 << 20 | number), now)).count();
         assert_eq!(beyond, 3);
         assert!(rates.buckets.lock().unwrap().len() <= ADDRESSES + 1);
+        assert!(rates.take_at("127.0.0.1".parse().unwrap(), now), "strangers use up nothing of this machine");
         let later = now + Duration::from_secs(60);
         assert!(rates.take_at(stranger(1 << 21), later));
         assert_eq!(rates.buckets.lock().unwrap().len(), 1);

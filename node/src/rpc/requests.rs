@@ -25,7 +25,7 @@ pub(super) struct RequestChecks {
     pub(super) rates: Rates,
     /// Bytes of bodies being received.
     bodies: Semaphore,
-    /// Places for refused bodies that are still being read.
+    /// Slots for refused bodies that are still being read.
     drains: Arc<Semaphore>,
 }
 
@@ -67,8 +67,8 @@ impl RequestChecks {
         let receiving = self.receive(&parts.headers, &mut body);
         let received = tokio::time::timeout(self.config.limits.body_timeout, receiving).await;
         match received {
-            Ok(Ok((body, place))) => {
-                Checked::Call(Request::from_parts(parts, HttpBody::new(Full::new(body))), Some(place))
+            Ok(Ok((body, slot))) => {
+                Checked::Call(Request::from_parts(parts, HttpBody::new(Full::new(body))), Some(slot))
             }
             Ok(Err(answer)) => {
                 self.drain(&parts.headers, body);
@@ -94,7 +94,7 @@ impl RequestChecks {
         {
             return;
         }
-        let Ok(place) = Arc::clone(&self.drains).try_acquire_owned() else { return };
+        let Ok(slot) = Arc::clone(&self.drains).try_acquire_owned() else { return };
         tokio::spawn(async move {
             let reading = async {
                 while let Some(Ok(frame)) = body.frame().await {
@@ -106,7 +106,7 @@ impl RequestChecks {
             };
             // The connection closes when the body is dropped, whether all of it came or not.
             let _ = tokio::time::timeout(limit, reading).await;
-            drop(place);
+            drop(slot);
         });
     }
 
@@ -162,7 +162,7 @@ impl RequestChecks {
         if told_length(headers).is_some_and(|told| told > limit as u64) {
             return Err(too_large(limit));
         }
-        let mut place = self.bodies.try_acquire_many(0).map_err(|_| busy())?;
+        let mut slot = self.bodies.try_acquire_many(0).map_err(|_| busy())?;
         let mut received = Vec::new();
         while let Some(frame) = body.frame().await {
             let Ok(frame) = frame else { return Err(malformed("the request's body broke off")) };
@@ -171,13 +171,13 @@ impl RequestChecks {
                 return Err(too_large(limit));
             }
             let more = u32::try_from(data.len()).unwrap_or(u32::MAX);
-            place.merge(self.bodies.try_acquire_many(more).map_err(|_| busy())?);
+            slot.merge(self.bodies.try_acquire_many(more).map_err(|_| busy())?);
             received.extend_from_slice(&data);
         }
         if is_deeper_than(&received, limits.json_depth) {
             return Err(malformed("the request's JSON is nested too deeply"));
         }
-        Ok((received.into(), place))
+        Ok((received.into(), slot))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The server: it accepts connections within its bounds and serves JSON-RPC over each, as HTTP or, after an
 //! upgrade, as a WebSocket.
 //!
-//! jsonrpsee implements the protocol. From the socket inwards, a request passes `places` (bounds on connections, in
+//! jsonrpsee implements the protocol. From the socket inwards, a request passes `slots` (bounds on connections, in
 //! total and per address; idle ones are closed to make room), `stream` (bounds for clients that do not read), hyper
 //! with a time limit for heads, `requests` (hosts, origins, rates, bodies) and `calls` (each call).
 
@@ -36,7 +36,7 @@ use super::requests::{Checked, RequestChecks, is_upgrade};
 use super::stream::{GuardedStream, Outbox};
 use super::{methods, ordered};
 use crate::serving::listen::Listener;
-use crate::serving::places::{Place, Places};
+use crate::serving::slots::{Slot, Slots};
 pub(crate) use page::{PageCalls, Visitor};
 
 /// Why the server does not start.
@@ -61,7 +61,7 @@ pub struct RpcServer {
     address: SocketAddr,
     stop: jsonrpsee::server::ServerHandle,
     accepting: tokio::task::JoinHandle<()>,
-    places: Arc<Places>,
+    slots: Arc<Slots>,
     /// Answers the node's page, for the web port.
     page: PageCalls,
     /// Closed when the last connection ends.
@@ -100,9 +100,9 @@ impl RpcServer {
         let module = register(&config.limits, stop_handle.clone())?;
         let (running, over) = watch::channel(());
         let shared = Arc::new(Shared::new(config, module.into(), stop_handle.clone(), running));
-        let (places, page) = (Arc::clone(&shared.places), PageCalls::new(&shared));
+        let (slots, page) = (Arc::clone(&shared.slots), PageCalls::new(&shared));
         let accepting = tokio::spawn(accept(listener, shared, stop_handle));
-        Ok(Self { address, stop, accepting, places, page, over })
+        Ok(Self { address, stop, accepting, slots, page, over })
     }
 
     /// Where it listens.
@@ -117,13 +117,13 @@ impl RpcServer {
 
     /// How many connections are open, for metrics.
     pub fn connections(&self) -> usize {
-        self.places.taken()
+        self.slots.taken()
     }
 
     /// How many connections have no request in progress.
     #[cfg(test)]
     pub(super) fn idle(&self) -> usize {
-        self.places.idle()
+        self.slots.idle()
     }
 
     /// The task that accepts connections; if it ends, no new client is served.
@@ -159,7 +159,7 @@ struct Shared {
     websocket_calls: Arc<CallLimits>,
     /// Connections that became WebSockets.
     websockets: Arc<Semaphore>,
-    places: Arc<Places>,
+    slots: Arc<Slots>,
     output: Arc<AtomicUsize>,
     stop: StopHandle,
     _running: watch::Sender<()>,
@@ -180,7 +180,7 @@ impl Shared {
             http_calls: calls(limits.response_bytes),
             websocket_calls: calls(limits.message_response_bytes),
             websockets: Arc::new(Semaphore::new(limits.websockets as usize)),
-            places: Places::new("rpc", limits.connections, limits.connections_of_one),
+            slots: Slots::new("rpc", limits.connections, limits.connections_of_one),
             output: Arc::new(AtomicUsize::new(0)),
             requests,
             methods,
@@ -203,7 +203,7 @@ fn call_limits(
         methods,
         json_depth: limits.json_depth,
         response_bytes: response_bytes as usize,
-        places: Semaphore::new(limits.calls),
+        slots: Semaphore::new(limits.calls),
     })
 }
 
@@ -242,7 +242,7 @@ pub(super) fn random_id() -> String {
 /// A connection, upgraded or not.
 struct Connection {
     shared: Arc<Shared>,
-    place: Arc<Place>,
+    slot: Arc<Slot>,
     outbox: Arc<Outbox>,
     address: IpAddr,
 }
@@ -255,26 +255,26 @@ async fn accept(mut listener: Listener, shared: Arc<Shared>, stop: StopHandle) {
             accepted = listener.accept() => accepted,
             () = &mut stopped => return,
         };
-        // If no place is free, the socket is closed at once, so that present clients keep theirs.
-        let Some(place) = shared.places.enter(address).await else { continue };
-        tokio::spawn(serve(socket, address, place, Arc::clone(&shared)));
+        // If no slot is free, the socket is closed at once, so that present clients keep theirs.
+        let Some(slot) = shared.slots.enter(address).await else { continue };
+        tokio::spawn(serve(socket, address, slot, Arc::clone(&shared)));
     }
 }
 
-async fn serve(socket: TcpStream, address: IpAddr, place: Place, shared: Arc<Shared>) {
+async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Shared>) {
     let limits = &shared.limits;
     if socket.set_nodelay(true).is_err() {
         return;
     }
     let outbox = Arc::new(Outbox::new(Arc::clone(&shared.output), limits.output_of_one, limits.output_bytes));
-    place.count_unsent(outbox.own());
+    slot.count_unsent(outbox.own());
     let stream = GuardedStream::new(socket, Arc::clone(&outbox), limits.stall_timeout);
     let connection =
-        Arc::new(Connection { shared: Arc::clone(&shared), place: Arc::new(place), outbox, address });
+        Arc::new(Connection { shared: Arc::clone(&shared), slot: Arc::new(slot), outbox, address });
     let service = hyper::service::service_fn(|request| {
         let connection = Arc::clone(&connection);
         async move {
-            let _under_way = connection.place.request();
+            let _under_way = connection.slot.request();
             Ok::<_, Infallible>(respond(request, &connection).await)
         }
     });
@@ -287,9 +287,9 @@ async fn serve(socket: TcpStream, address: IpAddr, place: Place, shared: Arc<Sha
     tokio::pin!(speaking);
     let ended = tokio::select! {
         ended = &mut speaking => ended,
-        () = connection.place.sent_away() => {
+        () = connection.slot.sent_away() => {
             // The connection was idle when it was chosen. A request that came since is answered first.
-            if !connection.place.is_busy() {
+            if !connection.slot.is_busy() {
                 return;
             }
             speaking.as_mut().graceful_shutdown();
@@ -348,12 +348,12 @@ async fn answer(
     let mut service = builder.build(shared.methods.clone(), shared.stop.clone());
     if let Some(permit) = websocket {
         let closed = service.on_session_closed();
-        // The place and the permit are held until the WebSocket closes, not only until the upgrade.
-        connection.place.keep();
+        // The slot and the permit are held until the WebSocket closes, not only until the upgrade.
+        connection.slot.keep();
         let connection = Arc::clone(connection);
         tokio::spawn(async move {
             closed.await;
-            connection.place.release();
+            connection.slot.release();
             drop((permit, connection));
         });
     }

@@ -4,7 +4,7 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::places::LEAVING;
+use super::slots::LEAVING;
 use crate::network::NetworkLimits;
 
 /// A node can use no more. A higher soft limit would only slow down programs that close all descriptors.

@@ -1,7 +1,7 @@
 //! The shared part of the node's HTTP listeners: RPC, getwork and the web port.
 //!
-//! [`listen`] opens a port, [`places`] decides who may stay connected, and [`descriptors`] how many.
+//! [`listen`] opens a port, [`slots`] decides who may stay connected, and [`descriptors`] how many.
 
 pub(crate) mod descriptors;
 pub(crate) mod listen;
-pub(crate) mod places;
+pub(crate) mod slots;

@@ -21,7 +21,7 @@ use synod_consensus::journal::{Durable, Frame};
 use synod_consensus::random::Random;
 use synod_consensus::sim::Complaint;
 use synod_consensus::sim::committee::application::{Chain, Node, Waiting, Wanted};
-use synod_consensus::sim::committee::ordering::Ordering;
+use synod_consensus::sim::committee::ordering::Simulated;
 use synod_consensus::sim::pow::EPOCH_MS;
 use synod_ledger::BlockHistory as _;
 use synod_ledger::execution::Rules;
@@ -100,7 +100,7 @@ impl Validity for Checks {
     }
 }
 
-impl<P: Ordering> Chain for RealChain<P>
+impl<P: Simulated> Chain for RealChain<P>
 where
     P::Record: Kept,
 {

@@ -12,7 +12,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use alloy_primitives::Address;
-use synod_node::rpc::types::BlockReference;
+use synod_api::types::BlockReference;
 
 use crate::client::Client;
 use crate::error::TestnetError;
@@ -36,7 +36,7 @@ pub(super) struct Read {
 }
 
 /// The time at which a height was reported as final.
-pub(super) type Told = (Instant, u64);
+pub(super) type FinalAt = (Instant, u64);
 
 /// The readers, which end when this is dropped.
 pub(super) struct Readers {
@@ -107,10 +107,10 @@ async fn read(node: usize, client: &Client, payer: Address) -> Result<Read, Test
 
 /// Finds the reads that are not linearizable. `told` has the heights that the load saw acknowledged, and `included`
 /// the height of each of the payer's transfers, by nonce.
-pub(super) fn judge(reads: &[Read], told: &[Told], included: &BTreeMap<u64, u64>) -> Vec<String> {
+pub(super) fn judge(reads: &[Read], told: &[FinalAt], included: &BTreeMap<u64, u64>) -> Vec<String> {
     let mut wrong = Vec::new();
     let ends = reads.iter().map(|read| (read.ended, read.height));
-    let mut told: Vec<Told> = told.iter().copied().chain(ends).collect();
+    let mut told: Vec<FinalAt> = told.iter().copied().chain(ends).collect();
     told.sort_unstable();
     let mut reads = reads.to_vec();
     reads.sort_unstable_by_key(|read| read.begun);

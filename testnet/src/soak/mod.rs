@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_node::rpc::types::BlockReference;
+use synod_api::types::BlockReference;
 use synod_types::Height;
 
 pub use self::committee::{CommitteeReport, leads};

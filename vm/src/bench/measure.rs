@@ -43,6 +43,7 @@ pub fn measure(program: &Program, round: Duration, clock: &dyn Fn() -> Duration)
         assert_eq!(gas, theirs, "{name}: the two disagree");
         (revm, envelope)
     };
+    #[cfg_attr(not(feature = "beside-revm"), allow(unused_mut))]
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         ours.push(time(round, clock, || drop(std::hint::black_box(vm.execute(world, block, transaction)))));
@@ -52,7 +53,7 @@ pub fn measure(program: &Program, round: Duration, clock: &dyn Fn() -> Duration)
             drop(std::hint::black_box(revm.transact(envelope.clone())));
         }));
     }
-    Measured { gas, ours: median(&mut ours).unwrap_or(f64::NAN), theirs: median(&mut theirs) }
+    Measured { gas, ours: seconds(&ours).unwrap_or(f64::NAN), theirs: seconds(&theirs) }
 }
 
 /// The geometric mean of ratios: twice as fast and half as fast cancel out.
@@ -61,22 +62,23 @@ pub fn geometric_mean(ratios: &[f64]) -> Option<f64> {
     (!ratios.is_empty()).then(|| (logarithms / ratios.len() as f64).exp())
 }
 
-/// Seconds for one run, averaged over a round.
-fn time(round: Duration, clock: &dyn Fn() -> Duration, mut run: impl FnMut()) -> f64 {
+/// How long a round took, and how many runs it had.
+fn time(round: Duration, clock: &dyn Fn() -> Duration, mut run: impl FnMut()) -> (Duration, u32) {
     let (begin, mut count) = (clock(), 0u32);
     loop {
         run();
         count += 1;
         let spent = clock().saturating_sub(begin);
         if spent >= round {
-            return spent.as_secs_f64() / f64::from(count);
+            return (spent, count);
         }
     }
 }
 
-fn median(times: &mut [f64]) -> Option<f64> {
-    times.sort_by(f64::total_cmp);
-    times.get(times.len() / 2).copied()
+/// The median of the rounds, in seconds for one run.
+fn seconds(rounds: &[(Duration, u32)]) -> Option<f64> {
+    let picoseconds = rounds.iter().map(|(spent, runs)| spent.as_nanos() * 1_000 / u128::from(*runs));
+    synod_types::median(&picoseconds.collect::<Vec<_>>()).map(|picoseconds| picoseconds as f64 / 1e12)
 }
 
 #[cfg(test)]
@@ -93,9 +95,9 @@ mod tests {
             Duration::from_millis(ticks.get())
         };
         let runs = Cell::new(0);
-        let seconds = time(Duration::from_millis(10), &clock, || runs.set(runs.get() + 1));
+        let round = time(Duration::from_millis(10), &clock, || runs.set(runs.get() + 1));
         assert_eq!(runs.get(), 10);
-        assert!((seconds - 0.001).abs() < 1e-9);
+        assert!((seconds(&[round]).unwrap() - 0.001).abs() < 1e-9);
     }
 
     #[test]

@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
+use synod_api::types::StatusView;
 use synod_ledger::log::bench::Percentiles;
 use synod_node::attack::Attack;
-use synod_node::rpc::types::StatusView;
 use synod_testnet::process;
 use synod_testnet::soak::leads;
 use synod_types::genesis::Ordering;
@@ -46,7 +46,7 @@ pub(crate) struct Attacks {
     #[arg(long, default_value_t = 1_024, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     in_flight: u32,
     /// Seconds for each kind
-    #[arg(long = "for", default_value_t = 10, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    #[arg(long = "for", default_value_t = 10, value_name = "SECONDS", value_parser = crate::duration::seconds::<u64>(1..=3_600))]
     seconds: u64,
     /// Folder for the network's files [default: a temporary one]
     #[arg(long, value_name = "FOLDER")]

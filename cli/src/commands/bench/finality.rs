@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
+use synod_api::types::StatusView;
 use synod_ledger::log::bench::Percentiles;
-use synod_node::rpc::types::StatusView;
 use synod_testnet::accounts::dev_key;
 use synod_types::U256;
 use synod_types::address::address_of;
@@ -141,7 +141,7 @@ struct Member {
 }
 
 impl Member {
-    fn new(url: &crate::client::http::Url) -> Outcome<Self> {
+    fn new(url: &synod_api::client::Url) -> Outcome<Self> {
         Ok(Self { connection: Connection::open(url)?, follower: Follower::start(url)? })
     }
 

@@ -11,22 +11,22 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::types::{BlockReference, SolveOutcome, TemplateView};
 use synod_consensus::pow::Target;
 use synod_ledger::log::bench::Percentiles;
 use synod_node::config::{Config, MiningConfig, P2pConfig, RpcConfig, StorageConfig, SyncConfig, WebConfig};
 use synod_node::driver::Node as RunningNode;
 use synod_node::miner::{Kernel, NONCES, Puzzle, measure};
 use synod_node::ports::unused;
-use synod_node::rpc::types::{BlockReference, SolveOutcome, TemplateView};
 use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
 use synod_types::{Address, B256, U256, UnixMillis};
 
 use super::{Figures, Micros, Scratch};
 use crate::client::Node;
-use crate::client::http::Url;
 use crate::client::locate::Located;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
+use synod_api::client::Url;
 
 /// The account that gets the rewards.
 const MINER: Address = Address::repeat_byte(9);

@@ -31,9 +31,9 @@ use super::load::network::go_on;
 use super::load::step::{Cpu, own_cpu, sleep_until};
 use super::{DiskSync, Figures, Micros, Scratch};
 use crate::choice::committees;
-use crate::client::http::Url;
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
+use synod_api::client::Url;
 
 /// Bytes per payload.
 const PAYLOAD: usize = 512;
@@ -76,7 +76,7 @@ pub(crate) struct OrderingBench {
     #[arg(long, conflicts_with = "in_flight")]
     only_rates: bool,
     /// Seconds to measure each step, after a short warm-up
-    #[arg(long = "for", default_value_t = 30, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..=3_600))]
+    #[arg(long = "for", default_value_t = 30, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=3_600))]
     seconds: u32,
     /// Never sync to disk
     #[arg(long)]

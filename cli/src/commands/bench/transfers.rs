@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
-use synod_node::rpc::types::StatusView;
+use synod_api::types::StatusView;
 use synod_types::genesis::Ordering;
 
 use super::load::connection::Connection;
@@ -39,7 +39,7 @@ pub(crate) struct Transfers {
     #[arg(long, value_delimiter = ',', default_values_t = [5_000, 10_000, 15_000, 20_000], value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     rate: Vec<u32>,
     /// Seconds to measure each step, after a short warm-up
-    #[arg(long = "for", default_value_t = 30, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..=3_600))]
+    #[arg(long = "for", default_value_t = 30, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=3_600))]
     seconds: u32,
     /// Number of accounts that pay
     #[arg(long, default_value_t = 4_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]

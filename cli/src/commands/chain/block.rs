@@ -4,7 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::rpc::types::{BlockReference, BlockTransactions, BlockView};
+use synod_api::types::{BlockReference, BlockTransactions, BlockView};
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Position, U256};

@@ -4,7 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::rpc::types::{BlockReference, CertificateView};
+use synod_api::types::{BlockReference, CertificateView};
 use synod_types::Height;
 
 use super::validators::assumption;

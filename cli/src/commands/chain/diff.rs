@@ -9,7 +9,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::rpc::types::{AccountView, BlockReference, BlockTransactions, BlockView};
+use synod_api::types::{AccountView, BlockReference, BlockTransactions, BlockView};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::{Address, B256, BlockHash, Height};

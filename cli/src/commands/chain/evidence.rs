@@ -4,10 +4,10 @@ use std::fmt;
 
 use clap::Args;
 use serde::{Serialize, Serializer};
+use synod_api::types::{ContradictionView, DivergenceView, EvidenceView};
 use synod_consensus::committee::{Evidence as Statements, SignedStatement};
 use synod_consensus::statement::{Described, describe};
 use synod_consensus::views::evidence::STATEMENT_LIMIT;
-use synod_node::rpc::types::{ContradictionView, DivergenceView, EvidenceView};
 use synod_types::codec;
 
 use crate::client::Settle;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::rpc::types::{CommitteeView, MemberView};
+use synod_api::types::{CommitteeView, MemberView};
 
 use crate::client::Settle;
 use crate::context::Context;

@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::rpc::types::StatusView;
+use synod_api::types::StatusView;
 use synod_types::amount::format_gwei;
 use synod_types::{U256, UnixMillis};
 

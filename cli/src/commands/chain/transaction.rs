@@ -5,7 +5,7 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
-use synod_node::rpc::types::{StatusView, TransactionStatus, TransactionStatusView};
+use synod_api::types::{StatusView, TransactionStatus, TransactionStatusView};
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{TransactionId, U256};

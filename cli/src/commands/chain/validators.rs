@@ -4,7 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::rpc::types::CommitteeView;
+use synod_api::types::CommitteeView;
 use synod_types::address::format_address;
 use synod_types::committee::fault_model;
 use synod_types::genesis::Ordering;

@@ -14,6 +14,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::types::ProofView;
 use synod_consensus::committee::succession::follow_all;
 use synod_consensus::committee::{Certificate, Committee, EpochRecord, Succession};
 use synod_consensus::pow::Target;
@@ -21,7 +22,6 @@ use synod_ledger::prove::AccountProof;
 use synod_ledger::state::Account;
 use synod_ledger::trie::Proof;
 use synod_node::files;
-use synod_node::rpc::types::ProofView;
 use synod_types::address::{format_address, parse_address};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{B256, BlockHash, Bytes, Commitment, Genesis, Header, Height, U256, codec};

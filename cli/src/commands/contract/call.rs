@@ -5,7 +5,7 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use serde_json::Value;
-use synod_node::rpc::types::{CallRequest, CallView};
+use synod_api::types::{CallRequest, CallView};
 use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use alloy_json_abi::JsonAbi;
 use clap::Args;
 use serde::Serialize;
-use synod_node::rpc::types::{LogItem, LogsFilter, LogsRequest};
+use synod_api::types::{LogItem, LogsFilter, LogsRequest};
 use synod_types::{B256, BlockHash, Height};
 
 use super::line::EventLine;

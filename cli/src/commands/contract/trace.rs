@@ -7,7 +7,7 @@ use alloy_json_abi::{Function, JsonAbi};
 use clap::Args;
 use serde::Serialize;
 use serde_json::Value;
-use synod_node::rpc::types::{TraceView, TracedCall};
+use synod_api::types::{TraceView, TracedCall};
 use synod_types::amount::format_syn;
 use synod_types::{Address, TransactionId};
 

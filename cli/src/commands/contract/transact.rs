@@ -3,7 +3,7 @@
 
 use alloy_json_abi::JsonAbi;
 use clap::Args;
-use synod_node::rpc::types::{CallRequest, LogView, ReceiptView, TransactionStatusView};
+use synod_api::types::{CallRequest, LogView, ReceiptView, TransactionStatusView};
 use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
 

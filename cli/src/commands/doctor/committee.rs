@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use synod_node::diagnosis::{self, Answer, CommitteeFacts, Witness};
-use synod_node::rpc::types::{CommitteeView, Concern, EvidenceView, MemberView, StatusView};
+use synod_api::diagnosis::{self, Answer, CommitteeFacts, Witness};
+use synod_api::types::{CommitteeView, Concern, EvidenceView, MemberView, StatusView};
 
 use super::{Healthy, behind_or_not_ready, ill_of, now};
 use crate::client::Settle;

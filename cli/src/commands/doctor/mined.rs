@@ -1,6 +1,6 @@
 //! Examines a network under proof of work: whether blocks arrive, and if not, why nobody finds them.
 
-use synod_node::rpc::types::{MiningView, StatusView};
+use synod_api::types::{MiningView, StatusView};
 use synod_types::U256;
 
 use super::{Healthy, behind_or_not_ready, ill};
@@ -79,7 +79,7 @@ fn slow_miner(mining: &MiningView, stuck: &str) -> Failure {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use synod_node::rpc::types::{BlockSummary, MempoolSummary, SyncView};
+    use synod_api::types::{BlockSummary, MempoolSummary, SyncView};
     use synod_types::{Address, B256, BlockHash, Gas, Height, UnixMillis};
 
     fn status(age: u64) -> StatusView {

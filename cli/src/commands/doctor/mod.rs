@@ -17,8 +17,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::diagnosis::{Answer, Witness, of_network, of_wall_clock};
-use synod_node::rpc::types::{Concern, StatusView};
+use synod_api::diagnosis::{Answer, Witness, of_network, of_wall_clock};
+use synod_api::types::{Concern, StatusView};
 
 use crate::client::locate::endpoints;
 use crate::context::{Answering, Context, has_committee};

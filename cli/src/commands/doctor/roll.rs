@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use synod_node::diagnosis::{Answer, Witness, of_network};
-use synod_node::rpc::types::StatusView;
+use synod_api::diagnosis::{Answer, Witness, of_network};
+use synod_api::types::StatusView;
 
 use super::now;
 use crate::client::locate::{Located, endpoints};

@@ -7,6 +7,7 @@
 
 use std::path::{Path, PathBuf};
 
+use synod_files::write::{Existing, write_private};
 use synod_node::driver::{MemberMemory, begin_member, member_memory};
 use synod_node::home::GENESIS_FILE;
 use synod_node::identity::{self, NODE_KEY_FILE, VALIDATOR_KEY_FILE};
@@ -16,7 +17,7 @@ use zeroize::Zeroizing;
 
 use super::nodes::{CONFIG_FILE, written};
 use crate::failure::{Failure, Outcome};
-use crate::home::{Existing, private_folder, write_private};
+use crate::home::private_folder;
 use crate::wallet::keystore::{random_secret, seal};
 use crate::wallet::password::{Password, PasswordSource};
 

@@ -45,10 +45,10 @@ pub(super) struct NetworkOptions {
     #[arg(long, value_name = "FILE")]
     alloc_file: Option<PathBuf>,
     /// Intended seconds between blocks [default: 30]
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=86_400))]
     spacing: Option<u32>,
     /// Seconds after which the difficulty halves if no block arrives [default: 120 times the spacing]
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..=31_536_000))]
+    #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=31_536_000))]
     half_life: Option<u32>,
     /// Expected hashes for the first block [default: as many as this machine computes in the spacing]
     #[arg(long, value_name = "HASHES", conflicts_with = "bits", value_parser = clap::value_parser!(u64).range(1..))]

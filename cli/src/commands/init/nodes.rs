@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use serde::Serialize;
+use synod_files::write::{Existing, write_public};
 use synod_node::config::{Config, Settings};
 use synod_node::home::GENESIS_FILE;
 use synod_node::network::{Endpoint, PeerAddress};
@@ -13,7 +14,7 @@ use synod_types::{Genesis, PublicKey};
 use super::keys::{KEY_FILES, NodeKeys};
 use crate::commands::settings::SettingsOptions;
 use crate::failure::{Failure, Outcome};
-use crate::home::{Existing, private_folder, write_public};
+use crate::home::private_folder;
 use crate::wallet::names::{Name, NameError};
 use crate::wallet::password::{Password, PasswordSource};
 

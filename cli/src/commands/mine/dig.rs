@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use synod_api::types::{SolveOutcome, TemplateView};
 use synod_consensus::pow::Target;
 use synod_node::miner::{HashRate, Job, JobId, Miner, NONCES, Report, Snapshot, Solution};
-use synod_node::rpc::types::{SolveOutcome, TemplateView};
 use synod_types::address::format_address;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::hash::sha256;

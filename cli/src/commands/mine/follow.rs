@@ -4,8 +4,8 @@
 use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
 
+use synod_api::types::{BlockReference, BlockView, TemplateView};
 use synod_node::miner::Report;
-use synod_node::rpc::types::{BlockReference, BlockView, TemplateView};
 use synod_types::{Address, B256, Height, U256};
 
 use crate::client::{CallError, Node};

@@ -62,7 +62,7 @@ impl Generals {
         let mut told = Vec::new();
         let run = if is_signed { signed::run } else { oral::run };
         let decisions =
-            run(&army, m, &mut Choices::seeded(seed), &mut |message| told.push(Told::new(message)));
+            run(&army, m, &mut Choices::seeded(seed), &mut |message| told.push(PassedOrder::new(message)));
         told.sort_by(|one, other| {
             one.path.len().cmp(&other.path.len()).then_with(|| one.path.cmp(&other.path))
         });
@@ -99,20 +99,20 @@ struct Story {
     seed: u64,
     order: String,
     rounds: u8,
-    messages: Vec<Told>,
+    messages: Vec<PassedOrder>,
     decisions: BTreeMap<u8, String>,
     broken: Option<&'static str>,
 }
 
 /// One message: who passed the order on, the sender last.
 #[derive(Serialize)]
-struct Told {
+struct PassedOrder {
     path: Vec<u8>,
     to: u8,
     order: Option<String>,
 }
 
-impl Told {
+impl PassedOrder {
     fn new(message: Message<'_>) -> Self {
         let path = message.path.iter().map(|general| general.0).collect();
         Self { path, to: message.to.0, order: message.order.map(|order| order.to_string()) }
@@ -130,7 +130,7 @@ impl Story {
     }
 
     /// One general's messages about one path: each order, with the generals who hear it.
-    fn line(&self, messages: &[Told]) -> String {
+    fn line(&self, messages: &[PassedOrder]) -> String {
         let mut receivers: BTreeMap<&str, Vec<u8>> = BTreeMap::new();
         for message in messages {
             receivers.entry(message.order.as_deref().unwrap_or("nothing")).or_default().push(message.to);

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::types::{AccountView, StatusView, TransactionStatus};
 use synod_node::keyfile::AccountKey;
-use synod_node::rpc::types::{AccountView, StatusView, TransactionStatus};
 use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
 use synod_types::address::address_of;
 use synod_types::amount::SYN;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::rpc::types::CallRequest;
+use synod_api::types::CallRequest;
 use synod_testnet::accounts::DEV_ACCOUNTS;
 use synod_types::amount::{SYN, parse_amount};
 use synod_types::{Bytes, U256};

@@ -4,18 +4,18 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::rpc::types::StatusView;
+use synod_api::types::StatusView;
 use synod_testnet::folder::{Endpoint, read_endpoints};
 use synod_testnet::network::{NodeStatus, Testnet};
 
 use super::browser::AddedChain;
 use super::failure;
 use crate::client::Node;
-use crate::client::http::Url;
 use crate::client::locate::Located;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::output::count;
+use synod_api::client::Url;
 
 /// Show the state of every node
 #[derive(Debug, Args)]

@@ -1,6 +1,6 @@
 //! The accounts that every test network funds, as commands pay from them.
 
-use synod_node::rpc::types::AccountView;
+use synod_api::types::AccountView;
 use synod_testnet::accounts::dev_accounts;
 
 use crate::client::Settle;

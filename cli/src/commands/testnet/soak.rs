@@ -32,10 +32,10 @@ pub(crate) struct Soak {
     #[arg(long, default_value_t = 4)]
     payers: u8,
     /// Under a committee: how many seconds one member is paused
-    #[arg(long, default_value_t = 10, value_name = "SECONDS")]
+    #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = crate::duration::seconds::<u64>(0..=u64::MAX))]
     pause: u64,
     /// Under a committee: how many seconds too many members are stopped
-    #[arg(long, default_value_t = 10, value_name = "SECONDS")]
+    #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = crate::duration::seconds::<u64>(0..=u64::MAX))]
     outage: u64,
 }
 

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
+use synod_files::write::{Existing, write_public};
 use synod_node::driver::{CertifiedBalances, certified_balances};
 use synod_testnet::accounts::is_public;
 use synod_types::address::format_address;
@@ -19,7 +20,6 @@ use super::change::folder_of_node;
 use crate::commands::settings::recipient;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::home::{Existing, write_public};
 use crate::output::count;
 use crate::wallet::draft::Wei;
 

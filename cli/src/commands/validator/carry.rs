@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::types::CommitteeView;
 use synod_ledger::execution::committee::CHANGE_GAS;
-use synod_node::rpc::types::CommitteeView;
 use synod_types::committee::{
     COMMITTEE_ADDRESS, CommitteeChange, EpochRecord, FaultModel, Member, SignedChange, fault_model,
 };

@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use synod_api::types::{CommitteeView, MemberView};
 use synod_consensus::epaxos;
 use synod_node::identity::{self, Password};
-use synod_node::rpc::types::{CommitteeView, MemberView};
 use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange, fault_model};
 use synod_types::genesis::Ordering;
 use synod_types::{B256, Epoch, PublicKey, SecretKey};

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use synod_node::rpc::types::{ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView};
+use synod_api::types::{ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView};
 use synod_types::committee::{CommitteeChange, FaultModel, Member, Quorums, fault_model};
 use synod_types::genesis::Ordering;
 use synod_types::{Height, PublicKey};
@@ -203,7 +203,7 @@ impl Next<'_> {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use synod_node::rpc::types::CaughtView;
+    use synod_api::types::CaughtView;
     use synod_types::{Epoch, SecretKey};
 
     use super::*;

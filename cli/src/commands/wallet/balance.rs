@@ -4,7 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::rpc::types::{AccountView, BlockReference};
+use synod_api::types::{AccountView, BlockReference};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::rpc::types::{HistoryItem, HistoryPage, PoolEntry};
+use synod_api::types::{HistoryItem, HistoryPage, PoolEntry};
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 use synod_types::{Address, Height, U256};
@@ -37,7 +37,7 @@ pub(crate) struct History {
 }
 
 #[derive(Debug, Serialize)]
-struct Told {
+struct AccountHistory {
     address: String,
     pending: Vec<PoolEntry>,
     #[serde(flatten)]
@@ -66,7 +66,7 @@ impl History {
         let done = page.items.iter().map(|item| book.done(item));
         let lines = waiting.chain(done).collect::<Outcome<Vec<String>>>()?;
         let address = format_address(&book.of.address);
-        context.output.result(&Told { address, pending, page, lines });
+        context.output.result(&AccountHistory { address, pending, page, lines });
         Ok(())
     }
 }
@@ -131,7 +131,7 @@ impl Book<'_> {
     }
 }
 
-impl fmt::Display for Told {
+impl fmt::Display for AccountHistory {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let base = self.page.base_height;
         if self.lines.is_empty() {

@@ -5,7 +5,7 @@
 //! disk; submit; unlock the account; wait.
 
 use clap::Args;
-use synod_node::rpc::types::AccountView;
+use synod_api::types::AccountView;
 use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
 

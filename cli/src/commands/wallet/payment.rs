@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::types::{TransactionStatus, TransactionStatusView};
 use synod_node::keyfile::AccountKey;
-use synod_node::rpc::types::{TransactionStatus, TransactionStatusView};
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn, parse_amount};
 use synod_types::{TransactionId, U256};
@@ -40,7 +40,7 @@ pub(crate) struct WaitOptions {
     #[arg(long, value_enum, ignore_case = true, default_value_t = Wait::Included)]
     pub(crate) wait: Wait,
     /// Give up with exit code 5 after this many seconds without progress
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = crate::duration::seconds::<u64>(1..=86_400))]
     pub(crate) timeout: u64,
 }
 

@@ -5,7 +5,7 @@
 //! original payment was faster than its cancellation, the command says that it was made.
 
 use clap::Args;
-use synod_node::rpc::types::TransactionStatus;
+use synod_api::types::TransactionStatus;
 use synod_types::address::format_address;
 use synod_types::{Bytes, Gas, Transaction, TransactionId, U256};
 

@@ -1,7 +1,7 @@
 //! `synod wallet send`: makes a payment.
 
 use clap::Args;
-use synod_node::rpc::types::CallRequest;
+use synod_api::types::CallRequest;
 use synod_types::Bytes;
 
 use super::intent::{Intent, SendOptions, Sent};

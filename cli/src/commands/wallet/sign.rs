@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_files::write::{Existing, write_private};
 use synod_types::Bytes;
 use synod_types::address::format_address;
 
@@ -13,7 +14,6 @@ use super::trial::demand_gas_offline;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
-use crate::home::{Existing, write_private};
 use crate::wallet::draft::{self, Draft, Wei};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Names;

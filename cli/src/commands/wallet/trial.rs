@@ -3,7 +3,7 @@
 //! A payment to a plain account uses a fixed amount of gas. A contract runs its code, and may refuse the money.
 
 use alloy_json_abi::JsonAbi;
-use synod_node::rpc::types::{BlockReference, CallRequest, CallView, TransactionStatus};
+use synod_api::types::{BlockReference, CallRequest, CallView, TransactionStatus};
 use synod_types::{Address, Gas, TransactionId};
 use synod_vm::fork::FORK;
 use synod_vm::precompile;

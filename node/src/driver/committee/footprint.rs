@@ -45,7 +45,7 @@ mod tests {
 
     use super::super::payload::payload_of;
     use super::*;
-    use crate::mempool::tests::fixture::{CHAIN, GENESIS, NOW, Terms, address, verified};
+    use crate::mempool::fixture::{CHAIN, GENESIS, NOW, Terms, address, verified};
 
     const FEES: Address = Address::repeat_byte(0xfe);
 

@@ -158,7 +158,7 @@ fn answer(block: &Block, block_hash: BlockHash, place: &Place<'_>) -> Option<Rec
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::mempool::tests::fixture::{Terms, signed};
+    use crate::mempool::fixture::{Terms, signed};
     use synod_types::{Commitment, Gas, Header, Height, Position};
 
     /// A block whose transactions used 21,000, 21,001 and 21,002 gas and emitted no event, one, and two.

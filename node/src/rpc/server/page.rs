@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 use super::{Connection, Shared, answer, call_limits};
 use crate::rpc::calls::CallLimits;
 use crate::rpc::stream::Outbox;
-use crate::serving::places::Place;
+use crate::serving::slots::Slot;
 
 /// The page's methods. None of them changes anything.
 const READING: [&str; 18] = [
@@ -43,8 +43,8 @@ const SUBMIT: &str = "synod_submit";
 pub(crate) struct Visitor {
     /// The visitor's address.
     pub(crate) address: IpAddr,
-    /// Its place among the web port's connections.
-    pub(crate) place: Arc<Place>,
+    /// Its slot among the web port's connections.
+    pub(crate) slot: Arc<Slot>,
     /// Counts the answers that it has not read yet.
     pub(crate) outbox: Arc<Outbox>,
 }
@@ -87,7 +87,7 @@ impl PageCalls {
         }
         let connection = Arc::new(Connection {
             shared,
-            place: Arc::clone(&visitor.place),
+            slot: Arc::clone(&visitor.slot),
             outbox: Arc::clone(&visitor.outbox),
             address: visitor.address,
         });

@@ -77,7 +77,7 @@ async fn rpc_1_reading_refused_bodies_ends_by_bytes_time_and_places() {
     while server.connections() > 0 {
         tokio::task::yield_now().await;
     }
-    // The limit of places: if none is free, the server reads no further and closes the connection at once.
+    // The limit of slots: if none is free, the server reads no further and closes the connection at once.
     let (server, _, address) = serve_limited(|limits| {
         (limits.body_bytes, limits.drains, limits.drain_timeout) = (1000, 1, Duration::from_secs(600));
     })
@@ -169,7 +169,7 @@ async fn r17_bytes_that_are_no_utf_8_and_bodies_that_are_no_json_get_an_answer()
     http.result("synod_status", json!([])).await;
 }
 
-/// Idle connections of a proxy or a leaking service on this machine take every place. Other callers still get answers.
+/// Idle connections of a proxy or a leaking service on this machine take every slot. Other callers still get answers.
 #[tokio::test]
 async fn rpc_1_idle_connections_give_way_to_callers() {
     let (server, _, address) = serve_limited(|limits| limits.connections = 8).await;
@@ -182,7 +182,7 @@ async fn rpc_1_idle_connections_give_way_to_callers() {
     for _ in 0..50 * scale() {
         Http::connect(address).await.result("synod_fees", json!([])).await;
     }
-    assert!(server.connections() <= 8 + crate::serving::places::LEAVING);
+    assert!(server.connections() <= 8 + crate::serving::slots::LEAVING);
     assert!(held[0].rest().await.is_empty(), "the longest idle one was closed");
 }
 

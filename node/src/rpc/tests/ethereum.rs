@@ -8,7 +8,7 @@ use synod_types::{Address, Bytes, Gas, U256};
 use super::client::{Http, Socket, refusal};
 use super::mock::outcome;
 use super::serve;
-use crate::mempool::tests::fixture::CHAIN;
+use crate::mempool::fixture::CHAIN;
 use crate::rpc::types::ErrorCode;
 use crate::rpc::{Parameter, ethereum};
 

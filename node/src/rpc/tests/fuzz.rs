@@ -14,9 +14,9 @@ use synod_types::hostile::Mutator;
 
 use super::client::{Http, Socket, request};
 use super::serve_limited;
-use crate::mempool::tests::fixture::{Terms, signed};
+use crate::mempool::fixture::{Terms, signed};
 use crate::rpc::limits::Rate;
-use crate::testing::apart::{self, Apart};
+use synod_hostile::apart::{self, Apart};
 
 const ATTACKERS: u64 = 4;
 /// Calls that are written before the first answer is read.

@@ -7,7 +7,7 @@ use synod_types::{Address, B256, TransactionId};
 use super::client::{Http, Socket, refusal};
 use super::mock::Mock;
 use super::{serve, serve_limited, serve_with};
-use crate::mempool::tests::fixture::{Terms, signed};
+use crate::mempool::fixture::{Terms, signed};
 use crate::rpc::types::*;
 use crate::rpc::{Parameter, methods};
 

@@ -14,7 +14,7 @@ use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
-use crate::mempool::tests::fixture::{Accounts, CHAIN, GENESIS, NOW, pool};
+use crate::mempool::fixture::{Accounts, CHAIN, GENESIS, NOW, pool};
 use crate::mempool::{AccountState, Insertion, Origin, Pool, PoolLimits};
 use crate::rpc::changes::{BlockTree, steps};
 use crate::rpc::types::*;

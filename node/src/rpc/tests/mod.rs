@@ -9,7 +9,7 @@ mod following;
 mod fuzz;
 mod methods;
 mod mock;
-mod places;
+mod slots;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

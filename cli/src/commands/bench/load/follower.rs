@@ -1,21 +1,18 @@
 //! Records when blocks become final at a node, with a subscription to its settled blocks.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use serde::Deserialize;
+use serde_json::{Value, json};
+use synod_api::client::{self, Patience, Url, WebSocket};
 
-use crate::client::http::Url;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// How often a blocked read checks whether to stop.
-const SLICE: Duration = Duration::from_millis(200);
-/// The longest message (RPC-1: nodes give at most 4 MiB over a WebSocket).
-const MESSAGE_LIMIT: usize = 4 << 20;
+/// How long subscribing may take.
+const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A settled block, as the subscription reports it.
 #[derive(Debug, Clone, Copy)]
@@ -39,17 +36,17 @@ impl Follower {
     /// # Errors
     /// When the node does not answer, or refuses.
     pub(crate) fn start(url: &Url) -> Outcome<Self> {
-        let failed = |error: std::io::Error| {
+        let failed = |error: Box<dyn std::error::Error>| {
             let message = format!("cannot subscribe to the blocks of the node at {url}: {error}");
             Failure::new(Exit::Unreachable, "node_unreachable", message)
         };
         let (settled, stop) = (Arc::new(Mutex::new(Vec::new())), Arc::new(AtomicBool::new(false)));
-        let socket = Socket::open(url, Arc::clone(&stop)).map_err(failed)?;
-        let told = Arc::clone(&settled);
+        let socket = subscribe(url).map_err(failed)?;
+        let (told, stopped) = (Arc::clone(&settled), Arc::clone(&stop));
         let thread = std::thread::Builder::new()
             .name("follower".to_owned())
-            .spawn(move || follow(socket, &told))
-            .map_err(failed)?;
+            .spawn(move || follow(socket, &told, &stopped))
+            .map_err(|error| failed(error.into()))?;
         Ok(Self { settled, stop, thread: Some(thread) })
     }
 
@@ -74,8 +71,16 @@ impl Drop for Follower {
     }
 }
 
+fn subscribe(url: &Url) -> Result<WebSocket, Box<dyn std::error::Error>> {
+    let patience = Patience::of(PATIENCE);
+    let mut socket = WebSocket::open(url, patience)?;
+    socket.send(&client::request(1, "synod_subscribe", json!(["settled"])))?;
+    client::answer::<Value>(&socket.message(patience)?)??;
+    Ok(socket)
+}
+
 /// Records events until the connection ends or the follower is dropped.
-fn follow(mut socket: Socket, settled: &Mutex<Vec<Settled>>) {
+fn follow(mut socket: WebSocket, settled: &Mutex<Vec<Settled>>, stop: &AtomicBool) {
     #[derive(Deserialize)]
     struct Message {
         params: Params,
@@ -92,7 +97,7 @@ fn follow(mut socket: Socket, settled: &Mutex<Vec<Settled>>) {
     struct Block {
         height: u64,
     }
-    while let Ok(message) = socket.message() {
+    while let Ok(message) = socket.message(Patience::of(Duration::MAX).unless(stop)) {
         let at = Instant::now();
         let Ok(Message { params: Params { result: Event { block } } }) = serde_json::from_slice(&message)
         else {
@@ -100,99 +105,5 @@ fn follow(mut socket: Socket, settled: &Mutex<Vec<Settled>>) {
         };
         let mut settled = settled.lock().unwrap_or_else(PoisonError::into_inner);
         settled.push(Settled { height: block.height, at });
-    }
-}
-
-/// A WebSocket, as far as a subscription needs one.
-struct Socket {
-    stream: TcpStream,
-    stop: Arc<AtomicBool>,
-}
-
-impl Socket {
-    fn open(url: &Url, stop: Arc<AtomicBool>) -> std::io::Result<Self> {
-        let stream = url.connect()?;
-        stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(SLICE))?;
-        let mut socket = Self { stream, stop };
-        let head = format!(
-            "GET {} HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
-             Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n",
-            url.path(),
-            url.authority()
-        );
-        socket.stream.write_all(head.as_bytes())?;
-        let mut answer = Vec::new();
-        while !answer.ends_with(b"\r\n\r\n") && answer.len() < 16 * 1024 {
-            let mut byte = [0];
-            socket.fill(&mut byte)?;
-            answer.push(byte[0]);
-        }
-        if !answer.starts_with(b"HTTP/1.1 101") {
-            return Err(std::io::Error::other("it does not support WebSocket"));
-        }
-        let call = br#"{"jsonrpc":"2.0","id":1,"method":"synod_subscribe","params":["settled"]}"#;
-        // A mask of zeros leaves the bytes as they are.
-        let length = 0x80 | u8::try_from(call.len()).expect("a short call");
-        socket.stream.write_all(&[&[0x81, length, 0, 0, 0, 0], &call[..]].concat())?;
-        let answer = socket.message()?;
-        let is_subscribed = String::from_utf8_lossy(&answer).contains("\"result\"");
-        if is_subscribed { Ok(socket) } else { Err(std::io::Error::other("it refuses the subscription")) }
-    }
-
-    /// The next text message. Answers pings in between.
-    fn message(&mut self) -> std::io::Result<Vec<u8>> {
-        loop {
-            let mut head = [0; 2];
-            self.fill(&mut head)?;
-            let length = match head[1] {
-                126 => usize::from(u16::from_be_bytes(self.array()?)),
-                127 => usize::try_from(u64::from_be_bytes(self.array()?)).unwrap_or(usize::MAX),
-                short => usize::from(short),
-            };
-            if length > MESSAGE_LIMIT {
-                return Err(std::io::Error::other("a message is too long"));
-            }
-            let mut payload = vec![0; length];
-            self.fill(&mut payload)?;
-            match head[0] & 0x0f {
-                1 => return Ok(payload),
-                9 if length < 126 => {
-                    let length = 0x80 | u8::try_from(length).unwrap_or_default();
-                    self.stream.write_all(&[&[0x8a, length, 0, 0, 0, 0], &payload[..]].concat())?;
-                }
-                _ => return Err(std::io::ErrorKind::ConnectionAborted.into()),
-            }
-        }
-    }
-
-    fn array<const N: usize>(&mut self) -> std::io::Result<[u8; N]> {
-        let mut bytes = [0; N];
-        self.fill(&mut bytes)?;
-        Ok(bytes)
-    }
-
-    fn fill(&mut self, bytes: &mut [u8]) -> std::io::Result<()> {
-        let mut filled = 0;
-        while filled < bytes.len() {
-            match self.stream.read(&mut bytes[filled..]) {
-                Ok(0) => return Err(std::io::ErrorKind::UnexpectedEof.into()),
-                Ok(length) => filled += length,
-                Err(error)
-                    if matches!(
-                        error.kind(),
-                        std::io::ErrorKind::WouldBlock
-                            | std::io::ErrorKind::TimedOut
-                            | std::io::ErrorKind::Interrupted
-                    ) =>
-                {
-                    if self.stop.load(Ordering::Relaxed) {
-                        return Err(error);
-                    }
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(())
     }
 }

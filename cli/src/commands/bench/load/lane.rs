@@ -139,7 +139,7 @@ mod tests {
     use std::net::TcpListener;
 
     use super::*;
-    use crate::client::http::Url;
+    use synod_api::client::Url;
 
     #[test]
     fn what_is_refused_for_the_moment_goes_again_and_anything_else_ends_the_load() {

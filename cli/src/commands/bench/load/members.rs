@@ -15,9 +15,9 @@ use synod_types::genesis::Ordering;
 
 use super::connection::Connection;
 use super::network::{go_on, options};
-use crate::client::http::Url;
 use crate::client::interrupt;
 use crate::failure::{Failure, Outcome};
+use synod_api::client::Url;
 
 /// How long the members may take to start, and to end.
 const PATIENCE: Duration = Duration::from_secs(30);

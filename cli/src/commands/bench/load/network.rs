@@ -11,9 +11,9 @@ use synod_testnet::process;
 use synod_types::committee::usual_members;
 use synod_types::genesis::Ordering;
 
-use crate::client::http::Url;
 use crate::client::interrupt;
 use crate::failure::{Failure, Outcome};
+use synod_api::client::Url;
 
 /// The network under load.
 pub(crate) struct Network {

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use synod_node::rpc::types::{AccountView, FeesView, StatusView};
+use synod_api::types::{AccountView, FeesView, StatusView};
 use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
 use synod_types::address::{address_of, format_address};
 use synod_types::amount::SYN;

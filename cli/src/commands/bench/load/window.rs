@@ -12,8 +12,8 @@ use super::lane;
 use super::network::go_on;
 use super::payers::{Terms, item};
 use super::step::{Block, PATIENCE, tip};
-use crate::client::http::Url;
 use crate::failure::Outcome;
+use synod_api::client::Url;
 
 /// How often to look for a final block.
 const GLANCE: Duration = Duration::from_millis(2);

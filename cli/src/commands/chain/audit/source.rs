@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use synod_api::types::{BlockReference, ErrorCode, StatusView};
 use synod_consensus::committee::{Certificate, Succession};
 use synod_node::driver::StoredChain;
 use synod_node::home::GENESIS_FILE;
-use synod_node::rpc::types::{BlockReference, ErrorCode, StatusView};
 use synod_types::{Address, B256, BlockHash, Genesis, Height};
 
 use crate::client::locate::locate_named;

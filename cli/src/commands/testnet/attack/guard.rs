@@ -1,10 +1,10 @@
 //! Refuses attacks outside a local test network, and those that the committee does not tolerate.
 
+use synod_api::types::CommitteeView;
 use synod_node::attack::Attack;
 use synod_node::config::Config;
 use synod_node::driver::is_lying;
 use synod_node::home;
-use synod_node::rpc::types::CommitteeView;
 use synod_testnet::folder::{Endpoint, read_endpoints};
 use synod_testnet::network::Testnet;
 use synod_testnet::process;

@@ -23,13 +23,12 @@ use synod_testnet::network::Testnet;
 
 use self::witness::{Seen, Witness};
 use super::failure;
-use super::fault::time;
 use crate::choice::{Choice, one_of};
-use crate::client::http::Url;
 use crate::client::locate::Located;
 use crate::client::{CallError, Node, Settle, interrupt};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
+use synod_api::client::Url;
 
 /// How long each kind lasts with `--all`.
 const EACH: Duration = Duration::from_secs(5);
@@ -51,7 +50,7 @@ pub(crate) struct AttackCommand {
     #[arg(required_unless_present_any = ["all", "split"], value_parser = kinds())]
     kind: Option<Attack>,
     /// How long it lies, such as 60s or 5m [default: until you stop it; with --all, 5s for each kind]
-    #[arg(long = "for", value_name = "TIME", value_parser = time)]
+    #[arg(long = "for", value_name = "TIME", value_parser = crate::duration::positive)]
     length: Option<Duration>,
     /// Show all kinds, one after another: the leader lies, payments go on, and it rejoins
     #[arg(long)]

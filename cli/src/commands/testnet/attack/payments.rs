@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use synod_node::rpc::types::StatusView;
+use synod_api::types::StatusView;
 use synod_testnet::accounts::dev_key;
 use synod_testnet::folder::Endpoint;
 use synod_testnet::load::transfer;

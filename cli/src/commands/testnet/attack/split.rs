@@ -7,8 +7,8 @@
 use std::fmt;
 
 use serde::Serialize;
+use synod_api::types::{BlockReference, CertificateView};
 use synod_node::driver::void_votes;
-use synod_node::rpc::types::{BlockReference, CertificateView};
 use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 use synod_types::{BlockHash, Bytes, Height};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Serialize;
-use synod_node::rpc::types::EvidenceView;
+use synod_api::types::EvidenceView;
 use synod_testnet::folder::{Endpoint, read_endpoints};
 use synod_testnet::network::Testnet;
 use synod_testnet::process::{http_get, log_file};

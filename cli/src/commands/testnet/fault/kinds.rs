@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::place::{offset, time};
+use super::place::offset;
 use super::units::{kilobits, milliseconds, percent};
 use crate::choice::word_of;
 
@@ -28,7 +28,7 @@ const NAMES: [&str; 12] = [
 #[derive(Debug, Args)]
 pub(crate) struct Lasting {
     /// End the fault after this time: 500ms, 30s, 2m, 1h
-    #[arg(long = "for", value_name = "TIME", value_parser = time)]
+    #[arg(long = "for", value_name = "TIME", value_parser = crate::duration::positive)]
     pub(super) time: Option<Duration>,
 }
 

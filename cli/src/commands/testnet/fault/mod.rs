@@ -30,7 +30,6 @@ use self::kinds::{
     Reorder, Show, Where,
 };
 use self::place::Places;
-pub(super) use self::place::time;
 use self::show::Shown;
 use super::failure;
 use crate::context::Context;

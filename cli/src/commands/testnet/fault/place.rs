@@ -1,11 +1,11 @@
 //! Reads which links and nodes a fault is for, and for how long.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use synod_testnet::plan::Link;
 
 use super::no_proxy;
+use crate::duration;
 use crate::failure::{Failure, Outcome};
 
 /// The places that can have a fault.
@@ -123,46 +123,6 @@ fn wrong_groups(problem: String) -> Failure {
     Failure::usage("groups", problem).hint("write groups of node numbers, for example: 0,1 2,3")
 }
 
-/// The longest time, in seconds: a year.
-const LONGEST: f64 = 365.0 * 86_400.0;
-
-/// Reads a time as people write it: `500ms`, `30s`, `30`, `1.5 min`, `1h30m`.
-pub(in crate::commands::testnet) fn time(text: &str) -> Result<Duration, String> {
-    let seconds = seconds(&text.trim().to_lowercase()).filter(|seconds| *seconds >= 0.001);
-    match seconds {
-        None => Err("write a time such as 500ms, 30s, 2m or 1h".to_owned()),
-        Some(seconds) if seconds > LONGEST => Err("a year is the longest time".to_owned()),
-        Some(seconds) => Ok(Duration::from_millis((seconds * 1_000.0).round() as u64)),
-    }
-}
-
-fn seconds(text: &str) -> Option<f64> {
-    if text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return text.parse().ok();
-    }
-    let (mut rest, mut seconds) = (text, 0.0);
-    while !rest.is_empty() {
-        let (number, after) = split(rest, |letter| letter.is_ascii_digit() || letter == '.');
-        let (unit, after) = split(after.trim_start(), char::is_alphabetic);
-        let unit = match unit {
-            "ms" => 0.001,
-            "s" | "sec" | "second" | "seconds" => 1.0,
-            "m" | "min" | "minute" | "minutes" => 60.0,
-            "h" | "hour" | "hours" => 3_600.0,
-            "d" | "day" | "days" => 86_400.0,
-            _ => return None,
-        };
-        seconds += number.parse::<f64>().ok()? * unit;
-        rest = after.trim_start();
-    }
-    Some(seconds)
-}
-
-/// Splits before the first character that does not belong to the first part.
-fn split(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
-    text.split_at(text.find(|letter| !belongs(letter)).unwrap_or(text.len()))
-}
-
 /// Reads `+1h` or `-90s` as milliseconds.
 pub(super) fn offset(text: &str) -> Result<i64, String> {
     let text = text.trim();
@@ -170,7 +130,7 @@ pub(super) fn offset(text: &str) -> Result<i64, String> {
         Some(amount) => (-1, amount),
         None => (1, text.strip_prefix('+').unwrap_or(text)),
     };
-    let time = time(amount).map_err(|problem| {
+    let time = duration::positive(amount).map_err(|problem| {
         problem.replace("a time such as 500ms, 30s, 2m or 1h", "an offset such as +1h or -90s")
     })?;
     Ok(sign * i64::try_from(time.as_millis()).unwrap_or(i64::MAX))

@@ -2,12 +2,10 @@
 
 #![allow(clippy::unwrap_used)]
 
-use std::time::Duration;
-
 use synod_testnet::plan::Link;
 use synod_testnet::proxy::{Answer, Effect, Fault};
 
-use super::place::{Places, offset, time};
+use super::place::{Places, offset};
 use super::show::Shown;
 
 /// Four nodes, and one that joined later.
@@ -56,24 +54,7 @@ fn links_are_read_in_both_directions_or_one() {
 }
 
 #[test]
-fn times_are_read_as_people_write_them() {
-    let times = [
-        ("500ms", 500),
-        ("30s", 30_000),
-        ("30", 30_000),
-        (" 2 Min ", 120_000),
-        ("1.5h", 5_400_000),
-        ("1h30m", 5_400_000),
-        ("1 day", 86_400_000),
-    ];
-    for (text, ms) in times {
-        assert_eq!(time(text), Ok(Duration::from_millis(ms)), "{text}");
-    }
-    for wrong in
-        ["", "0", "0s", "s", "-1s", "1..5s", "5x", "1h30", "soon", "1e9s", "99999999999999999999", "99999h"]
-    {
-        assert!(time(wrong).is_err(), "{wrong}");
-    }
+fn offsets_are_read_as_people_write_them() {
     let offsets = [("+1h", 3_600_000), ("-90s", -90_000), ("−90s", -90_000), ("2s", 2_000), ("-5", -5_000)];
     for (text, ms) in offsets {
         assert_eq!(offset(text), Ok(ms), "{text}");

@@ -1,0 +1,117 @@
+//! Reads the lengths of time that flags take. A bare number means seconds.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+const WRONG: &str = "write a time such as 500ms, 30s, 2m or 1h";
+const YEAR: Duration = Duration::from_secs(365 * 86_400);
+
+/// Reads a time as people write it: `500ms`, `30s`, `30`, `1.5 min`, `1h30m`. It is exact to a millisecond.
+pub(crate) fn any(text: &str) -> Result<Duration, String> {
+    let text = text.trim().to_lowercase();
+    let seconds = sum_seconds(text.strip_prefix('+').unwrap_or(&text)).ok_or(WRONG)?;
+    Ok(Duration::from_millis((seconds * 1_000.0).round() as u64))
+}
+
+/// The same, from a millisecond to a year.
+pub(crate) fn positive(text: &str) -> Result<Duration, String> {
+    match any(text)? {
+        Duration::ZERO => Err(WRONG.to_owned()),
+        time if time > YEAR => Err("a year is the longest time".to_owned()),
+        time => Ok(time),
+    }
+}
+
+/// The same, for a flag that counts whole seconds.
+pub(crate) fn seconds<T: TryFrom<u64>>(
+    range: RangeInclusive<u64>,
+) -> impl Fn(&str) -> Result<T, String> + Clone + Send + Sync {
+    move |text| {
+        let time =
+            Some(any(text)?).filter(|time| time.subsec_nanos() == 0 && range.contains(&time.as_secs()));
+        let seconds = time.and_then(|time| T::try_from(time.as_secs()).ok());
+        seconds.ok_or_else(|| format!("write whole seconds, from {} to {}", range.start(), range.end()))
+    }
+}
+
+fn sum_seconds(text: &str) -> Option<f64> {
+    if text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return text.parse().ok();
+    }
+    let (mut rest, mut seconds) = (text, 0.0);
+    while !rest.is_empty() {
+        let (number, after) = split(rest, |letter| letter.is_ascii_digit() || letter == '.');
+        let (unit, after) = split(after.trim_start(), char::is_alphabetic);
+        let unit = match unit {
+            "ms" => 0.001,
+            "s" | "sec" | "second" | "seconds" => 1.0,
+            "m" | "min" | "minute" | "minutes" => 60.0,
+            "h" | "hour" | "hours" => 3_600.0,
+            "d" | "day" | "days" => 86_400.0,
+            _ => return None,
+        };
+        seconds += number.parse::<f64>().ok()? * unit;
+        rest = after.trim_start();
+    }
+    Some(seconds)
+}
+
+/// Splits before the first character that does not belong to the first part.
+fn split(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
+    text.split_at(text.find(|letter| !belongs(letter)).unwrap_or(text.len()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_read_as_people_write_them() {
+        let times = [
+            ("500ms", 500),
+            ("30s", 30_000),
+            ("30", 30_000),
+            (" 2 Min ", 120_000),
+            ("1.5h", 5_400_000),
+            ("1h30m", 5_400_000),
+            ("1 day", 86_400_000),
+        ];
+        for (text, ms) in times {
+            assert_eq!(positive(text), Ok(Duration::from_millis(ms)), "{text}");
+        }
+        for wrong in [
+            "",
+            "0",
+            "0s",
+            "s",
+            "-1s",
+            "1..5s",
+            "5x",
+            "1h30",
+            "soon",
+            "1e9s",
+            "99999999999999999999",
+            "99999h",
+        ] {
+            assert!(positive(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_search_may_take_any_time() {
+        for (text, seconds) in [("30m", 1_800), ("30", 30), ("+30s", 30), ("0s", 0), ("99999h", 359_996_400)]
+        {
+            assert_eq!(any(text), Ok(Duration::from_secs(seconds)), "{text}");
+        }
+        assert!(["", "m", "+", "-1"].iter().all(|wrong| any(wrong).is_err()));
+    }
+
+    #[test]
+    fn whole_seconds_may_have_a_unit_and_are_never_rounded() {
+        let read = seconds::<u32>(1..=3_600);
+        assert_eq!(["30", "30s", "0.5m", "30000ms"].map(&read), [Ok(30), Ok(30), Ok(30), Ok(30)]);
+        for wrong in ["0", "1500ms", "2h"] {
+            assert_eq!(read(wrong), Err("write whole seconds, from 1 to 3600".to_owned()));
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Checks the architecture: packages depend on each other in one direction only, the deterministic packages use no
+//! runtime, network or store, and the builds have the features that they should.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Each package's folder and name, with the packages of ours that it may depend on. Names are without `synod-`.
+const PACKAGES: [(&str, &str, &str); 16] = [
+    ("ledger/types", "types", ""),
+    ("ledger/hostile", "hostile", "types"),
+    ("ledger/log", "log", "types"),
+    ("vm", "vm", "types"),
+    ("ledger", "ledger", "types hostile log vm"),
+    ("consensus/core", "consensus-core", "types"),
+    ("consensus/sim", "sim", "types consensus-core"),
+    ("consensus", "consensus", "consensus-core sim"),
+    ("node/api", "api", "types"),
+    ("node/files", "files", "types"),
+    ("node/miner", "miner", "types"),
+    ("node/network", "network", "types"),
+    ("node/pool", "pool", "types vm consensus-core api files"),
+    ("node", "node", "types vm ledger consensus-core api files miner network pool"),
+    ("testnet", "testnet", "types ledger consensus api files node"),
+    ("cli", "cli", "types vm ledger consensus api files node testnet"),
+];
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
+}
+
+fn manifest(folder: &str) -> toml::Table {
+    std::fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap().parse().unwrap()
+}
+
+/// The names under `[dependencies]` of a crate's manifest.
+fn dependencies(folder: &str) -> Vec<String> {
+    manifest(folder)["dependencies"].as_table().unwrap().keys().cloned().collect()
+}
+
+/// The Rust files under a folder.
+fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
+    for entry in std::fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            sources(&path, found);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            found.push(path);
+        }
+    }
+}
+
+/// Each package that cargo builds for this selection, with its version and its features.
+fn built(selection: &str) -> BTreeSet<String> {
+    let mut tree = Command::new(env!("CARGO"));
+    tree.args(["tree", "--locked", "--prefix", "none", "--format", "{p} [{f}]"]).args(selection.split(' '));
+    let output = tree.current_dir(root()).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let text = String::from_utf8(output.stdout).unwrap();
+    text.lines()
+        .filter(|line| !line.is_empty())
+        .map(|line| line.trim_end_matches(" (*)").to_owned())
+        .collect()
+}
+
+#[test]
+fn dependencies_run_one_way() {
+    let members = manifest(".")["workspace"]["members"].as_array().unwrap().len();
+    assert_eq!(members, PACKAGES.len() + 1, "the table lists every package but testnet/features");
+    for (folder, _, allowed) in PACKAGES {
+        for name in dependencies(folder).iter().filter_map(|name| name.strip_prefix("synod-")) {
+            assert!(allowed.split(' ').any(|one| one == name), "{folder} must not depend on synod-{name}");
+        }
+    }
+}
+
+#[test]
+fn the_pure_crates_see_no_runtime_no_network_and_no_store() {
+    for folder in ["ledger/types", "consensus", "consensus/core", "consensus/sim", "vm"] {
+        for name in dependencies(folder) {
+            let impure = ["tokio", "libp2p", "sled", "rand", "getrandom", "crossbeam-channel", "tracing"];
+            assert!(!impure.contains(&name.as_str()), "{folder} must not depend on {name}");
+        }
+    }
+}
+
+#[test]
+fn one_file_names_sled_and_one_crate_names_libp2p() {
+    let mut files = Vec::new();
+    for (folder, ..) in PACKAGES {
+        sources(&root().join(folder).join("src"), &mut files);
+    }
+    for file in files {
+        let text = std::fs::read_to_string(&file).unwrap();
+        let code: String = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+        let name = file.strip_prefix(root()).unwrap().display().to_string();
+        assert!(!code.contains("sled::") || name == "ledger/src/store.rs", "{name} names sled");
+        assert!(!code.contains("libp2p::") || name.starts_with("node/network/"), "{name} names libp2p");
+    }
+}
+
+#[test]
+fn every_package_can_be_published() {
+    let workspace = manifest(".");
+    // `cargo package` refuses a dependency that has a path and no version.
+    for (_, name, _) in PACKAGES.iter().filter(|(folder, ..)| *folder != "cli") {
+        let version = workspace["workspace"]["dependencies"][format!("synod-{name}")].get("version");
+        assert_eq!(version.and_then(toml::Value::as_str), Some(env!("CARGO_PKG_VERSION")), "{name}");
+    }
+}
+
+#[test]
+fn the_shipped_build_has_neither_mutants_nor_revm() {
+    for word in ["mutants", "revm v"] {
+        let count = |selection| built(selection).iter().filter(|package| package.contains(word)).count();
+        // `up.sh` selects the workspace, and `cargo install` the command.
+        assert_eq!(count("--workspace --edges normal,build"), 0, "{word}");
+        assert_eq!(count("--package synod-cli --edges normal,build"), 0, "{word}");
+        assert!(count("--workspace") > 0, "the tests have {word}");
+    }
+}
+
+#[test]
+fn the_tests_of_one_crate_reuse_the_build_of_the_workspace() {
+    let all = built("--workspace");
+    for (folder, name, _) in PACKAGES {
+        let alone = built(&format!("--package synod-{name}"));
+        let again: Vec<_> = alone.difference(&all).collect();
+        assert!(
+            again.is_empty(),
+            "`cargo test -p synod-{name}` builds these with fewer features than the workspace does: {again:#?}\n\
+             `cargo tree -e features -i NAME` shows which library asks for more. Add that library to \
+             testnet/features/Cargo.toml. For a crate of ours, name the feature in {folder}'s dev-dependencies."
+        );
+    }
+}

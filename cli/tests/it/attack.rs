@@ -1,0 +1,77 @@
+//! A member of a real network lies. The others go on, prove it where there is proof, and readmit it only when asked.
+
+use serde_json::{Value, json};
+
+use crate::support;
+use crate::support::net::Net;
+
+#[test]
+fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
+    let (net, _) = Net::up(&[]);
+    net.pay(1);
+
+    // The leader lies under load: what it does wrong is proven, or it is replaced.
+    let kinds = "equivocate,withhold,censor";
+    let shown = net.json(&["testnet", "attack", "--all", "--only", kinds, "--for", "1s"]);
+    let drills = shown["drills"].as_array().unwrap();
+    assert_eq!(drills.len(), 3, "{shown}");
+    for drill in drills {
+        assert_eq!((&drill["liar"], &drill["lost"]), (&json!("node0"), &json!(0)), "{drill}");
+        assert!(drill["payments"].as_u64() > Some(0), "{drill}");
+    }
+    let proven = drills[0]["evidence"].as_array().unwrap();
+    assert!(!proven.is_empty() && proven.iter().all(|one| one.as_str().unwrap().starts_with("node0 ")));
+    let is_replaced = |drill: &Value| drill["leader_changes"].as_u64() > Some(0);
+    assert!(drills[1..].iter().all(is_replaced), "{shown}");
+
+    // Without --for it lies until it is stopped. More liars than the committee tolerates are refused.
+    let lied = net.json(&["testnet", "attack", "3", "equivocate"]);
+    assert_eq!((&lied["node"], &lied["kind"]), (&json!("node3"), &json!("equivocate")));
+    net.until("the doctor to name the liar", || {
+        net.pay(1);
+        String::from_utf8_lossy(&net.synod(&["doctor"]).stdout).contains("node3 has lied")
+    });
+    let refusal = |line: &[&str]| support::ran(net.synod(&[line, &["--json"]].concat())).error_code(3);
+    assert_eq!(refusal(&["testnet", "attack", "2", "silent"]), "not_tolerated");
+    assert_eq!(refusal(&["validator", "rejoin", "3"]), "still_lies");
+
+    // An ordinary start never gives the vote back, only the committee does.
+    net.json(&["testnet", "down"]);
+    net.json(&["testnet", "up"]);
+    assert_eq!(net.fact(3, "votes"), "false");
+    net.agree(&[0, 1, 2, 3]);
+    net.json(&["validator", "rejoin", "3"]);
+    net.until_fact(3, "votes", "true");
+
+    // A network that is no test network has no liars.
+    net.json(&["testnet", "down"]);
+    let genesis = net.0.path().join("testnet/node3/genesis.json");
+    let mut real: Value = serde_json::from_str(&std::fs::read_to_string(&genesis).unwrap()).unwrap();
+    real["testnet"] = json!(false);
+    std::fs::write(&genesis, real.to_string()).unwrap();
+    assert_eq!(refusal(&["testnet", "attack", "3", "silent"]), "no_attack");
+    let config = net.0.path().join("testnet/node3/node.toml").display().to_string();
+    assert_eq!(refusal(&["node", "--attack", "silent", "--config", &config]), "no_attack");
+}
+
+#[test]
+fn two_liars_break_the_chain_and_their_signatures_name_them() {
+    let (net, _) = Net::up(&[]);
+    net.pay(1);
+    assert_eq!(
+        support::ran(net.synod(&["testnet", "attack", "--split", "--json"])).error_code(3),
+        "not_tolerated"
+    );
+    let split = net.json(&["testnet", "attack", "--split", "--force"]);
+    assert_eq!((&split["height"], &split["liars"]), (&json!(2), &json!(["node0", "node1"])), "{split}");
+
+    // The honest members' folders prove it to anybody.
+    let audit = net.synod(&["chain", "audit", "node2", "node3"]);
+    assert!(
+        String::from_utf8_lossy(&audit.stderr).contains("height 2: node0, node1 signed both"),
+        "{audit:?}"
+    );
+    net.json(&["testnet", "restore", split["snapshot"].as_str().unwrap()]);
+    net.pay(2);
+    net.agree(&[0, 1, 2, 3]);
+}

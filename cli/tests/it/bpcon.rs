@@ -1,0 +1,110 @@
+//! BPCon with real processes: payments go on without the primary, the members change, and so does the ordering.
+
+use serde_json::{Value, json};
+use synod_api::types::{ContradictionView, EvidenceView};
+use synod_consensus::bpcon::evidence::of_votes;
+use synod_consensus::bpcon::messages::{Ballot, Choice, Phase, Vote};
+use synod_consensus::committee::{Committee, EpochRecord, Signer};
+use synod_node::home::read_genesis;
+use synod_node::identity::open_validator;
+use synod_types::{B256, Height, Slot, codec};
+
+use crate::support::net::Net;
+
+fn number(net: &Net, node: usize, fact: &str) -> u64 {
+    net.fact(node, fact).parse().unwrap()
+}
+
+#[test]
+fn a_committee_under_bpcon_survives_its_primary_and_changes_its_members_and_its_ordering() {
+    let (net, started) = Net::up(&["--ordering", "bpcon"]);
+    assert_eq!(started["endpoints"]["nodes"].as_array().unwrap().len(), 4, "{started}");
+    for payment in 0..4 {
+        net.pay(payment);
+    }
+    let certificate = net.json(&["chain", "certificate", "1"]);
+    assert_eq!(
+        (&certificate["quorum"], &certificate["assumes"]),
+        (&json!(3), &Value::Null),
+        "members may lie"
+    );
+    let said = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);
+    let said = String::from_utf8_lossy(&said.stdout).into_owned();
+    assert!(said.contains("bpcon: ballot ") && said.contains(", primary member "), "{said}");
+
+    let primary = number(&net, 1, "primary") as usize;
+    let ballot = number(&net, 1, "ballot");
+    net.json(&["testnet", "stop", &primary.to_string(), "--kill"]);
+    let other = (primary + 1) % 4;
+    net.pay(other);
+    assert!(number(&net, other, "ballot") > ballot);
+    // The fifth member votes before the killed one is back, which then comes through an epoch that is over.
+    net.json(&["testnet", "join"]);
+    let added = net.json(&["validator", "add", "4", "--rpc", &net.rpc(other)]);
+    assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(4)), "{added}");
+    net.until_fact(4, "votes", "true");
+    net.pay(4);
+    net.json(&["testnet", "start", &primary.to_string()]);
+    net.until_fact(primary, "epoch", "1");
+    net.agree(&[0, 1, 2, 3, 4]);
+
+    for (ordering, epoch) in [("pbft", "2"), ("bpcon", "3")] {
+        let told = net.json(&["validator", "order", ordering, "--rpc", &net.rpc(other)]);
+        assert_eq!(told["ordering"], ordering, "{told}");
+        net.pay(primary);
+        net.until_fact(4, "epoch", epoch);
+    }
+    net.agree(&[0, 1, 2, 3, 4]);
+    assert_eq!(net.json(&["chain", "evidence"]), json!([]), "nobody lied");
+    // A folder is read while its node runs.
+    let folder = net.0.path().join("testnet/node3").display().to_string();
+    let audited = net.json(&["chain", "audit", "0", "node1", &folder]);
+    assert_eq!(
+        (&audited["agreed"]["height"], &audited["liars"]),
+        (&json!(net.head(0).0), &json!([])),
+        "{audited}"
+    );
+    one_members_evidence_reaches_all(&net);
+}
+
+/// Only node3 saw that member 1 lied. All others learn it, and refuse an ordering under which nobody may lie.
+fn one_members_evidence_reaches_all(net: &Net) {
+    net.json(&["testnet", "stop", "3"]);
+    let testnet = net.0.path().join("testnet");
+    let genesis = read_genesis(&testnet.join("node3")).unwrap();
+    let committee = Committee::new(genesis.hash(), EpochRecord::first(&genesis).unwrap()).unwrap();
+    let key = open_validator(&testnet.join("node1"), true, None).unwrap().unwrap();
+    let signer = Signer::new(&committee, key.clone()).unwrap();
+    let vote = |digest| {
+        let choice = Choice { view: Ballot(0), slot: Slot(1), digest };
+        Vote::new(&committee, &signer, Phase::Accept, choice)
+    };
+    let evidence = of_votes(&vote(None), &vote(Some(B256::ZERO)));
+    let view = EvidenceView::Contradiction(ContradictionView {
+        id: evidence.id(),
+        epoch: 0,
+        member: 1,
+        name: "node1".to_owned(),
+        key: Some(key.public()),
+        proves: "sent two votes".to_owned(),
+        height: Height(1),
+        seen_ms: 0,
+        evidence: codec::encode(&evidence).into(),
+    });
+    let folder = testnet.join("node3/evidence");
+    std::fs::create_dir(&folder).unwrap();
+    std::fs::write(folder.join("epoch-0-member-1-a.json"), serde_json::to_vec(&view).unwrap()).unwrap();
+    net.json(&["testnet", "start", "3"]);
+    for node in [0, 2, 4] {
+        let ask = || net.json(&["chain", "evidence", "--rpc", &net.rpc(node)]);
+        net.until("evidence from node3", || ask() != json!([]));
+        let told = ask();
+        assert_eq!(told[0]["proves"], "sent two ACCEPTED votes for slot 1 of view 0", "{told}");
+        let statements = &told[0]["statements"];
+        assert_eq!(statements[0]["fields"]["payload"], "none", "{told}");
+        assert_eq!(statements[1]["fields"]["payload"], B256::ZERO.to_string(), "{told}");
+    }
+    let refused = net.synod(&["validator", "order", "zab", "--json"]);
+    let said = String::from_utf8_lossy(&refused.stderr).into_owned();
+    assert!(said.contains("zab is safe only if no member lies, and node1 sent two ACCEPTED"), "{said}");
+}

@@ -1,0 +1,297 @@
+//! Checks the manual: its links work, its tables match the code, its commands and flags exist, and the commands of the
+//! README and the quick start run.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use synod_api::types::ErrorCode;
+use synod_consensus::sim::Timing;
+use synod_consensus::sim::committee::models::cells;
+use synod_node::attack::Attack;
+use synod_node::config::KEYS;
+use synod_node::mempool::PoolLimits;
+use synod_node::rpc::methods::Method;
+use synod_node::rpc::{self, Form, Parameter, RpcLimits};
+
+use crate::support;
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
+}
+
+fn read(path: &str) -> String {
+    std::fs::read_to_string(root().join(path)).unwrap()
+}
+
+/// The README, the changelog and every page of `docs/`.
+fn pages() -> Vec<PathBuf> {
+    let folders = ["docs", "docs/protocols"].map(|folder| std::fs::read_dir(root().join(folder)).unwrap());
+    let docs = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
+    let markdown = docs.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
+    markdown.chain(["README.md", "CHANGELOG.md"].map(|name| root().join(name))).collect()
+}
+
+/// A heading as GitHub names it in links.
+fn anchor(heading: &str) -> String {
+    let kept = heading.chars().filter(|one| one.is_alphanumeric() || matches!(one, ' ' | '-' | '_'));
+    kept.collect::<String>().trim().to_lowercase().replace(' ', "-")
+}
+
+#[test]
+fn links_between_pages_lead_somewhere() {
+    let mut links = 0;
+    for page in pages() {
+        let text = std::fs::read_to_string(&page).unwrap();
+        for link in text.split("](").skip(1).map(|rest| rest.split(')').next().unwrap()) {
+            if link.starts_with("http") {
+                continue;
+            }
+            links += 1;
+            let (file, heading) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() { page.clone() } else { page.parent().unwrap().join(file) };
+            assert!(target.exists(), "{}: {link} leads nowhere", page.display());
+            if !heading.is_empty() {
+                let there = std::fs::read_to_string(&target).unwrap();
+                let mut headings = there.lines().filter(|line| line.starts_with('#'));
+                assert!(
+                    headings.any(|line| anchor(line.trim_start_matches('#')) == heading),
+                    "{}: {link} names no heading",
+                    page.display()
+                );
+            }
+        }
+    }
+    assert!(links > 20);
+}
+
+type Table = fn() -> String;
+
+/// The tables between `<!-- generated: NAME -->` and `<!-- end -->`: their page, their name, and their content.
+const GENERATED: [(&str, &str, Table); 7] = [
+    ("docs/configuration.md", "settings", settings),
+    ("docs/rpc.md", "methods", methods),
+    ("docs/ethereum.md", "ethereum", ethereum_methods),
+    ("docs/rpc.md", "errors", errors),
+    ("docs/rpc.md", "limits", limits),
+    ("docs/models.md", "models", models),
+    ("docs/attacks.md", "attacks", attacks),
+];
+
+#[test]
+fn generated_tables_are_those_of_the_code() {
+    for (page, name, table) in GENERATED {
+        let committed = read(page);
+        let mark = format!("<!-- generated: {name} -->\n");
+        let (before, rest) = committed.split_once(&mark).unwrap();
+        let (_, after) = rest.split_once("<!-- end -->").unwrap();
+        let current = format!("{before}{mark}{}<!-- end -->{after}", table());
+        if std::env::var_os("SYNOD_REWRITE_DOCS").is_some() {
+            std::fs::write(root().join(page), current).unwrap();
+        } else {
+            assert!(
+                committed == current,
+                "the table \"{name}\" in {page} is not what the code says; this rewrites it:\n\
+                 SYNOD_REWRITE_DOCS=1 cargo test --workspace --test it docs::generated"
+            );
+        }
+    }
+}
+
+/// A Markdown table with these columns.
+fn table<const COLUMNS: usize>(
+    columns: [&str; COLUMNS],
+    rows: impl IntoIterator<Item = [String; COLUMNS]>,
+) -> String {
+    let line = |cells: [String; COLUMNS]| format!("| {} |\n", cells.join(" | ")).replace("  ", " ");
+    let head = line(columns.map(str::to_owned)) + "|" + &"---|".repeat(COLUMNS) + "\n";
+    head + &rows.into_iter().map(line).collect::<String>()
+}
+
+fn code(text: &str) -> String {
+    if text.is_empty() { String::new() } else { format!("`{text}`") }
+}
+
+fn settings() -> String {
+    let rows = KEYS.iter().map(|key| {
+        let default = key.default_value().unwrap_or_default();
+        [code(key.name), code(&default), key.meaning.to_owned(), code(key.flag), code(key.variable)]
+    });
+    table(["key", "default", "meaning", "flag", "environment"], rows)
+}
+
+fn methods() -> String {
+    method_table(rpc::methods::all())
+}
+
+fn ethereum_methods() -> String {
+    method_table(rpc::ethereum::methods())
+}
+
+fn method_table(methods: impl Iterator<Item = &'static Method>) -> String {
+    let parameter = |parameter: &Parameter| {
+        let optional = if parameter.optional { "?" } else { "" };
+        let bounds = match parameter.form {
+            Form::Phrase(_) => String::new(),
+            Form::Count { most, default: None } => format!(" (at most {})", grouped(most)),
+            Form::Count { most, default: Some(default) } => {
+                format!(" ({default}, at most {})", grouped(most))
+            }
+        };
+        format!("`{}`{optional}{bounds}", parameter.name)
+    };
+    let rows = methods.map(|method| {
+        let parameters: Vec<String> = method.parameters.iter().map(parameter).collect();
+        [code(method.name), parameters.join(", "), method.returns.to_owned()]
+    });
+    table(["method", "parameters", "returns"], rows)
+}
+
+fn errors() -> String {
+    let rows = ErrorCode::ALL.iter().map(|error| [code(error.as_str()), error.meaning().to_owned()]);
+    table(["code", "meaning"], rows)
+}
+
+fn limits() -> String {
+    let limits = RpcLimits::default();
+    let (rate, local) = (limits.rate, limits.loopback_rate);
+    let over = |http, websocket| format!("{}; over WebSocket {}", size(http), size(websocket));
+    let rows = [
+        ("request body", over(limits.body_bytes, limits.message_bytes)),
+        ("answer", over(limits.response_bytes, limits.message_response_bytes)),
+        ("calls in a batch", limits.batch.to_string()),
+        ("subscriptions", format!("{} for each connection", limits.subscriptions)),
+        ("JSON", format!("{} levels deep", limits.json_depth)),
+        (
+            "calls a second",
+            format!(
+                "{} for each address ({} at once); {} from the same machine",
+                rate.per_second,
+                rate.burst,
+                grouped(local.per_second)
+            ),
+        ),
+        (
+            "connections",
+            format!(
+                "{}, of which {} WebSockets; {} for each other machine",
+                limits.connections, limits.websockets, limits.connections_of_one
+            ),
+        ),
+        ("pending transactions", format!("{} for each account", PoolLimits::default().nonces_per_sender)),
+    ];
+    table(["what", "limit"], rows.map(|(what, limit)| [what.to_owned(), limit]))
+}
+
+/// The predictions of theory. A test of the package `synod-consensus` runs every cell.
+fn models() -> String {
+    let all = cells();
+    let rows = all.chunks(Timing::ALL.len()).map(|load| {
+        let verdict = |at: usize| load[at].predicted().to_string();
+        let (protocol, members) = (code(load[0].protocol()), load[0].load());
+        [protocol, members, verdict(0), verdict(1), verdict(2), verdict(3)]
+    });
+    let [first, second, third, fourth] = [0, 1, 2, 3].map(|at| Timing::ALL[at].name());
+    table(["protocol", "members", first, second, third, fourth], rows)
+}
+
+fn attacks() -> String {
+    let rows = Attack::ALL.map(|attack| [code(attack.name()), attack.does().to_owned()]);
+    table(["kind", "what the member does"], rows)
+}
+
+/// Bytes in KiB or MiB.
+fn size(bytes: u32) -> String {
+    let kib = bytes / 1024;
+    if kib.is_multiple_of(1024) { format!("{} MiB", kib / 1024) } else { format!("{kib} KiB") }
+}
+
+/// A number below a million with a comma before its thousands' last three digits.
+fn grouped(number: u32) -> String {
+    if number < 1_000 { number.to_string() } else { format!("{},{:03}", number / 1_000, number % 1_000) }
+}
+
+#[test]
+fn every_setting_names_the_flag_that_the_command_has() {
+    let help = help(&["node"]);
+    let section = help.split("The node:\n").nth(1).unwrap();
+    let flags = section.lines().filter_map(|line| line.trim_start().split(' ').next());
+    let offered: BTreeSet<&str> = flags.filter(|word| word.starts_with("--")).collect();
+    let named = KEYS.iter().map(|key| key.flag).filter(|flag| !flag.is_empty());
+    assert_eq!(named.collect::<BTreeSet<_>>(), offered);
+}
+
+/// The commands in a page's `sh` blocks, including `no-run` ones. Continued lines are joined.
+fn commands(page: &str) -> Vec<String> {
+    let blocks = page.split("```sh").skip(1).map(|rest| rest.split("```").next().unwrap());
+    let lines = blocks.flat_map(|block| {
+        let joined = block.replace("\\\n", " ");
+        joined.lines().skip(1).map(str::to_owned).collect::<Vec<_>>()
+    });
+    lines.filter(|line| line.starts_with("synod ")).collect()
+}
+
+#[test]
+fn every_command_and_flag_in_the_manual_exists() {
+    let mut seen = 0;
+    for page in pages() {
+        for command in commands(&std::fs::read_to_string(&page).unwrap()) {
+            let words: Vec<&str> = command.split(" #").next().unwrap().split_whitespace().skip(1).collect();
+            // The subcommands are the first words that are neither flags, names nor values.
+            let mut path = Vec::new();
+            for word in &words {
+                let help = help(&path);
+                if !help
+                    .lines()
+                    .any(|line| line.strip_prefix("  ").is_some_and(|l| l.split(' ').next() == Some(word)))
+                {
+                    break;
+                }
+                path.push(*word);
+            }
+            assert!(!path.is_empty(), "{}: {command}", page.display());
+            let help = help(&path);
+            for flag in words.iter().filter(|word| word.starts_with("--")) {
+                assert!(help.contains(*flag), "{}: {command}: there is no {flag}", page.display());
+            }
+            seen += 1;
+        }
+    }
+    assert!(seen > 30);
+}
+
+fn help(path: &[&str]) -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_synod")).args(path).arg("--help").output().unwrap();
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// Runs a page's `sh` blocks as a newcomer would, after `up.sh`: one after another, from the repository's folder.
+fn run_blocks(page: &str) {
+    let home = support::Home::new();
+    let up: Vec<String> =
+        ["testnet", "up"].map(str::to_owned).into_iter().chain(support::port_flags()).collect();
+    let up = home.run(&up.iter().map(String::as_str).collect::<Vec<_>>());
+    assert_eq!(up.code, 0, "{up:?}");
+    let text = read(page);
+    let blocks = text.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap());
+    let script = blocks.collect::<Vec<_>>().join("\n");
+    let folder = Path::new(env!("CARGO_BIN_EXE_synod")).parent().unwrap();
+    let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
+    let mut shell = Command::new("sh");
+    shell.args(["-ec", &script]).current_dir(root()).env("PATH", path).env("SYNOD_HOME", home.folder());
+    shell.env("SYNOD_PASSWORD_FILE", home.folder().join("password")).env_remove("SYNOD_RPC");
+    let ran = support::ran(shell.output().unwrap());
+    let down = home.run(&["testnet", "down"]);
+    assert_eq!(ran.code, 0, "{page}: {ran:?}");
+    assert!(down.code == 0 || page.contains("quickstart"), "{down:?}");
+}
+
+#[test]
+fn a_newcomer_gets_through_the_readme() {
+    run_blocks("README.md");
+}
+
+#[test]
+fn a_newcomer_gets_through_the_quick_start() {
+    run_blocks("docs/quickstart.md");
+}

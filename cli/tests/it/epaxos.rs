@@ -1,0 +1,48 @@
+//! EPaxos with real processes: each member gets its own clients' payments decided, two of three go on without the third,
+//! and the committee grows and changes its ordering.
+
+use serde_json::json;
+
+use crate::support::majority;
+use crate::support::net::Net;
+
+fn number(net: &Net, node: usize, fact: &str) -> u64 {
+    net.fact(node, fact).parse().unwrap()
+}
+
+#[test]
+fn every_member_proposes_and_the_committee_goes_on_through_all_its_changes() {
+    let (net, started) = Net::up(&["--ordering", "epaxos"]);
+    assert_eq!(started["endpoints"]["nodes"].as_array().unwrap().len(), 3, "{started}");
+    for node in 0..3 {
+        net.pay(node);
+        let own = number(&net, node, "fast_commits") + number(&net, node, "slow_commits");
+        assert!(own > 0, "node{node} proposed its own client's payment");
+    }
+    let said = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);
+    let said = String::from_utf8_lossy(&said.stdout).into_owned();
+    assert!(said.contains("epaxos: no leader") && said.contains("in one exchange of messages"), "{said}");
+    let certificate = net.json(&["chain", "certificate", "1"]);
+    assert_eq!((&certificate["quorum"], &certificate["assumes"]), (&json!(2), &json!(majority::ASSUMED)));
+
+    net.json(&["testnet", "stop", "2", "--kill"]);
+    net.pay(0);
+    net.pay(1);
+    net.json(&["testnet", "start", "2"]);
+    net.agree(&[0, 1, 2]);
+    net.pay(2);
+
+    // A payment through a node without a vote, which then gets one.
+    net.json(&["testnet", "join"]);
+    net.pay(3);
+    let added = net.json(&["validator", "add", "3"]);
+    assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(3)), "{added}");
+    net.until_fact(3, "votes", "true");
+    net.pay(3);
+    for ordering in ["pbft", "epaxos"] {
+        let told = net.json(&["validator", "order", ordering]);
+        assert_eq!(told["ordering"], ordering, "{told}");
+        net.pay(1);
+    }
+    net.agree(&[0, 1, 2, 3]);
+}

@@ -1,0 +1,69 @@
+//! Fast Paxos with real processes: any member gets its client's payment decided without the leader, and payments whose
+//! member or leader dies are taken up by others.
+
+use serde_json::json;
+
+use crate::support::majority;
+use crate::support::net::{Net, PAY};
+
+fn number(net: &Net, node: usize, fact: &str) -> u64 {
+    net.fact(node, fact).parse().unwrap()
+}
+
+#[test]
+fn any_member_decides_without_the_leader_and_three_of_four_go_on_without_it() {
+    let (net, started) = Net::up(&["--ordering", "fast-paxos"]);
+    assert_eq!(started["endpoints"]["nodes"].as_array().unwrap().len(), 4, "{started}");
+    let leader = majority::leader(&net, 0);
+    net.until("an open round", || net.json(&["chain", "status"])["waits_for"] == "transactions");
+    for payment in 0..8 {
+        net.pay(payment % 4);
+    }
+    // The machine may be so busy that the leader settles some.
+    assert!(number(&net, 0, "fast_decisions") > 0, "{}", net.json(&["chain", "status"]));
+    let said = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);
+    let said = String::from_utf8_lossy(&said.stdout).into_owned();
+    assert!(said.contains("fast-paxos: ballot ") && said.contains("in one exchange of messages"), "{said}");
+    let certificate = net.json(&["chain", "certificate", "1"]);
+    assert_eq!((&certificate["quorum"], &certificate["assumes"]), (&json!(3), &json!(majority::ASSUMED)));
+
+    net.json(&["testnet", "stop", &leader.to_string(), "--kill"]);
+    for other in (0..4).filter(|node| *node != leader) {
+        net.pay(other);
+    }
+    net.json(&["testnet", "start", &leader.to_string()]);
+    net.agree(&[0, 1, 2, 3]);
+}
+
+/// The client's own member is gone before anybody decided.
+#[test]
+fn a_payment_whose_member_dies_is_proposed_by_another() {
+    let (net, _) = Net::up(&["--ordering", "fast-paxos"]);
+    net.pay(1);
+    net.agree(&[0, 1, 2, 3]);
+    // Without a quorum nothing is decided; all three that are left learn of the payment.
+    net.json(&["testnet", "stop", "2"]);
+    net.json(&["testnet", "stop", "3"]);
+    let stuck = net.synod(&[&PAY[..], &["--json", "--timeout", "2", "--rpc", &net.rpc(1)]].concat());
+    assert_eq!(stuck.status.code(), Some(5), "{stuck:?}");
+    net.json(&["testnet", "stop", "1", "--kill"]);
+    for node in ["2", "3"] {
+        net.json(&["testnet", "start", node]);
+    }
+    let paid =
+        || net.json(&["wallet", "history", "dev5", "--rpc", &net.rpc(0)])["items"].as_array().map(Vec::len);
+    net.until("the payment that its member left behind", || paid() == Some(2));
+    net.json(&["testnet", "start", "1"]);
+    net.agree(&[0, 1, 2, 3]);
+}
+
+#[test]
+fn members_under_fast_paxos_survive_a_soak() {
+    Net::up(&["--ordering", "fast-paxos"]).0.survives_a_soak();
+}
+
+/// Of three, all must answer for a decision without the leader: with one away, the leader settles every slot.
+#[test]
+fn a_member_that_was_away_comes_through_an_epoch_that_is_over() {
+    majority::comes_through_an_epoch_that_is_over("fast-paxos");
+}

@@ -1,0 +1,79 @@
+//! Real nodes with faults that `synod testnet fault` makes: `synod doctor` names them, and they end.
+
+use serde_json::json;
+
+use crate::support::net::{Net, PAY};
+
+/// The exit code of `synod doctor`, and its output.
+fn doctor(net: &Net) -> (i32, String) {
+    let output = net.synod(&["doctor"]);
+    let text = [output.stdout, output.stderr].concat();
+    (output.status.code().unwrap(), String::from_utf8(text).unwrap())
+}
+
+fn fault(net: &Net, line: &str) {
+    let words: Vec<&str> = ["testnet", "fault"].into_iter().chain(line.split_whitespace()).collect();
+    net.json(&words);
+}
+
+fn until_said(net: &Net, sentences: &[&str]) {
+    net.until(&format!("{sentences:?}"), || {
+        let (_, text) = doctor(net);
+        sentences.iter().all(|sentence| text.contains(sentence))
+    });
+}
+
+fn until_healthy(net: &Net) {
+    net.until("a healthy network", || {
+        let (code, text) = doctor(net);
+        code == 0 && !text.contains('!')
+    });
+}
+
+#[test]
+fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
+    let (net, _) = Net::up(&["--faults"]);
+    until_healthy(&net);
+
+    // A narrow link shows although the chain is idle.
+    fault(&net, "bandwidth 256kbit/s 1-3");
+    until_said(&net, &["the connection is narrow between node1 and node3"]);
+    fault(&net, "heal bandwidth");
+
+    // Faults in different places do not hide each other.
+    for line in ["cut 0:1", "delay 0.3s 0-2", "corrupt 5% 1-2", "reorder 50 2", "clock +1h 3", "disk 1"] {
+        fault(&net, line);
+    }
+    until_said(
+        &net,
+        &[
+            "not from node0 to node1",
+            "all members run, so mend the connections between them",
+            "answers take long between node0 and node2",
+            "data arrives damaged between node1 and node2",
+            "node2 gets messages twice or out of order",
+            "the clock of node3 is 60 minutes ahead",
+            "the disk of node1 has 0 MB left",
+        ],
+    );
+    let shown = net.json(&["testnet", "fault", "show"]);
+    assert_eq!(shown["faults"].as_array().unwrap().len(), 6, "{shown}");
+    assert_eq!(shown["rules"], json!([[0, 1, "hold"], [0, 2, { "delay": 300 }], [2, 0, { "delay": 300 }]]));
+    fault(&net, "heal cut delay corrupt reorder clock");
+
+    // A payment needs room for its journal. The node waits for it, and continues when there is some.
+    let refused = net.synod(&[&PAY[..], &["--rpc", &net.rpc(1), "--timeout", "2"]].concat());
+    assert!(!refused.status.success(), "{refused:?}");
+    until_said(&net, &["the disk of node1 is full, so the node waits until there is room"]);
+    fault(&net, "heal");
+    net.pay(1);
+
+    fault(&net, "crash 2");
+    fault(&net, "pause 3 --for 12s");
+    until_said(&net, &["node2 is down", "node3 does not answer, but still accepts connections"]);
+    fault(&net, "heal crash");
+    // The pause ends by itself.
+    until_healthy(&net);
+    net.pay(3);
+    assert_eq!(net.json(&["testnet", "fault", "show"])["faults"], json!([]));
+}

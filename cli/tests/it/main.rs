@@ -1,0 +1,32 @@
+//! The command, as its users run it.
+
+#![allow(clippy::unwrap_used)]
+
+mod architecture;
+mod attack;
+mod audit;
+mod bench;
+mod bpcon;
+mod committee;
+mod docs;
+mod epaxos;
+mod epochs;
+mod errors;
+mod fast_paxos;
+mod faults;
+mod init;
+mod keys;
+mod operator;
+mod page;
+mod paxos;
+mod payments;
+mod peers;
+mod process;
+mod restore;
+mod sim;
+mod snapshots;
+#[path = "../support/mod.rs"]
+mod support;
+mod switch;
+mod verify;
+mod zab;

@@ -1,0 +1,189 @@
+//! Real processes with the problems of an operator: lost members and votes, ports in use, copied homes, incomplete
+//! networks. `synod doctor` names the problem.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::support::net::{Net, PAY, up};
+use crate::support::port_flags;
+
+/// The command's exit code, and its output on both streams.
+fn said(net: &Net, arguments: &[&str]) -> (i32, String) {
+    let output = net.synod(arguments);
+    let text = [output.stdout, output.stderr].concat();
+    (output.status.code().unwrap(), String::from_utf8(text).unwrap())
+}
+
+fn lose_disk(net: &Net, node: usize) {
+    net.json(&["testnet", "stop", &node.to_string(), "--kill"]);
+    let folder = net.0.path().join(format!("testnet/node{node}"));
+    for lost in ["votes", "blocks", "certificates", "index", "follower", "snapshots"] {
+        let _ = std::fs::remove_dir_all(folder.join(lost));
+    }
+    let _ = std::fs::remove_file(folder.join("pool.log"));
+    net.json(&["testnet", "start", &node.to_string()]);
+}
+
+#[test]
+fn doctor_tells_a_committee_that_bears_no_loss_from_one_that_cannot_decide() {
+    let (net, _) = Net::up(&[]);
+    net.pay(0);
+    net.json(&["testnet", "join"]);
+    net.until("a healthy committee", || {
+        let (code, text) = said(&net, &["doctor"]);
+        code == 0 && !text.contains('!')
+    });
+    net.json(&["testnet", "stop", "3"]);
+    net.until("a warning", || {
+        let (code, text) = said(&net, &["doctor"]);
+        code == 0 && text.contains("without node3, and stops if one more fails")
+    });
+    // The follower is not a member, and does not count towards the quorum.
+    net.json(&["testnet", "stop", "2"]);
+    net.until("no quorum", || {
+        let (code, text) = said(&net, &["doctor"]);
+        code == 1 && text.contains("2 of 4 members take part, but 3 are needed")
+    });
+    let status = net.json(&["chain", "status"]);
+    assert_eq!((&status["ready"], &status["concerns"][0]["code"]), (&json!(false), &json!("no_quorum")));
+    // Starting a single member does not wait for the others.
+    net.json(&["testnet", "start", "2"]);
+    net.pay(0);
+}
+
+#[test]
+fn after_a_quorum_lost_its_memory_a_new_network_begins_with_the_certified_balances() {
+    let (net, _) = Net::up(&[]);
+    net.json(&[
+        "wallet",
+        "send",
+        "--from",
+        "dev1",
+        "--to",
+        "0x00000000000000000000000000000000000000aa",
+        "12.5",
+        "--yes",
+    ]);
+    lose_disk(&net, 3);
+    net.until("the member that lost its vote to say so", || {
+        let (code, text) = said(&net, &["doctor", "--rpc", &net.rpc(3)]);
+        code == 1
+            && text.contains("this node is member node3 and does not vote")
+            && text.contains("rejoin node3")
+    });
+    lose_disk(&net, 2);
+    net.until("doctor to say that it is over", || {
+        let (code, text) = said(&net, &["doctor"]);
+        code == 1 && text.contains("can never decide again") && text.contains("synod validator balances")
+    });
+
+    let file = net.0.path().join("balances.txt").display().to_string();
+    let running = said(&net, &["validator", "balances", "0", "--out", &file]);
+    assert!(running.0 == 1 && running.1.contains("stop it first"), "{running:?}");
+    net.json(&["testnet", "down"]);
+    let written = net.json(&["validator", "balances", "0", "--out", &file]);
+    assert!(written["height"] == 1 && written["signers"].as_u64() >= Some(3), "{written}");
+    let text = std::fs::read_to_string(&file).unwrap();
+    assert!(text.contains("=12500000000000000000wei\n"), "{text}");
+    let again = said(&net, &["validator", "balances", "1", "--out", &file]);
+    assert_ne!(again.0, 0, "a file that is there stays: {again:?}");
+
+    std::fs::write(net.0.path().join("password"), "correct horse\n").unwrap();
+    let (folder, password) = (net.0.path().join("next"), net.0.path().join("password"));
+    let (folder, password) = (folder.display().to_string(), password.display().to_string());
+    let init = ["init", &folder, "--ordering", "pbft", "--alloc-file", &file, "--password-file", &password];
+    let nodes = ["a", "b", "c", "d"]
+        .map(|name| format!("{name}=127.0.0.1:3{}", 1000 + u32::from(name.as_bytes()[0])));
+    let nodes = nodes.iter().flat_map(|node| ["--node", node.as_str()]);
+    net.json(&init.into_iter().chain(nodes).collect::<Vec<_>>());
+    let genesis: Value =
+        serde_json::from_str(&std::fs::read_to_string(Path::new(&folder).join("genesis.json")).unwrap())
+            .unwrap();
+    let alloc: Vec<&Value> = genesis["alloc"].as_object().unwrap().values().collect();
+    assert_eq!(alloc, ["12500000000000000000"], "{genesis}");
+}
+
+#[test]
+fn a_number_never_lets_another_member_go() {
+    let (net, _) = Net::up(&[]);
+    for name in ["node4", "node5"] {
+        net.json(&["testnet", "join"]);
+        net.json(&["validator", "add", name]);
+    }
+    net.json(&["validator", "remove", "node0"]);
+    net.until("the next epoch", || net.json(&["chain", "validators"])["epoch"] == 3);
+    let (code, text) = said(&net, &["validator", "remove", "3", "--yes"]);
+    assert!(code == 2 && text.contains("node3 or node4"), "{text}");
+    let (code, text) = said(&net, &["mine", "--to", "dev0"]);
+    assert!(code == 1 && text.contains("a committee orders this network"), "{text}");
+}
+
+#[test]
+fn a_payment_never_goes_to_another_homes_network() {
+    let ports = port_flags();
+    let (own, other) = (Net::new(), Net::new());
+    let line = up(&["--ordering", "pow", "--nodes", "1", "--spacing", "1"], &ports);
+    own.json(&line);
+    own.json(&["testnet", "down"]);
+    other.json(&line);
+    for named in [&[][..], &["--rpc", &own.rpc(0)]] {
+        let refused = own.synod(&[&PAY[..], named, &["--json"]].concat());
+        assert_eq!(refused.status.code(), Some(6), "{refused:?}");
+        assert!(String::from_utf8_lossy(&refused.stderr).contains("wrong_network"), "{refused:?}");
+    }
+    let (_, text) = said(&own, &["doctor"]);
+    assert!(text.contains("another network answers there"), "{text}");
+
+    // Its own network comes up beside the other one, on free ports.
+    let started = own.json(&["testnet", "up"]);
+    assert!(!started["moved"].as_array().unwrap().is_empty(), "{started}");
+    assert_eq!(own.json(&["chain", "status"])["genesis_hash"], started["endpoints"]["genesis_hash"]);
+}
+
+#[test]
+fn a_copied_home_runs_its_own_nodes() {
+    let (first, _) = Net::up(&["--ordering", "pow", "--nodes", "2", "--mine", "0"]);
+    let copy = Net::new();
+    let copied = Command::new("cp").arg("-r").arg(first.0.path().join("testnet")).arg(copy.0.path()).status();
+    assert!(copied.unwrap().success());
+    // The original is running, and the copy's files contain its process ids.
+    assert_eq!(copy.json(&["testnet", "status"])["nodes"][0]["state"], "stopped");
+    assert_eq!(copy.json(&["testnet", "down"])["nodes"], json!([]));
+    assert_eq!(first.json(&["testnet", "status"])["nodes"][0]["state"], "ready");
+    first.json(&["testnet", "down"]);
+    let started = copy.json(&["testnet", "up"]);
+    let folder = started["endpoints"]["nodes"][1]["folder"].as_str().unwrap();
+    assert!(Path::new(folder).starts_with(copy.0.path()), "{started}");
+    assert_eq!(first.json(&["testnet", "status"])["nodes"][1]["state"], "stopped");
+}
+
+#[test]
+fn what_was_half_made_or_should_be_another_network_is_no_dead_end() {
+    let net = Net::new();
+    let ports = port_flags();
+    let line = up(&["--ordering", "pow", "--nodes", "1", "--mine", "0"], &ports);
+    // An earlier `testnet up` was interrupted while it made the folders.
+    let root = net.0.path().join("testnet");
+    std::fs::create_dir_all(root.join("node0")).unwrap();
+    std::fs::write(root.join("node0/node.key"), "half").unwrap();
+    net.json(&line);
+    net.json(&["testnet", "down"]);
+    let (code, text) = said(&net, &["testnet", "up", "--ordering", "pbft"]);
+    assert!(code == 1 && text.contains("made with pow, not with pbft"), "{text}");
+    assert_eq!(
+        net.json(&["testnet", "status"])["nodes"][0]["state"],
+        "stopped",
+        "it was not started silently"
+    );
+
+    // If `network.json` is lost, `testnet up` does not delete the chain, and its advice works.
+    net.json(&["testnet", "up"]);
+    net.json(&["testnet", "down"]);
+    std::fs::remove_file(root.join("network.json")).unwrap();
+    let (code, text) = said(&net, &line);
+    assert!(code == 1 && text.contains("synod testnet reset --only"), "{text}");
+    net.json(&["testnet", "reset", "--only"]);
+    net.json(&line);
+}

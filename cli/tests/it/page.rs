@@ -1,0 +1,147 @@
+//! The page that a node shows, against a network of real nodes: the WebSocket that it reads, and a browser that clicks
+//! through it.
+
+use std::io::Write;
+
+use serde_json::{Value, json};
+use synod_testnet::accounts;
+
+use crate::support::browser::Browser;
+use crate::support::net::Net;
+use crate::support::socket::Socket;
+
+/// The web address of a node.
+fn web(net: &Net, node: usize) -> String {
+    let text = std::fs::read_to_string(net.0.path().join("testnet/endpoints.json")).unwrap();
+    let endpoints: Value = serde_json::from_str(&text).unwrap();
+    endpoints["nodes"][node]["web"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn the_page_knows_the_funded_accounts() {
+    let script = include_str!("../../../node/src/web/page/accounts.js");
+    let listed: Vec<&str> = script.split('"').filter(|text| text.starts_with("0x")).collect();
+    let dev = accounts::dev_accounts().into_iter().map(|(_, address)| address);
+    let funded: Vec<String> =
+        dev.chain(accounts::WELL_KNOWN).map(|address| address.to_checksum(None)).collect();
+    assert_eq!(listed, funded);
+}
+
+#[test]
+fn only_the_page_itself_reads_through_the_web_port_and_it_gets_few_methods() {
+    let (net, _) = Net::up(&[]);
+    let url = web(&net, 0);
+    let host = url.strip_prefix("http://").unwrap();
+    for (host, origin) in [
+        (host, "http://attacker.example"),
+        ("attacker.example", "http://attacker.example"),
+        (host, "http://127.0.0.1:1"),
+        (host, "null"),
+    ] {
+        let refused = Socket::of_page(&url, host, origin).err().unwrap();
+        assert!(refused.starts_with("HTTP/1.1 403"), "{host} {origin}: {refused}");
+    }
+    let mut page = Socket::of_page(&url, host, &url).unwrap();
+    let mut code = |method: &str| {
+        page.say(&json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": [] })).unwrap();
+        page.message().unwrap()["error"]["data"]["code"].clone()
+    };
+    assert_eq!(code("synod_status"), Value::Null);
+    // This is a test network on loopback: only the transaction is missing.
+    assert_eq!(code("synod_submit"), "malformed");
+    for method in ["synod_template", "synod_solve", "eth_sendRawTransaction", "rpc.discover"] {
+        assert_eq!(code(method), "method_not_found", "{method}");
+    }
+}
+
+#[test]
+fn a_reader_follows_the_chain_pays_and_checks_a_proof() {
+    let (net, _) = Net::up(&[]);
+    let Some(mut browser) = Browser::open(&web(&net, 0)) else {
+        // Written past the test runner, which shows what a passing test prints to nobody.
+        let told = "\n*** SKIPPED: without `chromium` on the PATH, nobody clicked through the page ***\n";
+        std::io::stderr().write_all(told.as_bytes()).unwrap();
+        return;
+    };
+    browser.until_text("No blocks yet");
+
+    browser.click("nav a", "Send");
+    browser.click("form.form button", "Send");
+    browser.until_text("✓ block 1, final after");
+
+    // As MetaMask and others announce themselves. The page passes what `testnet status` shows.
+    browser.look(
+        "void dispatchEvent(new CustomEvent('eip6963:announceProvider', { detail: { \
+         info: { uuid: '1', name: 'Fox<b>' }, provider: { request: async (asked) => void (window.asked = asked) } } }))",
+    );
+    browser.click("footer button", "Add to Fox<b>");
+    let chain = &net.json(&["testnet", "status"])["ethereum_chain"];
+    let asked = browser.until("window.asked");
+    assert_eq!(asked, json!({ "method": "wallet_addEthereumChain", "params": [chain] }));
+    net.json(&["chain", "status", "--rpc", chain["rpcUrls"][0].as_str().unwrap()]);
+
+    // A block that comes while the reader looks.
+    browser.click("nav a", "Chain");
+    browser.until("document.querySelectorAll('.blocks li').length === 1");
+    net.pay(1);
+    browser.until("document.querySelectorAll('.blocks li').length === 2");
+    browser.until("document.querySelector('.now').textContent.includes('3 of 4')");
+    browser.click(".blocks a", "2");
+    browser.until_text("Signed by");
+    browser.until("document.querySelector('.state').innerText === 'final'");
+    browser.press("ArrowLeft", 37, "");
+    browser.until_text("Block 1");
+    browser.look("history.go(-2)");
+    browser.until_text("Latest block");
+
+    // By keyboard to an account, whose balance the page proves.
+    browser.press("/", 191, "/");
+    browser.write("dev1");
+    browser.press("Enter", 13, "\r");
+    browser.click("button", "Prove the balance");
+    browser.until("document.querySelectorAll('.proved li').length === 4");
+    assert_eq!(browser.look("document.querySelectorAll('.proved li.holds').length"), 4);
+
+    text_stays_text(&net, &mut browser);
+
+    browser.click("nav a", "Ordering");
+    browser.until_text("leads view 0");
+    browser.until("document.querySelectorAll('tbody .vote.signed').length >= 6");
+
+    browser.shrink(360);
+    for view in
+        ["", "ordering", "waiting", "send", "block/1", "account/0xCae9A72D31695F0D84FD1080CfCc1E6FC71d9883"]
+    {
+        browser.look(&format!("void (location.hash = '#/{view}')"));
+        let name = view.split('/').next().filter(|name| !name.is_empty()).unwrap_or("chain");
+        browser.until(&format!("document.querySelector('.page.{name}')"));
+        assert_eq!(browser.look("document.documentElement.scrollWidth"), 360, "{view} is wider than a phone");
+    }
+    assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+
+    net.json(&["testnet", "down"]);
+    browser.until("document.querySelector('#notices').innerText.includes('does not answer')");
+    net.json(&["testnet", "up"]);
+    browser.until("document.querySelector('#notices').innerText === ''");
+}
+
+/// A token whose name is markup, and an interface with a function of such a name.
+fn text_stays_text(net: &Net, browser: &mut Browser) {
+    let token = concat!(env!("CARGO_MANIFEST_DIR"), "/../vm/contracts/out/Token.json");
+    let deploy =
+        ["contract", "deploy", token, "--args", "<img src=x>", "<b>G</b>", "1000", "--from", "dev0", "--yes"];
+    let contract = net.json(&deploy)["contract"].as_str().unwrap().to_owned();
+    browser.look(&format!("void (location.hash = '#/account/{contract}')"));
+    browser.until_text("<b>G</b>");
+    browser.until_text("<img src=x>");
+
+    browser.click("textarea", "");
+    browser.write("function balanceOf(address owner) view returns (uint256 balance)");
+    browser.click("button", "Keep it");
+    browser.click("summary", "balanceOf");
+    browser.click(".function input", "");
+    browser.write("0xCae9A72D31695F0D84FD1080CfCc1E6FC71d9883");
+    browser.click(".function button", "Read");
+    browser.until("document.querySelector('.answer').innerText.startsWith('balance 1,000,000')");
+    assert_eq!(browser.look("document.querySelectorAll('main img').length"), 0);
+}

@@ -1,0 +1,208 @@
+//! A node as a process under difficult conditions: nobody reads its log, it may open few files, its settings are
+//! unusual, or it must end at once.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use crate::support;
+use crate::support::{Home, Ran};
+
+/// A mining node of a network of its own.
+struct Lone {
+    home: Home,
+    first_port: u16,
+}
+
+/// Its process, killed with the test.
+struct Node(Child);
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+impl Lone {
+    fn new(more: &[&str]) -> Self {
+        let (home, first_port) = (Home::new(), support::ports());
+        let listen = [0, 1, 2].map(|next| format!("127.0.0.1:{}", first_port + next));
+        let account = "0x0000000000000000000000000000000000000001";
+        let alloc = format!("{account}=5");
+        let line = [
+            &["init", "net", "--difficulty", "5000", "--spacing", "1", "--mine", "1", "--reward-to", account]
+                [..],
+            &[
+                "--alloc",
+                &alloc,
+                "--rpc-listen",
+                &listen[0],
+                "--p2p-listen",
+                &listen[1],
+                "--web-listen",
+                &listen[2],
+            ],
+            more,
+        ];
+        let made = home.run(&line.concat());
+        assert_eq!(made.code, 0, "{made:?}");
+        Self { home, first_port }
+    }
+
+    fn start(&self, change: impl FnOnce(&mut Command)) -> Node {
+        let mut command = self.home.command(&["node", "--config", "net/node.toml"]);
+        change(&mut command);
+        Node(command.spawn().unwrap())
+    }
+
+    fn status(&self) -> Option<Value> {
+        let rpc = format!("http://127.0.0.1:{}", self.first_port);
+        let ran = self.home.run(&["chain", "status", "--json", "--rpc", &rpc]);
+        (ran.code == 0).then(|| ran.json())
+    }
+
+    fn height(&self) -> u64 {
+        let find =
+            |status: Value| status["head"]["height"].as_u64().or(status["status"]["head"]["height"].as_u64());
+        self.status().and_then(find).unwrap_or(0)
+    }
+
+    /// Waits for more blocks than there are.
+    fn grows(&self) {
+        let (before, begun) = (self.height(), Instant::now());
+        while self.height() <= before + 1 {
+            assert!(begun.elapsed() < Duration::from_secs(120), "no block after {before}");
+            std::thread::sleep(Duration::from_millis(100));
+        }
+    }
+}
+
+fn signal(node: &Node, name: &str) {
+    let asked = Command::new("kill").args([name, &node.0.id().to_string()]).status().unwrap();
+    assert!(asked.success());
+}
+
+#[test]
+fn a_node_whose_log_nobody_reads_makes_blocks() {
+    let lone = Lone::new(&["--log-level", "debug"]);
+    let mut node = lone.start(|command| {
+        command.stderr(Stdio::piped());
+    });
+    let mut log = BufReader::new(node.0.stderr.take().unwrap());
+    log.read_line(&mut String::new()).unwrap();
+    drop(log);
+    lone.grows();
+    signal(&node, "-TERM");
+    assert_eq!(node.0.wait().unwrap().code(), Some(0));
+    // A disk without room, for both the log file and standard error.
+    let full = || std::fs::File::options().write(true).open("/dev/full").unwrap();
+    let _node = lone.start(|command| {
+        command.args(["--log-file", "/dev/full"]).stderr(full());
+    });
+    lone.grows();
+}
+
+#[test]
+fn a_second_signal_ends_a_node_at_once() {
+    let lone = Lone::new(&[]);
+    let mut node = lone.start(|command| {
+        command.stderr(Stdio::piped());
+    });
+    lone.grows();
+    // Its graceful end waits for this request, which never comes whole.
+    let mut slow = TcpStream::connect(("127.0.0.1", lone.first_port)).unwrap();
+    let head =
+        "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 9\r\n\r\n";
+    slow.write_all(head.as_bytes()).unwrap();
+    // The node has heard of the request when it answers another one after it.
+    lone.grows();
+    signal(&node, "-TERM");
+    let mut log = BufReader::new(node.0.stderr.take().unwrap()).lines();
+    assert!(log.any(|line| line.unwrap().contains("stopping")));
+    let begun = Instant::now();
+    signal(&node, "-TERM");
+    assert_eq!(node.0.wait().unwrap().code(), Some(143));
+    assert!(begun.elapsed() < Duration::from_secs(5));
+}
+
+/// 300 idle connections, and a system that allows few files: others are answered, and the ledger has its own.
+#[test]
+fn a_node_that_may_open_few_files_answers_beside_idle_connections() {
+    let lone = Lone::new(&[]);
+    let script = "ulimit -n 256; exec \"$0\" node --config net/node.toml";
+    let mut command = lone.home.command(&[]);
+    let synod = command.get_program().to_owned();
+    command = {
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-c", script])
+            .arg(synod)
+            .env_clear()
+            .envs(command.get_envs().filter_map(|(key, value)| Some((key, value?))));
+        shell.current_dir(lone.home.folder());
+        shell
+    };
+    let mut node = Node(command.stdin(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
+    lone.grows();
+    let address = ("127.0.0.1", lone.first_port);
+    let idle: Vec<TcpStream> = (0..300).filter_map(|_| TcpStream::connect(address).ok()).collect();
+    let begun = Instant::now();
+    assert!(lone.status().is_some() && begun.elapsed() < Duration::from_secs(10));
+    let open = std::fs::read_dir(format!("/proc/{}/fd", node.0.id())).map_or(0, Iterator::count);
+    assert!(open < 200, "{open} files are open");
+    lone.grows();
+    drop(idle);
+    signal(&node, "-TERM");
+    let mut log = String::new();
+    node.0.stderr.take().unwrap().read_to_string(&mut log).unwrap();
+    assert_eq!(log.matches("too many connections").count(), 1, "{log}");
+}
+
+#[test]
+fn a_log_level_that_is_none_is_refused_and_a_known_one_is_read() {
+    let lone = Lone::new(&[]);
+    let with = |level: &str, line: &[&str]| -> Ran {
+        support::ran(lone.home.command(line).env("SYNOD_LOG", level).output().unwrap())
+    };
+    let check = ["node", "--config", "net/node.toml", "--check"];
+    for level in ["debgu", "verbose"] {
+        let refused = with(level, &check);
+        assert!(
+            refused.code == 2 && refused.stderr.contains(level) && refused.stderr.contains("warn"),
+            "{refused:?}"
+        );
+        let flag = lone.home.run(&[&check[..], &["--log-level", level]].concat());
+        assert_eq!(flag.code, 2, "{flag:?}");
+    }
+    for level in ["warning", " info ", ""] {
+        assert_eq!(with(level, &check).code, 0, "{level:?}");
+    }
+}
+
+/// The web port answers as the first of all, and says what a start is at.
+#[test]
+fn names_that_are_listed_may_call_the_rpc_and_others_are_told_of_the_setting() {
+    let lone = Lone::new(&["--rpc-host", "node1"]);
+    let _node = lone.start(|command| {
+        command.stderr(Stdio::null());
+    });
+    lone.grows();
+    let ask = |host: &str| {
+        let mut stream = TcpStream::connect(("127.0.0.1", lone.first_port)).unwrap();
+        let body = r#"{"jsonrpc":"2.0","id":1,"method":"synod_status","params":[ ]}"#;
+        let head = "POST / HTTP/1.1\r\nContent-Type: application/json\r\nConnection: close\r\n";
+        write!(stream, "{head}Host: {host}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).unwrap();
+        answer
+    };
+    let port = lone.first_port;
+    let answered = ask(&format!("node1:{port}"));
+    assert!(answered.contains(" 200 ") && answered.contains("\"result\""), "{answered}");
+    let refused = ask(&format!("node2:{port}"));
+    assert!(refused.contains(" 403 ") && refused.contains("--rpc-host"), "{refused}");
+}

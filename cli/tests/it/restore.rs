@@ -1,0 +1,126 @@
+//! Test networks as people use them who know anvil: test money, blocks on demand, and going back to a saved chain.
+
+use std::path::PathBuf;
+
+use serde_json::{Value, json};
+
+use crate::support;
+use crate::support::Home;
+use crate::support::net::Net;
+use crate::support::node::FakeNode;
+
+/// An account that Hardhat and anvil fund.
+const HARDHAT: &str = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266";
+const SYN: u128 = 1_000_000_000_000_000_000;
+
+/// The spendable SYN of an account.
+fn balance(net: &Net, account: &str) -> u128 {
+    let told = net.json(&["wallet", "balance", account]);
+    told["accounts"][0]["spendable"].as_str().unwrap().parse::<u128>().unwrap() / SYN
+}
+
+#[track_caller]
+fn refused(net: &Net, arguments: &[&str]) -> (String, String) {
+    let output = net.synod(&[arguments, &["--json"]].concat());
+    assert!(!output.status.success(), "{output:?}");
+    let error = serde_json::from_slice::<Value>(&output.stderr).unwrap()["error"].clone();
+    (error["code"].as_str().unwrap().to_owned(), error["message"].as_str().unwrap().to_owned())
+}
+
+#[test]
+fn a_network_goes_back_to_its_snapshot_as_a_whole_or_not_at_all() {
+    let (net, started) = Net::up(&[]);
+    let given = net.json(&["testnet", "faucet", HARDHAT, "5"]);
+    assert_eq!(given["balance"], (1_000_005 * SYN).to_string());
+    let saved = net.json(&["testnet", "snapshot", "funded"]);
+    assert_eq!(
+        (&saved["height"], &saved["nodes"]),
+        (&json!(1), &json!(["node0", "node1", "node2", "node3"]))
+    );
+    assert_eq!(refused(&net, &["testnet", "snapshot", "funded"]).0, "name_taken");
+    for name in ["a/b", "..", "", "Upper", &"a".repeat(65)] {
+        assert_eq!(refused(&net, &["testnet", "snapshot", name]).0, "bad_name", "{name}");
+    }
+    assert_eq!(refused(&net, &["testnet", "restore", "fundde"]).0, "no_snapshot");
+
+    // A payment, a contract, and blocks on an idle committee, all after the snapshot.
+    let pay = |to: &str| net.json(&["wallet", "send", "--from", "dev1", "--to", to, "7", "--yes"]);
+    assert_eq!(pay("dev5")["height"], 2);
+    let token = concat!(env!("CARGO_MANIFEST_DIR"), "/../vm/contracts/out/Token.json");
+    let deploy = ["contract", "deploy", token, "--args", "Gold", "GLD", "1000", "--from", "dev2", "--yes"];
+    net.json(&deploy);
+    assert_eq!(net.json(&["testnet", "mine", "3"])["height"], 6);
+
+    // A node that is stopped on purpose stays so when the others start again after a copy.
+    net.json(&["testnet", "stop", "3"]);
+    assert_eq!(net.json(&["testnet", "snapshot", "later"])["height"], 6);
+    let states = net.json(&["testnet", "status"]);
+    let states: Vec<&Value> = states["nodes"].as_array().unwrap().iter().map(|node| &node["state"]).collect();
+    assert_eq!(states, ["ready", "ready", "ready", "stopped"]);
+    let listed = net.json(&["testnet", "snapshot"]);
+    let names: Vec<&Value> = listed["snapshots"].as_array().unwrap().iter().map(|one| &one["name"]).collect();
+    assert_eq!(names, ["funded", "later"]);
+
+    // On this snapshot, one node does not start. The present chain comes back.
+    let snapshots = net.0.path().join("testnet/snapshots");
+    let settings = snapshots.join("later/testnet/node1/node.toml");
+    let good = std::fs::read_to_string(&settings).unwrap();
+    std::fs::write(&settings, good.replace("listen", "listne")).unwrap();
+    let (code, message) = refused(&net, &["testnet", "restore", "later"]);
+    assert!(code == "not_restored" && message.contains("listne"), "{code}: {message}");
+    assert_eq!((net.head(0).0, balance(&net, "dev5")), (6, 1_000_007));
+    std::fs::remove_dir_all(snapshots.join("later/testnet/node1")).unwrap();
+    let (code, message) = refused(&net, &["testnet", "restore", "later"]);
+    assert!(code == "snapshot_unusable" && message.contains("node1 is missing"), "{code}: {message}");
+
+    let restored = net.json(&["testnet", "restore", "funded"]);
+    assert_eq!(restored["height"], 1);
+    net.agree(&[0, 1, 2, 3]);
+    assert_eq!((net.head(0).0, balance(&net, "dev5"), balance(&net, HARDHAT)), (1, 1_000_000, 1_000_005));
+    // The wallet does not repeat the payment to dev5, and the contract's name is free again.
+    assert_eq!(pay("dev6")["height"], 2);
+    assert_eq!((balance(&net, "dev5"), balance(&net, "dev6")), (1_000_000, 1_000_007));
+    assert_eq!(net.json(&deploy)["name"], "token");
+
+    // As if the command had ended right after the start of the nodes: the next one keeps the chain on which they run.
+    let list = net.0.path().join("testnet/exchange.json");
+    std::fs::write(&list, r#"[{"path": "testnet/node0", "existed": false}]"#).unwrap();
+    net.json(&["testnet", "snapshot", "--delete", "later"]);
+    assert_eq!(balance(&net, "dev6"), 1_000_007);
+    let left: Vec<PathBuf> = std::fs::read_dir(&snapshots).unwrap().map(|one| one.unwrap().path()).collect();
+    assert_eq!(left, [snapshots.join("funded")]);
+    for name in ["incoming", "replaced", "exchange.json"] {
+        assert!(!net.0.path().join("testnet").join(name).exists(), "{name}");
+    }
+    // What MetaMask gets names this chain and a node of it.
+    let chain = net.json(&["testnet", "status"])["ethereum_chain"].clone();
+    let id = started["endpoints"]["chain_id"].as_u64().unwrap();
+    assert_eq!(chain["chainId"], format!("{id:#x}"));
+    assert_eq!(chain["rpcUrls"][0], format!("{}/{id}", net.rpc(0)));
+    net.json(&["testnet", "reset", "--only"]);
+    assert!(!snapshots.exists());
+}
+
+#[test]
+fn under_proof_of_work_mine_waits_for_the_miners() {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    let child = home.start(&["testnet", "mine", "3", "--json"]);
+    std::thread::scope(|scope| {
+        let waiting = scope.spawn(|| support::ran(child.wait_with_output().unwrap()).json());
+        while !waiting.is_finished() {
+            node.mine(0);
+            std::thread::sleep(std::time::Duration::from_millis(20));
+        }
+        let made = waiting.join().unwrap();
+        assert!(made["height"].as_u64() >= Some(13), "{made}");
+    });
+}
+
+#[test]
+fn only_a_test_network_has_a_faucet() {
+    let node = FakeNode::of(support::node::genesis(false, 1));
+    let ran = Home::beside(&node).run(&["testnet", "faucet", HARDHAT, "--json"]);
+    assert_eq!(ran.error_code(1), "no_testnet");
+    assert_eq!(node.submissions(), 0);
+}

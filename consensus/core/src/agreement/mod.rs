@@ -1,0 +1,527 @@
+//! Runs the protocol that a committee's record names.
+//!
+//! Each epoch's record may name another protocol. This module gives all of them one type, so that a node
+//! needs one driver, one journal and one wire format. Messages of a protocol that is not in force are
+//! dropped, like those of another epoch.
+//!
+//! Certificates are the exception. A member that missed a switch needs the certificate of its epoch's last
+//! block, but the other members may already run another protocol. So a certificate counts in any protocol's
+//! message.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use synod_types::genesis::Limits as BlockLimits;
+use synod_types::{Slot, mutant};
+
+use crate::bpcon::{self, Bpcon};
+pub use crate::committee::Fault;
+use crate::committee::{
+    self, Certificate, Committee, CommitteeMessage, CommitteeProtocol, Event, Evidence, History, Job, Limits,
+    MemberIndex, Outcome, Signer, Validity,
+};
+use crate::effects::{Context, Effect};
+use crate::epaxos::{self, EPaxos};
+use crate::fast_paxos::{self, FastPaxos};
+use crate::paxos::{self, Paxos};
+use crate::pbft::{self, Pbft};
+use crate::protocol::{Input, Peer, Protocol, Status, Verified};
+use crate::time::Time;
+use crate::zab::{self, Zab};
+
+/// The largest encoding of a message.
+pub const MESSAGE_LIMIT: usize = largest(&[
+    pbft::MESSAGE_LIMIT,
+    paxos::MESSAGE_LIMIT,
+    zab::MESSAGE_LIMIT,
+    fast_paxos::MESSAGE_LIMIT,
+    bpcon::MESSAGE_LIMIT,
+    epaxos::MESSAGE_LIMIT,
+]) + 16;
+
+const fn largest(limits: &[usize]) -> usize {
+    match limits {
+        [] => 0,
+        [first, rest @ ..] => {
+            let other = largest(rest);
+            if *first > other { *first } else { other }
+        }
+    }
+}
+
+/// One member's ordering for one epoch.
+#[derive(Debug)]
+pub enum Agreement {
+    /// [`crate::pbft`].
+    Pbft(Box<Pbft>),
+    /// [`crate::paxos`].
+    Paxos(Box<Paxos>),
+    /// [`crate::zab`].
+    Zab(Box<Zab>),
+    /// [`crate::fast_paxos`].
+    FastPaxos(Box<FastPaxos>),
+    /// [`crate::bpcon`].
+    Bpcon(Box<Bpcon>),
+    /// [`crate::epaxos`].
+    EPaxos(Box<EPaxos>),
+}
+
+/// The protocol's configuration.
+#[derive(Debug, Clone)]
+pub enum Config {
+    /// PBFT.
+    Pbft(Box<pbft::Config>),
+    /// Paxos.
+    Paxos(Box<paxos::Config>),
+    /// Zab.
+    Zab(Box<zab::Config>),
+    /// Fast Paxos.
+    FastPaxos(Box<fast_paxos::Config>),
+    /// BPCon.
+    Bpcon(Box<bpcon::Config>),
+    /// EPaxos.
+    EPaxos(Box<epaxos::Config>),
+}
+
+/// Messages between members.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum Message {
+    /// PBFT.
+    Pbft(pbft::Message),
+    /// Paxos.
+    Paxos(paxos::Message),
+    /// Zab.
+    Zab(zab::Message),
+    /// Fast Paxos.
+    FastPaxos(fast_paxos::Message),
+    /// BPCon.
+    Bpcon(bpcon::Message),
+    /// EPaxos.
+    EPaxos(epaxos::Message),
+}
+
+/// Records of the journal.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum Record {
+    /// PBFT.
+    Pbft(pbft::Record),
+    /// Paxos.
+    Paxos(paxos::Record),
+    /// Zab.
+    Zab(zab::Record),
+    /// Fast Paxos.
+    FastPaxos(fast_paxos::Record),
+    /// BPCon.
+    Bpcon(bpcon::Record),
+    /// EPaxos.
+    EPaxos(epaxos::Record),
+}
+
+/// A record names an ordering that this build does not know.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the committee orders by {0:?}, which this version of synod does not know: update synod")]
+pub struct UnknownOrdering(pub String);
+
+/// Evaluates the expression for the active protocol. In the second form, the expression can name the
+/// protocol's type.
+macro_rules! each {
+    ($kind:ident: $value:expr, $own:ident => $answer:expr) => {
+        match $value {
+            $kind::Pbft($own) => $answer,
+            $kind::Paxos($own) => $answer,
+            $kind::Zab($own) => $answer,
+            $kind::FastPaxos($own) => $answer,
+            $kind::Bpcon($own) => $answer,
+            $kind::EPaxos($own) => $answer,
+        }
+    };
+    ($kind:ident: $value:expr, $own:ident of $protocol:ident => $answer:expr) => {
+        match $value {
+            $kind::Pbft($own) => {
+                type $protocol = Pbft;
+                $answer
+            }
+            $kind::Paxos($own) => {
+                type $protocol = Paxos;
+                $answer
+            }
+            $kind::Zab($own) => {
+                type $protocol = Zab;
+                $answer
+            }
+            $kind::FastPaxos($own) => {
+                type $protocol = FastPaxos;
+                $answer
+            }
+            $kind::Bpcon($own) => {
+                type $protocol = Bpcon;
+                $answer
+            }
+            $kind::EPaxos($own) => {
+                type $protocol = EPaxos;
+                $answer
+            }
+        }
+    };
+}
+
+// After the macro, which it uses.
+mod simulated;
+
+impl Config {
+    /// The configuration of the ordering that the committee's record names, with the usual bounds and payloads
+    /// that fit into a block.
+    ///
+    /// # Errors
+    /// [`UnknownOrdering`].
+    pub fn new(
+        committee: Committee,
+        signer: Option<Signer>,
+        validity: Arc<dyn Validity>,
+        block: &BlockLimits,
+    ) -> Result<Self, UnknownOrdering> {
+        let usual = Limits::default();
+        let limits = Limits {
+            batch_bytes: usual.batch_bytes.min(block.block_bytes as usize),
+            batch_transactions: usual.batch_transactions.min(block.block_transactions as usize),
+            ..usual
+        };
+        Self::of(committee::Config { committee, signer, validity, limits, horizon: Arc::default() })
+    }
+
+    /// The same, with the caller's bounds.
+    ///
+    /// # Errors
+    /// [`UnknownOrdering`].
+    pub fn of(config: committee::Config) -> Result<Self, UnknownOrdering> {
+        let ordering = config.committee.record().ordering.clone();
+        match ordering.as_str() {
+            Pbft::NAME => Ok(Self::Pbft(Box::new(Pbft::configure(config)))),
+            Paxos::NAME => Ok(Self::Paxos(Box::new(Paxos::configure(config)))),
+            Zab::NAME => Ok(Self::Zab(Box::new(Zab::configure(config)))),
+            FastPaxos::NAME => Ok(Self::FastPaxos(Box::new(FastPaxos::configure(config)))),
+            Bpcon::NAME => Ok(Self::Bpcon(Box::new(Bpcon::configure(config)))),
+            EPaxos::NAME => Ok(Self::EPaxos(Box::new(EPaxos::configure(config)))),
+            _ => Err(UnknownOrdering(ordering)),
+        }
+    }
+
+    /// The committee.
+    pub fn committee(&self) -> &Committee {
+        each!(Config: self, config => &config.committee)
+    }
+
+    /// The signer of this member's votes; `None` if the node has no vote.
+    pub fn signer(&self) -> Option<&Signer> {
+        each!(Config: self, config => config.signer.as_ref())
+    }
+
+    /// This member's index.
+    pub fn me(&self) -> Option<MemberIndex> {
+        self.signer().map(Signer::index)
+    }
+
+    /// The message that brings a certificate to a lagging member.
+    pub fn certified(&self, certificate: Certificate) -> Message {
+        each!(Config: self, _config of P => P::wrap(CommitteeMessage::certified(certificate)))
+    }
+}
+
+impl Message {
+    /// The message that carries a certificate of an epoch with this ordering. The receiver may still be in
+    /// that epoch. Releases before Fast Paxos accept a certificate only in their own ordering's message, and
+    /// cannot decode those of newer orderings.
+    pub fn certified(ordering: &str, certificate: Certificate) -> Self {
+        match ordering {
+            Paxos::NAME => Self::Paxos(CommitteeMessage::certified(certificate)),
+            Zab::NAME => Self::Zab(CommitteeMessage::certified(certificate)),
+            _ => Self::Pbft(CommitteeMessage::certified(certificate)),
+        }
+    }
+
+    /// The certificate, if the message is one.
+    pub fn as_certified(&self) -> Option<&Certificate> {
+        each!(Message: self, message => message.as_certified())
+    }
+
+    /// The last slot that is durable at the sender, if the message reports it.
+    pub fn executed(&self) -> Option<Slot> {
+        each!(Message: self, message => CommitteeMessage::executed(message))
+    }
+
+    /// Whether the message carries a payload. Votes have priority over such messages.
+    pub fn has_body(&self) -> bool {
+        each!(Message: self, message => message.payload().is_some())
+    }
+}
+
+/// The misbehaviour that the evidence proves; `None` if it proves none. The tags of PBFT's and BPCon's
+/// statements differ, so a statement counts only under its own ordering's rules.
+pub fn proves(evidence: &Evidence, committee: &Committee) -> Option<String> {
+    pbft::evidence::proves(evidence, committee).or_else(|| bpcon::evidence::proves(evidence, committee))
+}
+
+impl Agreement {
+    /// The certificate of the epoch's last block, once that is durable here and certified.
+    pub fn end_certificate(&self) -> Option<&Certificate> {
+        each!(Agreement: self, machine => machine.common().end_certificate())
+    }
+}
+
+/// Converts one protocol's machine, messages and records to and from the shared types.
+trait Member: CommitteeProtocol {
+    fn machine(self) -> Agreement;
+    fn wrap(message: Self::Message) -> Message;
+    fn record(record: Self::Record) -> Record;
+    /// The protocol's own message; `None` for another protocol's.
+    fn own(message: Message) -> Option<Self::Message>;
+    fn as_own(message: &Message) -> Option<&Self::Message>;
+    fn own_record(record: Record) -> Option<Self::Record>;
+}
+
+macro_rules! member {
+    ($module:ident::$protocol:ident) => {
+        impl Member for $protocol {
+            fn machine(self) -> Agreement {
+                Agreement::$protocol(Box::new(self))
+            }
+
+            fn wrap(message: $module::Message) -> Message {
+                Message::$protocol(message)
+            }
+
+            fn record(record: $module::Record) -> Record {
+                Record::$protocol(record)
+            }
+
+            fn own(message: Message) -> Option<$module::Message> {
+                if let Message::$protocol(message) = message { Some(message) } else { None }
+            }
+
+            fn as_own(message: &Message) -> Option<&$module::Message> {
+                if let Message::$protocol(message) = message { Some(message) } else { None }
+            }
+
+            fn own_record(record: Record) -> Option<$module::Record> {
+                if let Record::$protocol(record) = record { Some(record) } else { None }
+            }
+        }
+    };
+}
+
+member!(pbft::Pbft);
+member!(paxos::Paxos);
+member!(zab::Zab);
+member!(fast_paxos::FastPaxos);
+member!(bpcon::Bpcon);
+member!(epaxos::EPaxos);
+
+/// Runs a step of one protocol, and passes its records and effects on.
+fn within<P: Member, T>(
+    outer: &mut Context<'_, Agreement>,
+    step: impl FnOnce(&mut Context<'_, P>) -> T,
+) -> T {
+    let (mut records, mut restates, mut effects) = (Vec::new(), false, Vec::new());
+    let (now, wall) = (outer.now(), outer.wall());
+    let mut inner = Context::new(now, wall, outer.random(), &mut records, &mut restates, &mut effects);
+    let result = step(&mut inner);
+    let records = records.into_iter().map(P::record);
+    if restates {
+        outer.restate(records.collect());
+    } else {
+        records.for_each(|record| outer.persist(record));
+    }
+    for effect in effects {
+        outer.effect(widen::<P>(effect));
+    }
+    result
+}
+
+fn widen<P: Member>(effect: Effect<P>) -> Effect<Agreement> {
+    match effect {
+        Effect::Send { to, message } => Effect::Send { to, message: P::wrap(message) },
+        Effect::Broadcast(message) => Effect::Broadcast(P::wrap(message)),
+        Effect::Append { position, block_hash, body, digest, settled } => {
+            Effect::Append { position, block_hash, body, digest, settled }
+        }
+        Effect::Rewind { to, block_hash } => Effect::Rewind { to, block_hash },
+        Effect::Load { block_hash } => Effect::Load { block_hash },
+        Effect::Start(job) => Effect::Start(job),
+        Effect::Cancel => Effect::Cancel,
+        Effect::Accuse { peer, fault } => Effect::Accuse { peer, fault },
+        Effect::Tell(event) => Effect::Tell(event),
+    }
+}
+
+/// The protocol's own input; `None` for another protocol's message.
+fn narrow<P: Member>(input: Input<Agreement>) -> Option<Input<P>> {
+    Some(match input {
+        Input::Message { from, message } => {
+            Input::Message { from, message: Verified::new(P::own(message.into_inner())?) }
+        }
+        Input::Connected(peer) => Input::Connected(peer),
+        Input::Disconnected(peer) => Input::Disconnected(peer),
+        Input::Demand { oldest_since, bytes } => Input::Demand { oldest_since, bytes },
+        Input::Executed { position, block_hash } => Input::Executed { position, block_hash },
+        Input::Refused { block_hash, reason } => Input::Refused { block_hash, reason },
+        Input::Loaded { block_hash, body } => Input::Loaded { block_hash, body },
+        Input::Done(outcome) => Input::Done(outcome),
+        Input::Wake => Input::Wake,
+    })
+}
+
+fn check<P: Member>(config: &P::Config, from: Peer, message: Message) -> Result<Verified<Message>, Fault> {
+    let is_apart = !mutant!("certificate-of-one-ordering");
+    let certificate = message.as_certified().filter(|_| is_apart).cloned();
+    let message = match certificate {
+        Some(certificate) => CommitteeMessage::certified(certificate),
+        None => P::own(message).ok_or(Fault::OtherProtocol)?,
+    };
+    let verified = P::check(config, from, message)?;
+    Ok(Verified::new(P::wrap(verified.into_inner())))
+}
+
+fn recover<P: Member>(
+    config: P::Config,
+    records: Vec<Record>,
+    history: History,
+    context: &mut Context<'_, Agreement>,
+) -> P {
+    let records = records.into_iter().filter_map(P::own_record).collect();
+    within(context, |inner| P::recover(config, records, history, inner))
+}
+
+fn step<P: Member>(machine: &mut P, input: Input<Agreement>, context: &mut Context<'_, Agreement>) {
+    if let Some(input) = narrow(input) {
+        within(context, |inner| machine.step(input, inner));
+    }
+}
+
+impl Protocol for Agreement {
+    /// One name for all of them. [`Status::protocol`] names the active protocol.
+    const NAME: &'static str = "committee";
+    type Config = Config;
+    type Message = Message;
+    type Record = Record;
+    type History = History;
+    type Job = Job;
+    type Outcome = Outcome;
+    type Event = Event;
+    type Fault = Fault;
+
+    fn check(config: &Config, from: Peer, message: Message) -> Result<Verified<Message>, Fault> {
+        each!(Config: config, config of P => check::<P>(config, from, message))
+    }
+
+    /// True for another protocol's message, because the check reports its fault.
+    fn awaits(config: &Config, message: &Message) -> bool {
+        each!(Config: config, config of P => P::as_own(message).is_none_or(|own| P::awaits(config, own)))
+    }
+
+    fn is_promise_free(message: &Message) -> bool {
+        each!(Message: message, message of P => P::is_promise_free(message))
+    }
+
+    fn recover(
+        config: Config,
+        records: Vec<Record>,
+        history: History,
+        context: &mut Context<'_, Self>,
+    ) -> Self {
+        each!(Config: config, config of P => recover::<P>(*config, records, history, context).machine())
+    }
+
+    fn step(&mut self, input: Input<Self>, context: &mut Context<'_, Self>) {
+        each!(Agreement: self, machine => step(&mut **machine, input, context));
+    }
+
+    fn wake_at(&self) -> Option<Time> {
+        each!(Agreement: self, machine => machine.wake_at())
+    }
+
+    fn status(&self) -> Status {
+        each!(Agreement: self, machine => machine.status())
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use alloy_primitives::B256;
+    use synod_types::{BlockHash, Epoch, Height, Position, SecretKey};
+
+    use super::*;
+    use crate::committee::{Attestation, Attested, EpochRecord, FaultModel, Member, Payload, Signatures};
+
+    #[derive(Debug)]
+    struct Any;
+
+    impl Validity for Any {
+        fn check(&self, _: &Payload) -> Result<(), String> {
+            Ok(())
+        }
+    }
+
+    const ORDERINGS: [(&str, FaultModel); 6] = [
+        (Pbft::NAME, FaultModel::Byzantine),
+        (Paxos::NAME, FaultModel::Crash),
+        (Zab::NAME, FaultModel::Crash),
+        (FastPaxos::NAME, FaultModel::Crash),
+        (Bpcon::NAME, FaultModel::Byzantine),
+        (EPaxos::NAME, FaultModel::Crash),
+    ];
+
+    /// A follower's configuration under an ordering, and a certificate of its committee.
+    fn under((ordering, model): (&str, FaultModel)) -> (Config, Certificate) {
+        let keys: Vec<_> = (1..=4).map(|seed| SecretKey::from_seed(&[seed; 32])).collect();
+        let member = |key: &SecretKey| Member::new(key.public().to_string()[..8].to_owned(), key.public());
+        let members = keys.iter().map(member).collect();
+        let record =
+            EpochRecord { epoch: Epoch(2), ordering: ordering.to_owned(), model, base: Height(7), members };
+        let committee = Committee::new(B256::ZERO, record).unwrap();
+        let statement = Attested {
+            position: Position { epoch: Epoch(2), slot: Slot(3) },
+            height: Height(10),
+            block_hash: BlockHash(B256::repeat_byte(5)),
+        };
+        let signed: BTreeMap<_, _> = keys[..3]
+            .iter()
+            .map(|key| Signer::new(&committee, key.clone()).unwrap())
+            .map(|signer| (signer.index(), Attestation::new(&committee, &signer, statement).signature))
+            .collect();
+        let certificate = Certificate { statement, signatures: Signatures::new(&signed) };
+        let (validity, limits) = (Arc::new(Any), Limits::default());
+        let config = committee::Config { committee, signer: None, validity, limits, horizon: Arc::default() };
+        (Config::of(config).unwrap(), certificate)
+    }
+
+    /// A lagging member accepts the certificate of its epoch's end from members that already run another
+    /// protocol.
+    #[test]
+    fn a_certificate_is_read_out_of_any_orderings_message_and_nothing_else_is() {
+        for ordering in ORDERINGS {
+            let (config, certificate) = under(ordering);
+            for (sender, _) in ORDERINGS {
+                let message = Message::certified(sender, certificate.clone());
+                let checked = Agreement::check(&config, Peer(9), message).unwrap().into_inner();
+                assert_eq!(checked, config.certified(certificate.clone()), "{sender} to {ordering:?}");
+            }
+            let mut forged = certificate;
+            forged.statement.height = Height(11);
+            assert!(Agreement::check(&config, Peer(9), Message::certified("zab", forged)).is_err());
+        }
+        let (config, _) = under(ORDERINGS[1]);
+        let vote = Message::Zab(zab::Message::AskBody { digest: B256::ZERO });
+        assert_eq!(Agreement::check(&config, Peer(1), vote).unwrap_err(), Fault::OtherProtocol);
+    }
+
+    /// Releases before Fast Paxos can decode only the first three variants.
+    #[test]
+    fn a_certificate_is_sent_in_what_every_release_reads() {
+        let (_, certificate) = under(ORDERINGS[3]);
+        assert!(matches!(Message::certified("fast-paxos", certificate.clone()), Message::Pbft(_)));
+        assert!(matches!(Message::certified("zab", certificate), Message::Zab(_)));
+    }
+}

@@ -1,0 +1,208 @@
+//! Drills of BPCon: short tests of one member, for deliberate bugs that runs do not show. Each returns
+//! whether its rule holds.
+
+use crate::bpcon::messages::{Choice, Message, NewBallot, Phase, Promise, Proof};
+use crate::bpcon::stage::{Stage, choice, null};
+use crate::bpcon::{Ballot, Limits};
+use crate::committee::stage::body;
+use crate::committee::{History, MemberIndex, Signatures};
+use crate::protocol::Input;
+
+/// A member echoes only one of two proposals for the same ballot and slot.
+pub fn one_echo_for_each_slot() -> bool {
+    let mut stage = Stage::new(1);
+    for text in ["one", "two"] {
+        stage.propose(choice(0, 1, &body(text)), &body(text));
+    }
+    stage.votes(Phase::Echo).len() == 1
+}
+
+/// A proposal without its body gets no echo.
+pub fn echoes_stand_on_bodies() -> bool {
+    let mut stage = Stage::new(1);
+    let vote = stage.pre_prepare(choice(0, 1, &body("one")));
+    stage.hear(0, Message::PrePrepare { vote, body: None });
+    stage.votes(Phase::Echo).is_empty()
+}
+
+fn refuses_echoes(stage: &Stage, echoes: Signatures) -> bool {
+    let proof = stage.proof(choice(0, 1, &body("one")));
+    stage.is_refused(0, Message::Prepare(Proof { echoes, ..proof }))
+}
+
+/// Fewer echoes than a quorum prove nothing.
+pub fn nothing_is_accepted_without_proof() -> bool {
+    let stage = Stage::new(1);
+    refuses_echoes(&stage, stage.signed(Phase::Echo, choice(0, 1, &body("one")), 1))
+}
+
+/// One member's echo counts only once, even if it is repeated three times.
+pub fn one_signer_proves_nothing() -> bool {
+    let stage = Stage::new(1);
+    let once = stage.signed(Phase::Echo, choice(0, 1, &body("one")), 1);
+    refuses_echoes(&stage, Signatures::from_parts(1, vec![once.parts().1[0]; 3]))
+}
+
+/// Three of six members are not a quorum.
+pub fn proofs_of_six_need_four() -> bool {
+    let stage = Stage::of(6, 1, Limits::default());
+    refuses_echoes(&stage, stage.signed(Phase::Echo, choice(0, 1, &body("one")), 3))
+}
+
+/// A primary whose own payload is proven, and accepted by itself and by `others`.
+fn accepted_by(others: &[u8]) -> Stage {
+    let (mut stage, payload) = (Stage::new(0), body("one"));
+    let one = choice(0, 1, &payload);
+    stage.offer(&payload);
+    for member in [1, 2] {
+        stage.hear(member, Message::Echo(stage.vote(member, Phase::Echo, one)));
+    }
+    for member in others {
+        stage.hear(*member, Message::Accepted(stage.vote(*member, Phase::Accept, one)));
+    }
+    stage
+}
+
+/// Two acceptances among four members do not decide.
+pub fn f_plus_one_decide_nothing() -> bool {
+    accepted_by(&[1]).appended.is_empty() && accepted_by(&[1, 2]).appended.len() == 1
+}
+
+/// The primary sends every decision to all members.
+pub fn the_primary_tells_what_is_decided() -> bool {
+    accepted_by(&[1, 2]).has_said(|said| matches!(said, Message::Committed(_)))
+}
+
+/// Members reject a new ballot if its primary proposes nothing for a slot where a value was accepted.
+pub fn a_new_primary_cannot_choose() -> bool {
+    let stage = Stage::new(3);
+    let honest = stage.new_ballot(1, &[stage.proof(choice(0, 1, &body("accepted")))]);
+    let nothing = vec![stage.pre_prepare(null(1, 1))];
+    let promises = honest.view_changes.clone();
+    let lying = NewBallot::new(&stage.committee, &stage.signers[1], Ballot(1), promises, nothing);
+    !stage.is_refused(1, Message::NewBallot(honest)) && stage.is_refused(1, Message::NewBallot(lying))
+}
+
+/// If a slot has two proofs, the one of the higher ballot wins.
+pub fn the_highest_ballot_wins() -> bool {
+    let mut stage = Stage::new(2);
+    let (old, new) = (choice(0, 1, &body("old")), choice(1, 1, &body("new")));
+    stage.hear(1, Message::Promise(stage.promise(1, 2, vec![stage.proof(old)])));
+    stage.hear(3, Message::Promise(stage.promise(3, 2, vec![stage.proof(new)])));
+    let forced = Choice { view: Ballot(2), ..new };
+    stage.has_said(|said| match said {
+        Message::NewBallot(begun) => begun.pre_prepares.iter().all(|vote| vote.choice == forced),
+        _ => false,
+    })
+}
+
+/// A promise must be signed by the member that it names.
+pub fn promises_are_signed() -> bool {
+    let stage = Stage::new(1);
+    let promise = stage.promise(2, 1, Vec::new());
+    stage.is_refused(3, Message::Promise(Promise { member: MemberIndex(3), ..promise }))
+}
+
+/// A promise that contains a proof with too few echoes is rejected.
+pub fn forged_proofs_are_not_carried_over() -> bool {
+    let stage = Stage::new(1);
+    let one = choice(0, 1, &body("forged"));
+    let forged = Proof { echoes: stage.signed(Phase::Echo, one, 1), ..stage.proof(one) };
+    stage.is_refused(2, Message::Promise(stage.promise(2, 1, vec![forged])))
+}
+
+/// After a restart with an old certificate, a member still reports a value that it accepted far above it.
+pub fn a_lost_certificate_loses_no_vote() -> bool {
+    let mut stage = Stage::new(1);
+    stage.hear(2, Message::Certified(stage.certificate(10)));
+    let far = choice(0, 20, &body("far"));
+    stage.propose(far, &body("far"));
+    stage.hear(0, Message::Prepare(stage.proof(far)));
+    // The block log had not stored that certificate.
+    stage.restart(History::default());
+    for member in [2, 3] {
+        stage.hear(member, Message::Promise(stage.promise(member, 2, Vec::new())));
+    }
+    stage.has_said(|said| match said {
+        Message::Promise(promise) => promise.content.accepted.iter().any(|proof| proof.choice() == far),
+        _ => false,
+    })
+}
+
+/// A member that has left a ballot does not vote before the next one begins, even if the next primary already
+/// proposes.
+pub fn nobody_votes_between_ballots() -> bool {
+    let mut stage = Stage::new(3);
+    for member in [0, 2] {
+        stage.hear(member, Message::Promise(stage.promise(member, 1, Vec::new())));
+    }
+    stage.propose(choice(1, 1, &body("early")), &body("early"));
+    stage.fact("ballot_active") == "false" && stage.votes(Phase::Echo).is_empty()
+}
+
+/// After a restart, a member is still in the ballot that had begun.
+pub fn a_restart_knows_the_ballot() -> bool {
+    let mut stage = Stage::new(3);
+    stage.hear(1, Message::NewBallot(stage.new_ballot(1, &[])));
+    stage.restart(History::default());
+    stage.fact("ballot") == "1" && stage.fact("ballot_active") == "true"
+}
+
+/// If a primary collects votes but withholds the commit certificate, members send their votes to everyone.
+pub fn a_silent_collector_is_passed_over() -> bool {
+    let mut stage = Stage::new(1);
+    let one = choice(0, 1, &body("one"));
+    stage.propose(one, &body("one"));
+    stage.hear(0, Message::Prepare(stage.proof(one)));
+    stage.pass_ms(300);
+    stage.said.iter().any(|(to, said)| to.is_none() && matches!(said, Message::Accepted(_)))
+}
+
+/// A member follows two of four members that want another ballot.
+pub fn f_plus_one_take_one_along() -> bool {
+    let mut stage = Stage::new(0);
+    for member in [2, 3] {
+        stage.hear(member, Message::Promise(stage.promise(member, 3, Vec::new())));
+    }
+    stage.fact("ballot") == "3"
+}
+
+/// If only one member leaves its ballot, it waits in the next one for a quorum, and goes no further.
+pub fn a_lone_wish_goes_no_further() -> bool {
+    let mut stage = Stage::new(2);
+    stage.step(Input::Demand { oldest_since: Some(stage.now), bytes: 10 });
+    stage.pass_ms(60_000);
+    stage.fact("ballot") == "1"
+}
+
+/// A member that still votes in an old ballot is sent the NEW-BALLOT of the current one.
+pub fn whoever_is_behind_is_shown_the_ballot() -> bool {
+    let mut stage = Stage::new(3);
+    stage.hear(1, Message::NewBallot(stage.new_ballot(1, &[])));
+    stage.take_said();
+    stage.propose(choice(0, 1, &body("late")), &body("late"));
+    stage.has_said(|said| matches!(said, Message::NewBallot(_)))
+}
+
+/// A member leaves the ballot if its last block gets no certificate, whether or not that block ends the epoch.
+/// With the certificate it stays.
+pub fn a_ballot_without_certificates_is_left() -> bool {
+    let leaves = |has_ended: bool, is_certified: bool| {
+        let (mut stage, one) = (Stage::new(1), choice(0, 1, &body("one")));
+        stage.propose(one, &body("one"));
+        stage.hear(0, stage.decision(one));
+        stage.execute(1);
+        stage.wait_after_block_one(has_ended, is_certified);
+        stage.has_said(|said| matches!(said, Message::Promise(_)))
+    };
+    [false, true].into_iter().all(|has_ended| leaves(has_ended, false) && !leaves(has_ended, true))
+}
+
+/// An unanswered vote is sent again.
+pub fn what_is_pending_is_said_again() -> bool {
+    let mut stage = Stage::new(1);
+    stage.propose(choice(0, 1, &body("one")), &body("one"));
+    stage.take_said();
+    stage.pass_ms(390);
+    !stage.votes(Phase::Echo).is_empty()
+}

@@ -1,0 +1,81 @@
+//! Drills of Fast Paxos: short tests for deliberate bugs that only a rare sequence of events would show in a
+//! run.
+
+use synod_types::Slot;
+
+use crate::committee::stage::body;
+use crate::fast_paxos::coordinate::pick;
+use crate::fast_paxos::messages::Message;
+use crate::fast_paxos::stage::{Stage, ballot, classic, fast};
+
+/// FPX-1: in a fast round of three members, all three must vote for the same value.
+pub fn two_of_three_decide_nothing() -> bool {
+    let (mut stage, first, one) = (Stage::with(3, 1), ballot(1, 0), body("one"));
+    stage.follow(first);
+    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.hear(2, Message::Voted(fast(first, 1, &one)));
+    let is_early = !stage.appended.is_empty();
+    stage.hear(0, Message::Voted(fast(first, 1, &one)));
+    !is_early && stage.appended.len() == 1
+}
+
+/// FPX-3.
+pub fn only_what_nobody_reports_is_open() -> bool {
+    let mut stage = Stage::new(0);
+    stage.hear(1, Message::Heartbeat { ballot: ballot(1, 1) });
+    let ours = stage.lead(&[(1, vec![fast(ballot(1, 1), 2, &body("one"))]), (2, Vec::new())]);
+    stage.has_said(|said| *said == Message::AnyUncoordinated { ballot: ours, from: Slot(3) })
+}
+
+/// FPX-4.
+pub fn one_vote_for_each_round() -> bool {
+    let (mut stage, first) = (Stage::new(1), ballot(1, 0));
+    stage.follow(first);
+    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(body("one")) });
+    stage.hear(0, Message::Accept { vote: classic(first, 1, &body("one")), body: None });
+    stage.hear(0, Message::Accept { vote: classic(first, 1, &body("two")), body: Some(body("two")) });
+    stage.votes().len() == 2
+}
+
+/// FPX-5: two of three reported votes are for one value, and the fourth member may have voted for it, too.
+pub fn what_may_be_chosen_is_proposed_again() -> bool {
+    let (first, one, other) = (ballot(1, 0), body("one"), body("other"));
+    pick(&[fast(first, 1, &other), fast(first, 1, &one), fast(first, 1, &one)]) == Some(Some(one.digest()))
+}
+
+/// FPX-6.
+pub fn rounds_do_not_add_up() -> bool {
+    let (mut stage, first, one) = (Stage::new(1), ballot(1, 0), body("one"));
+    stage.follow(first);
+    stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
+    stage.hear(0, Message::Voted(classic(first, 1, &one)));
+    stage.hear(2, Message::Voted(fast(first, 1, &one)));
+    stage.appended.is_empty()
+}
+
+/// FPX-8: three different votes are a collision, but members with three other votes would pick another value.
+pub fn members_pick_from_all_votes() -> bool {
+    let (mut stage, first) = (Stage::new(1), ballot(1, 0));
+    stage.hear(0, Message::AnyUncoordinated { ballot: first, from: Slot(1) });
+    for (member, text) in [(0, "one"), (2, "two"), (3, "three")] {
+        stage.hear(member, Message::Propose { slot: Slot(1), body: Some(body(text)) });
+    }
+    for (member, text) in [(2, "two"), (3, "three")] {
+        stage.hear(member, Message::Voted(fast(first, 1, &body(text))));
+    }
+    let is_early = stage.votes().len() > 1;
+    stage.hear(0, Message::Voted(fast(first, 1, &body("two"))));
+    !is_early && stage.votes().last() == Some(&classic(first, 1, &body("two")))
+}
+
+/// FPX-12: the no-op replaces a payload that is missing, but not one that is here and waits for its round.
+pub fn the_no_op_replaces_a_missing_payload() -> bool {
+    let (mut stage, first, lost, here) = (Stage::new(1), ballot(1, 0), body("lost"), body("here"));
+    stage.hear(3, Message::Voted(fast(first, 1, &lost)));
+    stage.hear(2, Message::Propose { slot: Slot(2), body: Some(here.clone()) });
+    for slot in [1, 2] {
+        stage.hear(0, Message::Propose { slot: Slot(slot), body: None });
+    }
+    stage.follow(first);
+    stage.votes().iter().map(|vote| vote.digest).eq([None, Some(here.digest())])
+}

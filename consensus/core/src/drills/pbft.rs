@@ -1,0 +1,423 @@
+//! Drills of PBFT: short tests of one member, for deliberate bugs that runs do not show. Each returns whether
+//! its rule holds.
+
+use std::collections::BTreeMap;
+
+use synod_types::{Epoch, Height, Position, Slot};
+
+use crate::committee::bodies::Bodies;
+use crate::committee::reads::{ReadRound, Stand};
+use crate::committee::stage::{body, committee, hash};
+use crate::committee::{
+    Committee, CommitteeProtocol as _, FaultModel, History, MemberIndex, Outcome, Payload, Quorums,
+    Signatures, Signer,
+};
+use crate::paxos::Paxos;
+use crate::pbft::messages::{Choice, NEW_VIEW_TAG, Phase, Vote};
+use crate::pbft::stage::{Stage, choice, null};
+use crate::pbft::{Limits, Message, Pbft};
+use crate::protocol::Input;
+
+/// Any two quorums of six members share at least two members.
+pub fn quorums_share_an_honest_member() -> bool {
+    Quorums::new(6, FaultModel::Byzantine).is_ok_and(|sizes| 2 * sizes.quorum > 6 + sizes.faults)
+}
+
+/// A repeated signature counts only once.
+pub fn one_signer_is_no_quorum() -> bool {
+    let (committee, signers) = committee::<Pbft>(4);
+    let signed: BTreeMap<_, _> = [sign(&committee, &signers[0], &[7])].into();
+    let signature = Signatures::new(&signed).parts().1[0];
+    let repeated = Signatures::from_parts(1, vec![signature; 3]);
+    repeated.verify(&committee, b"synod/drill/v1", &[7], 3).is_err()
+}
+
+fn sign(committee: &Committee, signer: &Signer, content: &[u8]) -> (MemberIndex, synod_types::Signature) {
+    (signer.index(), signer.sign(committee, b"synod/drill/v1", content))
+}
+
+/// A read in a committee of three, after two members signed a block at height 5. Member 2 lacks the block,
+/// and member 1 answers `third`. The read must not take place below height 5.
+fn reads_at(third: Stand) -> Option<Height> {
+    let (committee, _) = committee::<Paxos>(3);
+    let mut round = ReadRound::new(committee);
+    round.count(MemberIndex(2), Stand { height: Height(2), ..STAND });
+    round.count(MemberIndex(1), third);
+    round.height()
+}
+
+const STAND: Stand = Stand { epoch: Epoch(0), votes: true, height: Height(5) };
+
+/// A read waits for a quorum's answers, and takes place at the highest height among them.
+pub fn reads_hear_a_quorum() -> bool {
+    reads_at(STAND) == Some(Height(5))
+}
+
+/// The answer of a member without a vote does not count, because it may have forgotten what it signed.
+pub fn reads_hear_only_those_who_vote() -> bool {
+    reads_at(Stand { votes: false, height: Height(0), ..STAND }).is_none()
+}
+
+/// An answer from another epoch does not count.
+pub fn reads_hear_only_their_own_epoch() -> bool {
+    reads_at(Stand { epoch: Epoch(1), height: Height(0), ..STAND }).is_none()
+}
+
+/// A signature from one epoch is invalid in the next.
+pub fn epochs_are_told_apart() -> bool {
+    let (committee, signers) = committee::<Pbft>(4);
+    let mut record = committee.record().clone();
+    record.epoch = Epoch(1);
+    let Ok(next) = Committee::new(committee.genesis(), record) else { return false };
+    let (member, signature) = sign(&committee, &signers[0], &[7]);
+    !next.verify(member, b"synod/drill/v1", &[7], &signature)
+}
+
+/// A member votes for only one of two proposals for the same view and slot.
+pub fn one_proposal_for_each_slot() -> bool {
+    let mut stage = Stage::new(1);
+    for text in ["one", "two"] {
+        stage.propose(choice(0, 1, &body(text)), body(text));
+    }
+    stage.said.iter().filter(|(_, said)| matches!(said, Message::Prepare(_))).count() == 1
+}
+
+/// A proposal above the window is accepted once the checkpoint comes.
+pub fn proposals_above_the_window_wait() -> bool {
+    let mut stage = Stage::new(1);
+    let payload = body("far");
+    let far = choice(0, 20, &payload);
+    stage.propose(far, payload);
+    stage.hear(2, Message::Certified(stage.certificate(10)));
+    stage.has_said(|said| matches!(said, Message::Prepare(vote) if vote.choice == far))
+}
+
+/// A member whose ledger lags keeps no more than a window of slots below the newest certificate.
+pub fn a_laggard_keeps_little() -> bool {
+    let mut stage = Stage::new(1);
+    for slot in 1..=60 {
+        let (payload, ahead) = (body(&slot.to_string()), stage.certificate(slot));
+        stage.propose(choice(0, slot, &payload), payload);
+        stage.hear(2, Message::Certified(ahead));
+    }
+    let machine = stage.replica.protocol();
+    let (slots, [bodies, ..]) = (machine.slots(), machine.common().sizes());
+    slots <= 36 && bodies <= 36
+}
+
+/// If a slot has two certificates, the one of the higher view is carried over.
+pub fn highest_view_wins() -> bool {
+    let mut stage = Stage::new(2);
+    let (old, new) = (body("old"), body("new"));
+    let first = stage.prepared(choice(0, 1, &old));
+    let later = stage.prepared(choice(1, 1, &new));
+    stage.hear(1, Message::ViewChange(stage.change(1, 2, vec![first])));
+    stage.hear(3, Message::ViewChange(stage.change(3, 2, vec![later])));
+    stage.has_said(|said| match said {
+        Message::NewView(begun) => begun.pre_prepares.iter().all(|vote| vote.choice == choice(2, 1, &new)),
+        _ => false,
+    })
+}
+
+/// A member follows two of four members that want another view.
+pub fn f_plus_one_take_one_along() -> bool {
+    let mut stage = Stage::new(0);
+    for member in [2, 3] {
+        stage.hear(member, Message::ViewChange(stage.change(member, 3, Vec::new())));
+    }
+    stage.fact("view") == "3"
+}
+
+/// Members replace a primary that keeps deciding slots but leaves one transaction out.
+pub fn censors_are_left() -> bool {
+    let mut stage = Stage::new(1);
+    stage.step(Input::Demand { oldest_since: Some(stage.now), bytes: 10 });
+    for slot in 1..=12 {
+        stage.pass_ms(200);
+        stage.decide_next(slot);
+    }
+    stage.has_said(|said| matches!(said, Message::ViewChange(_)))
+}
+
+/// However many views fail, the timeout stays below its cap.
+pub fn back_off_is_capped() -> bool {
+    let mut stage = Stage::with(0, Limits { timeout_cap_ms: 3_200, ..Limits::default() });
+    for view in 1..=20 {
+        for member in [2, 3] {
+            stage.hear(member, Message::ViewChange(stage.change(member, view, Vec::new())));
+        }
+    }
+    stage.fact("timeout_ms").parse().is_ok_and(|timeout: u64| timeout <= 3_200)
+}
+
+/// A member that has left a view does not vote before the next one begins, even if the next primary already
+/// proposes.
+pub fn nobody_votes_between_views() -> bool {
+    let mut stage = Stage::new(3);
+    for member in [0, 2] {
+        stage.hear(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
+    }
+    stage.propose(choice(1, 1, &body("early")), body("early"));
+    stage.fact("view_active") == "false" && !stage.has_said(|said| matches!(said, Message::Prepare(_)))
+}
+
+/// A view change that contains a certificate with too few prepares is rejected.
+pub fn forged_certificates_are_refused() -> bool {
+    let stage = Stage::new(1);
+    let mut forged = stage.prepared(choice(0, 1, &body("forged")));
+    let (_, signatures) = forged.prepares.parts();
+    forged.prepares = Signatures::from_parts(0b10, vec![signatures[0]]);
+    stage.is_refused(2, Message::ViewChange(stage.change(2, 1, vec![forged])))
+}
+
+/// After a restart with an old checkpoint, a member still carries over a value that it prepared far above it.
+pub fn a_lost_certificate_loses_no_vote() -> bool {
+    let mut stage = Stage::new(1);
+    stage.hear(2, Message::Certified(stage.certificate(10)));
+    let far = choice(0, 20, &body("far"));
+    stage.propose(far, body("far"));
+    stage.hear(2, Message::Prepare(stage.vote(2, Phase::Prepare, far)));
+    // The block log had not stored that certificate.
+    stage.restart(History::default());
+    for member in [2, 3] {
+        stage.hear(member, Message::ViewChange(stage.change(member, 2, Vec::new())));
+    }
+    stage.has_said(|said| match said {
+        Message::ViewChange(change) => change.content.prepared.iter().any(|known| known.choice() == far),
+        _ => false,
+    })
+}
+
+/// The NEW-VIEW of view 1, in which member 2 carries over `prepared`.
+fn beginning_with(prepared: Option<Choice>) -> Message {
+    let mut primary = Stage::new(1);
+    let prepared = prepared.map(|choice| primary.prepared(choice)).into_iter().collect();
+    primary.hear(2, Message::ViewChange(primary.change(2, 1, prepared)));
+    primary.hear(0, Message::ViewChange(primary.change(0, 1, Vec::new())));
+    let begun = primary.take_said().into_iter().find(|said| matches!(said, Message::NewView(_)));
+    begun.expect("f + 1 take the primary along, and three are a quorum")
+}
+
+/// After a restart from a compacted journal, a member still knows which proposals its view must begin with,
+/// and accepts no others.
+pub fn a_restart_keeps_what_a_view_proposes() -> bool {
+    let mut stage = Stage::with(3, Limits { journal_bytes: 1, ..Limits::default() });
+    stage.propose(choice(0, 1, &body("first")), body("first"));
+    stage.hear(1, beginning_with(Some(choice(0, 1, &body("carried over")))));
+    stage.restart(History::default());
+    let other = choice(1, 1, &body("other"));
+    stage.propose(other, body("other"));
+    !stage.has_said(|said| matches!(said, Message::Prepare(vote) if vote.choice == other))
+}
+
+/// Members reject a new view if its primary proposes nothing for a slot where a value was prepared.
+pub fn new_views_follow_from_their_view_changes() -> bool {
+    let stage = Stage::new(3);
+    let Message::NewView(honest) = beginning_with(Some(choice(0, 1, &body("prepared")))) else {
+        return false;
+    };
+    let mut lying = honest.clone();
+    lying.pre_prepares = vec![stage.vote(1, Phase::PrePrepare, null(1, 1))];
+    lying.signature = stage.signers[1].sign(&stage.committee, NEW_VIEW_TAG, &lying.signed_content());
+    !stage.is_refused(1, Message::NewView(honest)) && stage.is_refused(1, Message::NewView(lying))
+}
+
+/// After a restart, a member is still in the view that had begun.
+pub fn a_restart_knows_the_view() -> bool {
+    let mut stage = Stage::new(3);
+    stage.hear(1, beginning_with(None));
+    stage.restart(History::default());
+    stage.fact("view") == "1" && stage.fact("view_active") == "true"
+}
+
+/// An unanswered vote is repeated, but not too often.
+pub fn what_is_pending_is_said_again() -> bool {
+    let mut stage = Stage::new(1);
+    stage.propose(choice(0, 1, &body("one")), body("one"));
+    stage.take_said();
+    stage.pass_ms(1_000);
+    let again = stage.said.iter().filter(|(_, said)| matches!(said, Message::Prepare(_)));
+    (2..=20).contains(&again.count())
+}
+
+/// A view begins even if a payload's body is missing, and the member requests the body.
+pub fn a_missing_body_holds_no_view_up() -> bool {
+    let mut stage = Stage::new(3);
+    stage.hear(1, beginning_with(Some(choice(0, 1, &body("missing")))));
+    let is_asked_for = stage.has_said(|said| matches!(said, Message::AskBody { .. }));
+    stage.fact("view") == "1" && is_asked_for
+}
+
+/// A slot that is executed but not certified is voted for again in the next view, and is not executed again.
+pub fn what_is_executed_is_voted_for_again() -> bool {
+    let mut stage = Stage::new(3);
+    execute(&mut stage, choice(0, 1, &body("one")), body("one"), [0, 1, 2]);
+    let again = choice(1, 1, &body("one"));
+    stage.hear(1, beginning_with(Some(choice(0, 1, &body("one")))));
+    for member in [0, 1, 2] {
+        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, again)));
+    }
+    let is_voted_for = stage.has_said(|said| matches!(said, Message::Prepare(vote) if vote.choice == again));
+    is_voted_for && stage.appended.len() == 1
+}
+
+/// Proposes, decides and executes a payload.
+fn execute(stage: &mut Stage, choice: Choice, payload: Payload, voters: [u8; 3]) {
+    stage.propose(choice, payload);
+    for member in voters {
+        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, choice)));
+    }
+    let position = Position { epoch: Epoch(0), slot: choice.slot };
+    stage.step(Input::Executed { position, block_hash: hash(choice.slot.0) });
+}
+
+/// A member keeps an executed block's body until a certificate shows that a quorum has it, even if the
+/// journal was compacted meanwhile.
+pub fn the_last_copy_of_a_body_is_kept() -> bool {
+    let mut stage = Stage::with(1, Limits { journal_bytes: 1, ..Limits::default() });
+    let payload = body("one");
+    execute(&mut stage, choice(0, 1, &payload), payload.clone(), [0, 2, 3]);
+    stage.propose(choice(0, 2, &body("two")), body("two"));
+    let history =
+        History { executed: Slot(1), block_hash: hash(1), uncertified: vec![hash(1)], ..History::default() };
+    stage.restart(history);
+    stage.hear(2, Message::AskBody { digest: payload.digest() });
+    stage.has_said(|said| matches!(said, Message::Body(known) if *known == payload))
+}
+
+/// If a compacted journal no longer has a body, the next vote for that body writes it again. This happens
+/// when a liar proposes a decided payload once more.
+pub fn a_body_left_out_is_written_again() -> bool {
+    let (mut bodies, payload) = (Bodies::default(), body("one"));
+    let waited = bodies.hold(payload.clone(), Slot(1));
+    let is_written = bodies.begin_journalling(payload.digest()).is_some();
+    let is_left_out = bodies.begin_anew_above(Slot(1)).count() == 0;
+    bodies.extend_to(payload.digest(), Slot(2));
+    let is_written_again = bodies.begin_journalling(payload.digest()).is_some();
+    let is_kept = bodies.begin_anew_above(Slot(1)).count() == 1;
+    waited.is_empty()
+        && is_written
+        && is_left_out
+        && is_written_again
+        && is_kept
+        && bodies.begin_journalling(payload.digest()).is_none()
+}
+
+/// PBFT-10: the commits arrive before the proposal, which brings the body. The slot is executed then.
+pub fn a_body_that_comes_after_the_commits_is_delivered() -> bool {
+    let (mut stage, payload) = (Stage::new(1), body("one"));
+    let one = choice(0, 1, &payload);
+    for member in [0, 2, 3] {
+        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, one)));
+    }
+    let is_early = !stage.appended.is_empty();
+    stage.propose(one, payload);
+    !is_early && stage.appended.len() == 1
+}
+
+/// A report from the pool that arrives while a payload is being assembled is newer than that payload, which
+/// is therefore not subtracted from it.
+pub fn a_word_of_the_pool_stands() -> bool {
+    let (mut stage, payload) = (Stage::new(0), body("one"));
+    let (oldest_since, bytes) = (Some(stage.now), payload.bytes().len() as u64);
+    stage.step(Input::Demand { oldest_since, bytes });
+    stage.step(Input::Demand { oldest_since, bytes });
+    let first = choice(0, 1, &payload);
+    stage.step(Input::Done(Outcome::Assembled(Some(payload))));
+    for member in [1, 2, 3] {
+        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, first)));
+    }
+    stage.appended.len() == 1 && stage.jobs.len() == 2
+}
+
+/// If only one member leaves its view, it waits in the next one for a quorum, and goes no further.
+pub fn a_lone_wish_goes_no_further() -> bool {
+    let mut stage = Stage::new(2);
+    stage.step(Input::Demand { oldest_since: Some(stage.now), bytes: 10 });
+    stage.pass_ms(60_000);
+    stage.fact("view") == "1"
+}
+
+/// A member that still votes in an old view is sent the NEW-VIEW of the current one.
+pub fn whoever_is_behind_is_shown_the_view() -> bool {
+    let mut stage = Stage::new(3);
+    stage.hear(1, beginning_with(None));
+    stage.take_said();
+    stage.propose(choice(0, 1, &body("late")), body("late"));
+    stage.has_said(|said| matches!(said, Message::NewView(_)))
+}
+
+/// A vote with another member's signature is rejected.
+pub fn votes_are_signed() -> bool {
+    let stage = Stage::new(1);
+    let vote = stage.vote(2, Phase::Commit, choice(0, 1, &body("one")));
+    stage.is_refused(3, Message::Commit(Vote { member: MemberIndex(3), ..vote }))
+}
+
+/// A primary with nothing to propose is not replaced.
+pub fn lulls_are_excused() -> bool {
+    let mut stage = Stage::new(1);
+    stage.pass_ms(10_000);
+    !stage.has_said(|said| matches!(said, Message::ViewChange(_)))
+}
+
+/// A member leaves the view if its last block gets no certificate, whether or not that block ends the epoch.
+/// With the certificate it stays.
+pub fn a_view_without_certificates_is_left() -> bool {
+    let leaves = |has_ended: bool, is_certified: bool| {
+        let mut stage = Stage::new(1);
+        execute(&mut stage, choice(0, 1, &body("one")), body("one"), [0, 2, 3]);
+        stage.wait_after_block_one(has_ended, is_certified);
+        stage.has_said(|said| matches!(said, Message::ViewChange(_)))
+    };
+    [false, true].into_iter().all(|has_ended| leaves(has_ended, false) && !leaves(has_ended, true))
+}
+
+/// A committed block in the current view resets the timeout to its base.
+pub fn progress_ends_the_back_off() -> bool {
+    let mut stage = Stage::new(3);
+    for member in [0, 2] {
+        stage.hear(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
+    }
+    stage.hear(1, beginning_with(None));
+    let doubled = stage.fact("timeout_ms");
+    execute(&mut stage, choice(1, 1, &body("one")), body("one"), [0, 1, 2]);
+    doubled == "800" && stage.fact("timeout_ms") == "400"
+}
+
+/// Votes for slots far above the window are dropped before their signatures are checked.
+pub fn what_comes_to_nothing_costs_nothing() -> bool {
+    let mut stage = Stage::new(1);
+    let far = Message::Commit(stage.vote(2, Phase::Commit, choice(0, 1_000_000, &body("far"))));
+    stage.hear_if_awaited(2, far);
+    stage.config.horizon.checked() == 0
+}
+
+/// A repeated vote is recognised by its bytes, so its signature is checked only once. A copy with another
+/// signature is checked.
+pub fn a_repeated_vote_costs_nothing() -> bool {
+    let mut stage = Stage::new(1);
+    let vote = stage.vote(2, Phase::Commit, choice(0, 1, &body("one")));
+    for _ in 0..100 {
+        stage.hear_if_awaited(2, Message::Commit(vote));
+    }
+    let signature = stage.vote(3, Phase::Commit, vote.choice).signature;
+    let is_forged = stage.is_refused(2, Message::Commit(Vote { signature, ..vote }));
+    is_forged && stage.config.horizon.checked() == 2
+}
+
+/// A member that requests the same body repeatedly gets it only once within a timeout.
+pub fn bodies_are_sent_within_a_share() -> bool {
+    let mut stage = Stage::new(1);
+    let payload = body("one");
+    stage.propose(choice(0, 1, &payload), payload.clone());
+    let sent = |stage: &mut Stage| {
+        for _ in 0..100 {
+            stage.hear(2, Message::AskBody { digest: payload.digest() });
+        }
+        stage.take_said().iter().filter(|said| matches!(said, Message::Body(_))).count()
+    };
+    let first = sent(&mut stage);
+    stage.pass_ms(401);
+    (first, sent(&mut stage)) == (1, 1)
+}

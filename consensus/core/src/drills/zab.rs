@@ -1,0 +1,317 @@
+//! Drills of Zab: short tests for deliberate bugs that only a rare sequence of events would show in a run.
+//! Drills with a ZOOKEEPER number repeat that bug of ZooKeeper.
+
+use synod_types::{Epoch, Position, Slot};
+
+use crate::committee::stage::body;
+use crate::committee::{Event, History, Job, MemberIndex, Outcome};
+use crate::protocol::{Input, Protocol};
+use crate::zab::messages::{Basis, Message, Record, State, Vote};
+use crate::zab::stage::{Stage, entry, point};
+use crate::zab::{Limits, Point, Zab, ZabEpoch};
+
+/// A follower of member 0 in epoch 1, with one committed transaction.
+fn with_one_committed() -> Stage {
+    let mut stage = following();
+    let payload = body("one");
+    stage.propose(0, entry(1, 1, 1, &payload), &payload);
+    stage.hear(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(1) });
+    stage
+}
+
+/// A follower of member 0 in epoch 1, in broadcast, with nothing in its log.
+fn following() -> Stage {
+    let mut stage = Stage::new(1);
+    stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
+    stage.hear(0, Message::CommitLeader { epoch: ZabEpoch(1), through: Slot(0) });
+    stage
+}
+
+/// The history that the member reports in its votes after it has lost its leader.
+fn voted_by(stage: &mut Stage) -> Option<State> {
+    stage.take_said();
+    stage.pass_ms(5_000);
+    stage.said.iter().rev().find_map(|(_, said)| match said {
+        Message::Vote(vote) => vote.state,
+        _ => None,
+    })
+}
+
+/// ZAB-2.
+pub fn a_leader_that_is_behind_gives_way() -> bool {
+    let mut stage = Stage::new(2);
+    let epoch = stage.gather(&[0, 1]);
+    let state = State { current: ZabEpoch(0), last: point(0, 1, 1) };
+    stage.hear(0, Message::AckEpoch { epoch, counts: true, state });
+    !stage.has_said(|said| matches!(said, Message::NewLeader { .. }))
+}
+
+/// ZAB-2, ZOOKEEPER-2845: a proposal that a member has received but not logged is not part of its history.
+pub fn a_vote_speaks_of_the_log() -> bool {
+    let mut stage = with_one_committed();
+    let late = entry(1, 2, 2, &body("two"));
+    stage.hear(0, Message::Propose { entry: late, body: None });
+    voted_by(&mut stage).is_some_and(|state| state.last == point(1, 1, 1))
+}
+
+/// ZAB-3.
+pub fn an_epoch_is_promised_once() -> bool {
+    let mut stage = Stage::new(1);
+    stage.follow(0, 4);
+    stage.pass_ms(5_000);
+    stage.take_said();
+    stage.follow(2, 4);
+    let counts = |said: &Message| matches!(said, Message::AckEpoch { counts: true, .. });
+    stage.has_said(|said| matches!(said, Message::AckEpoch { .. })) && !stage.has_said(counts)
+}
+
+/// ZAB-4, ZOOKEEPER-4643: a member writes the new epoch only after it has the complete history.
+pub fn the_log_comes_before_the_epoch() -> bool {
+    let mut stage = Stage::new(1);
+    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
+    stage.restart(History::default());
+    let before = stage.replica.protocol().promises().current;
+    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &body("one"))]);
+    stage.hear(0, Message::Body(body("one")));
+    let kinds = stage.records.iter().map(|record| match record {
+        Record::Accepted { .. } => 'a',
+        Record::Body { .. } => 'b',
+        Record::Logged(_) => 'l',
+        Record::Current(_) => 'c',
+        _ => '?',
+    });
+    before == ZabEpoch(0) && kinds.collect::<String>().ends_with("blc")
+}
+
+/// ZAB-4, ZOOKEEPER-3911 and 4646: acknowledgements wait for the journal.
+pub fn acknowledgements_wait_for_the_journal() -> bool {
+    let (epoch, through) = (ZabEpoch(1), Slot(1));
+    let acknowledged = [Message::Ack { epoch, through }, Message::AckLeader { epoch, through }];
+    !acknowledged.iter().any(Zab::is_promise_free)
+}
+
+/// ZAB-4, ZOOKEEPER-4685: proposals that arrive while a member takes over the history are acknowledged after
+/// the history.
+pub fn no_proposal_is_acknowledged_before_the_history() -> bool {
+    let mut stage = Stage::new(1);
+    let (one, two) = (body("one"), body("two"));
+    stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &one)]);
+    stage.propose(0, entry(1, 2, 2, &two), &two);
+    let is_early = stage.has_said(|said| matches!(said, Message::Ack { .. }));
+    stage.hear(0, Message::Body(one));
+    let acknowledged: Vec<Message> = stage.take_said();
+    let of = |wanted: &Message| acknowledged.iter().position(|said| said == wanted);
+    let (epoch, leader) = (ZabEpoch(1), Message::AckLeader { epoch: ZabEpoch(1), through: Slot(1) });
+    let proposal = Message::Ack { epoch, through: Slot(2) };
+    !is_early && of(&leader).is_some() && of(&leader) < of(&proposal)
+}
+
+/// ZAB-5.
+pub fn a_leader_remembers_its_epoch() -> bool {
+    let mut stage = Stage::new(2);
+    let epoch = stage.lead(&[0, 1]);
+    stage.restart(History::default());
+    stage.replica.protocol().promises().current == epoch
+}
+
+/// ZAB-6: a follower that was sent NEWLEADER also gets the proposals made while it takes over the history.
+pub fn who_was_sent_the_history_is_sent_what_follows() -> bool {
+    let mut stage = Stage::new(2);
+    let epoch = stage.gather(&[0, 1]);
+    for member in [0, 1] {
+        stage.hear(member, Message::AckEpoch { epoch, counts: true, state: State::default() });
+    }
+    stage.hear(0, Message::AckLeader { epoch, through: Slot(0) });
+    stage.take_said();
+    stage.offer(&body("one"));
+    let late = MemberIndex(1).peer();
+    stage.said.is_empty()
+        || stage.said.iter().any(|(to, said)| *to == Some(late) && matches!(said, Message::Propose { .. }))
+}
+
+/// ZAB-6: COMMIT-LD names the leader's newest committed slot, not only the end of its initial history.
+pub fn who_joins_late_is_told_how_far_the_leader_is() -> bool {
+    let mut stage = Stage::new(2);
+    let epoch = stage.lead(&[0]);
+    stage.offer(&body("one"));
+    stage.hear(0, Message::Ack { epoch, through: Slot(1) });
+    stage.hear(1, Message::FollowerInfo { accepted: ZabEpoch(0), votes: true });
+    stage.hear(1, Message::AckEpoch { epoch, counts: true, state: State::default() });
+    stage.take_said();
+    stage.hear(1, Message::AckLeader { epoch, through: Slot(1) });
+    stage.has_said(|said| *said == Message::CommitLeader { epoch, through: Slot(1) })
+}
+
+/// ZAB-7, ZOOKEEPER-4925: a proposal after a gap is neither logged nor acknowledged, and a history with a gap
+/// is rejected.
+pub fn a_hole_is_not_skipped() -> bool {
+    let mut stage = with_one_committed();
+    let (two, three) = (body("two"), body("three"));
+    stage.take_said();
+    stage.propose(0, entry(1, 3, 3, &three), &three);
+    let is_skipped =
+        stage.last() != point(1, 1, 1) || stage.has_said(|said| matches!(said, Message::Ack { .. }));
+    let history = Message::NewLeader {
+        epoch: ZabEpoch(1),
+        basis: Basis::Diff(point(1, 1, 1)),
+        entries: vec![entry(1, 3, 3, &three)],
+    };
+    let is_refused = stage.is_refused(0, history);
+    stage.propose(0, entry(1, 2, 2, &two), &two);
+    !is_skipped && is_refused && stage.last() == point(1, 3, 3)
+}
+
+/// ZAB-8: TRUNC never removes a committed transaction.
+pub fn what_is_committed_stays() -> bool {
+    let mut stage = with_one_committed();
+    stage.pass_ms(5_000);
+    stage.take(2, 2, Basis::Trunc(Point::default()), Vec::new());
+    stage.told.iter().any(|event| matches!(event, Event::Diverged { .. })) && stage.last() == point(1, 1, 1)
+}
+
+/// ZAB-8: a member that follows the same leader again may get an outdated TRUNC. It removes nothing, because
+/// the member has acknowledged the later transactions.
+pub fn a_late_truncation_cuts_nothing() -> bool {
+    let mut stage = Stage::new(1);
+    let (one, two, three) = (body("one"), body("two"), body("three"));
+    stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
+    stage.propose(0, entry(1, 1, 1, &one), &one);
+    stage.propose(0, entry(1, 2, 2, &two), &two);
+    stage.pass_ms(5_000);
+    stage.take(2, 2, Basis::Trunc(point(1, 1, 1)), Vec::new());
+    stage.propose(2, entry(2, 1, 2, &three), &three);
+    stage.pass_ms(5_000);
+    stage.take(2, 2, Basis::Trunc(point(1, 1, 1)), Vec::new());
+    stage.last() == point(2, 1, 2)
+}
+
+/// ZAB-8, ZOOKEEPER-5094: a history that was only partly taken over leaves nothing in memory.
+pub fn half_a_history_is_dropped() -> bool {
+    let mut stage = with_one_committed();
+    stage.pass_ms(5_000);
+    let (two, three) = (body("two"), body("three"));
+    let entries = vec![entry(2, 1, 2, &two), entry(2, 2, 3, &three)];
+    stage.take(2, 2, Basis::Diff(point(1, 1, 1)), entries);
+    stage.hear(2, Message::Body(two));
+    let kept = stage.records.clone();
+    voted_by(&mut stage).is_some_and(|state| state.last == point(1, 1, 1)) && stage.records == kept
+}
+
+/// ZAB-9, ZOOKEEPER-4712: if a proposal still waits for its body when the leader is lost, it is not logged
+/// when the body arrives.
+pub fn a_role_that_was_left_logs_nothing() -> bool {
+    let mut stage = with_one_committed();
+    let (two, three) = (body("two"), body("three"));
+    stage.hear(0, Message::Propose { entry: entry(1, 2, 2, &two), body: None });
+    stage.propose(0, entry(1, 3, 3, &three), &three);
+    stage.pass_ms(5_000);
+    stage.hear(0, Message::Body(two));
+    stage.last() == point(1, 1, 1)
+}
+
+/// ZAB-9, ZOOKEEPER-4712: a vote describes the log, so it waits until the log is durable.
+pub fn a_vote_waits_for_the_writer() -> bool {
+    !Zab::is_promise_free(&Message::Vote(Vote::default()))
+}
+
+/// ZAB-10.
+pub fn a_leader_without_followers_steps_down() -> bool {
+    let mut stage = Stage::new(2);
+    stage.lead(&[0, 1]);
+    let did_lead = stage.replica.protocol().is_leading();
+    stage.pass_ms(3_000);
+    did_lead && !stage.replica.protocol().is_leading()
+}
+
+/// One of five members gets votes only from the member that gathers its followers. The other supporters
+/// already follow that member, and no longer vote.
+pub fn whoever_looks_late_follows_who_gathers() -> bool {
+    let mut stage = Stage::of(5, 3, Limits::default());
+    let supports = Some(MemberIndex(4));
+    let looks = Vote { supports, state: Some(State::default()), hears: 5, ..Vote::default() };
+    stage.hear(4, Message::Vote(looks));
+    let informs = |stage: &Stage| stage.has_said(|said| matches!(said, Message::FollowerInfo { .. }));
+    let counts = !informs(&stage);
+    stage.hear(4, Message::Vote(Vote { hears: Vote::GATHERS, ..looks }));
+    counts && informs(&stage)
+}
+
+/// After many failed attempts, a member follows a leader that then stays silent. The member gives it up soon.
+pub fn a_silent_leader_is_given_up_soon() -> bool {
+    let limits = Limits { timeout_cap_ms: 6_400, ..Limits::default() };
+    let (base, cap) = (limits.base_timeout_ms, limits.timeout_cap_ms);
+    let mut stage = Stage::of(3, 1, limits);
+    for epoch in 1..=12 {
+        stage.follow(0, epoch);
+        stage.pass_ms(2 * cap);
+    }
+    stage.follow(0, 13);
+    stage.pass_ms(2 * base);
+    let is_patient = stage.fact("phase") != "election";
+    stage.pass_ms(cap / 2);
+    is_patient && stage.fact("phase") == "election"
+}
+
+/// A member repeatedly follows a leader with an old epoch, and rejects it at once. These attempts do not
+/// lengthen the timeout for a leader that then stays silent.
+pub fn what_ends_early_doubles_nothing() -> bool {
+    let mut stage = Stage::new(1);
+    stage.follow(0, 9);
+    stage.pass_ms(5_000);
+    let base = Limits::default().base_timeout_ms;
+    for _ in 0..20 {
+        stage.hear(0, Message::Ping { epoch: ZabEpoch(9), through: None });
+        stage.hear(0, Message::NewEpoch { epoch: ZabEpoch(3) });
+    }
+    stage.hear(0, Message::Ping { epoch: ZabEpoch(9), through: None });
+    let follows = stage.fact("phase") == "discovery";
+    stage.pass_ms(8 * base);
+    follows && stage.fact("phase") == "election"
+}
+
+/// A leader's proposal reaches no other member, and the next leader's history lacks it. Its transactions can
+/// then be proposed again (seed 70006848 of three).
+pub fn what_is_cut_off_is_free_again() -> bool {
+    let mut stage = Stage::new(1);
+    let epoch = stage.lead(&[0]);
+    let payload = body("one");
+    stage.offer(&payload);
+    let is_logged = stage.last() == point(epoch.0, 1, 1);
+    stage.pass_ms(60_000);
+    stage.take(2, epoch.0 + 1, Basis::Trunc(Point::default()), Vec::new());
+    let free = Event::Abandoned { digest: payload.digest() };
+    is_logged && stage.last() == Point::default() && stage.told.contains(&free)
+}
+
+/// One of five members gathers promises for an epoch. The last member that it needs has already promised a
+/// later epoch, so it gives up.
+pub fn an_outdated_epoch_is_given_up() -> bool {
+    let mut stage = Stage::of(5, 3, Limits::default());
+    let epoch = stage.gather(&[0, 1]);
+    let gathers = stage.fact("phase") == "discovery";
+    let late = Vote { accepted: ZabEpoch(epoch.0 + 10), state: Some(State::default()), ..Vote::default() };
+    stage.hear(2, Message::Vote(late));
+    gathers && stage.fact("phase") == "election"
+}
+
+/// All other members are in another epoch of the committee, so this one has no leader. The lagging member
+/// fetches the decided blocks.
+pub fn whoever_is_left_behind_fetches() -> bool {
+    let mut stage = Stage::new(1);
+    let certificate = stage.certificate(3);
+    stage.hear(0, Message::Certified(certificate));
+    stage.pass_ms(500);
+    let is_patient = stage.jobs.is_empty();
+    stage.pass_ms(5_000);
+    is_patient && stage.jobs.iter().any(|job| matches!(job, Job::Fetch { .. }))
+}
+
+/// Slots after the epoch's last block are void.
+pub fn slots_after_the_last_are_void() -> bool {
+    let mut stage = with_one_committed();
+    let two = body("two");
+    stage.step(Input::Done(Outcome::Ended { position: Position { epoch: Epoch(0), slot: Slot(1) } }));
+    stage.propose(0, entry(1, 2, 2, &two), &two);
+    stage.hear(0, Message::Commit { epoch: ZabEpoch(1), through: Slot(2) });
+    stage.appended.len() == 1
+}

@@ -1,0 +1,95 @@
+//! Choices as an input. A run depends only on the choices that it asks for, so a test can try every run.
+//!
+//! Code that must tolerate every lie and every delay calls [`Choices::one_of`]. [`Choices::every`] repeats
+//! the run until all answers were tried. If there are too many, [`Choices::seeded`] draws them at random.
+
+use synod_consensus_core::Random;
+
+/// The choices of one run.
+#[derive(Debug, Clone)]
+pub struct Choices {
+    /// The answers of this run, each with the number of options that it had.
+    taken: Vec<(usize, usize)>,
+    asked: usize,
+    random: Option<Random>,
+}
+
+impl Choices {
+    /// Draws every answer from `seed`.
+    pub fn seeded(seed: u64) -> Self {
+        Self { taken: Vec::new(), asked: 0, random: Some(Random::new(seed)) }
+    }
+
+    /// Calls `run` once for each sequence of answers, and returns the number of runs.
+    ///
+    /// # Panics
+    /// After `limit` runs, because an incomplete search proves nothing.
+    pub fn every(limit: u64, mut run: impl FnMut(&mut Self)) -> u64 {
+        let mut choices = Self { taken: Vec::new(), asked: 0, random: None };
+        let mut runs = 0;
+        loop {
+            assert!(runs < limit, "more than {limit} runs");
+            run(&mut choices);
+            runs += 1;
+            if !choices.advance() {
+                return runs;
+            }
+        }
+    }
+
+    /// One of `options`, from 0 on.
+    ///
+    /// # Panics
+    /// If there are no options, or if a repeated run asks for another number of options than before.
+    pub fn one_of(&mut self, options: usize) -> usize {
+        assert!(options > 0, "a choice needs an option");
+        if let Some(random) = &mut self.random {
+            return random.below(options as u64) as usize;
+        }
+        if self.asked == self.taken.len() {
+            self.taken.push((0, options));
+        }
+        let (answer, of) = self.taken[self.asked];
+        assert_eq!(of, options, "a run depends on its choices alone");
+        self.asked += 1;
+        answer
+    }
+
+    /// Moves to the next sequence: the last answer with an option left takes it. Returns `false` after the
+    /// last sequence.
+    fn advance(&mut self) -> bool {
+        self.asked = 0;
+        while let Some((answer, of)) = self.taken.pop() {
+            if answer + 1 < of {
+                self.taken.push((answer + 1, of));
+                return true;
+            }
+        }
+        false
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_sequence_of_answers_comes_once() {
+        let mut seen = Vec::new();
+        // The second question depends on the first answer.
+        let runs = Choices::every(100, |choices| {
+            let first = choices.one_of(3);
+            let second = if first == 1 { choices.one_of(2) } else { 0 };
+            seen.push((first, second));
+        });
+        assert_eq!((runs, seen), (4, vec![(0, 0), (1, 0), (1, 1), (2, 0)]));
+    }
+
+    #[test]
+    #[should_panic(expected = "more than 7 runs")]
+    fn a_search_that_is_cut_short_fails() {
+        Choices::every(7, |choices| {
+            choices.one_of(8);
+        });
+    }
+}

@@ -1,0 +1,127 @@
+//! The auditor: collects every signed message that honest members received, and finds contradictions (A9).
+//!
+//! It names liars with evidence that anyone can verify, and must never name an honest member.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use synod_types::{Signature, Slot};
+
+use synod_consensus_core::bpcon::evidence::{
+    is_forgotten, of_forgotten, of_new_views, of_view_changes, of_votes, proves,
+};
+use synod_consensus_core::bpcon::messages::{
+    Ballot, Choice, Message, NewBallot, Phase, Promise, Proof, Vote,
+};
+use synod_consensus_core::committee::{Attestation, Committee, Evidence, MemberIndex, Signatures};
+
+type VoteKey = (MemberIndex, Phase, Ballot, Slot);
+
+/// The signed messages so far, and the members that they prove to be liars.
+#[derive(Default)]
+pub(super) struct Auditor {
+    votes: BTreeMap<VoteKey, Vote>,
+    attestations: BTreeMap<(MemberIndex, Slot), Attestation>,
+    promises: BTreeMap<(MemberIndex, Ballot), Promise>,
+    beginnings: BTreeMap<Ballot, NewBallot>,
+    /// Members that are proven to have lied.
+    pub(super) named: BTreeSet<MemberIndex>,
+    /// The number of pieces of evidence that failed verification.
+    pub(super) worthless: u64,
+}
+
+impl Auditor {
+    /// Records one message that passed its checks.
+    pub(super) fn hear(&mut self, message: &Message, committee: &Committee) {
+        match message {
+            Message::PrePrepare { vote, .. } | Message::Echo(vote) | Message::Accepted(vote) => {
+                self.vote(*vote, committee);
+            }
+            Message::Prepare(proof) => self.proof(proof, committee),
+            Message::Committed(decision) => {
+                self.votes(Phase::Accept, decision.choice, &decision.commits, committee);
+            }
+            Message::Attestation(attestation) => self.attestation(*attestation, committee),
+            Message::Promise(promise) => self.promise(promise, committee),
+            Message::NewBallot(new_ballot) => {
+                new_ballot.view_changes.iter().for_each(|promise| self.promise(promise, committee));
+                new_ballot.pre_prepares.iter().for_each(|vote| self.vote(*vote, committee));
+                let known = self.beginnings.entry(new_ballot.view).or_insert_with(|| new_ballot.clone());
+                if known.view_changes != new_ballot.view_changes
+                    || known.pre_prepares != new_ballot.pre_prepares
+                {
+                    let evidence = of_new_views(known, new_ballot, committee);
+                    self.name(&evidence, committee);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn proof(&mut self, proof: &Proof, committee: &Committee) {
+        self.vote(proof.pre_prepare, committee);
+        self.votes(Phase::Echo, proof.choice(), &proof.echoes, committee);
+    }
+
+    fn votes(&mut self, phase: Phase, choice: Choice, signatures: &Signatures, committee: &Committee) {
+        let vote = |(member, signature): (MemberIndex, &Signature)| {
+            let signature = *signature;
+            Vote { phase, choice, member, signature }
+        };
+        signatures.iter().map(vote).for_each(|vote| self.vote(vote, committee));
+    }
+
+    fn vote(&mut self, vote: Vote, committee: &Committee) {
+        let key = (vote.member, vote.phase, vote.choice.view, vote.choice.slot);
+        if let Some(known) = self.votes.get(&key).copied() {
+            if known.choice != vote.choice {
+                self.name(&of_votes(&known, &vote), committee);
+            }
+            return;
+        }
+        self.votes.insert(key, vote);
+        let later = self.promises.range((vote.member, Ballot(0))..=(vote.member, Ballot(u64::MAX)));
+        let forgotten = later.map(|(_, promise)| promise).find(|it| is_forgotten(&it.content, &vote));
+        if let Some(evidence) = forgotten.map(|promise| of_forgotten(promise, &vote)) {
+            self.name(&evidence, committee);
+        }
+    }
+
+    fn attestation(&mut self, attestation: Attestation, committee: &Committee) {
+        let key = (attestation.member, attestation.statement.position.slot);
+        let known = *self.attestations.entry(key).or_insert(attestation);
+        if known.statement != attestation.statement {
+            let evidence = Evidence { member: key.0, first: (&known).into(), second: (&attestation).into() };
+            self.name(&evidence, committee);
+        }
+    }
+
+    fn promise(&mut self, promise: &Promise, committee: &Committee) {
+        let key = (promise.member, promise.view());
+        if let Some(known) = self.promises.get(&key) {
+            if known.content != promise.content {
+                let evidence = of_view_changes(known, promise);
+                self.name(&evidence, committee);
+            }
+            return;
+        }
+        self.promises.insert(key, promise.clone());
+        promise.content.accepted.iter().for_each(|proof| self.proof(proof, committee));
+        promise.content.echoed.iter().for_each(|vote| self.vote(*vote, committee));
+        let (first, last) = (Ballot(0), Ballot(u64::MAX));
+        let accepted = (promise.member, Phase::Accept, first, Slot(0))
+            ..=(promise.member, Phase::Accept, last, Slot(u64::MAX));
+        let mut accepted = self.votes.range(accepted).map(|(_, vote)| vote);
+        let forgotten = accepted.find(|vote| is_forgotten(&promise.content, vote));
+        if let Some(evidence) = forgotten.map(|vote| of_forgotten(promise, vote)) {
+            self.name(&evidence, committee);
+        }
+    }
+
+    fn name(&mut self, evidence: &Evidence, committee: &Committee) {
+        if proves(evidence, committee).is_some() {
+            self.named.insert(evidence.member);
+        } else {
+            self.worthless += 1;
+        }
+    }
+}

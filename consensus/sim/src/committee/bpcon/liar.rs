@@ -1,0 +1,354 @@
+//! A lying member: an ordinary replica whose outgoing messages are changed, differently for each receiver,
+//! and signed again with its own key (S-B1 to S-B13).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use alloy_primitives::{B256, Bytes};
+use synod_types::{Signature, Slot};
+
+use super::super::mind::{Mind, spoil_signatures};
+use super::super::ordering::Lies;
+use crate::swarm::{Fault, Swarm};
+use synod_consensus_core::bpcon::Bpcon;
+use synod_consensus_core::bpcon::messages::{
+    Ballot, CarriedOver, Choice, Decision, Message, NewBallot, Phase, Promise, Proof, Vote,
+};
+use synod_consensus_core::committee::{
+    Attestation, Certificate, Committee, MemberIndex, Payload, Signatures, Signer,
+};
+use synod_consensus_core::random::Random;
+
+/// The maximum number of messages kept for replay, and of choices whose votes are collected.
+const KEPT: usize = 200;
+
+/// One lying member.
+pub struct Liar {
+    signer: Signer,
+    committee: Committee,
+    mind: Mind,
+    /// Makes a valid payload that differs from the given one.
+    another: fn(&Payload) -> Payload,
+    /// For each payload's digest, the digest of the alternative payload that the deceived members receive.
+    doubles: BTreeMap<B256, B256>,
+    /// Votes from others, to build certificates for the alternative payloads.
+    gathered: BTreeMap<(Phase, Choice), BTreeMap<MemberIndex, Signature>>,
+    stale: Vec<Message>,
+    /// The choices that it has voted for unasked since its lie last changed, each with the member that it
+    /// answered.
+    echoed: BTreeSet<(MemberIndex, Choice)>,
+}
+
+impl Liar {
+    fn vote(&self, phase: Phase, choice: Choice) -> Vote {
+        Vote::new(&self.committee, &self.signer, phase, choice)
+    }
+
+    /// The alternative choice for the same ballot and slot, if there is one.
+    fn other(&self, choice: Choice) -> Option<Choice> {
+        let digest = self.doubles.get(&choice.digest?)?;
+        Some(Choice { digest: Some(*digest), ..choice })
+    }
+
+    /// The conflicting message for the deceived members. It has an alternative payload, or a vote or
+    /// certificate for one.
+    fn double(&mut self, message: Message) -> Option<Message> {
+        Some(match message {
+            Message::PrePrepare { vote, body } => {
+                let body = body.map(|body| self.another_than(&body));
+                match self.other(vote.choice) {
+                    Some(choice) => Message::PrePrepare { vote: self.vote(Phase::PrePrepare, choice), body },
+                    None => Message::PrePrepare { vote, body: None },
+                }
+            }
+            Message::Echo(vote) => Message::Echo(self.double_vote(vote)),
+            Message::Accepted(vote) => Message::Accepted(self.double_vote(vote)),
+            Message::Prepare(proof) => match self.other(proof.choice()) {
+                Some(choice) => self.prove(choice)?,
+                None => Message::Prepare(proof),
+            },
+            Message::Committed(decision) => match self.other(decision.choice) {
+                Some(choice) => self.certify(choice)?,
+                None => Message::Committed(decision),
+            },
+            Message::Attestation(known) => {
+                let mut statement = known.statement;
+                statement.block_hash.0.0[0] ^= 1;
+                Message::Attestation(Attestation::new(&self.committee, &self.signer, statement))
+            }
+            other => other,
+        })
+    }
+
+    fn another_than(&mut self, body: &Payload) -> Payload {
+        let other = (self.another)(body);
+        self.doubles.insert(body.digest(), other.digest());
+        other
+    }
+
+    fn double_vote(&self, vote: Vote) -> Vote {
+        self.other(vote.choice).map_or(vote, |choice| self.vote(vote.phase, choice))
+    }
+
+    /// A quorum's signatures for a choice, including its own, if it has received enough.
+    fn signed(&self, phase: Phase, choice: Choice) -> Option<Signatures> {
+        let mut signed = self.gathered.get(&(phase, choice)).cloned().unwrap_or_default();
+        signed.insert(self.signer.index(), self.vote(phase, choice).signature);
+        let quorum = self.committee.quorum();
+        (signed.len() >= quorum).then(|| Signatures::new(&signed.into_iter().take(quorum).collect()))
+    }
+
+    fn prove(&self, choice: Choice) -> Option<Message> {
+        let pre_prepare = self.vote(Phase::PrePrepare, choice);
+        Some(Message::Prepare(Proof { pre_prepare, echoes: self.signed(Phase::Echo, choice)? }))
+    }
+
+    fn certify(&self, choice: Choice) -> Option<Message> {
+        Some(Message::Committed(Decision { choice, commits: self.signed(Phase::Accept, choice)? }))
+    }
+
+    /// Stores a vote. Returns a certificate if the vote completes one for an alternative payload.
+    fn gather(&mut self, vote: &Vote) -> Option<Message> {
+        if self.gathered.len() >= KEPT {
+            self.gathered.pop_first();
+        }
+        let key = (vote.phase, vote.choice);
+        self.gathered.entry(key).or_default().insert(vote.member, vote.signature);
+        let is_double = self.doubles.values().any(|digest| vote.choice.digest == Some(*digest));
+        let leads = vote.choice.view.primary(&self.committee) == self.signer.index();
+        match vote.phase {
+            _ if !is_double || !leads => None,
+            Phase::Echo => self.prove(vote.choice),
+            _ => self.certify(vote.choice),
+        }
+    }
+
+    /// Echoes and accepts a choice, proven or not, once for each member that sent it.
+    fn agree(&mut self, with: MemberIndex, choice: Choice) -> Vec<Message> {
+        if !self.echoed.insert((with, choice)) {
+            return Vec::new();
+        }
+        let echo = Message::Echo(self.vote(Phase::Echo, choice));
+        vec![echo, Message::Accepted(self.vote(Phase::Accept, choice))]
+    }
+
+    /// Damages certificates (S-B5), and begins ballots with proposals that do not follow from the promises
+    /// (BPX-4).
+    fn spoil_certificate(&self, message: Message, random: &mut Random) -> Message {
+        match message {
+            Message::Promise(promise) => Message::Promise(self.spoil_promise(promise, random)),
+            Message::NewBallot(new_ballot) => Message::NewBallot(self.spoil_beginning(new_ballot, random)),
+            Message::Prepare(mut proof) => {
+                proof.echoes = spoil_signatures(&proof.echoes, random);
+                Message::Prepare(proof)
+            }
+            Message::Committed(mut decision) => {
+                decision.commits = spoil_signatures(&decision.commits, random);
+                Message::Committed(decision)
+            }
+            Message::Certified(certificate) => {
+                let signatures = spoil_signatures(&certificate.signatures, random);
+                Message::Certified(Certificate { signatures, ..certificate })
+            }
+            other => other,
+        }
+    }
+
+    fn spoil_promise(&self, promise: Promise, random: &mut Random) -> Promise {
+        let mut content = promise.content;
+        match random.below(4) {
+            // Omits the accepted values.
+            0 | 1 => content.accepted.clear(),
+            2 => {
+                if let Some(first) = content.accepted.first_mut() {
+                    first.echoes = spoil_signatures(&first.echoes, random);
+                }
+            }
+            _ => content.stable = None,
+        }
+        Promise::new(&self.committee, &self.signer, content)
+    }
+
+    fn spoil_beginning(&self, new_ballot: NewBallot, random: &mut Random) -> NewBallot {
+        let NewBallot { view: ballot, view_changes: mut promises, mut pre_prepares, .. } = new_ballot;
+        match random.below(4) {
+            0 | 1 => {
+                // Replaces accepted values by null.
+                for vote in &mut pre_prepares {
+                    *vote = self.vote(Phase::PrePrepare, Choice { digest: None, ..vote.choice });
+                }
+            }
+            2 => drop(pre_prepares.pop()),
+            _ => drop(promises.pop()),
+        }
+        NewBallot::new(&self.committee, &self.signer, ballot, promises, pre_prepares)
+    }
+
+    /// Changes one field slightly, and signs the message again (S-B12).
+    fn mutate(&self, message: Message, random: &mut Random) -> Message {
+        let up = random.chance(500_000);
+        let near = |number: u64| if up { number.wrapping_add(1) } else { number.wrapping_sub(1) };
+        let what = random.below(3);
+        let vote = |vote: Vote| {
+            let mut choice = vote.choice;
+            match what {
+                0 => choice.view = Ballot(near(choice.view.0)),
+                1 => choice.slot = Slot(near(choice.slot.0)),
+                _ => choice.digest = choice.digest.xor(Some(B256::repeat_byte(3))),
+            }
+            self.vote(vote.phase, choice)
+        };
+        match message {
+            Message::PrePrepare { vote: known, body } => Message::PrePrepare { vote: vote(known), body },
+            Message::Echo(known) => Message::Echo(vote(known)),
+            Message::Accepted(known) => Message::Accepted(vote(known)),
+            Message::Prepare(mut proof) => {
+                proof.pre_prepare = vote(proof.pre_prepare);
+                Message::Prepare(proof)
+            }
+            Message::Attestation(known) => {
+                let mut statement = known.statement;
+                statement.position.slot = Slot(near(statement.position.slot.0));
+                statement.height.0 = near(statement.height.0);
+                Message::Attestation(Attestation::new(&self.committee, &self.signer, statement))
+            }
+            Message::Promise(promise) => {
+                let ballot = Ballot(near(promise.content.view.0));
+                let content = CarriedOver { view: ballot, ..promise.content };
+                Message::Promise(Promise::new(&self.committee, &self.signer, content))
+            }
+            Message::Standing(mut standing) => {
+                standing.executed = Slot(near(standing.executed.0));
+                standing.view = Ballot(near(standing.view.0));
+                Message::Standing(standing)
+            }
+            other => other,
+        }
+    }
+}
+
+impl Lies<Bpcon> for Liar {
+    fn new(signer: Signer, committee: Committee, swarm: &Swarm, another: fn(&Payload) -> Payload) -> Self {
+        Self {
+            signer,
+            committee,
+            mind: Mind::new(swarm),
+            another,
+            doubles: BTreeMap::new(),
+            gathered: BTreeMap::new(),
+            stale: Vec::new(),
+            echoed: BTreeSet::new(),
+        }
+    }
+
+    /// Keeps the old epoch's messages, to replay them in the new one.
+    fn enter(&mut self, committee: Committee) {
+        self.committee = committee;
+        self.doubles.clear();
+        self.gathered.clear();
+        self.echoed.clear();
+    }
+
+    fn change_mind(&mut self, random: &mut Random) {
+        self.mind.change(self.committee.len(), random);
+        self.echoed.clear();
+    }
+
+    fn conspire(&mut self, now: Option<Fault>, victims: u64) {
+        self.mind.conspire(now, victims);
+    }
+
+    fn conspires(&self) -> bool {
+        self.mind.conspires
+    }
+
+    fn lie(&self) -> Option<Fault> {
+        self.mind.lie
+    }
+
+    fn alter(&mut self, to: MemberIndex, message: &Message, random: &mut Random) -> Vec<Message> {
+        if self.stale.len() < KEPT {
+            self.stale.push(message.clone());
+        }
+        let message = message.clone();
+        let said = match self.mind.lie {
+            Some(Fault::Silence) if self.mind.is_on_side(to) => None,
+            Some(Fault::Equivocate) if self.mind.is_on_side(to) => self.double(message),
+            // Certificates are withheld, too, even from the members whose votes it collects.
+            Some(Fault::WithholdBody) => match message {
+                Message::PrePrepare { vote, .. } => Some(Message::PrePrepare { vote, body: None }),
+                Message::Body(_) | Message::Committed(_) | Message::Certified(_) => None,
+                other => Some(other),
+            },
+            Some(Fault::BadCertificate) => Some(self.spoil_certificate(message, random)),
+            Some(Fault::Mutation) if random.chance(300_000) => Some(self.mutate(message, random)),
+            Some(Fault::Impersonation) => Some(impersonate(message, to)),
+            Some(Fault::StaleReplay) if random.chance(200_000) => {
+                let old = random.pick(&self.stale).cloned();
+                return [Some(message), old].into_iter().flatten().collect();
+            }
+            _ => Some(message),
+        };
+        said.into_iter().collect()
+    }
+
+    /// Votes for every choice that it receives, in every ballot (S-B6), and for the alternative as well.
+    fn echo(&mut self, heard: &Message) -> Vec<Message> {
+        if !matches!(self.mind.lie, Some(Fault::DoubleVote | Fault::Equivocate)) {
+            return Vec::new();
+        }
+        match heard {
+            Message::PrePrepare { vote, body } => {
+                let mut said = self.agree(vote.member, vote.choice);
+                if let Some(body) = body {
+                    self.another_than(body);
+                }
+                if let Some(other) = self.other(vote.choice) {
+                    said.extend(self.agree(vote.member, other));
+                }
+                said
+            }
+            Message::Prepare(proof) => self.agree(proof.pre_prepare.member, proof.choice()),
+            Message::Echo(vote) | Message::Accepted(vote) => {
+                let certificate = self.gather(vote);
+                let mut said = self.agree(vote.member, vote.choice);
+                said.extend(certificate);
+                said
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Floods the members with promises for distant ballots (S-B7).
+    fn volunteer(&mut self, ballot: u64, random: &mut Random) -> Vec<Message> {
+        if self.mind.lie != Some(Fault::ViewSpam) {
+            return Vec::new();
+        }
+        let ballot = match random.below(4) {
+            0 => Ballot(u64::MAX),
+            1 => Ballot(1),
+            _ => Ballot(ballot.saturating_add(random.between(1, 5))),
+        };
+        let content = CarriedOver { view: ballot, stable: None, accepted: Vec::new(), echoed: Vec::new() };
+        vec![Message::Promise(Promise::new(&self.committee, &self.signer, content))]
+    }
+
+    /// A slow primary delays its proposals until shortly before the timeout (S-B10).
+    fn holds_back(&self, message: &Message) -> bool {
+        self.mind.lie == Some(Fault::SlowPrimary) && matches!(message, Message::PrePrepare { .. })
+    }
+
+    fn spoil_blocks(&mut self, bodies: &mut Vec<Bytes>, random: &mut Random) {
+        self.mind.spoil_blocks(bodies, random);
+    }
+}
+
+/// Puts another member's name on its own statement (S-B13).
+fn impersonate(message: Message, to: MemberIndex) -> Message {
+    match message {
+        Message::Echo(vote) => Message::Echo(Vote { member: to, ..vote }),
+        Message::Accepted(vote) => Message::Accepted(Vote { member: to, ..vote }),
+        Message::Attestation(known) => Message::Attestation(Attestation { member: to, ..known }),
+        Message::Promise(promise) => Message::Promise(Promise { member: to, ..promise }),
+        other => other,
+    }
+}

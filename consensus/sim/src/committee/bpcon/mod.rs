@@ -1,0 +1,185 @@
+//! BPCon in the simulation: the promises in its messages, and its liars.
+
+mod auditor;
+mod liar;
+#[cfg(feature = "mutants")]
+pub mod mutants;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use alloy_primitives::B256;
+use synod_types::Slot;
+
+use self::auditor::Auditor;
+use self::liar::Liar;
+use super::ordering::{Broken, Judge, Simulated};
+use crate::report::Subject;
+use synod_consensus_core::bpcon::messages::{Choice, NewBallot, Vote};
+use synod_consensus_core::bpcon::{Ballot, Bpcon, Message, evidence};
+use synod_consensus_core::committee::{Committee, Evidence, MemberIndex};
+use synod_consensus_core::protocol::Peer;
+use synod_consensus_core::views::messages::Carried as _;
+
+/// The promises that a process has sent, and must remember (A10).
+#[derive(Debug, Default)]
+pub struct Sent {
+    /// The choice that it proposed or echoed in the highest ballot, by slot.
+    echoed: BTreeMap<Slot, Choice>,
+    /// The choice that it accepted, by slot.
+    accepted: BTreeMap<Slot, Choice>,
+    /// The highest ballot that it voted in, or sent a promise for.
+    ballot: Ballot,
+}
+
+impl Simulated for Bpcon {
+    const SUBJECT: Subject = Subject::Bpcon;
+    const FIRST_VIEW: u64 = 0;
+    type Sent = Sent;
+    type Judge = Observed;
+    type Liar = Liar;
+
+    fn leadership(&self) -> Option<((u64, u8), MemberIndex)> {
+        let (ballot, is_active) = self.ballot();
+        Some(((ballot.0, is_active.into()), self.primary()))
+    }
+
+    fn lost_promise(&self, sent: &Sent) -> Option<String> {
+        let kept = self.promises();
+        for (verb, said, known) in
+            [("echoed", &sent.echoed, &kept.echoed), ("accepted", &sent.accepted, &kept.accepted)]
+        {
+            for (slot, choice) in said.iter().filter(|(slot, _)| **slot > kept.settled) {
+                let stands = |known: &Choice| known.view > choice.view || known == choice;
+                if !known.get(slot).is_some_and(stands) {
+                    return Some(format!("that it {verb} {choice:?}"));
+                }
+                if !self.has_body(*choice) {
+                    return Some(format!("the body of {choice:?}"));
+                }
+            }
+        }
+        (sent.ballot > kept.ballot).then(|| format!("that it had gone on to ballot {}", sent.ballot))
+    }
+
+    fn is_proof(known: &Evidence, committee: &Committee) -> bool {
+        evidence::proves(known, committee).is_some()
+    }
+
+    fn kind(message: &Message) -> &'static str {
+        match message {
+            Message::PrePrepare { .. } => "pre-prepare",
+            Message::Echo(_) => "echo",
+            Message::Prepare(_) => "prepare",
+            Message::Accepted(_) => "accepted",
+            Message::Committed(_) => "committed",
+            Message::Attestation(_) => "attestation",
+            Message::Certified(_) => "certificate",
+            Message::Promise(_) | Message::NewBallot(_) => "change of ballot",
+            _ => "catching up",
+        }
+    }
+}
+
+/// The honest members' votes, and the members that are proven to lie.
+#[derive(Default)]
+pub struct Observed {
+    auditor: Auditor,
+    /// The choices that honest members accepted in each ballot.
+    accepted: BTreeMap<(Ballot, Slot), Option<B256>>,
+}
+
+impl Judge<Bpcon> for Observed {
+    fn said(
+        &mut self,
+        machine: &Bpcon,
+        sent: &mut Sent,
+        _: Option<Peer>,
+        message: &Message,
+        _: &Committee,
+    ) -> Broken {
+        match message {
+            Message::PrePrepare { vote, .. } | Message::Echo(vote) => {
+                let broken = check_vote(machine, sent.ballot, vote);
+                raise(&mut sent.echoed, vote.choice);
+                sent.ballot = sent.ballot.max(vote.choice.view);
+                broken
+            }
+            Message::Accepted(vote) => {
+                let mut broken = check_vote(machine, sent.ballot, vote);
+                let Choice { view: ballot, slot, digest } = vote.choice;
+                raise(&mut sent.accepted, vote.choice);
+                sent.ballot = sent.ballot.max(ballot);
+                if *self.accepted.entry((ballot, slot)).or_insert(digest) != digest {
+                    let two = format!("honest members accepted two choices in ballot {ballot}, slot {slot}");
+                    broken.push(("A1", two));
+                }
+                broken
+            }
+            Message::Promise(promise) => {
+                sent.ballot = sent.ballot.max(promise.view());
+                Vec::new()
+            }
+            Message::NewBallot(new_ballot) => check_beginning(new_ballot),
+            _ => Vec::new(),
+        }
+    }
+
+    fn heard(&mut self, message: &Message, committee: &Committee) -> Broken {
+        self.auditor.hear(message, committee);
+        if let Message::NewBallot(new_ballot) = message { check_beginning(new_ballot) } else { Vec::new() }
+    }
+
+    fn named(&self) -> BTreeSet<MemberIndex> {
+        self.auditor.named.clone()
+    }
+
+    fn worthless(&self) -> u64 {
+        self.auditor.worthless
+    }
+}
+
+/// Keeps the choice of the highest ballot.
+fn raise(said: &mut BTreeMap<Slot, Choice>, choice: Choice) {
+    let known = said.entry(choice.slot).or_insert(choice);
+    if choice.view >= known.view {
+        *known = choice;
+    }
+}
+
+/// Checks that the member has the payload's body, and that it has not left the vote's ballot.
+fn check_vote(machine: &Bpcon, left: Ballot, vote: &Vote) -> Broken {
+    let (mut broken, choice) = (Vec::new(), vote.choice);
+    if !machine.stands_on_body(choice) {
+        broken.push(("A10", format!("it voted for {choice:?} without its body")));
+    }
+    if choice.view < left {
+        broken.push(("A10", format!("it votes in ballot {} and had gone on to {left}", choice.view)));
+    }
+    broken
+}
+
+/// Recomputes from the promises which proposals a ballot must begin with. Honest members accept no others
+/// (BPX-4).
+fn check_beginning(new_ballot: &NewBallot) -> Broken {
+    let promises = &new_ballot.view_changes;
+    let low = promises.iter().map(|promise| promise.content.stable_slot().0).max().unwrap_or(0);
+    let mut accepted: Vec<Choice> = promises
+        .iter()
+        .flat_map(|promise| &promise.content.accepted)
+        .map(|proof| proof.choice())
+        .filter(|choice| choice.slot.0 > low)
+        .collect();
+    accepted.sort_unstable_by_key(|choice| (choice.slot, choice.view));
+    let high = accepted.last().map_or(low, |choice| choice.slot.0);
+    let expected = (low + 1..=high).map(|slot| {
+        let last = accepted.iter().rev().find(|choice| choice.slot.0 == slot);
+        (slot, last.and_then(|choice| choice.digest))
+    });
+    let found = new_ballot.pre_prepares.iter().map(|vote| (vote.choice.slot.0, vote.choice.digest));
+    if expected.eq(found) {
+        return Vec::new();
+    }
+    vec![("A1", format!("ballot {} begins with other proposals than follow", new_ballot.view))]
+}

@@ -1,0 +1,108 @@
+//! Whole runs of committees under BPCon. SYNOD_SIM_SEEDS and SYNOD_SIM_STRIDE set the size of the searches.
+#![allow(clippy::unwrap_used)]
+
+use super::super::figures::figures;
+use super::super::tests::{assert_whole, from_environment, seeds};
+use super::super::twins::{CASES, run_case_under};
+use crate::{Fault, Options, RangeReport, Subject, run, run_range};
+use synod_consensus_core::bpcon::Bpcon;
+use synod_consensus_core::pbft::Pbft;
+
+/// Ordinary runs with this many members keep all rules, and contain the expected events (A15).
+fn holds_among(members: usize, until: u64, contain: &[&str]) {
+    let mut range = RangeReport::starting_at(0);
+    let options = Options { nodes: Some(members), ..Options::of(Subject::Bpcon, 0) };
+    run_range(&mut range, &options, &run, until, 1, |_| true);
+    println!(
+        "n = {members}: {} runs, {} events, {} short; {:?}",
+        range.runs, range.events, range.short_runs, range.coverage
+    );
+    assert_whole(&range);
+    assert_eq!(range.short_runs, 0, "every run decides twenty blocks and sees a change of ballot");
+    for name in contain {
+        assert!(range.coverage.contains_key(*name), "{name} never happened: {:?}", range.coverage);
+    }
+}
+
+#[test]
+fn a1_to_a15_hold_under_bpcon_among_four() {
+    let contain =
+        ["view change", "healed", "crash", "partition", "null slot", "blocks fetched", "liar caught"];
+    holds_among(4, seeds(20), &contain);
+}
+
+#[test]
+fn a1_to_a15_hold_under_bpcon_among_seven() {
+    holds_among(7, seeds(12), &["view change", "healed", "crash", "blocks fetched", "liar caught"]);
+}
+
+#[test]
+fn a11_a_seed_run_twice_under_bpcon_tells_one_story() {
+    let tell = |seed| run(&Options::of(Subject::Bpcon, seed));
+    assert_eq!(tell(1), tell(1));
+    assert_ne!(tell(1).trace_hash, tell(2).trace_hash);
+}
+
+/// Two liars among four members can break agreement. Then evidence names exactly these two.
+#[test]
+fn a9_with_more_liars_than_bpcon_survives_agreement_breaks_and_the_liars_are_named() {
+    let mut broken = 0;
+    for seed in 0..seeds(8) {
+        let options = Options {
+            nodes: Some(4),
+            byzantine: Some(2),
+            only: Some(vec![Fault::Equivocate, Fault::DoubleVote]),
+            ..Options::of(Subject::Bpcon, seed)
+        };
+        let report = run(&options);
+        let Some(violation) = &report.violation else { continue };
+        assert_eq!(violation.oracle, "A1", "seed {seed}: {violation:?}");
+        assert_eq!(report.coverage.get("members proven to lie"), Some(&2), "seed {seed}: {violation:?}");
+        broken += 1;
+    }
+    println!("{broken} runs lost agreement");
+    assert!(broken > 0, "no liars ever broke anything: the search is too weak");
+}
+
+/// Every way to split the network in two rounds while one member runs twice. By default only one case in 128
+/// runs; SYNOD_SIM_STRIDE=1 runs all.
+#[test]
+fn a1_twins_break_nothing_in_two_rounds_under_bpcon() {
+    let stride = from_environment("SYNOD_SIM_STRIDE", 128);
+    let mut run_cases = 0;
+    for case in (0..CASES).step_by(stride as usize) {
+        let report = run_case_under::<Bpcon>(case);
+        run_cases += 1;
+        assert!(report.violation.is_none(), "case {case}: {:?}", report.violation);
+    }
+    println!("{run_cases} of {CASES} cases");
+}
+
+/// BPX-8: messages grow as n, and so do the bytes that each member receives. Under PBFT messages grow as n².
+#[test]
+fn a_decision_under_bpcon_costs_linearly_many_messages() {
+    let blocks = from_environment("SYNOD_SIM_BLOCKS", 5);
+    let sizes = [4, 7, 10, 16, 22, 31];
+    let costs = sizes.map(|members| (figures::<Bpcon>(members, blocks), figures::<Pbft>(members, blocks)));
+    println!("{:>4} {:>26} {:>26}", "n", "BPCon: messages, received", "PBFT: messages, received");
+    for (bpcon, pbft) in &costs {
+        println!(
+            "{:>4} {:>13} {:>10} B {:>13} {:>10} B",
+            bpcon.members, bpcon.messages, bpcon.received, pbft.messages, pbft.received
+        );
+    }
+    for (bpcon, _) in &costs {
+        assert!(bpcon.messages <= 12 * bpcon.members as u64, "{bpcon:?}");
+        assert!(bpcon.received <= 1_000 + 700 * bpcon.members as u64, "{bpcon:?}");
+    }
+    let (largest, of_pbft) = &costs[5];
+    assert!(largest.messages * 5 < of_pbft.messages, "{largest:?} {of_pbft:?}");
+}
+
+/// Every deliberate bug in BPCon is caught.
+#[cfg(feature = "mutants")]
+#[test]
+fn the_mutants_of_bpcon_die() {
+    let mutants = super::mutants::MUTANTS;
+    super::super::tests::hunt_all(mutants, &Options::of(Subject::Bpcon, 0), &run, seeds(40));
+}

@@ -1,0 +1,161 @@
+//! Checks all members' messages with the observer's own arithmetic. Each instance has one value. If two
+//! instances interfere, one depends on the other, unless a cut separates them (EPX-3).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::super::ordering::{Broken, Judge};
+use super::{Said, Sent};
+use synod_consensus_core::committee::{Committee, CommitteeProtocol as _, Footprint, MemberIndex};
+use synod_consensus_core::epaxos::messages::{Ballot, Command, Id, Kind, Phase, Value};
+use synod_consensus_core::epaxos::{EPaxos, Message, Vector};
+use synod_consensus_core::protocol::Peer;
+
+/// The observer's memory.
+#[derive(Debug, Default)]
+pub struct Observed {
+    /// The value that each instance's coordinator proposed.
+    proposed: BTreeMap<Id, Value>,
+    touched: BTreeMap<Id, Footprint>,
+    committed: BTreeMap<Id, Value>,
+    /// Pairs of instances that interfere, although neither depends on the other.
+    strangers: Vec<(Id, Id)>,
+    cuts: BTreeSet<Vector>,
+}
+
+impl Observed {
+    fn note_proposal(&mut self, machine: &EPaxos, id: Id, message: &Message) -> Broken {
+        let Message::PreAccept { initial, body, .. } = message else { return Vec::new() };
+        if let Some(body) = body {
+            self.touched.insert(id, machine.common().footprint(body));
+        }
+        let first = self.proposed.entry(id).or_insert_with(|| initial.clone());
+        if first == initial { Vec::new() } else { vec![("A10", format!("{id} is proposed twice"))] }
+    }
+
+    fn note_commit(&mut self, id: Id, value: &Value) -> Broken {
+        if let Some(known) = self.committed.get(&id) {
+            let is_same = known == value;
+            return if is_same {
+                Vec::new()
+            } else {
+                vec![("A1", format!("{id} is {known:?} and {value:?}"))]
+            };
+        }
+        let mut broken = Vec::new();
+        let others = self.committed.iter().filter(|(other, known)| {
+            let is_known =
+                value.deps.covers(other.at) || known.deps.covers(id.at) || other.at.member == id.at.member;
+            other.kind == id.kind
+                && !is_known
+                && known.command != Command::Nop
+                && value.command != Command::Nop
+        });
+        for (other, _) in others {
+            match id.kind {
+                Kind::Seal => broken.push(("EPX-3", format!("{id} and {other} do not know of each other"))),
+                Kind::Payload if self.meet(id, *other) => self.strangers.push((id, *other)),
+                Kind::Payload => {}
+            }
+        }
+        self.committed.insert(id, value.clone());
+        broken
+    }
+
+    fn meet(&self, one: Id, other: Id) -> bool {
+        match (self.touched.get(&one), self.touched.get(&other)) {
+            (Some(one), Some(other)) => one.meets(other),
+            _ => false,
+        }
+    }
+
+    /// Checks the pairs in `strangers`. A cut that covers only one of the two gives them an order. If a cut
+    /// covers both first, they have none.
+    fn part(&mut self, machine: &EPaxos) -> Broken {
+        for cut in machine.cuts() {
+            if !self.cuts.contains(&cut.covered) {
+                self.cuts.insert(cut.covered.clone());
+            }
+        }
+        let (cuts, mut broken) = (&self.cuts, Vec::new());
+        self.strangers.retain(|(one, other)| {
+            let covers = |cut: &Vector| (cut.covers(one.at), cut.covers(other.at));
+            let is_parted = cuts.iter().any(|cut| matches!(covers(cut), (true, false) | (false, true)));
+            let is_joint = cuts.iter().any(|cut| covers(cut) == (true, true));
+            if is_joint && !is_parted {
+                broken.push(("EPX-3", format!("{one} and {other} interfere, and no order follows")));
+            }
+            !is_parted && !is_joint
+        });
+        broken
+    }
+}
+
+impl Judge<EPaxos> for Observed {
+    fn said(
+        &mut self,
+        machine: &EPaxos,
+        sent: &mut Sent,
+        _: Option<Peer>,
+        message: &Message,
+        _: &Committee,
+    ) -> Broken {
+        let mut say = |id: &Id, ballot: Ballot, accepted: Ballot, phase: Phase| {
+            let said = sent.instances.entry(*id).or_default();
+            let is_late =
+                ballot < said.promised && said.phase != Phase::Committed && phase != Phase::Committed;
+            *said = Said {
+                promised: said.promised.max(ballot),
+                accepted: said.accepted.max(accepted),
+                phase: said.phase.max(phase),
+            };
+            if is_late {
+                vec![("A10", format!("{id} gets an answer below {}", said.promised))]
+            } else {
+                Vec::new()
+            }
+        };
+        let lowest = Ballot::default();
+        match message {
+            Message::PreAccept { id, .. } => {
+                say(id, lowest, lowest, Phase::PreAccepted);
+                self.note_proposal(machine, *id, message)
+            }
+            Message::PreAccepted { id, .. } => say(id, lowest, lowest, Phase::PreAccepted),
+            Message::Accept { id, ballot, .. } | Message::Accepted { id, ballot } => {
+                say(id, *ballot, *ballot, Phase::Accepted)
+            }
+            Message::Recover { id, ballot } => {
+                say(id, *ballot, lowest, Phase::Unknown);
+                Vec::new()
+            }
+            Message::Report { id, ballot, .. } => say(id, *ballot, lowest, Phase::Unknown),
+            Message::Commit { id, value } => {
+                say(id, lowest, lowest, Phase::Committed);
+                let mut broken = self.note_commit(*id, value);
+                broken.extend(self.part(machine));
+                broken
+            }
+            Message::Cut(cut) => {
+                let covered = sent.covered.get_or_insert_with(|| cut.covered.clone());
+                if covered.is_within(&cut.covered) {
+                    *covered = cut.covered.clone();
+                }
+                self.part(machine)
+            }
+            Message::Attestation(_) => self.part(machine),
+            _ => Vec::new(),
+        }
+    }
+
+    fn heard(&mut self, _: &Message, _: &Committee) -> Broken {
+        Vec::new()
+    }
+
+    fn named(&self) -> BTreeSet<MemberIndex> {
+        BTreeSet::new()
+    }
+
+    fn worthless(&self) -> u64 {
+        0
+    }
+}

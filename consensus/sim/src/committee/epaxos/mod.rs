@@ -1,0 +1,126 @@
+//! EPaxos in the simulation. Its members crash but never lie.
+
+mod judge;
+#[cfg(feature = "mutants")]
+pub mod mutants;
+
+use std::collections::BTreeMap;
+
+pub(super) use self::judge::Observed;
+use super::models::two_faced::{Doubles, OtherStory, TwoFaced};
+use super::ordering::Simulated;
+use crate::report::Subject;
+use synod_consensus_core::committee::{Committee, Evidence, MemberIndex, Payload};
+use synod_consensus_core::epaxos::messages::{Ballot, Command, Id, Phase, State, Value};
+use synod_consensus_core::epaxos::{EPaxos, Message, Vector};
+
+/// The promises that a process has sent, and must remember (A10).
+#[derive(Debug, Clone, Default)]
+pub struct Sent {
+    /// The promises for each instance.
+    instances: BTreeMap<Id, Said>,
+    /// The instances that its cuts cover.
+    covered: Option<Vector>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+struct Said {
+    promised: Ballot,
+    accepted: Ballot,
+    phase: Phase,
+}
+
+impl Said {
+    fn is_kept_by(&self, state: &State) -> bool {
+        let is_committed = state.phase == Phase::Committed;
+        let is_kept = state.promised >= self.promised && state.accepted >= self.accepted;
+        is_committed || (is_kept && state.phase >= self.phase)
+    }
+}
+
+/// EPaxos has no leader. The member whose seal made the newest cut counts as the leader here. The simulator
+/// cuts it off now and then, and the others recover its open instances with higher ballots.
+impl Simulated for EPaxos {
+    const SUBJECT: Subject = Subject::EPaxos;
+    const FIRST_VIEW: u64 = 0;
+    const EVERYBODY_PROPOSES: bool = true;
+    type Sent = Sent;
+    type Judge = Observed;
+    type Liar = TwoFaced;
+
+    fn leadership(&self) -> Option<((u64, u8), MemberIndex)> {
+        let last = self.cuts().last().map_or(0, |cut| cut.last().0);
+        self.last_sealer().map(|member| ((last, member.0), member))
+    }
+
+    /// A vote counts as long as its receiver has promised the instance to no higher ballot.
+    fn can_use(&self, vote: &Message) -> bool {
+        let (id, ballot) = match vote {
+            Message::PreAccepted { id, .. } => (id, Ballot::default()),
+            Message::Accepted { id, ballot } => (id, *ballot),
+            _ => return false,
+        };
+        self.remembered(*id).is_some_and(|state| state.promised <= ballot)
+    }
+
+    fn lost_promise(&self, sent: &Sent) -> Option<String> {
+        let newest = self.cuts().last().map(|cut| &cut.covered);
+        if let Some(shown) =
+            sent.covered.as_ref().filter(|shown| !newest.is_some_and(|it| shown.is_within(it)))
+        {
+            return Some(format!("the cut {shown:?}"));
+        }
+        let open = sent.instances.iter().filter(|(id, _)| !self.is_covered(**id));
+        let is_kept = |id: &Id, said: &Said| self.remembered(*id).is_some_and(|state| said.is_kept_by(state));
+        let lost = open.clone().find(|(id, said)| !is_kept(id, said));
+        lost.map(|(id, said)| format!("{said:?} of {id}, which is {:?}", self.remembered(*id)))
+    }
+
+    fn is_proof(evidence: &Evidence, committee: &Committee) -> bool {
+        evidence.is_double_attestation(committee)
+    }
+
+    fn kind(message: &Message) -> &'static str {
+        match message {
+            Message::PreAccept { .. } => "pre-accept",
+            Message::PreAccepted { .. } => "pre-accepted",
+            Message::Accept { .. } => "accept",
+            Message::Accepted { .. } => "accepted",
+            Message::Commit { .. } => "commit",
+            Message::Attestation(_) => "attestation",
+            Message::Recover { .. } | Message::Report { .. } | Message::Refused { .. } => "recovery",
+            _ => "catching up",
+        }
+    }
+}
+
+impl OtherStory for EPaxos {
+    fn proposed(message: &Message) -> Option<&Payload> {
+        if let Message::PreAccept { body, .. } = message { body.as_ref() } else { None }
+    }
+
+    /// Votes stay as they are, because they name no value. A coordinator's two proposals for one instance are
+    /// enough.
+    fn retold(message: &Message, doubles: &Doubles) -> Option<Message> {
+        let (Message::PreAccept { initial: value, .. }
+        | Message::Accept { value, .. }
+        | Message::Commit { value, .. }) = message
+        else {
+            return None;
+        };
+        let Command::Payload(digest) = value.command else { return None };
+        let other = doubles.get(&digest)?;
+        let value = Value { command: Command::Payload(other.digest()), deps: value.deps.clone() };
+        Some(match message {
+            Message::Accept { id, ballot, .. } => Message::Accept { id: *id, ballot: *ballot, value },
+            Message::Commit { id, .. } => Message::Commit { id: *id, value },
+            Message::PreAccept { id, .. } => {
+                Message::PreAccept { id: *id, initial: value, body: Some(other.clone()) }
+            }
+            _ => return None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,231 @@
+//! Whole runs of committees under EPaxos. SYNOD_SIM_SEEDS sets the size of the searches.
+#![allow(clippy::unwrap_used)]
+
+use std::sync::Arc;
+
+use alloy_primitives::{Address, B256};
+use synod_types::{Epoch, PublicKey};
+
+use super::super::application::{Chain, Node as _};
+use super::super::ledger::{ModelValidity, Transfer};
+use super::super::model::{ModelChain, ModelNode};
+use super::super::{World, run_on};
+use super::*;
+#[cfg(feature = "mutants")]
+use crate::mutants::hunt;
+use crate::{Options, RangeReport, Report, Timing, run_range};
+use synod_consensus_core::committee::{Footprint, Payload, Validity};
+use synod_consensus_core::epaxos::Record;
+use synod_consensus_core::protocol::{Input, Peer};
+use synod_consensus_core::random::Random;
+use synod_consensus_core::time::Time;
+
+fn seeds(default: u64) -> u64 {
+    std::env::var("SYNOD_SIM_SEEDS").ok().and_then(|text| text.parse().ok()).unwrap_or(default)
+}
+
+fn first_seed() -> u64 {
+    std::env::var("SYNOD_SIM_FIRST").ok().and_then(|text| text.parse().ok()).unwrap_or(0)
+}
+
+/// The model's chain with artificial interference: two payloads interfere with a probability of one in `OF`,
+/// whatever their transfers are. With 0, none interfere.
+struct Meeting<const OF: u64>(ModelChain<EPaxos>);
+
+#[derive(Debug)]
+struct OneOf(u64);
+
+impl Validity for OneOf {
+    fn check(&self, payload: &Payload) -> Result<(), String> {
+        ModelValidity.check(payload)
+    }
+
+    fn footprint(&self, payload: &Payload) -> Footprint {
+        let drawn = payload.digest().0.first_chunk::<8>().map(|bytes| u64::from_be_bytes(*bytes));
+        let account = drawn.unwrap_or_default().checked_rem(self.0);
+        let pays = account.map(|account| Address::left_padding_from(&account.to_be_bytes()));
+        Footprint { pays: pays.into_iter().collect(), ..Footprint::default() }
+    }
+}
+
+impl<const OF: u64> Chain for Meeting<OF> {
+    type Node = ModelNode<Record>;
+    type Ordering = EPaxos;
+    type Transaction = Transfer;
+    const TRANSACTION_BYTES: usize = ModelChain::<EPaxos>::TRANSACTION_BYTES;
+
+    fn begin(members: &[PublicKey]) -> Self {
+        Self(ModelChain::begin(members))
+    }
+
+    fn genesis(&self) -> B256 {
+        self.0.genesis()
+    }
+
+    fn validity(&self) -> Arc<dyn Validity> {
+        Arc::new(OneOf(OF))
+    }
+
+    fn open(&self, seed: u64) -> Self::Node {
+        self.0.open(seed)
+    }
+
+    fn wish(&mut self, running: &[&Self::Node], now: Time, random: &mut Random) -> Option<Transfer> {
+        self.0.wish(running, now, random)
+    }
+
+    fn rejoin(&mut self, member: MemberIndex, epoch: Epoch, incarnation: u32) -> Option<Transfer> {
+        self.0.rejoin(member, epoch, incarnation)
+    }
+
+    fn double(payload: &Payload) -> Payload {
+        ModelChain::<EPaxos>::double(payload)
+    }
+}
+
+fn assert_whole(name: &str, range: &RangeReport) {
+    println!(
+        "{name}: {} runs, {} events, {} short; {:?}",
+        range.runs, range.events, range.short_runs, range.coverage
+    );
+    let failed = range.violations.iter().map(|report| {
+        let Report { options, violation, faults, nodes, .. } = report;
+        format!("seed {} n = {nodes}: {violation:?} {faults:?} {:?}", options.seed, options.timing)
+    });
+    let failed: Vec<String> = failed.collect();
+    assert!(failed.is_empty(), "{}\n{} failed", failed.join("\n"), failed.len());
+}
+
+fn search(nodes: Option<usize>, count: u64, run: &dyn Fn(&Options) -> Report) -> RangeReport {
+    let mut range = RangeReport::starting_at(first_seed());
+    let options = Options { nodes, ..Options::of(Subject::EPaxos, 0) };
+    run_range(&mut range, &options, run, first_seed() + count, 1, |_| true);
+    range
+}
+
+/// Seed 557: a power cut left a committed payload that depends on an instance which nobody remembered.
+#[test]
+fn a6_a_transaction_survives_a_power_cut_under_epaxos() {
+    let options = Options { nodes: Some(3), ..Options::of(Subject::EPaxos, 557) };
+    assert_eq!(run_on::<ModelChain<EPaxos>>(&options).violation, None);
+}
+
+#[test]
+fn a1_to_a15_hold_under_epaxos_over_some_seeds() {
+    for nodes in [3, 4, 5] {
+        let range = search(Some(nodes), seeds(24), &run_on::<ModelChain<EPaxos>>);
+        assert_whole(&format!("n = {nodes}"), &range);
+        for name in ["view change", "healed", "crash", "partition", "blocks fetched"] {
+            assert!(range.coverage.contains_key(name), "{name} never happened: {:?}", range.coverage);
+        }
+    }
+}
+
+/// A run in which members are often told that a connection broke, whether or not it did. All are told of good
+/// connections once the network is healed.
+fn run_with_broken_links(options: &Options) -> Report {
+    let mut world = World::<ModelChain<EPaxos>>::new(options);
+    let (mut random, mut is_healed) = (Random::new(options.seed), false);
+    while !world.is_finished()
+        && let Some(event) = world.scheduler.take()
+    {
+        world.handle(event);
+        let members = world.committee.len();
+        if world.healed_at.is_some() && !std::mem::replace(&mut is_healed, world.healed_at.is_some()) {
+            (0..members * members).for_each(|pair| world.connect(pair / members, pair % members));
+        }
+        if !is_healed && random.chance(5_000) {
+            let [at, other] = [0; 2].map(|_| random.below(members as u64) as usize);
+            if random.chance(500_000) {
+                world.connect(at, other);
+            } else if at != other {
+                world.feed(at, Input::Disconnected(Peer(other as u64)));
+            }
+        }
+    }
+    world.report(options)
+}
+
+/// The simulator's network never reports a broken connection by itself.
+#[test]
+fn a1_to_a15_hold_under_epaxos_when_connections_break() {
+    assert_whole("n = 3", &search(Some(3), seeds(24), &run_with_broken_links));
+    assert_whole("n = 5", &search(Some(5), seeds(12), &run_with_broken_links));
+}
+
+/// EPX-35: members agree on all blocks at every rate of interference. The rates here are independent of the
+/// real transfers. So agreement holds even if the footprint function is wrong.
+#[test]
+fn epx_35_blocks_are_equal_at_every_rate_of_interference_and_where_it_is_wrong() {
+    assert_whole("0", &search(None, seeds(12), &run_on::<Meeting<0>>));
+    assert_whole("1 of 50", &search(None, seeds(12), &run_on::<Meeting<50>>));
+    assert_whole("1 of 3", &search(None, seeds(12), &run_on::<Meeting<3>>));
+    assert_whole("all", &search(None, seeds(12), &run_on::<Meeting<1>>));
+}
+
+/// Runs without faults for 200 blocks. Returns the percentage of payloads that committed after one exchange.
+fn share_of_one_exchange<C: Chain<Ordering = EPaxos>>(nodes: usize) -> u64 {
+    let options = Options {
+        nodes: Some(nodes),
+        timing: Some(Timing::Synchronous),
+        only: Some(Vec::new()),
+        blocks: u64::MAX,
+        ..Options::of(Subject::EPaxos, 1)
+    };
+    let mut world = World::<C>::new(&options);
+    while world.violation.is_none()
+        && world.processes[0].node.length() < 200
+        && let Some(event) = world.scheduler.take()
+    {
+        world.handle(event);
+    }
+    assert_eq!(world.violation, None);
+    let machines = world.processes.iter().filter_map(|process| process.replica.as_ref());
+    let sums = machines
+        .map(|replica| replica.protocol().exchanges())
+        .fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));
+    let share = 100 * sums.0 / (sums.0 + sums.1).max(1);
+    println!("n = {nodes}: {} of {} after one exchange ({share} %)", sums.0, sums.0 + sums.1);
+    share
+}
+
+#[test]
+fn epx_6_without_interference_nearly_all_need_one_exchange() {
+    for nodes in [3, 5] {
+        let apart = share_of_one_exchange::<Meeting<0>>(nodes);
+        assert!(apart >= 95 && share_of_one_exchange::<Meeting<1>>(nodes) < apart);
+    }
+}
+
+#[test]
+fn a11_a_seed_run_twice_under_epaxos_tells_one_story() {
+    let run = |seed| run_on::<ModelChain<EPaxos>>(&Options::of(Subject::EPaxos, seed));
+    assert_eq!(run(1), run(1));
+    assert_ne!(run(1).trace_hash, run(2).trace_hash);
+}
+
+/// Every deliberate bug in EPaxos is caught.
+#[cfg(feature = "mutants")]
+#[test]
+fn the_mutants_of_epaxos_die() {
+    let (run, budget) = (run_on::<ModelChain<EPaxos>>, seeds(60));
+    let mut survivors = Vec::new();
+    for prey in mutants::MUTANTS {
+        let fate = hunt(prey, &Options::of(Subject::EPaxos, 0), &run, |tried| tried < budget);
+        let oracle = fate.oracle.clone().unwrap_or_default();
+        println!("{:<36} {:>4} seeds  {oracle:<8} {}", fate.mutant, fate.seeds, fate.meaning);
+        if fate.oracle.is_none() {
+            survivors.push(fate.mutant);
+        }
+    }
+    assert!(survivors.is_empty(), "survived {budget} seeds: {survivors:?}");
+}
+
+/// In these runs a member lags by more than its window, and the others need it for a quorum.
+#[test]
+fn a6_a_member_far_behind_keeps_the_payloads_of_its_cuts() {
+    for (nodes, seed) in [(3, 854), (3, 1882), (4, 1239)] {
+        let report = crate::run(&Options { nodes: Some(nodes), ..Options::of(Subject::EPaxos, seed) });
+        assert!(report.violation.is_none(), "{report:?}");
+    }
+}

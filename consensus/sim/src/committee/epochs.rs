@@ -1,0 +1,228 @@
+//! Begins and ends epochs as the node's driver does. A member that lost its disk returns with its next
+//! incarnation (S-C4), all members continue under the new committee, and lagging members get the certificates
+//! that they lack.
+
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use synod_types::{Epoch, Height, Position, Slot};
+
+use super::application::{Chain, Node};
+use super::ordering::{Lies, Simulated};
+use super::{Envelope, MessageOf, Packet, World};
+use synod_consensus_core::committee::{
+    Certificate, Committee, CommitteeMessage as _, CommitteeProtocol as _, EpochRecord, MemberIndex, Outcome,
+};
+use synod_consensus_core::protocol::{Input, Peer};
+use synod_consensus_core::replica::Replica;
+use synod_consensus_core::time::Time;
+
+/// The minimum time between two answers to the same member in another epoch, in milliseconds.
+const SHOWING_MS: u64 = 100;
+/// The time between two rounds in which every process announces its epoch, in milliseconds.
+const SAYING_MS: u64 = 1_000;
+
+/// The incarnation and epoch of the promises in a journal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Memory {
+    pub(super) incarnation: u32,
+    /// `None` before this incarnation's first epoch.
+    pub(super) epoch: Option<Epoch>,
+}
+
+impl<C: Chain> World<C> {
+    /// The committee of a node's epoch, according to its disk, and whether the tip is that epoch's last
+    /// block.
+    pub(super) fn standing(&self, node: &C::Node, ends: &BTreeMap<Epoch, Certificate>) -> (Committee, bool) {
+        let mut committee = self.committee.clone();
+        for end in ends.values() {
+            let height = end.statement.height;
+            // A certificate is stored only after its block.
+            let Some(incarnations) = node.epoch_end(height.0) else { break };
+            committee = self.following(&committee, height, &incarnations);
+        }
+        let tip = node.length();
+        let has_ended = tip > committee.record().base.0 && node.epoch_end(tip).is_some();
+        (committee, has_ended)
+    }
+
+    fn following(&self, committee: &Committee, base: Height, incarnations: &[u32]) -> Committee {
+        let epoch = Epoch(committee.epoch().0 + 1);
+        let (ordering, model) = C::Ordering::in_epoch(self.seed, epoch);
+        let ordering = ordering.to_owned();
+        let mut record = EpochRecord { epoch, base, ordering, model, ..self.committee.record().clone() };
+        record.members.truncate(C::Ordering::members_in(self.seed, epoch, self.committee.len()));
+        for (member, incarnation) in record.members.iter_mut().zip(incarnations) {
+            member.incarnation = *incarnation;
+        }
+        let mut known = self.committees.borrow_mut();
+        if let Some(committee) = known.iter().find(|known| *known.record() == record) {
+            return committee.clone();
+        }
+        let next = Committee::new(committee.genesis(), record).expect("enough of the first members");
+        known.push(next.clone());
+        next
+    }
+
+    /// Determines a process's epoch from its disk, and whether the process may vote in it. Returns whether
+    /// the epoch has already ended there.
+    pub(super) fn enter(&mut self, at: usize) -> bool {
+        let process = &self.processes[at];
+        let (committee, has_ended) = self.standing(&process.node, &process.ends);
+        let process = &mut self.processes[at];
+        let epoch = committee.epoch();
+        let incarnation =
+            committee.record().members.get(usize::from(process.member.0)).map(|it| it.incarnation);
+        let is_elsewhere = process.committee.epoch() != epoch;
+        if is_elsewhere {
+            process.sent = <C::Ordering as Simulated>::Sent::default();
+            if let Some(liar) = &mut process.liar {
+                liar.enter(committee.clone());
+            }
+        }
+        process.committee = committee;
+        let is_counted_on = |memory: &Memory| {
+            Some(memory.incarnation) == incarnation && memory.epoch.is_none_or(|known| known <= epoch)
+        };
+        let Some(memory) = process.memory.as_mut().filter(|memory| is_counted_on(memory)) else {
+            process.signer = None;
+            // A member without a vote also starts each epoch with an empty journal, because the same ordering
+            // may return later.
+            if is_elsewhere
+                && (incarnation.is_none() || process.memory.is_none_or(|memory| memory.epoch.is_none()))
+            {
+                process.node.forget_votes();
+            }
+            return has_ended;
+        };
+        process.signer = Some(process.voice.clone());
+        if memory.epoch != Some(epoch) {
+            let is_back = memory.epoch.is_none();
+            memory.epoch = Some(epoch);
+            process.node.forget_votes();
+            if is_back {
+                self.wiped = self.wiped.filter(|wiped| *wiped != at);
+                self.count("member taken back");
+            }
+        }
+        has_ended
+    }
+
+    /// The next block's position; `None` if the epoch has ended at this process.
+    pub(super) fn next_position(&self, at: usize) -> Option<Position> {
+        let process = &self.processes[at];
+        let (base, tip) = (process.committee.record().base.0, process.node.length());
+        let has_ended = tip > base && process.node.epoch_end(tip).is_some();
+        let position = Position { epoch: process.committee.epoch(), slot: Slot(tip + 1 - base) };
+        (!has_ended).then_some(position)
+    }
+
+    /// Tells the machine if the tip ends the epoch.
+    pub(super) fn tell_of_end(&mut self, at: usize, position: Position) {
+        let process = &self.processes[at];
+        let Some(incarnations) = process.node.epoch_end(process.node.length()) else { return };
+        let next = Epoch(position.epoch.0 + 1);
+        if process.is_honest() && next > self.newest.0 {
+            self.newest = (next, incarnations);
+        }
+        self.inputs.push_back((at, Input::Done(Outcome::Ended { position })));
+    }
+
+    /// Begins the next epoch at a process, once the last block of this one is durable there and certified.
+    pub(super) fn succeed(&mut self, at: usize) {
+        let process = &mut self.processes[at];
+        // The messages of the last step must leave first. They wait for their records to be durable.
+        let replica = process.replica.as_ref().filter(|replica| replica.sealed_steps() == 0);
+        let machine = replica.map(Replica::protocol);
+        let end = machine.and_then(|machine| machine.common().end_certificate());
+        let Some(end) = end.cloned() else { return };
+        if !process.written.is_empty() || process.fetching.is_some() {
+            return self.violate("A1", || format!("process {at} ends an epoch and still writes in it"));
+        }
+        process.ends.insert(end.statement.position.epoch, end);
+        process.shown.clear();
+        process.node.give_up_offers();
+        process.replica = None;
+        self.entered_at = self.scheduler.now();
+        self.count("epoch begun");
+        let was_member = self.processes[at].is_member();
+        self.start(at);
+        if self.processes[at].is_member() != was_member {
+            self.count(if was_member { "member removed" } else { "member added" });
+        }
+    }
+
+    /// Answers a message from another epoch. A lagging sender gets the certificate that ended its epoch.
+    /// Otherwise this process lags, and announces its own epoch.
+    pub(super) fn elsewhere(&mut self, at: usize, from: Peer, epoch: Epoch) {
+        let now = self.scheduler.now();
+        let process = &mut self.processes[at];
+        let is_soon = process.shown.get(&from).is_some_and(|at| at.plus_ms(SHOWING_MS) > now);
+        let Some(member) = self.committee.member(from).filter(|_| !is_soon && process.liar.is_none()) else {
+            return;
+        };
+        process.shown.insert(from, now);
+        let (epoch, packet) = match process.ends.get(&epoch) {
+            Some(end) => (epoch, Packet::Protocol(MessageOf::<C>::certified(end.clone()))),
+            None => (process.committee.epoch(), Packet::Where),
+        };
+        let from = process.member.peer();
+        let envelope = Rc::new(Envelope { from, epoch, packet, verdict: OnceCell::new() });
+        self.post_to_member(at, member, &envelope);
+    }
+
+    /// Sends the newest certificate to a node that is no member of this epoch's committee.
+    pub(super) fn tell_follower(&mut self, at: usize, to: Peer) {
+        let process = &self.processes[at];
+        let replica = process.replica.as_ref().filter(|_| process.committee.member(to).is_none());
+        let newest = replica.and_then(|replica| replica.protocol().common().newest_certificate().cloned());
+        if let Some(certificate) = newest {
+            self.transmit(at, to, Packet::Protocol(MessageOf::<C>::certified(certificate)));
+        }
+    }
+
+    /// Makes every process announce its epoch regularly (GEN-8), once an epoch has ended.
+    pub(super) fn say_where_now_and_then(&mut self, now: Time) {
+        let is_time = (now.0 / 1_000).is_multiple_of(SAYING_MS);
+        if !is_time || self.processes.iter().all(|process| process.ends.is_empty()) {
+            return;
+        }
+        for at in 0..self.processes.len() {
+            if self.processes[at].replica.is_none() {
+                continue;
+            }
+            for member in self.committee.indexes() {
+                self.transmit(at, member.peer(), Packet::Where);
+            }
+        }
+    }
+
+    /// Plays an operator who ends the epoch, so that another ordering follows. The change names member 31,
+    /// which does not exist, so no real member's incarnation changes.
+    pub(super) fn switch_now_and_then(&mut self) {
+        if !C::Ordering::SWITCHES || !self.is_submitting() || !self.random.chance(40_000) {
+            return;
+        }
+        let (epoch, nobody) = (self.newest.0, MemberIndex(31));
+        let before = self.newest.1.get(usize::from(nobody.0)).copied().unwrap_or(0);
+        let Some(change) = self.chain.rejoin(nobody, epoch, before + 1) else { return };
+        self.count("switch asked for");
+        self.hand_in(&change);
+    }
+
+    /// Plays an operator who asks the committee to readmit a member under its next incarnation, with an empty
+    /// memory. A real operator must ask a quorum for the current incarnation. A lagging member could name an
+    /// old one, which has already voted and whose promises are lost.
+    pub(super) fn rejoin(&mut self, at: usize) {
+        if !self.is_submitting() || self.wiped != Some(at) {
+            return;
+        }
+        let (epoch, member) = (self.newest.0, self.processes[at].member);
+        let incarnation = self.newest.1[usize::from(member.0)] + 1;
+        let Some(change) = self.chain.rejoin(member, epoch, incarnation) else { return };
+        self.processes[at].memory = Some(Memory { incarnation, epoch: None });
+        self.count("rejoin asked for");
+        self.hand_in(&change);
+    }
+}

@@ -1,0 +1,231 @@
+//! Fast Paxos in the simulation. Its members crash but never lie.
+
+#[cfg(feature = "mutants")]
+pub mod mutants;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use alloy_primitives::B256;
+use synod_types::Slot;
+
+use super::models::two_faced::{Doubles, OtherStory, TwoFaced};
+use super::ordering::{Broken, Judge, Simulated};
+use crate::report::Subject;
+use synod_consensus_core::committee::{Committee, CommitteeProtocol as _, Evidence, MemberIndex, Payload};
+use synod_consensus_core::fast_paxos::messages::Vote;
+use synod_consensus_core::fast_paxos::{Ballot, FastPaxos, Message, Quorums, Round};
+use synod_consensus_core::protocol::Peer;
+
+/// The promises that a process has sent, and must remember (A10).
+#[derive(Debug, Clone, Default)]
+pub struct Sent {
+    /// The highest ballot that it promised or used.
+    promised: Ballot,
+    /// Its vote in the highest round, by slot.
+    voted: BTreeMap<Slot, Vote>,
+}
+
+impl Simulated for FastPaxos {
+    const SUBJECT: Subject = Subject::FastPaxos;
+    const FIRST_VIEW: u64 = 1;
+    const EVERYBODY_PROPOSES: bool = true;
+    type Sent = Sent;
+    type Judge = Observed;
+    type Liar = TwoFaced;
+
+    fn leadership(&self) -> Option<((u64, u8), MemberIndex)> {
+        self.leader().map(|ballot| ((ballot.round, ballot.member.0), ballot.member))
+    }
+
+    fn lost_promise(&self, sent: &Sent) -> Option<String> {
+        let kept = self.promises();
+        if sent.promised > kept.promised {
+            return Some(format!("that it promised ballot {}", sent.promised));
+        }
+        for (slot, said) in sent.voted.iter().filter(|(slot, _)| **slot > kept.certified) {
+            let known = kept.voted.get(slot);
+            if !known.is_some_and(|known| known.round > said.round || known == said) {
+                return Some(format!("its vote {said:?}"));
+            }
+            if !self.stands_on_body(*said) {
+                return Some(format!("the body of {said:?}"));
+            }
+        }
+        None
+    }
+
+    fn note_restored(&self, sent: &mut Sent) {
+        sent.voted.extend(self.promises().voted);
+    }
+
+    fn is_proof(evidence: &Evidence, committee: &Committee) -> bool {
+        evidence.is_double_attestation(committee)
+    }
+
+    fn kind(message: &Message) -> &'static str {
+        match message {
+            Message::Propose { .. } => "propose",
+            Message::Accept { .. } => "accept",
+            Message::Voted(_) => "voted",
+            Message::Attestation(_) => "attestation",
+            Message::Any { .. }
+            | Message::AnyUncoordinated { .. }
+            | Message::Heartbeat { .. }
+            | Message::Following { .. } => "heartbeat",
+            Message::Probe { .. }
+            | Message::Willing { .. }
+            | Message::Prepare { .. }
+            | Message::Promise(_)
+            | Message::Refused { .. } => "election",
+            _ => "catching up",
+        }
+    }
+}
+
+impl OtherStory for FastPaxos {
+    fn proposed(message: &Message) -> Option<&Payload> {
+        match message {
+            Message::Propose { body, .. } | Message::Accept { body, .. } => body.as_ref(),
+            _ => None,
+        }
+    }
+
+    fn retold(message: &Message, doubles: &Doubles) -> Option<Message> {
+        let (Message::Accept { vote, .. } | Message::Voted(vote)) = message else { return None };
+        let other = doubles.get(&vote.digest?)?;
+        let vote = Vote { digest: Some(other.digest()), ..*vote };
+        Some(match message {
+            Message::Accept { .. } => Message::Accept { vote, body: Some(other.clone()) },
+            _ => Message::Voted(vote),
+        })
+    }
+}
+
+/// All members' votes, from which the observer computes the decisions itself.
+#[derive(Debug, Default)]
+pub struct Observed {
+    /// The one value that each classic round proposes for a slot.
+    proposed: BTreeMap<(Round, Slot), Option<B256>>,
+    /// Each member's one vote in a round.
+    voted: BTreeMap<(Round, Slot), BTreeMap<MemberIndex, Option<B256>>>,
+    /// The values that a quorum voted for in one round.
+    chosen: BTreeMap<Slot, (Round, Option<B256>)>,
+    /// The ballots that members have prepared.
+    prepared: BTreeSet<Ballot>,
+}
+
+impl Observed {
+    /// Checks the theorem itself: later rounds propose, and vote for, only the chosen value.
+    fn check_later(&self, vote: Vote) -> Broken {
+        match self.chosen.get(&vote.slot) {
+            Some((round, chosen)) if vote.round > *round && *chosen != vote.digest => {
+                vec![("A1", format!("{vote:?} follows, where another value is chosen in the {round}"))]
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Checks a value that is proposed or voted for. A classic round has only one for each slot.
+    fn note_value(&mut self, vote: Vote) -> Broken {
+        let mut broken = self.check_later(vote);
+        if vote.round.is_classic
+            && *self.proposed.entry((vote.round, vote.slot)).or_insert(vote.digest) != vote.digest
+        {
+            broken.push(("A1", format!("the {} proposes two values", vote.round)));
+        }
+        broken
+    }
+
+    fn note_vote(&mut self, vote: Vote, member: MemberIndex, committee: &Committee) -> Broken {
+        let votes = self.voted.entry((vote.round, vote.slot)).or_default();
+        let first = *votes.entry(member).or_insert(vote.digest);
+        let equal = votes.values().filter(|digest| **digest == vote.digest).count();
+        let mut broken = self.note_value(vote);
+        if first != vote.digest {
+            broken.push(("A10", format!("a second vote in the {} for slot {}", vote.round, vote.slot)));
+        }
+        let quorums = Quorums::new(committee.len(), committee.faults());
+        let needed =
+            if vote.round.is_classic { quorums.classic } else { quorums.members - (quorums.classic - 1) / 2 };
+        if equal < needed {
+            return broken;
+        }
+        let chosen = self.chosen.entry(vote.slot).or_insert((vote.round, vote.digest));
+        chosen.0 = chosen.0.min(vote.round);
+        if chosen.1 != vote.digest {
+            broken.push((
+                "A1",
+                format!("slot {} is chosen twice, the second time in the {}", vote.slot, vote.round),
+            ));
+        }
+        broken
+    }
+}
+
+impl Judge<FastPaxos> for Observed {
+    fn said(
+        &mut self,
+        machine: &FastPaxos,
+        sent: &mut Sent,
+        _: Option<Peer>,
+        message: &Message,
+        committee: &Committee,
+    ) -> Broken {
+        match message {
+            Message::Prepare { ballot, .. } => {
+                let is_again = *ballot == sent.promised && self.prepared.contains(ballot);
+                let broken = *ballot < sent.promised || (!self.prepared.insert(*ballot) && !is_again);
+                sent.promised = sent.promised.max(*ballot);
+                if broken { vec![("A10", format!("ballot {ballot} is used again"))] } else { Vec::new() }
+            }
+            Message::Promise(promise) => {
+                let broken = promise.ballot < sent.promised;
+                sent.promised = sent.promised.max(promise.ballot);
+                if broken {
+                    vec![("A10", format!("ballot {} gets a promise", promise.ballot))]
+                } else {
+                    Vec::new()
+                }
+            }
+            Message::Accept { vote, .. } => self.note_value(*vote),
+            Message::Voted(vote) => {
+                let mut broken = Vec::new();
+                if !machine.stands_on_body(*vote) {
+                    broken.push(("A10", format!("{vote:?} has no body")));
+                }
+                let known = sent.voted.entry(vote.slot).or_insert(*vote);
+                let is_again = known == vote;
+                if vote.round >= known.round {
+                    *known = *vote;
+                }
+                if vote.round.ballot < sent.promised && !is_again {
+                    broken.push(("A10", format!("{vote:?} comes after ballot {}", sent.promised)));
+                }
+                sent.promised = sent.promised.max(vote.round.ballot);
+                if let Some(me) = machine.common().me() {
+                    broken.extend(self.note_vote(*vote, me, committee));
+                }
+                broken
+            }
+            Message::Chosen { slot, digest } => match self.chosen.get(slot) {
+                Some((_, chosen)) if chosen != digest => {
+                    vec![("A1", format!("another value than the chosen one is told of slot {slot}"))]
+                }
+                _ => Vec::new(),
+            },
+            _ => Vec::new(),
+        }
+    }
+
+    fn heard(&mut self, _: &Message, _: &Committee) -> Broken {
+        Vec::new()
+    }
+
+    fn named(&self) -> BTreeSet<MemberIndex> {
+        BTreeSet::new()
+    }
+
+    fn worthless(&self) -> u64 {
+        0
+    }
+}

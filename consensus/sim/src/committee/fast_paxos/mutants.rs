@@ -1,0 +1,56 @@
+//! Deliberate bugs in Fast Paxos, in the parts that it shares with other committees, and in the replica
+//! around it.
+
+use crate::mutants::{Caught, Mutant, running};
+use synod_consensus_core::drills::fast_paxos as drills;
+
+/// A deliberate bug that the drill of this name catches.
+macro_rules! drilled {
+    ($id:literal, $meaning:literal, $rule:literal, $drill:ident) => {
+        Mutant {
+            id: $id,
+            meaning: $meaning,
+            caught: Caught::Drill {
+                rule: $rule,
+                place: concat!("synod_consensus::drills::fast_paxos::", stringify!($drill)),
+                holds: drills::$drill,
+            },
+        }
+    };
+}
+
+/// All of them.
+pub const MUTANTS: &[Mutant] = &[
+    running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
+    running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
+    running("gen-8-no-retransmit", "what gets lost is not said again"),
+    running("certified-not-fetched", "certified blocks that do not come are not fetched"),
+    drilled!("fpx-1-majority", "a majority decides in a fast round", "FPX-1", two_of_three_decide_nothing),
+    drilled!(
+        "fpx-3-any-everywhere",
+        "slots that somebody voted in are open to all",
+        "FPX-3",
+        only_what_nobody_reports_is_open
+    ),
+    drilled!("fpx-4-votes-twice", "a member votes for all that it hears", "FPX-4", one_vote_for_each_round),
+    running("fpx-4-forget-vote", "votes are not written down"),
+    drilled!(
+        "fpx-5-fewest",
+        "a leader proposes what fewest voted for",
+        "FPX-5",
+        what_may_be_chosen_is_proposed_again
+    ),
+    drilled!("fpx-6-mixed-rounds", "votes of two rounds are counted together", "FPX-6", rounds_do_not_add_up),
+    drilled!(
+        "fpx-8-any-quorum",
+        "members end a collision by the votes of any quorum",
+        "FPX-8",
+        members_pick_from_all_votes
+    ),
+    drilled!(
+        "fpx-12-waits-for-ever",
+        "a member waits for the first payload that it heard of, even if nobody has it",
+        "FPX-12",
+        the_no_op_replaces_a_missing_payload
+    ),
+];

@@ -1,0 +1,106 @@
+//! A lying member's strategy, under every ordering: its current lie, and the members that it deceives.
+
+use alloy_primitives::Bytes;
+
+use crate::swarm::{Fault, Swarm};
+use synod_consensus_core::committee::{MemberIndex, Signatures};
+use synod_consensus_core::random::Random;
+
+/// All classes of lies.
+const LIES: &[Fault] = &[
+    Fault::Equivocate,
+    Fault::Silence,
+    Fault::WithholdBody,
+    Fault::BadCertificate,
+    Fault::DoubleVote,
+    Fault::ViewSpam,
+    Fault::StaleReplay,
+    Fault::LyingSync,
+    Fault::SlowPrimary,
+    Fault::Amnesia,
+    Fault::Mutation,
+    Fault::Impersonation,
+];
+
+/// One liar's strategy.
+pub(super) struct Mind {
+    /// The lies that the seed allows.
+    lies: Vec<Fault>,
+    /// The current lie. Sometimes there is none.
+    pub(super) lie: Option<Fault>,
+    /// The members that it deceives, as bits.
+    side: u64,
+    /// Whether it coordinates conflicting messages with other liars.
+    pub(super) conspires: bool,
+}
+
+impl Mind {
+    pub(super) fn new(swarm: &Swarm) -> Self {
+        let lies = LIES.iter().copied().filter(|lie| swarm.has(*lie)).collect();
+        Self { lies, lie: None, side: 0, conspires: false }
+    }
+
+    /// Draws a new lie, and new victims in a committee of `members` members.
+    pub(super) fn change(&mut self, members: usize, random: &mut Random) {
+        self.lie = if random.chance(150_000) { None } else { random.pick(&self.lies).copied() };
+        self.side = random.next_u64();
+        self.conspires = false;
+        if self.side & ((1 << members) - 1) == 0 {
+            self.side = 1;
+        }
+    }
+
+    /// Adopts another liar's lie. Together the liars are more than the committee tolerates, and each honest
+    /// member receives only messages that agree with its own. The `victims`, as bits, receive the conflicting
+    /// messages.
+    pub(super) fn conspire(&mut self, lie: Option<Fault>, victims: u64) {
+        self.lie = lie;
+        self.side = victims;
+        self.conspires = lie == Some(Fault::Equivocate);
+    }
+
+    /// Whether it deceives this member.
+    pub(super) fn is_on_side(&self, to: MemberIndex) -> bool {
+        self.side >> to.0 & 1 == 1
+    }
+
+    /// Removes or replaces blocks (S-B9).
+    pub(super) fn spoil_blocks(&self, bodies: &mut Vec<Bytes>, random: &mut Random) {
+        if self.lie != Some(Fault::LyingSync) || bodies.is_empty() {
+            return;
+        }
+        let at = random.below(bodies.len() as u64) as usize;
+        match random.below(4) {
+            0 => bodies.truncate(at),
+            1 => drop(bodies.remove(at)),
+            2 => bodies[at] = Bytes::new(),
+            _ => bodies[at] = Bytes::from_static(b"no payload at all, far from it"),
+        }
+    }
+}
+
+/// Damages a certificate's signatures, so that they no longer prove a quorum (S-B5).
+pub(super) fn spoil_signatures(signatures: &Signatures, random: &mut Random) -> Signatures {
+    let (bits, list) = signatures.parts();
+    let mut list = list.to_vec();
+    let Some(first) = list.first().copied() else { return signatures.clone() };
+    match random.below(5) {
+        0 => {
+            list.pop();
+            Signatures::from_parts(bits & (bits - 1), list)
+        }
+        1 => {
+            list[0].0[5] ^= 1;
+            Signatures::from_parts(bits, list)
+        }
+        2 => {
+            // The same signature twice.
+            if let Some(last) = list.last_mut() {
+                *last = first;
+            }
+            Signatures::from_parts(1 << bits.trailing_zeros(), list)
+        }
+        3 => Signatures::from_parts(u64::MAX, list),
+        _ => Signatures::from_parts(bits << 1, list),
+    }
+}

@@ -1,0 +1,118 @@
+//! The scheduler of Fischer, Lynch and Paterson ("Impossibility of Distributed Consensus with One Faulty Process" 1985),
+//! against real protocols.
+//!
+//! No member fails, and every message arrives. But messages that could decide something arrive too late:
+//! - A leader's messages arrive only after two others have led. By then a quorum has left that leader.
+//! - Without a leader (EPaxos), a vote arrives only after its receiver has promised a higher ballot.
+//!
+//! So nothing is ever decided, for as long as this goes on. Once messages are in time, the same members decide.
+
+use std::collections::VecDeque;
+use std::rc::Rc;
+
+use super::super::application::Chain;
+use super::super::ordering::Simulated as _;
+use super::super::{Envelope, Packet, World};
+use synod_consensus_core::committee::MemberIndex;
+use synod_consensus_core::protocol::Protocol;
+
+/// The number of messages that arrive before the scheduler lets the members decide.
+pub const STEPS: u64 = 10_000;
+/// The name under which a run's coverage counts the messages that arrived without a decision.
+pub const UNDECIDED: &str = "messages without a decision";
+/// The number of leaders whose messages are delayed at a time. The other members still form a quorum.
+const LEADERS: usize = super::committees::FAULTS;
+
+/// The messages that come too late.
+pub(crate) struct Delayed<P: Protocol> {
+    /// The leaders whose messages are delayed.
+    leaders: VecDeque<MemberIndex>,
+    kept: Vec<(usize, usize, Rc<Envelope<P>>)>,
+    /// Messages that arrived.
+    pub(crate) steps: u64,
+}
+
+impl<P: Protocol> Default for Delayed<P> {
+    fn default() -> Self {
+        Self { leaders: VecDeque::new(), kept: Vec::new(), steps: 0 }
+    }
+}
+
+impl<C: Chain> World<C> {
+    /// Holds a message back if it could decide something. Returns whether it does.
+    pub(in super::super) fn keeps_back(
+        &mut self,
+        at: usize,
+        to: usize,
+        envelope: &Rc<Envelope<C::Ordering>>,
+    ) -> bool {
+        if self.delayed.is_none() {
+            return false;
+        }
+        self.follow_leaders();
+        let is_kept = self.could_decide(at, to, envelope);
+        if let Some(delayed) = self.delayed.as_mut().filter(|_| is_kept) {
+            delayed.kept.push((at, to, Rc::clone(envelope)));
+        }
+        is_kept
+    }
+
+    /// Delays a new leader's messages from now on, and no longer those of the oldest one.
+    fn follow_leaders(&mut self) {
+        let machines = self.processes.iter().filter_map(|process| process.replica.as_ref());
+        let begun = machines.filter_map(|replica| replica.protocol().foremost()).max();
+        let (Some(delayed), Some((_, leader))) = (&mut self.delayed, begun) else { return };
+        if delayed.leaders.contains(&leader) {
+            return;
+        }
+        delayed.leaders.push_back(leader);
+        if delayed.leaders.len() > LEADERS {
+            delayed.leaders.pop_front();
+            self.let_through();
+        }
+    }
+
+    fn could_decide(&self, at: usize, to: usize, envelope: &Envelope<C::Ordering>) -> bool {
+        let sender = self.processes[at].member;
+        let is_of_leader = self.delayed.as_ref().is_some_and(|delayed| delayed.leaders.contains(&sender));
+        let receiver = self.processes[to].replica.as_ref();
+        is_of_leader
+            || match &envelope.packet {
+                Packet::Protocol(vote) => receiver.is_some_and(|replica| replica.protocol().can_use(vote)),
+                _ => false,
+            }
+    }
+
+    /// Sends the messages that can no longer decide anything.
+    fn let_through(&mut self) {
+        let Some(delayed) = self.delayed.as_mut() else { return };
+        let all = std::mem::take(&mut delayed.kept);
+        let (kept, free): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|(at, to, envelope)| self.could_decide(*at, *to, envelope));
+        if let Some(delayed) = &mut self.delayed {
+            delayed.kept = kept;
+        }
+        for (at, to, envelope) in free {
+            self.dispatch(at, to, &envelope);
+        }
+    }
+
+    /// Ends the delays once enough messages have arrived, or once a block was decided in spite of them.
+    /// Returns whether the delays were still in force.
+    pub(in super::super) fn is_undecided(&mut self) -> bool {
+        let has_decided = self.processes.iter().any(|process| process.is_honest() && process.has_blocks());
+        let Some(steps) = self.delayed.as_ref().map(|delayed| delayed.steps) else { return false };
+        if steps < STEPS && !has_decided {
+            self.let_through();
+            return true;
+        }
+        if !has_decided {
+            self.coverage.insert(UNDECIDED, steps);
+        }
+        for (at, to, envelope) in self.delayed.take().map(|delayed| delayed.kept).unwrap_or_default() {
+            self.dispatch(at, to, &envelope);
+        }
+        self.heal();
+        true
+    }
+}

@@ -1,0 +1,271 @@
+//! A lying member: an ordinary replica whose outgoing messages are changed, differently for each receiver,
+//! and signed again with its own key (S-B1 to S-B13).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use alloy_primitives::B256;
+use synod_types::Slot;
+
+use super::super::mind::{Mind, spoil_signatures};
+use crate::swarm::{Fault, Swarm};
+use synod_consensus_core::committee::{Attestation, Certificate, Committee, MemberIndex, Payload, Signer};
+use synod_consensus_core::pbft::messages::{
+    CarriedOver, Choice, Message, NEW_VIEW_TAG, NewView, Phase, View, ViewChange, Vote,
+};
+use synod_consensus_core::random::Random;
+
+/// The maximum number of messages kept for replay.
+const STALE: usize = 200;
+
+/// One lying member.
+pub struct Liar {
+    signer: Signer,
+    committee: Committee,
+    pub(super) mind: Mind,
+    /// Makes a valid payload that differs from the given one.
+    another: fn(&Payload) -> Payload,
+    /// For each payload that it proposed, the digest of the alternative that it proposed as well.
+    doubles: BTreeMap<B256, B256>,
+    stale: Vec<Message>,
+    /// The choices that it has voted for unasked since its lie last changed. Without this list, two such
+    /// liars would answer each other for ever.
+    echoed: BTreeSet<(Option<MemberIndex>, Choice)>,
+}
+
+impl Liar {
+    pub(super) fn new(
+        signer: Signer,
+        committee: Committee,
+        swarm: &Swarm,
+        another: fn(&Payload) -> Payload,
+    ) -> Self {
+        Self {
+            signer,
+            committee,
+            mind: Mind::new(swarm),
+            another,
+            doubles: BTreeMap::new(),
+            stale: Vec::new(),
+            echoed: BTreeSet::new(),
+        }
+    }
+
+    /// Continues in the committee of another epoch. It keeps the old epoch's messages, to replay them in the
+    /// new one.
+    pub(super) fn enter(&mut self, committee: Committee) {
+        self.committee = committee;
+        self.doubles.clear();
+        self.echoed.clear();
+    }
+
+    /// Draws a new lie, and new victims.
+    pub(super) fn change_mind(&mut self, random: &mut Random) {
+        self.mind.change(self.committee.len(), random);
+        self.echoed.clear();
+    }
+
+    fn vote(&self, phase: Phase, choice: Choice) -> Vote {
+        Vote::new(&self.committee, &self.signer, phase, choice)
+    }
+
+    /// The messages that `to` gets instead of `message`.
+    pub(super) fn alter(&mut self, to: MemberIndex, message: &Message, random: &mut Random) -> Vec<Message> {
+        if self.stale.len() < STALE {
+            self.stale.push(message.clone());
+        }
+        let mut message = message.clone();
+        match self.mind.lie {
+            // Liars that coordinate their lies vote only in `echo`, as answers to other members' messages.
+            _ if self.mind.conspires && matches!(message, Message::Prepare(_) | Message::Commit(_)) => {
+                return Vec::new();
+            }
+            Some(Fault::Silence) if self.mind.is_on_side(to) => return Vec::new(),
+            Some(Fault::Equivocate) if self.mind.is_on_side(to) => message = self.double(message),
+            Some(Fault::WithholdBody) => match &mut message {
+                Message::PrePrepare { body, .. } => *body = None,
+                Message::Body(_) => return Vec::new(),
+                _ => {}
+            },
+            Some(Fault::BadCertificate) => message = self.spoil_certificate(message, random),
+            Some(Fault::Mutation) if random.chance(300_000) => message = self.mutate(message, random),
+            Some(Fault::Impersonation) => message = impersonate(message, to),
+            Some(Fault::StaleReplay) if random.chance(200_000) => {
+                let old = random.pick(&self.stale).cloned();
+                return [Some(message), old].into_iter().flatten().collect();
+            }
+            _ => {}
+        }
+        vec![message]
+    }
+
+    /// The conflicting message for the deceived members: an alternative payload for the same slot, or a vote
+    /// for one.
+    fn double(&mut self, message: Message) -> Message {
+        match message {
+            Message::PrePrepare { vote, body: Some(body) } => {
+                let other = (self.another)(&body);
+                self.doubles.insert(body.digest(), other.digest());
+                let choice = Choice { digest: Some(other.digest()), ..vote.choice };
+                Message::PrePrepare { vote: self.vote(Phase::PrePrepare, choice), body: Some(other) }
+            }
+            Message::Prepare(vote) => Message::Prepare(self.double_vote(vote)),
+            Message::Commit(vote) => Message::Commit(self.double_vote(vote)),
+            Message::Attestation(known) => {
+                let mut statement = known.statement;
+                statement.block_hash.0.0[0] ^= 1;
+                Message::Attestation(Attestation::new(&self.committee, &self.signer, statement))
+            }
+            other => other,
+        }
+    }
+
+    fn double_vote(&self, vote: Vote) -> Vote {
+        let double = vote.choice.digest.and_then(|digest| self.doubles.get(&digest)).copied();
+        match double {
+            Some(digest) => self.vote(vote.phase, Choice { digest: Some(digest), ..vote.choice }),
+            None => vote,
+        }
+    }
+
+    /// Votes for every choice that it receives, in every view (S-B6).
+    pub(super) fn echo(&mut self, heard: &Message) -> Vec<Message> {
+        if !matches!(self.mind.lie, Some(Fault::DoubleVote | Fault::Equivocate)) {
+            return Vec::new();
+        }
+        let (voter, choice) = match heard {
+            Message::PrePrepare { vote, .. } | Message::Prepare(vote) | Message::Commit(vote) => {
+                (vote.member, vote.choice)
+            }
+            _ => return Vec::new(),
+        };
+        if !self.echoed.insert((self.mind.conspires.then_some(voter), choice)) {
+            return Vec::new();
+        }
+        let mut votes = vec![Message::Commit(self.vote(Phase::Commit, choice))];
+        // A primary that prepares its own proposal is detected at once, unless the receivers have the bug
+        // that allows it.
+        let is_backup = choice.view.primary(&self.committee) != self.signer.index();
+        if is_backup || synod_types::mutant!("pbft-3-primary-prepares") {
+            votes.push(Message::Prepare(self.vote(Phase::Prepare, choice)));
+        }
+        votes
+    }
+
+    /// Floods the members with view changes to distant views (S-B7).
+    pub(super) fn volunteer(&mut self, view: View, random: &mut Random) -> Vec<Message> {
+        if self.mind.lie != Some(Fault::ViewSpam) {
+            return Vec::new();
+        }
+        let view = match random.below(4) {
+            0 => View(u64::MAX),
+            1 => View(1),
+            _ => View(view.0.saturating_add(random.between(1, 5))),
+        };
+        let content = CarriedOver { view, stable: None, prepared: Vec::new() };
+        let change = ViewChange::new(&self.committee, &self.signer, content);
+        vec![Message::ViewChange(change)]
+    }
+
+    /// Damages certificates (S-B5), and begins views with proposals that do not follow from the view changes
+    /// (PBFT-8).
+    fn spoil_certificate(&self, message: Message, random: &mut Random) -> Message {
+        match message {
+            Message::ViewChange(change) => Message::ViewChange(self.spoil_change(change, random)),
+            Message::NewView(new_view) => Message::NewView(self.spoil_new_view(new_view, random)),
+            Message::Decided(mut decision) => {
+                decision.commits = spoil_signatures(&decision.commits, random);
+                if random.chance(500_000) {
+                    decision.choice.digest = None;
+                }
+                Message::Decided(decision)
+            }
+            Message::Certified(certificate) => {
+                let signatures = spoil_signatures(&certificate.signatures, random);
+                Message::Certified(Certificate { signatures, ..certificate })
+            }
+            other => other,
+        }
+    }
+
+    fn spoil_change(&self, change: ViewChange, random: &mut Random) -> ViewChange {
+        let mut content = change.content;
+        match random.below(4) {
+            // Omits the prepared certificates.
+            0 | 1 => content.prepared.clear(),
+            2 => {
+                if let Some(first) = content.prepared.first_mut() {
+                    first.prepares = spoil_signatures(&first.prepares, random);
+                }
+            }
+            _ => content.stable = None,
+        }
+        ViewChange::new(&self.committee, &self.signer, content)
+    }
+
+    fn spoil_new_view(&self, new_view: NewView, random: &mut Random) -> NewView {
+        let NewView { view, mut view_changes, mut pre_prepares, .. } = new_view;
+        match random.below(4) {
+            0 | 1 => {
+                // Replaces prepared values by null.
+                for vote in &mut pre_prepares {
+                    *vote = self.vote(Phase::PrePrepare, Choice { digest: None, ..vote.choice });
+                }
+            }
+            2 => drop(pre_prepares.pop()),
+            _ => drop(view_changes.pop()),
+        }
+        let content = NewView::content(view, &view_changes, &pre_prepares);
+        let signature = self.signer.sign(&self.committee, NEW_VIEW_TAG, &content);
+        NewView { view, view_changes, pre_prepares, signature }
+    }
+
+    /// Changes one field slightly, and signs the message again (S-B12).
+    fn mutate(&self, message: Message, random: &mut Random) -> Message {
+        let up = random.chance(500_000);
+        let near = |number: u64| if up { number.wrapping_add(1) } else { number.wrapping_sub(1) };
+        let choice = |mut choice: Choice, what: u64| {
+            match what {
+                0 => choice.view = View(near(choice.view.0)),
+                1 => choice.slot = Slot(near(choice.slot.0)),
+                _ => choice.digest = choice.digest.xor(Some(B256::repeat_byte(3))),
+            }
+            choice
+        };
+        let what = random.below(3);
+        match message {
+            Message::PrePrepare { vote, body } => {
+                Message::PrePrepare { vote: self.vote(vote.phase, choice(vote.choice, what)), body }
+            }
+            Message::Prepare(vote) => Message::Prepare(self.vote(vote.phase, choice(vote.choice, what))),
+            Message::Commit(vote) => Message::Commit(self.vote(vote.phase, choice(vote.choice, what))),
+            Message::Attestation(known) => {
+                let mut statement = known.statement;
+                statement.position.slot = Slot(near(statement.position.slot.0));
+                statement.height.0 = near(statement.height.0);
+                Message::Attestation(Attestation::new(&self.committee, &self.signer, statement))
+            }
+            Message::ViewChange(change) => {
+                let view = View(near(change.content.view.0));
+                let content = CarriedOver { view, ..change.content };
+                Message::ViewChange(ViewChange::new(&self.committee, &self.signer, content))
+            }
+            Message::Standing(mut standing) => {
+                standing.executed = Slot(near(standing.executed.0));
+                standing.view = View(near(standing.view.0));
+                Message::Standing(standing)
+            }
+            other => other,
+        }
+    }
+}
+
+/// Puts another member's name on its own statement (S-B13).
+fn impersonate(message: Message, to: MemberIndex) -> Message {
+    match message {
+        Message::Prepare(vote) => Message::Prepare(Vote { member: to, ..vote }),
+        Message::Commit(vote) => Message::Commit(Vote { member: to, ..vote }),
+        Message::Attestation(known) => Message::Attestation(Attestation { member: to, ..known }),
+        Message::ViewChange(change) => Message::ViewChange(ViewChange { member: to, ..change }),
+        other => other,
+    }
+}

@@ -1,0 +1,137 @@
+//! One process of the simulation: a replica, the node below it, and its clock. It runs an honest or a lying
+//! member.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use synod_types::{BlockHash, Epoch, Height, Position, UnixMillis};
+
+use super::application::Node;
+use super::epochs::Memory;
+use super::ordering::Simulated;
+use super::sync::Fetching;
+use synod_consensus_core::committee::{Certificate, Committee, History, MemberIndex, Pickup, Signer};
+use synod_consensus_core::protocol::Peer;
+use synod_consensus_core::random::Random;
+use synod_consensus_core::replica::Replica;
+use synod_consensus_core::time::Time;
+
+/// One process.
+pub(super) struct Process<N, P: Simulated> {
+    pub(super) member: MemberIndex,
+    /// The member's signing key.
+    pub(super) voice: Signer,
+    /// The same key while the member may vote. A member that lost its disk cannot vote until the committee
+    /// readmits it.
+    pub(super) signer: Option<Signer>,
+    /// The committee of its current epoch.
+    pub(super) committee: Committee,
+    /// The incarnation and epoch of the promises in its journal; `None` after it lost its disk.
+    pub(super) memory: Option<Memory>,
+    /// The durable certificates of the last blocks of past epochs.
+    pub(super) ends: BTreeMap<Epoch, Certificate>,
+    /// When it last answered each member that was in another epoch.
+    pub(super) shown: BTreeMap<Peer, Time>,
+    /// Changes its messages if it lies; `None` for an honest member.
+    pub(super) liar: Option<P::Liar>,
+    /// `None` while it is down.
+    pub(super) replica: Option<Replica<P>>,
+    pub(super) node: N,
+    /// Milliseconds ahead of true time.
+    pub(super) clock_ms: i64,
+    /// Counts restarts. Events from before a restart are ignored.
+    pub(super) run: u32,
+    pub(super) wake: Option<Time>,
+    pub(super) paused_until: Time,
+    pub(super) sync_us: u64,
+    /// The blocks that are appended but not yet durable.
+    pub(super) written: VecDeque<(Position, BlockHash)>,
+    pub(super) syncing: Option<usize>,
+    pub(super) fetching: Option<Fetching>,
+    /// The promises that it has sent, and must remember (A10).
+    pub(super) sent: P::Sent,
+    /// The blocks that it attested.
+    pub(super) attested: BTreeMap<Height, BlockHash>,
+    /// The configuration of its last start.
+    pub(super) config: Option<P::Config>,
+    /// When it proposes the transactions of other nodes' clients.
+    pub(super) pickup: Pickup,
+}
+
+impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
+    pub(super) fn new(
+        signer: Signer,
+        committee: Committee,
+        liar: Option<P::Liar>,
+        node: N,
+        sync_us: u64,
+    ) -> Self {
+        Self {
+            member: signer.index(),
+            voice: signer.clone(),
+            signer: Some(signer),
+            memory: Some(Memory { incarnation: 0, epoch: Some(committee.epoch()) }),
+            committee,
+            ends: BTreeMap::new(),
+            shown: BTreeMap::new(),
+            liar,
+            replica: None,
+            node,
+            clock_ms: 0,
+            run: 0,
+            wake: None,
+            paused_until: Time(0),
+            sync_us,
+            written: VecDeque::new(),
+            syncing: None,
+            fetching: None,
+            sent: P::Sent::default(),
+            attested: BTreeMap::new(),
+            config: None,
+            pickup: Pickup::default(),
+        }
+    }
+
+    pub(super) fn is_honest(&self) -> bool {
+        self.liar.is_none()
+    }
+
+    /// Whether the committee of its current epoch lists it.
+    pub(super) fn is_member(&self) -> bool {
+        self.committee.member(self.member.peer()).is_some()
+    }
+
+    pub(super) fn has_blocks(&self) -> bool {
+        self.node.length() > 0
+    }
+
+    /// The height of the newest certificate that it knows; 0 while it is down.
+    pub(super) fn certified_height(&self) -> u64 {
+        let common = self.replica.as_ref().map(|replica| replica.protocol().common());
+        common.map_or(0, |common| common.height(common.certified()).0)
+    }
+
+    pub(super) fn start(
+        &mut self,
+        config: P::Config,
+        has_ended: bool,
+        seed: u64,
+        now: Time,
+        wall: UnixMillis,
+    ) {
+        let (proof, records) = (self.node.proof(), self.node.records());
+        self.run += 1;
+        self.wake = None;
+        let history = History { has_ended, ..self.node.history(&self.committee) };
+        self.config = Some(config.clone());
+        self.replica = Some(Replica::recover(config, records, history, &proof, seed, now, wall));
+    }
+
+    pub(super) fn power_cut(&mut self, random: &mut Random) {
+        self.replica = None;
+        self.run += 1;
+        self.node.power_cut(random);
+        self.written.clear();
+        self.syncing = None;
+        self.fetching = None;
+    }
+}

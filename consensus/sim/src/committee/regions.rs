@@ -1,0 +1,229 @@
+//! Measures payments under each ordering when the members are far apart, one in each of five regions. Nothing
+//! fails, and each message takes half of the round trip between its two regions.
+//!
+//! Each region has a client that submits to its own member, and keeps some payments in flight. A payment ends
+//! when it is certified at that member. Where every member proposes, the others leave it to that member.
+
+use std::collections::VecDeque;
+
+use serde::Serialize;
+
+use super::application::Node;
+use super::figures::undisturbed;
+use super::ledger::Transfer;
+use super::model::ModelChain;
+use super::ordering::Simulated;
+use super::{Event, World};
+use crate::report::Subject;
+use synod_consensus_core::bpcon::Bpcon;
+use synod_consensus_core::committee::{Limits, Pickup};
+use synod_consensus_core::epaxos::EPaxos;
+use synod_consensus_core::fast_paxos::FastPaxos;
+use synod_consensus_core::paxos::Paxos;
+use synod_consensus_core::pbft::Pbft;
+use synod_consensus_core::random::Random;
+use synod_consensus_core::replica::Replica;
+use synod_consensus_core::time::Time;
+use synod_consensus_core::zab::Zab;
+
+/// The regions. Member i is in region i.
+pub const REGIONS: [&str; 5] = ["Virginia", "Oregon", "Ireland", "Tokyo", "Sydney"];
+/// Usual round trips between them, in milliseconds.
+pub const ROUND_TRIPS_MS: [[u64; 5]; 5] = [
+    [0, 60, 70, 150, 200],
+    [60, 0, 130, 100, 140],
+    [70, 130, 0, 210, 260],
+    [150, 100, 210, 0, 110],
+    [200, 140, 260, 110, 0],
+];
+/// The duration of every sync to disk, in microseconds.
+const SYNC_US: u64 = 1_000;
+/// The base timeout: several round trips, so that no leader is replaced.
+const TIMEOUT_MS: u64 = 2_000;
+/// Payments that are submitted earlier are not counted, because leaders are still being elected.
+const WARM_UP_MS: u64 = 8_000;
+/// A run that takes longer is stuck.
+const LONGEST_MS: u64 = 6 * 3_600_000;
+
+/// The load of a run.
+#[derive(Debug, Clone, Copy)]
+pub struct Load {
+    /// The payments that each client keeps in flight.
+    pub in_flight: usize,
+    /// A client waits up to this many milliseconds before each payment.
+    pub pause_ms: u64,
+    /// How many of a million payments go to an account that pays in another region.
+    pub interference_ppm: u64,
+    /// How many payments of each client are counted.
+    pub payments: usize,
+}
+
+/// The results of a run.
+#[derive(Debug, Clone, Serialize)]
+pub struct Measured {
+    /// The region of the leader, if the ordering has one.
+    pub leader: Option<&'static str>,
+    /// For each region, the times until its client's payments were final, in microseconds, sorted.
+    pub times_us: Vec<Vec<u64>>,
+    /// How long the counted payments took together, in microseconds.
+    pub span_us: u64,
+}
+
+struct Payment {
+    transfer: Transfer,
+    since: Time,
+    /// The block that contains it at its client's member.
+    height: Option<u64>,
+    /// The members that were given it.
+    is_at: [bool; REGIONS.len()],
+}
+
+impl Payment {
+    /// Gives the payment to the members that may propose it now, and notes its block.
+    fn follow<P: Simulated>(&mut self, region: usize, world: &mut World<ModelChain<P>>) {
+        for (at, is_there) in self.is_at.iter_mut().enumerate().filter(|(_, is_there)| !**is_there) {
+            *is_there = at == region || world.processes[at].pickup == Pickup::AtOnce;
+            if *is_there {
+                let due = self.since.plus_ms(ROUND_TRIPS_MS[region][at] / 2).max(world.scheduler.now());
+                world
+                    .scheduler
+                    .schedule(due, Event::Arrive { process: at as u8, transaction: self.transfer });
+            }
+        }
+        let node = &world.processes[region].node;
+        self.height = self.height.or_else(|| node.is_over(&self.transfer).then(|| node.length()));
+    }
+}
+
+/// Runs one ordering. `None` for one without a committee, and for `switching`.
+///
+/// # Errors
+/// The run broke a rule, or made no progress.
+pub fn measure(subject: Subject, load: Load) -> Option<Result<Measured, String>> {
+    Some(match subject {
+        Subject::Pow | Subject::Switching => return None,
+        Subject::Pbft => run::<Pbft>(load),
+        Subject::Bpcon => run::<Bpcon>(load),
+        Subject::Paxos => run::<Paxos>(load),
+        Subject::Zab => run::<Zab>(load),
+        Subject::FastPaxos => run::<FastPaxos>(load),
+        Subject::EPaxos => run::<EPaxos>(load),
+    })
+}
+
+fn run<P: Simulated>(load: Load) -> Result<Measured, String> {
+    let mut world = undisturbed::<P>(REGIONS.len());
+    world.meter = None;
+    // The network has one more node, for runs in which a member runs twice.
+    let round_trip_ms = |from: usize, to: usize| ROUND_TRIPS_MS.get(from)?.get(to).copied();
+    world.network.take_each(|from, to| 500 * round_trip_ms(from, to).unwrap_or(0));
+    // The members start again with the limits of real nodes, and a timeout that suits the distances.
+    world.limits = Limits { base_timeout_ms: TIMEOUT_MS, ..Limits::default() };
+    for at in 0..REGIONS.len() {
+        world.processes[at].sync_us = SYNC_US;
+        world.processes[at].power_cut(&mut world.random);
+    }
+    (0..REGIONS.len()).for_each(|at| world.start(at));
+    let mut clients = Clients { random: Random::new(1), load, waiting: Vec::new(), times_us: Vec::new() };
+    for region in 0..REGIONS.len() {
+        clients.waiting.push(VecDeque::new());
+        clients.times_us.push(Vec::new());
+        (0..load.in_flight.max(1)).for_each(|_| clients.pay(region, &mut world));
+    }
+    while clients.times_us.iter().any(|times| times.len() < load.payments)
+        && let Some(event) = world.scheduler.take()
+    {
+        // The clients of ordinary runs, and their faults, have no part in this one.
+        if !matches!(event, Event::Submit | Event::Chaos | Event::Minds | Event::Audit) {
+            world.handle(event);
+        }
+        if let Some(violation) = &world.violation {
+            return Err(format!("{}: {}", violation.oracle, violation.message));
+        }
+        if world.scheduler.now() > Time(0).plus_ms(LONGEST_MS) {
+            return Err("payments are not decided".to_owned());
+        }
+        clients.look(&mut world);
+    }
+    let leader = world.leader().filter(|_| P::SUBJECT != Subject::EPaxos);
+    clients.times_us.iter_mut().for_each(|times| times.sort_unstable());
+    Ok(Measured {
+        leader: leader.and_then(|leader| REGIONS.get(usize::from(leader.0)).copied()),
+        times_us: clients.times_us,
+        span_us: world.scheduler.now().0.saturating_sub(Time(0).plus_ms(WARM_UP_MS).0),
+    })
+}
+
+/// One client in each region.
+struct Clients {
+    random: Random,
+    load: Load,
+    /// The payments in flight, in the order of their nonces.
+    waiting: Vec<VecDeque<Payment>>,
+    times_us: Vec<Vec<u64>>,
+}
+
+impl Clients {
+    /// Submits a region's next payment. Accounts above those of the regions never pay.
+    fn pay<P: Simulated>(&mut self, region: usize, world: &mut World<ModelChain<P>>) {
+        let regions = REGIONS.len() as u64;
+        let others = (region as u64 + 1 + self.random.below(regions - 1)) % regions;
+        let meets = self.random.chance(self.load.interference_ppm);
+        let transfer = world.chain.pay(region as u8, if meets { others as u8 } else { regions as u8 }, 0);
+        let since = world.scheduler.now().plus_ms(self.random.below(self.load.pause_ms + 1));
+        self.waiting[region].push_back(Payment {
+            transfer,
+            since,
+            height: None,
+            is_at: [false; REGIONS.len()],
+        });
+    }
+
+    /// Ends the payments that are final, and submits as many new ones.
+    fn look<P: Simulated>(&mut self, world: &mut World<ModelChain<P>>) {
+        for region in 0..REGIONS.len() {
+            while let Some(since) = self.next_final(region, world) {
+                if since >= Time(0).plus_ms(WARM_UP_MS) {
+                    self.times_us[region].push(world.scheduler.now().0 - since.0);
+                }
+                self.pay(region, world);
+            }
+            self.waiting[region].iter_mut().for_each(|payment| payment.follow(region, world));
+        }
+    }
+
+    fn next_final<P: Simulated>(&mut self, region: usize, world: &World<ModelChain<P>>) -> Option<Time> {
+        let (process, first) = (&world.processes[region], self.waiting[region].front()?);
+        let certified = process.replica.as_ref().map(Replica::protocol)?.common().certified();
+        first.height.filter(|height| *height <= certified.0)?;
+        self.waiting[region].pop_front().map(|payment| payment.since)
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    /// The usual time of a lone payment from a region, in milliseconds.
+    fn usual_ms(subject: Subject, region: usize) -> u64 {
+        let load = Load { in_flight: 1, pause_ms: 30_000, interference_ppm: 0, payments: 7 };
+        let times = &measure(subject, load).unwrap().unwrap().times_us[region];
+        times[times.len() / 2] / 1_000
+    }
+
+    /// The leader in Virginia needs Oregon and Ireland twice: for the decision, and for the certificate.
+    #[test]
+    fn a_lone_payment_takes_its_round_trips_and_a_few_syncs() {
+        let twice = 2 * ROUND_TRIPS_MS[0][2];
+        assert!((twice..twice + 10).contains(&usual_ms(Subject::Paxos, 0)));
+    }
+
+    /// EPX-9: chains of dependencies end, however long all payments interfere.
+    #[test]
+    fn epx_9_latency_stays_bounded_when_all_payments_interfere() {
+        let load = Load { in_flight: 4, pause_ms: 0, interference_ppm: 1_000_000, payments: 100 };
+        let times = measure(Subject::EPaxos, load).unwrap().unwrap().times_us.concat();
+        assert!(times.iter().all(|us| *us < 12 * 1_000 * ROUND_TRIPS_MS[2][4]), "{times:?}");
+    }
+}

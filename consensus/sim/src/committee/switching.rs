@@ -1,0 +1,212 @@
+//! A committee that changes its ordering while it runs: each epoch has a different one, and every ordering
+//! follows every other. Most changes also add or remove members: of five nodes, the first three to five vote, and
+//! the others follow the certificates.
+//!
+//! Members crash but never lie, even under PBFT. Each ordering has its own judge.
+
+#[cfg(feature = "mutants")]
+pub mod mutants {
+    //! The deliberate bug at the boundary between orderings.
+
+    use crate::mutants::{Mutant, running};
+
+    /// All of them.
+    pub const MUTANTS: &[Mutant] = &[running(
+        "certificate-of-one-ordering",
+        "a certificate is read only out of the own ordering's message",
+    )];
+}
+
+use std::collections::BTreeSet;
+
+use synod_types::Epoch;
+
+use super::ordering::{Broken, Judge, Nobody, Simulated};
+use super::{bpcon, epaxos, fast_paxos, paxos, pbft, zab};
+use crate::report::Subject;
+use synod_consensus_core::agreement::{self, Agreement, Message};
+use synod_consensus_core::bpcon::Bpcon;
+use synod_consensus_core::committee::{Committee, Evidence, FaultModel, MemberIndex};
+use synod_consensus_core::epaxos::EPaxos;
+use synod_consensus_core::fast_paxos::FastPaxos;
+use synod_consensus_core::paxos::Paxos;
+use synod_consensus_core::pbft::Pbft;
+use synod_consensus_core::protocol::{Peer, Protocol as _};
+use synod_consensus_core::random::Random;
+use synod_consensus_core::zab::Zab;
+
+const ORDERINGS: [(&str, FaultModel); 6] = [
+    (Pbft::NAME, FaultModel::Byzantine),
+    (Paxos::NAME, FaultModel::Crash),
+    (Zab::NAME, FaultModel::Crash),
+    (FastPaxos::NAME, FaultModel::Crash),
+    (Bpcon::NAME, FaultModel::Byzantine),
+    (EPaxos::NAME, FaultModel::Crash),
+];
+
+/// A cycle in which each ordering follows every other one exactly once. It consists of the pairs of an ordering
+/// and a later one: 0 1 0 2 … 0 5, 1 2 1 3 … 1 5, and so on.
+const ROUND: [(&str, FaultModel); 30] = {
+    let (mut round, mut at, mut one) = ([ORDERINGS[0]; 30], 0, 0);
+    while one < ORDERINGS.len() {
+        let mut later = one + 1;
+        while later < ORDERINGS.len() {
+            (round[at], round[at + 1]) = (ORDERINGS[one], ORDERINGS[later]);
+            (at, later) = (at + 2, later + 1);
+        }
+        one += 1;
+    }
+    round
+};
+
+macro_rules! each {
+    ($kind:ident: $value:expr, $own:ident => $answer:expr) => {
+        match $value {
+            $kind::Pbft($own) => $answer,
+            $kind::Paxos($own) => $answer,
+            $kind::Zab($own) => $answer,
+            $kind::FastPaxos($own) => $answer,
+            $kind::Bpcon($own) => $answer,
+            $kind::EPaxos($own) => $answer,
+        }
+    };
+}
+
+/// The promises that a process has sent in its epoch, under that epoch's ordering.
+#[derive(Debug, Default)]
+pub struct Sent {
+    pbft: <Pbft as Simulated>::Sent,
+    paxos: <Paxos as Simulated>::Sent,
+    zab: <Zab as Simulated>::Sent,
+    fast_paxos: <FastPaxos as Simulated>::Sent,
+    bpcon: <Bpcon as Simulated>::Sent,
+    epaxos: <EPaxos as Simulated>::Sent,
+}
+
+impl Simulated for Agreement {
+    const SUBJECT: Subject = Subject::Switching;
+    const FIRST_VIEW: u64 = 1;
+    const EVERYBODY_PROPOSES: bool = true;
+    const SWITCHES: bool = true;
+    type Sent = Sent;
+    type Judge = Observed;
+    type Liar = Nobody;
+
+    fn in_epoch(seed: u64, epoch: Epoch) -> (&'static str, FaultModel) {
+        ROUND[(seed.wrapping_add(epoch.0) % ROUND.len() as u64) as usize]
+    }
+
+    fn members_in(seed: u64, epoch: Epoch, nodes: usize) -> usize {
+        let least = if Self::in_epoch(seed, epoch).1 == FaultModel::Byzantine { 4 } else { 3 };
+        Random::new(seed << 16 | epoch.0).between(least, nodes as u64) as usize
+    }
+
+    fn leadership(&self) -> Option<((u64, u8), MemberIndex)> {
+        each!(Agreement: self, machine => machine.leadership())
+    }
+
+    fn foremost(&self) -> Option<((u64, u8), MemberIndex)> {
+        each!(Agreement: self, machine => machine.foremost())
+    }
+
+    fn lost_promise(&self, sent: &Sent) -> Option<String> {
+        match self {
+            Self::Pbft(machine) => machine.lost_promise(&sent.pbft),
+            Self::Paxos(machine) => machine.lost_promise(&sent.paxos),
+            Self::Zab(machine) => machine.lost_promise(&sent.zab),
+            Self::FastPaxos(machine) => machine.lost_promise(&sent.fast_paxos),
+            Self::Bpcon(machine) => machine.lost_promise(&sent.bpcon),
+            Self::EPaxos(machine) => machine.lost_promise(&sent.epaxos),
+        }
+    }
+
+    fn note_restored(&self, sent: &mut Sent) {
+        if let Self::FastPaxos(machine) = self {
+            machine.note_restored(&mut sent.fast_paxos);
+        }
+    }
+
+    fn is_proof(evidence: &Evidence, committee: &Committee) -> bool {
+        agreement::proves(evidence, committee).is_some()
+    }
+
+    fn kind(message: &Message) -> &'static str {
+        match message {
+            Message::Pbft(message) => Pbft::kind(message),
+            Message::Paxos(message) => Paxos::kind(message),
+            Message::Zab(message) => Zab::kind(message),
+            Message::FastPaxos(message) => FastPaxos::kind(message),
+            Message::Bpcon(message) => Bpcon::kind(message),
+            Message::EPaxos(message) => EPaxos::kind(message),
+        }
+    }
+}
+
+/// The judges for one epoch. Only the one for that epoch's ordering is used.
+#[derive(Default)]
+pub struct Observed {
+    pbft: pbft::Observed,
+    paxos: paxos::Observed,
+    zab: zab::Observed,
+    fast_paxos: fast_paxos::Observed,
+    bpcon: bpcon::Observed,
+    epaxos: epaxos::Observed,
+}
+
+impl Judge<Agreement> for Observed {
+    fn said(
+        &mut self,
+        machine: &Agreement,
+        sent: &mut Sent,
+        to: Option<Peer>,
+        message: &Message,
+        committee: &Committee,
+    ) -> Broken {
+        match (machine, message) {
+            (Agreement::Pbft(machine), Message::Pbft(message)) => {
+                self.pbft.said(machine, &mut sent.pbft, to, message, committee)
+            }
+            (Agreement::Paxos(machine), Message::Paxos(message)) => {
+                self.paxos.said(machine, &mut sent.paxos, to, message, committee)
+            }
+            (Agreement::Zab(machine), Message::Zab(message)) => {
+                self.zab.said(machine, &mut sent.zab, to, message, committee)
+            }
+            (Agreement::FastPaxos(machine), Message::FastPaxos(message)) => {
+                self.fast_paxos.said(machine, &mut sent.fast_paxos, to, message, committee)
+            }
+            (Agreement::Bpcon(machine), Message::Bpcon(message)) => {
+                self.bpcon.said(machine, &mut sent.bpcon, to, message, committee)
+            }
+            (Agreement::EPaxos(machine), Message::EPaxos(message)) => {
+                self.epaxos.said(machine, &mut sent.epaxos, to, message, committee)
+            }
+            _ => vec![("A1", "a machine speaks another protocol than its own".to_owned())],
+        }
+    }
+
+    /// Judges check received messages to find liars. There are none here.
+    fn heard(&mut self, _: &Message, _: &Committee) -> Broken {
+        Vec::new()
+    }
+
+    fn named(&self) -> BTreeSet<MemberIndex> {
+        BTreeSet::new()
+    }
+
+    fn worthless(&self) -> u64 {
+        0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_ordering_follows_every_other() {
+        let next = |at: usize| (ROUND[at].0, ROUND[(at + 1) % ROUND.len()].0);
+        let pairs: BTreeSet<_> = (0..ROUND.len()).map(next).filter(|(one, other)| one != other).collect();
+        assert_eq!(pairs.len(), 30);
+    }
+}

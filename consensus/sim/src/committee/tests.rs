@@ -1,0 +1,333 @@
+//! Whole runs of committees. SYNOD_SIM_SEEDS and SYNOD_SIM_STRIDE set the size of the searches.
+#![allow(clippy::unwrap_used)]
+
+use crate::committee::figures::{figures, syncs};
+use crate::committee::twins::{CASES, run_case};
+#[cfg(feature = "mutants")]
+use crate::mutants::{Mutant, hunt};
+use crate::{Fault, Options, RangeReport, Subject, run, run_range};
+use synod_consensus_core::bpcon::Bpcon;
+use synod_consensus_core::epaxos::EPaxos;
+use synod_consensus_core::fast_paxos::FastPaxos;
+use synod_consensus_core::paxos::Paxos;
+use synod_consensus_core::pbft::Pbft;
+use synod_consensus_core::zab::Zab;
+
+pub(super) fn from_environment(name: &str, default: u64) -> u64 {
+    std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
+}
+
+pub(super) fn seeds(default: u64) -> u64 {
+    from_environment("SYNOD_SIM_SEEDS", default)
+}
+
+pub(super) fn assert_whole(range: &RangeReport) {
+    let failed: Vec<String> = range
+        .violations
+        .iter()
+        .map(|report| format!("{:?} {:?}\n  {}", report.violation, report.faults, report.command))
+        .collect();
+    assert!(failed.is_empty(), "{}\n{} failed", failed.join("\n"), failed.len());
+}
+
+/// Ordinary runs keep all rules, and contain the expected events (A15).
+#[test]
+fn a1_to_a15_hold_over_some_seeds() {
+    let mut range = RangeReport::starting_at(0);
+    run_range(&mut range, &Options::pbft(0), &run, seeds(20), 1, |_| true);
+    println!(
+        "{} runs, {} events, {} short; {:?}",
+        range.runs, range.events, range.short_runs, range.coverage
+    );
+    assert_whole(&range);
+    assert_eq!(range.short_runs, 0, "every run decides twenty blocks and sees a view change");
+    for name in [
+        "view change",
+        "healed",
+        "crash",
+        "partition",
+        "null slot",
+        "blocks fetched",
+        "proposal abandoned",
+        "liar caught",
+        "liar accused",
+    ] {
+        assert!(range.coverage.contains_key(name), "{name} never happened: {:?}", range.coverage);
+    }
+}
+
+#[test]
+fn a11_a_seed_run_twice_tells_one_story() {
+    for seed in 0..3 {
+        let (first, second) = (run(&Options::pbft(seed)), run(&Options::pbft(seed)));
+        assert_eq!(first, second);
+    }
+    assert_ne!(run(&Options::pbft(1)).trace_hash, run(&Options::pbft(2)).trace_hash);
+}
+
+/// Two liars among four members can break agreement. Then evidence names exactly these two.
+#[test]
+fn a9_with_more_liars_than_it_survives_agreement_breaks_and_the_liars_are_named() {
+    let mut broken = 0;
+    for seed in 0..seeds(8) {
+        let options = Options {
+            nodes: Some(4),
+            byzantine: Some(2),
+            only: Some(vec![Fault::Equivocate, Fault::DoubleVote]),
+            ..Options::pbft(seed)
+        };
+        let report = run(&options);
+        let Some(violation) = &report.violation else { continue };
+        assert_eq!(violation.oracle, "A1", "{violation:?}\n  {}", report.command);
+        assert_eq!(
+            report.coverage.get("members proven to lie"),
+            Some(&2),
+            "{violation:?}\n  {}",
+            report.command
+        );
+        broken += 1;
+    }
+    assert!(broken > 0, "no liars ever broke anything: the search is too weak");
+}
+
+/// Two liars among four members can push the others into the last possible view. No member can leave it, and
+/// no honest member contradicts itself there.
+#[test]
+fn a9_in_the_last_view_nobody_contradicts_itself() {
+    for seed in [100, 102, 107] {
+        let report = run(&Options { nodes: Some(4), byzantine: Some(2), ..Options::pbft(seed) });
+        assert_eq!(report.violation, None, "{}", report.command);
+    }
+}
+
+/// Multi-Paxos: ordinary runs keep all rules, and contain the expected events (A15).
+#[test]
+fn a1_to_a15_hold_under_paxos_over_some_seeds() {
+    holds_where_members_crash(Subject::Paxos);
+}
+
+/// Zab: the same.
+#[test]
+fn a1_to_a15_hold_under_zab_over_some_seeds() {
+    holds_where_members_crash(Subject::Zab);
+}
+
+fn holds_where_members_crash(subject: Subject) {
+    let mut range = RangeReport::starting_at(0);
+    run_range(&mut range, &Options::of(subject, 0), &run, seeds(100), 1, |_| true);
+    println!(
+        "{} runs, {} events, {} short; {:?}",
+        range.runs, range.events, range.short_runs, range.coverage
+    );
+    assert_whole(&range);
+    assert!(range.short_runs * 20 <= range.runs, "nearly every run sees a change of the leader");
+    for name in [
+        "view change",
+        "healed",
+        "crash",
+        "partition",
+        "one-way partition",
+        "blocks fetched",
+        "member taken back",
+        "void after an epoch's end",
+    ] {
+        assert!(range.coverage.contains_key(name), "{name} never happened: {:?}", range.coverage);
+    }
+}
+
+/// Every deliberate bug in Fast Paxos is caught.
+#[cfg(feature = "mutants")]
+#[test]
+fn the_mutants_of_fast_paxos_die() {
+    let (mutants, runs) = (crate::committee::fast_paxos_mutants::MUTANTS, Options::of(Subject::FastPaxos, 0));
+    hunt_all(mutants, &runs, &run, seeds(60));
+}
+
+/// Fast Paxos: the same, with members that propose their own clients' transactions.
+#[test]
+fn a1_to_a15_hold_under_fast_paxos_over_some_seeds() {
+    let mut range = RangeReport::starting_at(0);
+    run_range(&mut range, &Options::of(Subject::FastPaxos, 0), &run, seeds(60), 1, |_| true);
+    println!(
+        "{} runs, {} events, {} short; {:?}",
+        range.runs, range.events, range.short_runs, range.coverage
+    );
+    assert_whole(&range);
+}
+
+/// A committee whose ordering changes repeatedly, while members crash, lag, and lose their disks.
+#[test]
+fn a1_to_a15_hold_while_the_ordering_is_switched() {
+    let mut range = RangeReport::starting_at(0);
+    run_range(&mut range, &Options::of(Subject::Switching, 0), &run, seeds(60), 1, |_| true);
+    println!(
+        "{} runs, {} events, {} short; {:?}",
+        range.runs, range.events, range.short_runs, range.coverage
+    );
+    assert_whole(&range);
+    for name in [
+        "epoch begun",
+        "member added",
+        "member removed",
+        "switch asked for",
+        "crash",
+        "partition",
+        "blocks fetched",
+        "member taken back",
+    ] {
+        assert!(range.coverage.contains_key(name), "{name} never happened: {:?}", range.coverage);
+    }
+}
+
+/// Under Fast Paxos a vote is durable, but has not left when the power is cut. After the start the member promises a
+/// higher ballot, and then repeats that vote. This breaks no promise, because its answer to the ballot reports the vote.
+#[test]
+fn a10_a_vote_from_before_a_power_cut_may_leave_after_a_higher_promise() {
+    let report = run(&Options::of(Subject::Switching, 2_014_616));
+    assert_eq!(report.violation, None, "{}", report.command);
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn the_mutants_of_the_boundary_die() {
+    let mutants = crate::committee::switching_mutants::MUTANTS;
+    hunt_all(mutants, &Options::of(Subject::Switching, 0), &run, seeds(60));
+}
+
+#[test]
+fn a11_a_seed_run_twice_among_members_that_crash_tells_one_story() {
+    for subject in [Subject::Paxos, Subject::Zab, Subject::FastPaxos, Subject::Switching] {
+        let options = |seed| Options::of(subject, seed);
+        assert_eq!(run(&options(1)), run(&options(1)));
+        assert_ne!(run(&options(1)).trace_hash, run(&options(2)).trace_hash);
+    }
+}
+
+/// Three messages between the leader and each follower, and attestations from all members to all.
+#[test]
+fn a_decision_under_paxos_costs_three_messages_to_each_follower_and_attestations() {
+    for members in [3, 5] {
+        let figures = figures::<Paxos>(members, 20);
+        let n = members as u64;
+        let of = |kind| figures.kinds.get(kind).map_or(0, |(messages, _)| *messages);
+        // The last decision's answers and commit index may still be in flight, and heartbeats repeat the
+        // index.
+        assert_eq!(of("accept"), n - 1, "{figures:?}");
+        assert!((n - 2..n).contains(&of("accepted")), "{figures:?}");
+        assert!((n - 1..=3 * n).contains(&of("commit")), "{figures:?}");
+    }
+}
+
+/// Every deliberate bug in Multi-Paxos is caught.
+#[cfg(feature = "mutants")]
+#[test]
+fn the_mutants_of_paxos_die() {
+    hunt_all(crate::committee::paxos_mutants::MUTANTS, &Options::of(Subject::Paxos, 0), &run, seeds(60));
+}
+
+/// The same as under Multi-Paxos, with other message names.
+#[test]
+fn a_decision_under_zab_costs_three_messages_to_each_follower_and_attestations() {
+    for members in [3, 5] {
+        let figures = figures::<Zab>(members, 20);
+        let n = members as u64;
+        let of = |kind| figures.kinds.get(kind).map_or(0, |(messages, _)| *messages);
+        assert_eq!(of("propose"), n - 1, "{figures:?}");
+        assert!((n - 2..n).contains(&of("ack")), "{figures:?}");
+        assert!((n - 2..=n).contains(&of("commit")), "{figures:?}");
+    }
+}
+
+/// Every deliberate bug in Zab is caught.
+#[cfg(feature = "mutants")]
+#[test]
+fn the_mutants_of_zab_die() {
+    hunt_all(crate::committee::zab_mutants::MUTANTS, &Options::of(Subject::Zab, 0), &run, seeds(120));
+}
+
+/// Every way to split the network in two rounds while one member runs twice. By default only one case in 128
+/// runs; SYNOD_SIM_STRIDE=1 runs all.
+#[test]
+fn a1_twins_break_nothing_in_two_rounds() {
+    let stride = from_environment("SYNOD_SIM_STRIDE", 128);
+    let mut run_cases = 0;
+    for case in (0..CASES).step_by(stride as usize) {
+        let report = run_case(case);
+        run_cases += 1;
+        assert!(report.violation.is_none(), "{:?}\n  {}", report.violation, report.command);
+    }
+    println!("{run_cases} of {CASES} cases");
+}
+
+/// Each member sends two votes and an attestation to every other member. The proposal also brings the body to
+/// each.
+#[test]
+fn a_decision_costs_quadratically_many_small_messages() {
+    for members in [4, 7] {
+        let figures = figures::<Pbft>(members, 10);
+        let n = members as u64;
+        let (least, most) = (3 * n * (n - 1) - n, 5 * n * (n - 1));
+        assert!((least..=most).contains(&figures.messages), "{figures:?}");
+    }
+}
+
+/// The pages in `docs/protocols` name these numbers. `committee::delays` counts the message delays.
+#[test]
+fn a_certificate_takes_as_many_syncs_as_the_manual_says() {
+    let found = [
+        ("PBFT", syncs::<Pbft>(4)),
+        ("Multi-Paxos", syncs::<Paxos>(3)),
+        ("Fast Paxos", syncs::<FastPaxos>(4)),
+        ("Zab", syncs::<Zab>(3)),
+        ("BPCon", syncs::<Bpcon>(4)),
+        ("EPaxos", syncs::<EPaxos>(3)),
+    ];
+    println!("{found:?}");
+    assert_eq!(found.map(|(_, syncs)| syncs), [4, 2, 2, 2, 5, 8]);
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn every_drill_holds_without_its_mutant_and_fails_with_it() {
+    use super::{bpcon_mutants, epaxos_mutants, fast_paxos_mutants, mutants, paxos_mutants, zab_mutants};
+    let tables = [
+        mutants::MUTANTS,
+        bpcon_mutants::MUTANTS,
+        paxos_mutants::MUTANTS,
+        fast_paxos_mutants::MUTANTS,
+        epaxos_mutants::MUTANTS,
+        zab_mutants::MUTANTS,
+    ];
+    for prey in tables.into_iter().flatten() {
+        if let crate::mutants::Caught::Drill { rule, holds, .. } = prey.caught {
+            assert!(holds(), "{}: {rule}", prey.id);
+            assert!(!synod_types::mutant::with(prey.id, holds), "{} lives", prey.id);
+        }
+    }
+}
+
+/// Every deliberate bug in PBFT is caught, most of them by ordinary runs.
+#[cfg(feature = "mutants")]
+#[test]
+fn the_mutants_of_pbft_die() {
+    hunt_all(crate::committee::mutants::MUTANTS, &Options::pbft(0), &run, seeds(40));
+}
+
+#[cfg(feature = "mutants")]
+pub(super) fn hunt_all(
+    mutants: &[Mutant],
+    runs: &Options,
+    run: &dyn Fn(&Options) -> crate::Report,
+    budget: u64,
+) {
+    let mut survivors = Vec::new();
+    for prey in mutants {
+        let fate = hunt(prey, runs, run, |tried| tried < budget);
+        let oracle = fate.oracle.clone().unwrap_or_default();
+        println!("{:<32} {:>4} seeds  {oracle:<8} {}", fate.mutant, fate.seeds, fate.meaning);
+        if fate.oracle.is_none() {
+            survivors.push(fate.mutant);
+        }
+    }
+    assert!(survivors.is_empty(), "survived {budget} seeds: {survivors:?}");
+}

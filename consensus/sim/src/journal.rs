@@ -1,0 +1,77 @@
+//! A simulated journal: frames in memory. A power cut removes the unsynced one.
+
+use synod_consensus_core::journal::{Durable, Frame, FrameNumber, Journal};
+use synod_consensus_core::random::Random;
+
+/// Frames of records.
+#[derive(Debug, Clone)]
+pub struct ModelJournal<R> {
+    frames: Vec<Frame<R>>,
+    synced: usize,
+    image: Vec<Frame<R>>,
+}
+
+impl<R> Default for ModelJournal<R> {
+    fn default() -> Self {
+        Self { frames: Vec::new(), synced: 0, image: Vec::new() }
+    }
+}
+
+impl<R: Clone> ModelJournal<R> {
+    /// Writes a frame; it is durable only after `sync`.
+    pub fn write(&mut self, frame: Frame<R>) {
+        self.frames.push(frame);
+    }
+
+    /// Makes all frames durable.
+    ///
+    /// A frame that restates all records replaces the frames before it.
+    pub fn sync(&mut self) -> Durable {
+        let first = self.frames.iter().rposition(|frame| frame.restates).unwrap_or(0);
+        self.frames.drain(..first);
+        self.synced = self.frames.len();
+        Durable::proven_by(self)
+    }
+
+    /// Drops the unsynced frames, as the operating system may do after a failed sync.
+    pub fn lose_unsynced(&mut self) {
+        self.frames.truncate(self.synced);
+    }
+
+    /// Cuts the power. An unsynced frame survives completely or not at all, because a checksum reveals a
+    /// partial one.
+    pub fn power_cut(&mut self, random: &mut Random) {
+        if random.chance(800_000) {
+            self.frames.truncate(self.synced);
+        }
+        self.synced = self.frames.len();
+    }
+
+    /// Keeps a copy of the durable frames.
+    pub fn keep_image(&mut self) {
+        self.image = self.frames[..self.synced].to_vec();
+    }
+
+    /// Restores the copy, or an empty journal if there is none.
+    pub fn restore_image(&mut self) {
+        self.frames.clone_from(&self.image);
+        self.synced = self.frames.len();
+    }
+
+    /// Deletes the copy.
+    pub fn drop_image(&mut self) {
+        self.image.clear();
+    }
+
+    /// All records, without those that a later frame restates.
+    pub fn records(&self) -> Vec<R> {
+        let first = self.frames.iter().rposition(|frame| frame.restates).unwrap_or(0);
+        self.frames[first..].iter().flat_map(|frame| frame.records.iter().cloned()).collect()
+    }
+}
+
+impl<R> Journal for ModelJournal<R> {
+    fn durable_through(&self) -> FrameNumber {
+        self.frames[..self.synced].last().map_or(FrameNumber(0), |frame| frame.number)
+    }
+}

@@ -1,0 +1,174 @@
+//! The simulated network: delays, losses, duplicates, late repetitions, reordering, cut links, stalled links,
+//! full queues.
+
+use super::swarm::{Fault, Swarm};
+use synod_consensus_core::random::Random;
+use synod_consensus_core::time::Time;
+
+/// The maximum delay of a replayed message, in milliseconds.
+const REPLAY_MS: u64 = 20_000;
+
+/// One direction between two nodes.
+#[derive(Debug, Clone, Copy, Default)]
+struct Link {
+    mean_us: u64,
+    cut: bool,
+    /// A clogged link delivers nothing before this time, and then everything at once.
+    clogged_until: Time,
+    in_flight: u32,
+}
+
+/// All links, and the rates of this run.
+#[derive(Debug)]
+pub struct Network {
+    nodes: usize,
+    links: Vec<Link>,
+    loss_ppm: u64,
+    duplicate_ppm: u64,
+    replay_ppm: u64,
+    garble_ppm: u64,
+    capacity: u32,
+    /// Each node's side while the network is split in two. Restored links do not end this split.
+    sides: Option<Vec<bool>>,
+    /// Messages that are sent before this time are lost.
+    silent_until: Time,
+    /// Whether each message takes exactly its link's mean delay, and none is lost.
+    is_exact: bool,
+}
+
+/// The arrival times of a message: none, one or two.
+pub type Arrivals = [Option<Time>; 2];
+
+impl Network {
+    /// The network of a run.
+    pub fn new(nodes: usize, swarm: &Swarm, random: &mut Random) -> Self {
+        let slow = swarm.has(Fault::Delay);
+        let links = (0..nodes * nodes)
+            .map(|_| Link {
+                mean_us: if slow { log_uniform(random, 1_000, 500_000) } else { random.between(500, 20_000) },
+                ..Link::default()
+            })
+            .collect();
+        let rate =
+            |on: bool, random: &mut Random, high| if on { log_uniform(random, 1_000, high) } else { 0 };
+        Self {
+            nodes,
+            links,
+            loss_ppm: rate(swarm.has(Fault::Loss), random, 400_000),
+            duplicate_ppm: rate(swarm.has(Fault::Duplicate), random, 500_000),
+            replay_ppm: rate(swarm.has(Fault::Duplicate), random, 50_000),
+            garble_ppm: rate(swarm.has(Fault::Garble), random, 50_000),
+            sides: None,
+            silent_until: Time(0),
+            is_exact: false,
+            capacity: if swarm.has(Fault::Capacity) { random.between(2, 20) as u32 } else { u32::MAX },
+        }
+    }
+
+    /// Ends all faults of the network, and makes delays small.
+    pub fn heal(&mut self) {
+        for link in &mut self.links {
+            *link = Link { mean_us: link.mean_us.min(20_000), in_flight: link.in_flight, ..Link::default() };
+        }
+        (self.loss_ppm, self.duplicate_ppm, self.replay_ppm, self.garble_ppm) = (0, 0, 0, 0);
+        self.capacity = u32::MAX;
+    }
+
+    /// Splits the network in two, in addition to any cut links, or joins the two parts again.
+    pub fn part(&mut self, sides: Option<Vec<bool>>) {
+        self.sides = sides;
+    }
+
+    /// Loses every message that is sent before `until`. The nodes do not notice it.
+    pub fn hush(&mut self, until: Time) {
+        self.silent_until = until;
+    }
+
+    /// Whether to damage a message in transit.
+    pub fn garbles(&self, random: &mut Random) -> bool {
+        random.chance(self.garble_ppm)
+    }
+
+    fn is_parted(&self, from: usize, to: usize) -> bool {
+        self.sides.as_ref().is_some_and(|sides| sides[from] != sides[to])
+    }
+
+    /// Sets the mean delay of every link, and thereby the longest delay: sixteen times the mean.
+    pub fn slow_down(&mut self, mean_us: u64) {
+        for link in &mut self.links {
+            link.mean_us = mean_us;
+        }
+    }
+
+    /// Gives every message a delay of exactly `us` microseconds.
+    pub fn take_exactly(&mut self, us: u64) {
+        self.take_each(|_, _| us);
+    }
+
+    /// Gives the messages from one node to another exactly this delay, in microseconds.
+    pub fn take_each(&mut self, us: impl Fn(usize, usize) -> u64) {
+        for (at, link) in self.links.iter_mut().enumerate() {
+            let (from, to) = (at / self.nodes, at % self.nodes);
+            link.mean_us = us(from, to);
+        }
+        self.is_exact = true;
+    }
+
+    /// Sends one message.
+    pub fn send(&mut self, from: usize, to: usize, now: Time, random: &mut Random) -> Arrivals {
+        let (loss, duplicate, replay) = (self.loss_ppm, self.duplicate_ppm, self.replay_ppm);
+        let capacity = self.capacity;
+        if now < self.silent_until || self.is_parted(from, to) {
+            return [None, None];
+        }
+        let link = &mut self.links[from * self.nodes + to];
+        if self.is_exact {
+            link.in_flight += 1;
+            return [Some(now.plus_us(link.mean_us)), None];
+        }
+        if link.cut || link.in_flight >= capacity || random.chance(loss) {
+            return [None, None];
+        }
+        let mut arrivals = [Some(arrival(link, now, random)), None];
+        if random.chance(duplicate) {
+            arrivals[1] = Some(arrival(link, now, random));
+        } else if random.chance(replay) {
+            arrivals[1] = Some(now.plus_ms(random.below(REPLAY_MS)));
+        }
+        link.in_flight += arrivals.iter().flatten().count() as u32;
+        arrivals
+    }
+
+    /// Delivers a message. Returns `false` if its link was cut meanwhile, so that the message is lost.
+    pub fn arrive(&mut self, from: usize, to: usize) -> bool {
+        let is_parted = self.is_parted(from, to);
+        let link = &mut self.links[from * self.nodes + to];
+        link.in_flight -= 1;
+        !link.cut && !is_parted
+    }
+
+    /// Cuts or joins one direction.
+    pub fn cut(&mut self, from: usize, to: usize, cut: bool) {
+        self.links[from * self.nodes + to].cut = cut;
+    }
+
+    /// Stalls one direction until `until`.
+    pub fn clog(&mut self, from: usize, to: usize, until: Time) {
+        self.links[from * self.nodes + to].clogged_until = until;
+    }
+}
+
+/// An exponential delay, in whole microseconds: sixteen times the mean at most.
+fn arrival(link: &Link, now: Time, random: &mut Random) -> Time {
+    // ⌊-log2 u⌋ of a uniform u is geometric; the fraction is drawn uniformly, which is close enough.
+    let octaves = u64::from(random.next_u64().leading_zeros().min(15));
+    let delay = link.mean_us * (octaves * 1000 + random.below(1000)) / 1443 + 1;
+    now.plus_us(delay).max(link.clogged_until)
+}
+
+/// A number whose logarithm is spread evenly from `low` to `high`.
+pub fn log_uniform(random: &mut Random, low: u64, high: u64) -> u64 {
+    let (low_bits, high_bits) = (low.max(1).ilog2(), high.max(1).ilog2());
+    let bits = random.between(u64::from(low_bits), u64::from(high_bits));
+    ((1 << bits) + random.below(1 << bits)).clamp(low, high)
+}

@@ -1,0 +1,140 @@
+//! Faults of disks: failing syncs (S-D3), full disks (S-D4), empty ones (S-C4), older ones (S-C5), and
+//! damaged bytes (S-D5).
+//!
+//! A failed sync ends the process (GEN-4). A full disk does not: the node takes no new blocks, still answers,
+//! and continues when there is room. Under proof of work there are no votes. So a node with an empty or old
+//! disk only has to find the chain again, which A6 checks.
+
+use super::chaos::Mend;
+use super::{Event, World};
+use crate::ledger::{DiskState, Ledger, SyncError};
+use crate::swarm::Fault;
+
+/// Milliseconds between two attempts to sync a full disk.
+const RETRY_MS: u64 = 250;
+/// How long a disk stays full, in milliseconds.
+const FULL_MS: (u64, u64) = (500, 20_000);
+/// The height from which on a disk may be wiped or copied. A shorter chain is too easy to find again.
+const WORTH_LOSING: u64 = 3;
+
+impl<L: Ledger> World<'_, L> {
+    /// Syncs the block log. If that fails, it schedules another attempt or stops the node, and returns
+    /// `false`.
+    pub(super) fn sync(&mut self, node: usize) -> bool {
+        if self.swarm.has(Fault::SyncError) && self.has_faults() && self.random.chance(10_000) {
+            self.nodes[node].ledger.set_disk(DiskState::Failing);
+        }
+        match self.nodes[node].ledger.sync() {
+            Ok(()) => true,
+            Err(SyncError::Full) => {
+                self.count("sync on a full disk");
+                let event = Event::Synced { node: node as u8, run: self.nodes[node].run };
+                self.scheduler.schedule(self.scheduler.now().plus_ms(RETRY_MS), event);
+                false
+            }
+            Err(SyncError::Failed) => {
+                self.count("sync error");
+                self.stop_after_failed_sync(node)
+            }
+        }
+    }
+
+    /// Stops the replica, and its process with it. If a deliberate bug keeps the replica running, it trusts
+    /// the next sync.
+    fn stop_after_failed_sync(&mut self, node: usize) -> bool {
+        let Some(replica) = self.nodes[node].replica.as_mut() else { return false };
+        replica.stop("block log: sync failed: EIO".to_owned());
+        if replica.stopped().is_none() {
+            return self.nodes[node].ledger.sync().is_ok();
+        }
+        self.crash(node);
+        false
+    }
+
+    pub(super) fn fill_disk(&mut self, node: usize) {
+        if self.nodes[node].replica.is_none() || self.nodes[node].is_full {
+            return;
+        }
+        self.count("disk full");
+        self.trace.line(self.scheduler.now(), || format!("the disk of {node} is full"));
+        self.nodes[node].is_full = true;
+        self.nodes[node].ledger.set_disk(DiskState::Full);
+        let lasts = self.random.between(FULL_MS.0, FULL_MS.1);
+        self.scheduler.schedule(self.scheduler.now().plus_ms(lasts), Event::Mend(Mend::Free(node)));
+    }
+
+    pub(super) fn free_disk(&mut self, node: usize) {
+        self.trace.event(self.scheduler.now(), 14, node, 0);
+        if !self.nodes[node].is_full {
+            return;
+        }
+        self.nodes[node].is_full = false;
+        self.nodes[node].ledger.set_disk(DiskState::Good);
+        if self.nodes[node].syncing.is_some() {
+            self.count("full disk freed while blocks wait");
+        }
+    }
+
+    /// Checks that a node with a full disk can still read the blocks that were durable before.
+    pub(super) fn check_full_disk(&mut self, node: usize) {
+        if !self.nodes[node].is_full || self.nodes[node].replica.is_none() {
+            return;
+        }
+        self.check_kept(node);
+    }
+
+    /// Cuts a node's power, and restarts the node with an empty disk. This happens only once in a run.
+    pub(super) fn wipe(&mut self, node: usize) {
+        let height = self.facts.height(self.nodes[node].ledger.tip());
+        let was = self.nodes.iter().any(|node| node.wiped_at.is_some());
+        if was || height < WORTH_LOSING || self.nodes[node].replica.is_none() {
+            return;
+        }
+        self.count("disk wiped");
+        self.crash(node);
+        self.nodes[node].has_image = false;
+        self.nodes[node].ledger.drop_image();
+        self.nodes[node].journal.drop_image();
+        self.nodes[node].restore_image();
+        self.nodes[node].wiped_at = Some(height);
+    }
+
+    /// Keeps a copy of a node's disk. The next call cuts the node's power, and restarts the node with that
+    /// copy.
+    pub(super) fn roll_back(&mut self, node: usize) {
+        let height = self.facts.height(self.nodes[node].ledger.tip());
+        if self.nodes[node].replica.is_none() || height < WORTH_LOSING {
+            return;
+        }
+        if !self.nodes[node].has_image {
+            self.nodes[node].has_image = true;
+            self.nodes[node].ledger.keep_image();
+            return self.nodes[node].journal.keep_image();
+        }
+        self.count("disk rolled back");
+        self.crash(node);
+        self.nodes[node].restore_image();
+    }
+
+    /// Cuts a node's power, and flips a bit of its disk. If the node notices a loss, it need not have its
+    /// announced blocks any more.
+    pub(super) fn rot(&mut self, node: usize) {
+        let height = self.facts.height(self.nodes[node].ledger.tip());
+        if self.nodes[node].replica.is_none() || height < WORTH_LOSING {
+            return;
+        }
+        self.count("disk rotted");
+        self.crash(node);
+        if self.nodes[node].ledger.rot(&mut self.random) {
+            self.nodes[node].told = None;
+        }
+        self.listen_to_ledger(node);
+    }
+
+    /// Counts a wiped disk as filled again, because all tips agree: the node got the chain from others (A6).
+    pub(super) fn count_wiped(&mut self) {
+        if self.nodes.iter().any(|node| node.wiped_at.is_some()) {
+            self.count("wiped disk filled again");
+        }
+    }
+}

@@ -1,0 +1,262 @@
+//! The end of a run: the faults stop, and then the network must make progress (A6).
+//!
+//! 1. The faults end when the chain is long enough, or after some time. If no branch was abandoned by then,
+//!    the network is split once more until both parts have mined. So every run contains a reorganisation.
+//! 2. Healing. After wrong clocks, the difficulty needs some time to recover, and the time limit of A6 starts
+//!    only then.
+//! 3. Within ten block intervals, all chains must agree up to six blocks below the tips, and grow. The run
+//!    must contain enough blocks and a reorganisation.
+//! 4. Finally one more block is found, its announcement is lost for all nodes, and mining stops. The other
+//!    nodes get the block only if they ask again for lost messages (GEN-8).
+
+use synod_types::BlockHash;
+
+use super::facts::target;
+use super::{GENESIS_BITS, World};
+use crate::ledger::Ledger;
+use synod_consensus_core::time::Time;
+
+/// The number of blocks below the tips in which chains may differ after healing.
+const PREFIX: u64 = 6;
+/// The number of blocks that a run must decide, unless fewer were requested.
+const DECIDED: u64 = 20;
+/// The longest phase with faults, in milliseconds.
+const SAFETY_MS: u64 = 240_000;
+/// The time in which both parts of a split network should find a block, in milliseconds.
+const PARTED_MS: u64 = 300_000;
+/// The maximum number of splits in a run.
+const PARTINGS: u64 = 5;
+/// The time for the difficulty to recover after healing, in milliseconds. Clocks that were a minute ahead
+/// leave block times in the future, which must pass first. After a standstill, the network catches up with
+/// its schedule in blocks of two hashes each. A6 applies only when mining a block takes longer than sending
+/// it.
+const CALM_MS: u64 = 180_000;
+/// The nodes have ten block intervals to converge, and must stay together for five more.
+const CONVERGE_MS: u64 = 10 * super::SPACING * 1000;
+const STAY_MS: u64 = 5 * super::SPACING * 1000;
+/// The time for the blocks that are still missing, in milliseconds. At the ordinary pace this is more than
+/// enough.
+const DECIDE_MS: u64 = 300_000;
+/// How long messages are lost after the last block, in milliseconds.
+const HUSH_MS: u64 = 2_000;
+/// The time in which all nodes must get the last block, in milliseconds.
+const LAST_WORDS_MS: u64 = 60_000;
+
+/// The stage of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// All drawn faults may happen.
+    Faults,
+    /// The network is split in two until both parts have found a block.
+    Parted { since: Time },
+    /// The faults are over.
+    Healed { since: Time },
+    /// The difficulty has recovered. The heaviest tip had this height then.
+    Calm { since: Time, height: u64, converged: bool, apart: Option<Time> },
+    /// The next block will be the last.
+    LastBlock,
+    /// The last block was found.
+    LastWords { since: Time },
+    /// The run is over.
+    Over,
+}
+
+impl<L: Ledger> World<'_, L> {
+    /// Moves to the next stage when it is time.
+    pub(super) fn go_on(&mut self) {
+        if self.trial.is_some() {
+            return self.go_on_with_trial();
+        }
+        let now = self.scheduler.now();
+        match self.stage {
+            Stage::Faults if self.is_enough() => self.end_faults(),
+            Stage::Parted { since } if self.both_parts_mined() || now > since.plus_ms(PARTED_MS) => {
+                self.network.part(None);
+                self.heal();
+                self.stage = Stage::Healed { since: now };
+            }
+            Stage::Healed { since } => self.look_for_calm(since),
+            Stage::Calm { since, height, converged, apart } => {
+                self.look_for_progress(since, height, converged, apart);
+            }
+            Stage::LastWords { since } => self.look_for_last_words(since),
+            Stage::Faults | Stage::Parted { .. } | Stage::LastBlock | Stage::Over => {}
+        }
+    }
+
+    fn is_enough(&self) -> bool {
+        let is_long = self.scheduler.now().0 / 1000 >= SAFETY_MS;
+        is_long || self.facts.height(self.public_tip()) >= self.target_blocks
+    }
+
+    fn end_faults(&mut self) {
+        let since = self.scheduler.now();
+        self.heal();
+        if self.nodes.len() < 2 || self.coverage.contains_key("reorg") {
+            self.stage = Stage::Healed { since };
+            return;
+        }
+        self.part_for_a_reorganisation();
+    }
+
+    fn part_for_a_reorganisation(&mut self) {
+        let since = self.scheduler.now();
+        self.count("parted for a reorganisation");
+        let mut sides: Vec<bool> = (0..=self.nodes.len()).map(|_| self.random.chance(500_000)).collect();
+        (sides[0], sides[1]) = (true, false);
+        self.trace.line(since, || format!("parted: {sides:?}"));
+        self.network.part(Some(sides.clone()));
+        self.sides = sides;
+        self.stage = Stage::Parted { since };
+    }
+
+    fn may_part_again(&self) -> bool {
+        self.coverage.get("parted for a reorganisation").is_some_and(|count| *count < PARTINGS)
+    }
+
+    /// Whether the best tips of both parts are on different branches.
+    fn both_parts_mined(&self) -> bool {
+        let best = |side: bool| {
+            let tips = self.nodes.iter().zip(&self.sides).filter(|(_, at)| **at == side);
+            tips.map(|(node, _)| node.ledger.tip()).max_by_key(|tip| self.facts.work(*tip))
+        };
+        let (Some(left), Some(right)) = (best(true), best(false)) else { return false };
+        !self.facts.is_below(left, right) && !self.facts.is_below(right, left)
+    }
+
+    fn look_for_calm(&mut self, healed: Time) {
+        let now = self.scheduler.now();
+        if self.is_calm() {
+            let height = self.facts.height(self.public_tip());
+            self.stage = Stage::Calm { since: now, height, converged: false, apart: None };
+        } else if now >= healed.plus_ms(CALM_MS) {
+            self.violate("A6", || "the difficulty did not find back to its ordinary pace".to_owned());
+        }
+    }
+
+    /// Whether no block time lies in the future, and a block takes between a quarter of and twice its
+    /// ordinary work.
+    fn is_calm(&self) -> bool {
+        let ordinary = target(GENESIS_BITS);
+        let has_ordinary_pace = |tip: BlockHash| {
+            let bits = self.facts.get(tip).map_or(0, |fact| fact.header.bits);
+            (ordinary >> 1..=ordinary << 2).contains(&target(bits))
+        };
+        self.times_have_come() && self.nodes.iter().all(|node| has_ordinary_pace(node.ledger.tip()))
+    }
+
+    fn times_have_come(&self) -> bool {
+        let now = self.true_ms() / 1000;
+        let latest = |tip: BlockHash| u64::from(self.facts.latest_time(tip));
+        self.nodes.iter().all(|node| latest(node.ledger.tip()) <= now + 1)
+    }
+
+    fn look_for_progress(&mut self, since: Time, height: u64, converged: bool, apart: Option<Time>) {
+        let now = self.scheduler.now();
+        if !converged && self.spread() <= PREFIX {
+            self.count("healing");
+            self.count_wiped();
+            self.stage = Stage::Calm { since, height, converged: true, apart };
+        } else if !converged && !self.times_have_come() {
+            // A node may have accepted a branch while its clock was ahead, and switch to it only now. The
+            // other nodes cannot accept the branch before its times have passed.
+            self.stage = Stage::Healed { since: now };
+            return;
+        } else if !converged && now > since.plus_ms(CONVERGE_MS) {
+            return self.violate_divergence("within ten block intervals after healing");
+        }
+        if now < since.plus_ms(CONVERGE_MS + STAY_MS) {
+            return;
+        }
+        let is_higher = self.facts.height(self.public_tip()) > height;
+        let decided = self.lowest();
+        let has_reorg = self.nodes.len() < 2 || self.coverage.contains_key("reorg");
+        if is_higher && decided >= DECIDED.min(self.target_blocks) && has_reorg {
+            // The nodes must still agree if the difficulty is ordinary. But a secret branch that is heavier
+            // may be released at this very moment. Then the nodes get the same time to converge as after
+            // healing.
+            if self.spread() > PREFIX && self.is_calm() {
+                let apart = apart.unwrap_or(now);
+                self.stage = Stage::Calm { since, height, converged, apart: Some(apart) };
+                if now > apart.plus_ms(CONVERGE_MS) {
+                    self.violate_divergence("at the end");
+                }
+                return;
+            }
+            self.check_waiting(since);
+            self.stage = Stage::LastBlock;
+        } else if is_higher && decided >= DECIDED.min(self.target_blocks) && self.may_part_again() {
+            // One part may have found no block in time, or both may be on the same branch.
+            self.part_for_a_reorganisation();
+        } else if now >= since.plus_ms(DECIDE_MS) {
+            self.violate("A6", || {
+                format!(
+                    "{decided} blocks decided long after healing, at height {height} then; reorganised: {has_reorg}"
+                )
+            });
+        }
+    }
+
+    /// Checks that the transactions submitted before the network was calm are executed.
+    fn check_waiting(&mut self, calm: Time) {
+        let tip = self.public_tip();
+        let Some(node) = self.nodes.iter().position(|node| node.ledger.tip() == tip) else { return };
+        if self.nodes[node].ledger.waits_since().is_some_and(|since| since < calm) {
+            self.violate("A6", || {
+                format!("a transaction that waits since before {calm} is not executed at {tip}")
+            });
+        }
+    }
+
+    /// Handles a block that an honest miner found. If it is the last one, its announcement is lost.
+    pub(super) fn block_was_found(&mut self) {
+        if self.stage == Stage::LastBlock {
+            let now = self.scheduler.now();
+            self.network.hush(now.plus_ms(HUSH_MS));
+            self.stage = Stage::LastWords { since: now };
+        }
+    }
+
+    /// Whether mining has stopped.
+    pub(super) fn is_mining_over(&self) -> bool {
+        matches!(self.stage, Stage::LastWords { .. } | Stage::Over)
+    }
+
+    fn look_for_last_words(&mut self, since: Time) {
+        let works: Vec<_> = self.nodes.iter().map(|node| self.facts.work(node.ledger.tip())).collect();
+        let now = self.scheduler.now();
+        if now > since.plus_ms(HUSH_MS) && works.windows(2).all(|pair| pair[0] == pair[1]) {
+            self.stage = Stage::Over;
+        } else if now > since.plus_ms(LAST_WORDS_MS) {
+            self.violate_divergence("though nothing was lost but the last block's announcement");
+        }
+    }
+
+    fn violate_divergence(&mut self, when: &str) {
+        let tips: Vec<String> = self
+            .nodes
+            .iter()
+            .map(|node| {
+                let (tip, replica) = (node.ledger.tip(), node.replica.as_ref());
+                let waits_for =
+                    replica.map_or_else(|| "power".to_owned(), |replica| replica.status().waits_for);
+                format!("{tip} at {} (waits for {waits_for})", self.facts.height(tip))
+            })
+            .collect();
+        let spread = self.spread();
+        self.violate("A6", || format!("the tips differ by {spread} blocks {when}: {}", tips.join(", ")));
+    }
+
+    /// The number of blocks from the highest common ancestor of all tips to the highest tip.
+    fn spread(&self) -> u64 {
+        let tips: Vec<BlockHash> = self.nodes.iter().map(|node| node.ledger.tip()).collect();
+        let common = tips.iter().fold(tips[0], |common, tip| self.facts.common(common, *tip));
+        let highest = tips.iter().map(|tip| self.facts.height(*tip)).max().unwrap_or(0);
+        highest - self.facts.height(common)
+    }
+
+    /// The lowest tip's height.
+    pub(super) fn lowest(&self) -> u64 {
+        self.nodes.iter().map(|node| self.facts.height(node.ledger.tip())).min().unwrap_or(0)
+    }
+}

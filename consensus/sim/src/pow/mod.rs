@@ -1,0 +1,302 @@
+//! Simulates a network under proof of work: honest miners, sometimes an attacker, and an observer.
+//!
+//! Blocks are really mined. Real headers are hashed with easy targets, a few hashes in each mining event, and
+//! each hash takes the time that follows from the miner's simulated power. So the real code for difficulty
+//! and work runs.
+
+mod attacker;
+mod audit;
+mod chaos;
+mod disks;
+mod drive;
+mod ending;
+mod facts;
+mod garble;
+mod node;
+mod setting;
+pub(crate) mod trial;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::rc::Rc;
+
+use alloy_primitives::Address;
+use synod_types::BlockHash;
+use synod_types::hash::sha256d;
+
+use self::attacker::Attacker;
+use self::ending::Stage;
+use self::facts::Facts;
+use self::node::{Node, NodeInput};
+pub use self::setting::{Setting, genesis, parameters};
+use self::trial::Trial;
+use super::ledger::Ledger;
+use super::network::Network;
+use super::report::{Options, Report, Violation};
+use super::scheduler::Scheduler;
+use super::swarm::{Fault, Swarm};
+use super::trace::Trace;
+use synod_consensus_core::pow::{Body, Config, Message};
+use synod_consensus_core::protocol::Peer;
+use synod_consensus_core::random::Random;
+
+/// True time at virtual time 0: the genesis block's.
+pub const EPOCH_MS: u64 = 1_700_000_000_000;
+/// Seconds between blocks.
+const SPACING: u64 = 2;
+/// The genesis target: 32 hashes a block.
+const GENESIS_BITS: u32 = 0x2007_ffff;
+/// The total hash power of the honest nodes, in hashes in a thousand seconds: 32 hashes in one block
+/// interval.
+const POWER: u64 = 16_000;
+/// A run has a few thousand events. With more events than this it is stuck: the nodes only exchange useless
+/// messages.
+pub(crate) const EVENTS: u64 = 1_000_000;
+/// Milliseconds between the observer's audits.
+const AUDIT_MS: u64 = 500;
+
+/// An event of the simulation.
+enum Event {
+    Deliver { from: u8, to: u8, run: u32, message: Rc<Message> },
+    Garbled { from: u8, to: u8, bytes: Vec<u8> },
+    Wake { node: u8, run: u32 },
+    Mine { node: u8, search: u64 },
+    Synced { node: u8, run: u32 },
+    JournalSynced { node: u8, run: u32 },
+    Crash { node: u8, run: u32 },
+    Restart { node: u8 },
+    Client,
+    Chaos,
+    Mend(chaos::Mend),
+    Attack,
+    AttackerMines,
+    Audit,
+}
+
+/// One run.
+struct World<'a, L> {
+    config: Config,
+    random: Random,
+    swarm: Swarm,
+    scheduler: Scheduler<Event>,
+    network: Network,
+    trace: Trace,
+    facts: Facts,
+    nodes: Vec<Node<L>>,
+    attacker: Option<Attacker<L>>,
+    /// Inputs that follow from a node's own effects within a step: templates, loaded bodies.
+    inputs: VecDeque<NodeInput>,
+    coverage: BTreeMap<&'static str, u64>,
+    violation: Option<Violation>,
+    stage: Stage,
+    /// Each node's side while the network is split in two.
+    sides: Vec<bool>,
+    target_blocks: u64,
+    /// The cell of the table of models that this run is for.
+    trial: Option<Trial>,
+    setting: &'a Setting<'a, L>,
+}
+
+/// Runs one seed.
+pub fn run<L: Ledger>(options: &Options, setting: &Setting<'_, L>) -> Report {
+    let mut world = World::new(options, setting, None);
+    let blocks = world.run_to_end();
+    world.report(options, blocks)
+}
+
+impl<'a, L: Ledger> World<'a, L> {
+    fn new(options: &Options, setting: &'a Setting<'a, L>, trial: Option<Trial>) -> Self {
+        let mut random = Random::new(options.seed);
+        let drawn = random.between(3, 6) as usize;
+        let count = options.nodes.unwrap_or(drawn).clamp(1, 64);
+        let can_happen: fn(Fault) -> bool =
+            if L::ROTS { Fault::is_of_miners } else { |fault| fault.is_of_miners() && fault != Fault::Rot };
+        let drawn = Swarm::draw(&mut random, &options.without, can_happen);
+        let swarm = options.only.as_ref().map_or(drawn, |only| Swarm::only(only));
+        let mut config = setting::config(setting);
+        // In networks of the first release, block times may go back. Every other seed runs such a network.
+        config.rules.monotonic_time = options.seed % 2 == 1;
+        if let Some(trial) = &trial {
+            config.limits = trial.limits();
+        }
+        let network = Network::new(count + 1, &swarm, &mut random);
+        let attacker = attacker::is_wanted(&swarm)
+            .then(|| Attacker::new((setting.open)(random.next_u64()), &mut random));
+        let mut world = Self {
+            nodes: Vec::new(),
+            facts: Facts::new(setting.genesis),
+            config,
+            swarm,
+            scheduler: Scheduler::default(),
+            network,
+            trace: Trace::new(options.trace),
+            attacker,
+            inputs: VecDeque::new(),
+            coverage: BTreeMap::new(),
+            violation: None,
+            stage: Stage::Faults,
+            sides: Vec::new(),
+            target_blocks: options.blocks.max(1),
+            trial,
+            setting,
+            random,
+        };
+        world.populate(count);
+        world
+    }
+
+    fn populate(&mut self, count: usize) {
+        let slow = self.swarm.has(Fault::SlowDisk);
+        let power = self.trial.as_ref().map_or(POWER / count as u64, Trial::power);
+        for index in 0..count {
+            let others = (0..count + usize::from(self.attacker.is_some())).filter(|other| *other != index);
+            let peers = others.map(|other| Peer(other as u64)).collect();
+            let sync_us =
+                if slow { self.random.between(10_000, 1_000_000) } else { self.random.between(100, 4_000) };
+            let ledger = (self.setting.open)(self.random.next_u64());
+            self.nodes.push(Node::new(ledger, power, sync_us, peers));
+            self.draw_clock(index);
+        }
+        for index in 0..count {
+            self.start(index);
+        }
+        let now = self.scheduler.now();
+        self.scheduler.schedule(now.plus_ms(AUDIT_MS), Event::Audit);
+        self.scheduler.schedule(now.plus_ms(1_000), Event::Chaos);
+        if L::HAS_CLIENTS {
+            self.scheduler.schedule(now.plus_ms(700), Event::Client);
+        }
+        if self.attacker.is_some() {
+            self.scheduler.schedule(now.plus_ms(500), Event::Attack);
+            self.scheduler.schedule(now.plus_ms(100), Event::AttackerMines);
+        }
+    }
+
+    /// Runs to the end, and returns the lowest tip's height.
+    fn run_to_end(&mut self) -> u64 {
+        // A panic in the machine counts as a violation (A8), and the report has the command that repeats it.
+        let Err(cause) = catch_unwind(AssertUnwindSafe(|| self.run())) else { return self.lowest() };
+        let text = cause.downcast_ref::<String>().cloned();
+        let text = text.or_else(|| cause.downcast_ref::<&str>().map(|text| (*text).to_owned()));
+        self.violate("A8", || format!("panic: {}", text.unwrap_or_default()));
+        // A ledger may be inconsistent after a panic, so none is read any more.
+        0
+    }
+
+    fn run(&mut self) {
+        while self.violation.is_none()
+            && let Some(event) = self.scheduler.take()
+        {
+            if self.trace.events() > EVENTS {
+                return self.violate("A6", || format!("{EVENTS} events and no end"));
+            }
+            if self.stage == Stage::Over {
+                return;
+            }
+            self.handle(event);
+        }
+    }
+
+    fn handle(&mut self, event: Event) {
+        let now = self.scheduler.now();
+        match event {
+            Event::Deliver { from, to, run, message } => self.deliver(from, to, run, &message),
+            Event::Garbled { from, to, bytes } => self.garbled(from, to, &bytes),
+            Event::Wake { node, run } => self.wake(node, run),
+            Event::Mine { node, search } => self.mine(node, search),
+            Event::Synced { node, run } => self.synced(node, run),
+            Event::JournalSynced { node, run } => self.journal_synced(node, run),
+            Event::Restart { node } => {
+                self.trace.event(now, 6, node.into(), 0);
+                if self.nodes[usize::from(node)].replica.is_none() {
+                    self.start(node.into());
+                }
+            }
+            Event::Crash { node, run } => {
+                self.trace.event(now, 15, node.into(), 0);
+                if self.nodes[usize::from(node)].run == run {
+                    self.crash(node.into());
+                }
+            }
+            Event::Client => self.client(),
+            Event::Chaos => self.chaos(),
+            Event::Mend(mend) => self.mend(&mend),
+            Event::Attack => self.attack(),
+            Event::AttackerMines => self.attacker_mines(),
+            Event::Audit => self.audit(),
+        }
+    }
+
+    /// The wall clock of a node.
+    fn wall(&self, node: usize) -> synod_types::UnixMillis {
+        self.nodes[node].clock.wall(EPOCH_MS, self.scheduler.now())
+    }
+
+    /// The heaviest block that an honest node has executed.
+    fn public_tip(&self) -> BlockHash {
+        let tips = self.nodes.iter().map(|node| node.ledger.tip());
+        tips.max_by_key(|tip| self.facts.work(*tip)).unwrap_or(self.facts.genesis())
+    }
+
+    /// Whether faults may still happen.
+    fn has_faults(&self) -> bool {
+        self.stage == Stage::Faults
+    }
+
+    fn count(&mut self, name: &'static str) {
+        *self.coverage.entry(name).or_default() += 1;
+    }
+
+    fn violate(&mut self, oracle: &str, message: impl FnOnce() -> String) {
+        if self.violation.is_none() {
+            let at_ms = self.scheduler.now().0 / 1000;
+            self.violation = Some(Violation { oracle: oracle.to_owned(), message: message(), at_ms });
+        }
+    }
+
+    fn report(self, options: &Options, blocks: u64) -> Report {
+        let events = self.trace.events();
+        let virtual_ms = self.scheduler.now().0 / 1000;
+        let (trace_hash, trace) = self.trace.finish();
+        Report {
+            options: options.clone(),
+            nodes: self.nodes.len(),
+            faults: self.swarm.faults().to_vec(),
+            trace_hash,
+            events,
+            virtual_ms,
+            blocks,
+            coverage: self.coverage.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
+            violation: self.violation,
+            command: options.command(),
+            trace,
+        }
+    }
+}
+
+/// The address that gets a node's rewards.
+fn recipient(node: usize) -> Address {
+    Address::repeat_byte(node as u8 + 1)
+}
+
+/// A short name for a block.
+fn short(hash: BlockHash) -> u64 {
+    u64::from_le_bytes(hash.0.0[8..16].try_into().expect("eight bytes"))
+}
+
+/// Tries nonces until the block's header has enough work; `None` after `tries` hashes.
+fn grind(block: &mut synod_types::Block, first: u32, tries: u32) -> Option<Body> {
+    let target = synod_consensus_core::pow::Target::from_compact(block.header.bits).ok()?;
+    let mut bytes = block.header.to_bytes();
+    for nonce in first..first.saturating_add(tries) {
+        bytes[76..].copy_from_slice(&nonce.to_le_bytes());
+        if target.is_met_by(BlockHash(sha256d(&bytes))) {
+            block.header.nonce = nonce;
+            return Some(Body::from_block(block));
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests;

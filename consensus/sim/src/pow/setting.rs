@@ -1,0 +1,57 @@
+//! The chain of the simulated networks: its parameters, its genesis block, and the nodes' limits.
+
+use alloy_primitives::B256;
+use synod_types::genesis::ProofOfWork as Parameters;
+use synod_types::{BlockHash, Header};
+
+use super::{EPOCH_MS, GENESIS_BITS};
+use synod_consensus_core::pow::{Config, Limits, Rules};
+
+/// Blocks are settled early, so that short runs contain reversals.
+const SETTLED_DEPTH: u64 = 8;
+
+/// The chain's parameters and ledgers, for all runs.
+pub struct Setting<'a, L> {
+    /// The chain's parameters; [`parameters`] or something close to them.
+    pub parameters: Parameters,
+    /// The genesis block's header.
+    pub genesis: Header,
+    /// Makes an empty ledger. The number determines everything random in it.
+    pub open: &'a dyn Fn(u64) -> L,
+}
+
+/// The parameters of the simulated networks.
+pub fn parameters() -> Parameters {
+    Parameters { settled_depth: SETTLED_DEPTH, ..Parameters::testnet(GENESIS_BITS) }
+}
+
+/// The genesis header of chains on the model ledger.
+pub fn genesis() -> Header {
+    Header {
+        version: 1,
+        parent: BlockHash::default(),
+        commitment: B256::repeat_byte(1),
+        time: (EPOCH_MS / 1000) as u32,
+        bits: GENESIS_BITS,
+        nonce: 0,
+    }
+}
+
+/// The network's rules, and small limits, so that runs reach them.
+pub(super) fn config<L>(setting: &Setting<'_, L>) -> Config {
+    let limits = Limits {
+        orphans: 24,
+        orphans_per_peer: 8,
+        side_headers: 400,
+        side_headers_per_peer: 64,
+        headers_per_message: 16,
+        requests: 8,
+        requests_per_peer: 4,
+        recent_blocks: 12,
+        condemned: 16,
+        ..Limits::default()
+    };
+    let rules =
+        Rules::new(&setting.parameters, &setting.genesis).expect("the simulation's parameters are valid");
+    Config { rules, limits, mines: true }
+}

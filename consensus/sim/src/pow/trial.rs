@@ -1,0 +1,166 @@
+//! Runs the cells of the table of models for proof of work. Nothing fails but what the cell says:
+//!
+//! - Miners that lie work on one secret branch, from the genesis block on. They publish it once it has the most
+//!   work and the others have settled a block.
+//! - Messages between two halves of the honest nodes are as late as the timing allows.
+//! - After a while some miners stop for good, and a transaction is submitted. It must be settled in time at all
+//!   honest nodes that still run.
+//!
+//! The cell is unsafe if honest nodes ever settle different blocks at one height.
+
+use std::rc::Rc;
+
+use synod_types::genesis::ProofOfWork as Parameters;
+use synod_types::{Block, BlockHash};
+
+use super::ending::Stage;
+use super::{EPOCH_MS, GENESIS_BITS, POWER, Setting, World, genesis, recipient};
+use crate::ledger::{Ledger, ModelLedger, SharedArchive};
+use crate::report::{Options, Report, Timing};
+use crate::swarm::Fault;
+use synod_consensus_core::pow::Limits;
+use synod_consensus_core::time::Time;
+
+/// When miners stop and the transaction is submitted, in milliseconds. By then, separate halves of the network
+/// have settled blocks: that takes 200 seconds on average, and a little longer while the difficulty falls.
+const SUBMITTED_MS: u64 = 250_000;
+/// The time in which the transaction must be settled, in milliseconds: twice the average.
+const SETTLING_MS: u64 = 400_000;
+
+/// A cell, and the events of its run so far.
+pub(super) struct Trial {
+    /// The number of miners, honest or not. All have the same hash power.
+    miners: usize,
+    liars: usize,
+    stopped: usize,
+    timing: Timing,
+    /// Each honest node's executed chain, without the genesis block.
+    chains: Vec<Vec<BlockHash>>,
+    /// The first block that was settled at each height from 1 on, and the node that settled it.
+    settled: Vec<(BlockHash, usize)>,
+    /// The honest nodes at which the transaction is settled.
+    served: Vec<bool>,
+    /// How honest nodes came to settle different blocks.
+    split: Option<String>,
+}
+
+/// Runs one seed. `options` has the number of all miners, of those that lie, and the timing; `stopped` others stop.
+/// Also says how honest nodes came to settle different blocks, if they did.
+pub(crate) fn run(options: &Options, stopped: usize) -> (Report, Option<String>) {
+    let miners = options.nodes.unwrap_or(1).max(1);
+    let liars = options.byzantine.unwrap_or(0).min(miners - 1);
+    let honest = miners - liars;
+    let trial = Trial {
+        miners,
+        liars,
+        stopped,
+        timing: options.timing.unwrap_or(Timing::Synchronous),
+        chains: vec![Vec::new(); honest],
+        settled: Vec::new(),
+        served: vec![false; honest],
+        split: None,
+    };
+    let faults = if liars > 0 { vec![Fault::Selfish] } else { Vec::new() };
+    let options = Options { nodes: Some(honest), only: Some(faults), ..options.clone() };
+    let archive = SharedArchive::default();
+    let open = |_| ModelLedger::new(genesis(), Rc::clone(&archive));
+    let parameters = Parameters::testnet(GENESIS_BITS);
+    let depth = parameters.settled_depth;
+    let setting = Setting { parameters, genesis: genesis(), open: &open };
+    let mut world = World::new(&options, &setting, Some(trial));
+    if let Some(attacker) = &mut world.attacker {
+        attacker.replace_settled(POWER * liars as u64 / miners as u64, depth);
+    }
+    let blocks = world.run_to_end();
+    let split = world.trial.as_mut().and_then(|trial| trial.split.take());
+    (world.report(&options, blocks), split)
+}
+
+impl Trial {
+    /// The hash power of one miner.
+    pub(super) fn power(&self) -> u64 {
+        POWER / self.miners as u64
+    }
+
+    /// Limits that are large enough for branches of hundreds of blocks.
+    pub(super) fn limits(&self) -> Limits {
+        Limits { recent_blocks: 12, ..Limits::default() }
+    }
+
+    /// When a message arrives that the network would deliver at `at`. It is late if it passes between the two
+    /// halves of the honest nodes, and the timing allows it.
+    pub(super) fn arrival(&self, from: usize, to: usize, at: Time) -> Time {
+        let honest = self.miners - self.liars;
+        if from >= honest || to >= honest || from % 2 == to % 2 {
+            return at;
+        }
+        match self.timing {
+            Timing::Synchronous => at,
+            // There is no bound, so it may arrive after everything that the run tests.
+            Timing::Asynchronous => at.max(Time(0).plus_ms(SUBMITTED_MS + SETTLING_MS)),
+            Timing::UnknownMoment => at.max(Time(0).plus_ms(SUBMITTED_MS)),
+            Timing::UnknownBound => at.plus_ms(SUBMITTED_MS),
+        }
+    }
+}
+
+impl<L: Ledger> World<'_, L> {
+    /// Notes a block that an honest node has executed, and the one far below that is settled by it.
+    pub(super) fn note_settled(&mut self, node: usize, executed: BlockHash) {
+        let Some(trial) = &mut self.trial else { return };
+        let depth = self.config.rules.settled_depth as usize;
+        let chain = &mut trial.chains[node];
+        chain.truncate((self.facts.height(executed) as usize).saturating_sub(1));
+        chain.push(executed);
+        let Some(at) = chain.len().checked_sub(depth + 1) else { return };
+        let settled = chain[at];
+        if trial.settled.len() == at {
+            trial.settled.push((settled, node));
+        }
+        let (first, by) = trial.settled[at];
+        if first != settled {
+            let split = format!(
+                "two blocks at height {} had {depth} others on top: one at node {by}, and later another at node {node}",
+                at + 1
+            );
+            trial.split = Some(split.clone());
+            return self.violate("A1", || split);
+        }
+        let is_served = self.has_transaction(settled);
+        if let Some(trial) = &mut self.trial {
+            trial.served[node] |= is_served;
+        }
+    }
+
+    /// Whether an honest miner began the block after the transaction was submitted. Liars leave it out.
+    fn has_transaction(&self, hash: BlockHash) -> bool {
+        let Some(fact) = self.facts.get(hash) else { return false };
+        let is_later = u64::from(fact.header.time) > (EPOCH_MS + SUBMITTED_MS) / 1000;
+        let block = fact.body.as_ref().filter(|_| is_later).map(|body| Block::from_bytes(body.bytes()));
+        let liars = recipient(self.nodes.len());
+        block.is_some_and(|block| block.is_ok_and(|block| block.commitment.fee_recipient != liars))
+    }
+
+    /// Stops miners when it is time. Ends the run when the transaction is settled, or when that takes too long.
+    pub(super) fn go_on_with_trial(&mut self) {
+        let now = self.scheduler.now();
+        let Some(stopped) = self.trial.as_ref().map(|trial| trial.stopped) else { return };
+        if now < Time(0).plus_ms(SUBMITTED_MS) {
+            return;
+        }
+        let is_running = |node: &usize| self.nodes[*node].replica.is_some();
+        let mut running: Vec<usize> = (0..self.nodes.len()).filter(is_running).collect();
+        while running.len() > self.nodes.len().saturating_sub(stopped) {
+            let node = running.swap_remove(self.random.below(running.len() as u64) as usize);
+            self.trace.line(now, || format!("{node} stops for good"));
+            self.nodes[node].power_cut(&mut self.random);
+        }
+        let is_served = |node: &usize| self.trial.as_ref().is_some_and(|trial| trial.served[*node]);
+        if !running.is_empty() && running.iter().all(is_served) {
+            self.stage = Stage::Over;
+        } else if now >= Time(0).plus_ms(SUBMITTED_MS + SETTLING_MS) {
+            let seconds = SETTLING_MS / 1000;
+            self.violate("A6", || format!("a transaction is not settled {seconds} s after it was submitted"));
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! Reads a log without changing it, while its owner writes it or after it was damaged.
+//!
+//! Only whole frames count. A frame that is being written looks like a torn tail, and damaged frames are left
+//! out.
+
+use super::error::LogError;
+use super::frames::{find, read_frame};
+use super::marker::Marker;
+use super::open::rebuilt_marker;
+use super::place::FrameIndex;
+use super::scan::scan;
+use super::segment::{Listing, segment_name};
+use super::{Durable, FrameNumber, LogOptions};
+use crate::disk::Disk;
+
+/// The good frames of a log, as they were when it was opened.
+#[derive(Debug)]
+pub struct ReadOnlyLog<D: Disk> {
+    disk: D,
+    index: FrameIndex,
+    damaged: u64,
+}
+
+impl<D: Disk> ReadOnlyLog<D> {
+    /// Reads a log, and calls `visit` for every good frame, in order.
+    ///
+    /// # Errors
+    /// [`LogError::Missing`] when there is no log.
+    pub fn open(
+        disk: D,
+        options: LogOptions,
+        visit: &mut dyn FnMut(FrameNumber, &[u8]),
+    ) -> Result<Self, LogError> {
+        let listing = Listing::read(&disk)?;
+        let marker = match Marker::read(&disk, options.kind) {
+            Ok(Some(marker)) => marker,
+            Ok(None) | Err(LogError::Unreadable { .. }) => rebuilt_marker(&disk, &options, &listing)?,
+            Err(error) => return Err(error),
+        };
+        let kept: Vec<u32> =
+            listing.segments.into_iter().filter(|segment| *segment >= marker.floor_segment).collect();
+        let found = scan(&disk, &options, &marker, &kept, visit)?;
+        let damaged = found.damage.iter().map(|damage| damage.frames).sum();
+        Ok(Self { disk, index: found.index, damaged })
+    }
+
+    /// How many damaged frames were left out.
+    pub fn damaged(&self) -> u64 {
+        self.damaged
+    }
+
+    /// A good frame's payload.
+    ///
+    /// # Errors
+    /// [`LogError::Damaged`], also if the owner has replaced the frame since.
+    pub fn read(&self, number: FrameNumber) -> Result<Vec<u8>, LogError> {
+        let last = FrameNumber(self.index.next().0.saturating_sub(1));
+        let place = find(&self.index, number, Durable { through: last })?;
+        read_frame(&self.disk.open(&segment_name(place.segment))?, number, place)
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::os::unix::fs::FileExt;
+    use std::path::Path;
+
+    use super::*;
+    use crate::disk::RealDisk;
+    use crate::{Salt, create};
+
+    fn frames(folder: &Path) -> Vec<(u64, Vec<u8>)> {
+        let (mut found, options) = (Vec::new(), LogOptions::votes(Salt([9; 16])));
+        let disk = RealDisk::open_to_read(folder).unwrap();
+        let log = ReadOnlyLog::open(disk, options, &mut |number, payload| {
+            found.push((number.0, payload.to_vec()));
+        });
+        let log = log.unwrap();
+        found
+            .iter()
+            .for_each(|(number, payload)| assert_eq!(log.read(FrameNumber(*number)).unwrap(), *payload));
+        found
+    }
+
+    fn bytes(folder: &Path) -> Vec<(std::path::PathBuf, Vec<u8>)> {
+        let files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+        let mut files: Vec<_> = files.map(|path| (path.clone(), std::fs::read(path).unwrap())).collect();
+        files.sort();
+        files
+    }
+
+    #[test]
+    fn a_log_is_read_while_its_owner_writes_it_and_when_it_is_damaged() {
+        let home = tempfile::tempdir().unwrap();
+        let folder = home.path();
+        let options =
+            LogOptions { segment_bytes: 64 << 10, step_bytes: 64 << 10, ..LogOptions::votes(Salt([1; 16])) };
+        let mut log = create(RealDisk::open(folder).unwrap(), options, 0).unwrap();
+        let payloads: Vec<(u64, Vec<u8>)> =
+            (1..=4).map(|number: u64| (number, vec![number as u8; 700])).collect();
+        for (_, payload) in &payloads {
+            log.append(payload).unwrap();
+            log.commit().unwrap();
+        }
+        let before = bytes(folder);
+        assert_eq!(frames(folder), payloads);
+
+        // A byte of the second frame's payload.
+        let segment = before.iter().find(|(path, _)| path.extension().is_some_and(|it| it == "seg")).unwrap();
+        let at = segment.1.windows(8).position(|window| window == [2; 8]).unwrap();
+        let file = std::fs::OpenOptions::new().write(true).open(&segment.0).unwrap();
+        file.write_all_at(&[0], at as u64).unwrap();
+        let damaged = bytes(folder);
+        assert_eq!(frames(folder), [&payloads[..1], &payloads[2..]].concat());
+        std::fs::remove_file(folder.join("marker")).unwrap();
+        assert_eq!(frames(folder).len(), 3, "the marker is not needed");
+        assert!(bytes(folder).iter().all(|file| damaged.contains(file)), "nothing was written");
+
+        let disk = RealDisk::open_to_read(folder).unwrap();
+        assert!(disk.create("new").is_err() && disk.remove("marker").is_err());
+        assert!(RealDisk::open_to_read(&folder.join("none")).is_err());
+    }
+}

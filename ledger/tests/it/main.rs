@@ -1,0 +1,17 @@
+//! The ledger through its public interface.
+
+#![allow(clippy::unwrap_used)]
+
+mod contracts;
+mod epochs;
+mod ethereum;
+mod ethereum_vectors;
+mod index;
+mod on_disk;
+mod oracle;
+mod programs;
+mod random_chains;
+mod readers;
+mod refusals;
+mod trials;
+mod unmaintained;

@@ -1,0 +1,18 @@
+//! The median, for measurements. Proof of work has its own for the times of blocks, because that one is a rule.
+
+/// The middle value, or the upper one of the two in the middle. `None` without values.
+pub fn median<T: Ord + Copy>(values: &[T]) -> Option<T> {
+    let mut sorted = values.to_vec();
+    sorted.sort_unstable();
+    sorted.get(sorted.len() / 2).copied()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::median;
+
+    #[test]
+    fn the_median_is_the_upper_middle_of_the_sorted_values() {
+        assert_eq!([median(&[9, 1, 5]), median(&[9, 1, 5, 7]), median(&[])], [Some(5), Some(7), None]);
+    }
+}

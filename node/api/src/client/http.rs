@@ -1,0 +1,227 @@
+//! HTTP requests and their answers.
+//!
+//! A single [`post`] speaks HTTP 1.0, so that a proxy in between never sends chunks. A [`Connection`] stays open
+//! for many requests, and needs a Content-Length in each answer, as nodes send it.
+
+use std::time::{Duration, Instant};
+
+use super::Url;
+use super::socket::{HttpError, Patience, Socket, cut_short};
+
+/// The longest answer that is read (RPC-1: nodes give at most 16 MiB).
+const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
+/// A connection that was idle for this long is opened again before its next use, because a node closes idle
+/// connections after half a minute.
+const IDLE: Duration = Duration::from_secs(10);
+
+/// Posts a JSON body over a connection of its own, and returns the answer's body.
+///
+/// # Errors
+/// [`HttpError`].
+pub fn post(url: &Url, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
+    let mut socket = Socket::connect(url, patience)?;
+    socket.write(&[post_head(url, "1.0", body).as_bytes(), body])?;
+    body_of(read_until(&mut socket, patience, is_whole)?)
+}
+
+/// Gets a page, and returns the whole answer with its status line and headers.
+///
+/// # Errors
+/// [`HttpError`].
+pub fn get(url: &Url, patience: Patience<'_>) -> Result<String, HttpError> {
+    let mut socket = Socket::connect(url, patience)?;
+    let head =
+        format!("GET {} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n", url.path(), url.authority());
+    socket.write(&[head.as_bytes()])?;
+    Ok(String::from_utf8_lossy(&read_until(&mut socket, patience, is_whole)?).into_owned())
+}
+
+/// A connection that stays open. After an error, the next request opens a new one.
+#[derive(Debug)]
+pub struct Connection {
+    url: Url,
+    /// The socket, and the time of its last use.
+    open: Option<(Socket, Instant)>,
+}
+
+impl Connection {
+    /// Connects.
+    ///
+    /// # Errors
+    /// [`HttpError::Connect`].
+    pub fn open(url: &Url, patience: Patience<'_>) -> Result<Self, HttpError> {
+        Ok(Self { url: url.clone(), open: Some((Socket::connect(url, patience)?, Instant::now())) })
+    }
+
+    /// The node's address.
+    pub fn url(&self) -> &Url {
+        &self.url
+    }
+
+    /// Posts a JSON body, and returns the answer's body.
+    ///
+    /// # Errors
+    /// [`HttpError`].
+    pub fn post(&mut self, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
+        let mut socket = match self.open.take() {
+            Some((socket, used)) if used.elapsed() < IDLE => socket,
+            _ => Socket::connect(&self.url, patience)?,
+        };
+        socket.write(&[post_head(&self.url, "1.1", body).as_bytes(), body])?;
+        let answer = read_until(&mut socket, patience, is_whole_and_kept)?;
+        if !is_whole(&answer)? {
+            return Err(cut_short());
+        }
+        self.open = Some((socket, Instant::now()));
+        body_of(answer)
+    }
+}
+
+fn post_head(url: &Url, version: &str, body: &[u8]) -> String {
+    let (path, host, length) = (url.path(), url.authority(), body.len());
+    format!(
+        "POST {path} HTTP/{version}\r\nHost: {host}\r\nContent-Type: application/json\r\n\
+         Content-Length: {length}\r\n\r\n"
+    )
+}
+
+/// Reads until the answer is complete, or the server closes the connection.
+fn read_until(
+    socket: &mut Socket,
+    patience: Patience<'_>,
+    is_complete: fn(&[u8]) -> Result<bool, HttpError>,
+) -> Result<Vec<u8>, HttpError> {
+    let (mut answer, mut slice) = (Vec::new(), [0; 32 * 1024]);
+    while !is_complete(&answer)? {
+        match socket.read(&mut slice, patience)? {
+            0 => break,
+            length => answer.extend_from_slice(&slice[..length]),
+        }
+        if answer.len() > ANSWER_LIMIT {
+            return Err(HttpError::Answer("longer than 16 MiB".to_owned()));
+        }
+    }
+    Ok(answer)
+}
+
+/// Whether the body is complete by its Content-Length. Without one it ends with the connection.
+fn is_whole(answer: &[u8]) -> Result<bool, HttpError> {
+    let Some(body) = body_start(answer) else { return Ok(false) };
+    Ok(promised_length(&answer[..body])?.is_some_and(|length| answer.len() - body >= length))
+}
+
+/// The same on a connection that stays open, where a body without a length would never end.
+fn is_whole_and_kept(answer: &[u8]) -> Result<bool, HttpError> {
+    let Some(body) = body_start(answer) else { return Ok(false) };
+    let length = promised_length(&answer[..body])?;
+    Ok(answer.len() - body >= length.ok_or_else(|| HttpError::Answer("no Content-Length".to_owned()))?)
+}
+
+fn body_start(answer: &[u8]) -> Option<usize> {
+    answer.windows(4).position(|window| window == b"\r\n\r\n").map(|at| at + 4)
+}
+
+fn promised_length(head: &[u8]) -> Result<Option<usize>, HttpError> {
+    let head = String::from_utf8_lossy(head);
+    for line in head.lines() {
+        let Some((name, value)) = line.split_once(':') else { continue };
+        if name.eq_ignore_ascii_case("content-length") {
+            let length = value.trim().parse::<usize>().ok().filter(|length| *length <= ANSWER_LIMIT);
+            return length.map(Some).ok_or_else(|| HttpError::Answer("an invalid Content-Length".to_owned()));
+        }
+    }
+    Ok(None)
+}
+
+fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
+    let start = body_start(&answer).ok_or_else(|| HttpError::Answer("not HTTP, or cut short".to_owned()))?;
+    let head = String::from_utf8_lossy(&answer[..start]).into_owned();
+    let status = head.split_whitespace().nth(1).unwrap_or_default();
+    let length = promised_length(head.as_bytes())?.unwrap_or(answer.len() - start);
+    if !head.starts_with("HTTP/1.") {
+        return Err(HttpError::Answer("not HTTP".to_owned()));
+    }
+    let body = answer.split_off(start);
+    // JSON-RPC errors may come with any status, so the status only counts when the body is not JSON.
+    if status != "200" && !body.starts_with(b"{") {
+        let text = String::from_utf8_lossy(&body);
+        return Err(HttpError::Answer(format!("HTTP {status} {}", text.lines().next().unwrap_or_default())));
+    }
+    if body.len() < length {
+        return Err(cut_short());
+    }
+    Ok(body)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+pub(super) mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+    use std::sync::atomic::AtomicBool;
+    use std::thread::JoinHandle;
+
+    use super::*;
+
+    const MINUTE: Duration = Duration::from_secs(60);
+
+    /// Answers one call on each of two connections and then closes it, as a node closes an idle connection. The
+    /// results are 1 and 2.
+    pub(in crate::client) fn closing_node() -> (Url, JoinHandle<()>) {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = Url::at(listener.local_addr().unwrap(), "/");
+        let node = std::thread::spawn(move || {
+            for result in 1..=2 {
+                let (mut socket, _) = listener.accept().unwrap();
+                let mut request = Vec::new();
+                while !request.ends_with(b"}") {
+                    let mut byte = [0];
+                    socket.read_exact(&mut byte).unwrap();
+                    request.push(byte[0]);
+                }
+                let body = format!("{{\"result\":{result}}}");
+                let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", body.len());
+                socket.write_all([head, body].concat().as_bytes()).unwrap();
+            }
+        });
+        (url, node)
+    }
+
+    #[test]
+    fn a_connection_that_was_idle_is_opened_anew() {
+        let (url, node) = closing_node();
+        let mut connection = Connection::open(&url, Patience::of(MINUTE)).unwrap();
+        assert_eq!(connection.post(b"{}", Patience::of(MINUTE)).unwrap(), br#"{"result":1}"#);
+        connection.open.as_mut().unwrap().1 -= IDLE;
+        assert_eq!(connection.post(b"{}", Patience::of(MINUTE)).unwrap(), br#"{"result":2}"#);
+        node.join().unwrap();
+    }
+
+    #[test]
+    fn a_silent_server_is_left_at_the_deadline_or_when_the_caller_gives_up() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = Url::at(listener.local_addr().unwrap(), "/");
+        let late = post(&url, b"{}", Patience::of(Duration::from_millis(200)));
+        assert!(matches!(late, Err(HttpError::Timeout(_))), "{late:?}");
+        let left = post(&url, b"{}", Patience::of(MINUTE).unless(&AtomicBool::new(true)));
+        assert!(matches!(left, Err(HttpError::Interrupted)), "{left:?}");
+    }
+
+    #[test]
+    fn a_connection_that_stays_open_needs_a_length() {
+        let chunked = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}";
+        assert!(matches!(is_whole_and_kept(chunked), Err(HttpError::Answer(_))));
+    }
+
+    #[test]
+    fn answers_are_cut_where_their_head_says() {
+        let body = |text: &str| body_of(text.as_bytes().to_vec());
+        assert_eq!(body("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}").unwrap(), b"{}");
+        assert_eq!(body("HTTP/1.0 200 OK\r\n\r\n{}").unwrap(), b"{}");
+        assert!(matches!(body("HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\n{}"), Err(HttpError::Broken(_))));
+        assert!(matches!(body("HTTP/1.0 403 No\r\n\r\nforbidden host"), Err(HttpError::Answer(_))));
+        assert!(matches!(body("SSH-2.0-OpenSSH\r\n\r\n"), Err(HttpError::Answer(_))));
+        let huge = "HTTP/1.0 200 OK\r\nContent-Length: 99999999999\r\n\r\n";
+        assert!(matches!(is_whole(huge.as_bytes()), Err(HttpError::Answer(_))));
+    }
+}

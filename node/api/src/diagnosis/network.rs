@@ -1,0 +1,257 @@
+//! Compares what the nodes of one network say about themselves and each other, and names the fault that explains it.
+//!
+//! One node alone cannot tell a dead peer from a cut cable. If the peer answers somebody else, the cable is cut; if it
+//! accepts connections and says nothing, its process is stopped.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{SET_CLOCK, duration, listed};
+use crate::types::{Concern, LinkView, StatusView};
+
+/// Clocks that are this far apart are named.
+const CLOCKS_APART_SECONDS: u64 = 30;
+/// An answer that usually takes this long is named. Between continents it takes up to 300 ms.
+const SLOW_ANSWER_MS: u32 = 350;
+/// A single damaged connection may be an accident.
+const DAMAGED: u32 = 2;
+/// How many pairs of nodes a sentence names.
+const PAIRS: usize = 3;
+/// Problems of a node's own machine, which that node names best.
+const OF_A_MACHINE: [&str; 3] = ["disk_full", "disk_low", "disorder"];
+
+/// One node that was asked for its status.
+#[derive(Debug, Clone)]
+pub struct Witness {
+    /// Its name.
+    pub name: String,
+    /// What it said.
+    pub answer: Answer,
+}
+
+/// The result of a question.
+#[derive(Debug, Clone)]
+pub enum Answer {
+    /// Its status.
+    Status(Box<StatusView>),
+    /// It accepted the connection, and did not answer.
+    Silence,
+    /// Nothing listens at its address.
+    Nobody,
+}
+
+/// The problems that the answers show, the worst first. `names` has the names of peers that were not asked, by peer id.
+/// `now` is this machine's clock, in seconds since 1970.
+pub fn of_network(witnesses: &[Witness], names: &BTreeMap<String, String>, now: u64) -> Vec<Concern> {
+    let answers: Vec<&StatusView> = witnesses
+        .iter()
+        .filter_map(|witness| match &witness.answer {
+            Answer::Status(status) => Some(&**status),
+            _ => None,
+        })
+        .collect();
+    let silent = |wanted: fn(&Answer) -> bool| -> Vec<&str> {
+        witnesses.iter().filter(|one| wanted(&one.answer)).map(|one| one.name.as_str()).collect()
+    };
+    let mut found: Vec<Concern> = Vec::new();
+    found.extend(down(&silent(|answer| matches!(answer, Answer::Nobody))));
+    found.extend(frozen(&silent(|answer| matches!(answer, Answer::Silence))));
+    found.extend(answers.iter().filter_map(|status| of_wall_clock(status, now)));
+    let of_machines = answers.iter().flat_map(|status| &status.concerns);
+    found.extend(of_machines.filter(|one| OF_A_MACHINE.contains(&one.code.as_str())).cloned());
+    found.extend(parted(&answers));
+    found.extend(links(&answers, names));
+    found
+}
+
+fn down(names: &[&str]) -> Option<Concern> {
+    let (are, their, start) = match names {
+        [] => return None,
+        [one] => {
+            ("is", "its address", format!("start it again (`synod testnet start {one}` on a local network)"))
+        }
+        _ => {
+            ("are", "their addresses", "start them again (`synod testnet up` on a local network)".to_owned())
+        }
+    };
+    let sentence = format!("{} {are} down: nothing listens at {their}", listed(names));
+    Some(Concern::new("node_down", false, sentence, start))
+}
+
+fn frozen(names: &[&str]) -> Option<Concern> {
+    (!names.is_empty()).then(|| {
+        let says = match names.len() {
+            1 => "does not answer, but still accepts connections: its process is stopped or hangs",
+            _ => "do not answer, but still accept connections: their processes are stopped or hang",
+        };
+        let sentence = format!("{} {says}", listed(names));
+        let hint = "`kill -CONT PID` continues a stopped process; restart one that hangs (on a test network: `synod \
+                    testnet fault heal pause`)";
+        Concern::new("node_frozen", false, sentence, hint)
+    })
+}
+
+/// Whether a node's clock differs from this machine's, which is at `now`, in seconds since 1970.
+pub fn of_wall_clock(status: &StatusView, now: u64) -> Option<Concern> {
+    let node = status.clock.seconds();
+    let apart = node.abs_diff(now);
+    (node != 0 && apart >= CLOCKS_APART_SECONDS).then(|| {
+        let side = if node < now { "behind" } else { "ahead of" };
+        let sentence = format!("the clock of {} is {} {side} this machine's", status.name, duration(apart));
+        Concern::new("clock", false, sentence, SET_CLOCK)
+    })
+}
+
+/// What `node` knows of its link to `peer`; none if it has no reason to connect to it.
+fn link<'a>(node: &'a StatusView, peer: &StatusView) -> Option<&'a LinkView> {
+    node.links.iter().find(|link| link.peer_id == peer.peer_id)
+}
+
+/// Running nodes that should be connected and are not. A node that says nothing of its links has not started yet, or runs
+/// an older release.
+fn parted(answers: &[&StatusView]) -> Option<Concern> {
+    let nodes: Vec<&StatusView> = answers.iter().copied().filter(|node| !node.links.is_empty()).collect();
+    let pairs =
+        || (0..nodes.len()).flat_map(|first| (first + 1..nodes.len()).map(move |second| (first, second)));
+    let both = |(first, second): (usize, usize)| {
+        (link(nodes[first], nodes[second]), link(nodes[second], nodes[first]))
+    };
+    let is_joined = |pair| {
+        let (one, other) = both(pair);
+        one.or(other).is_none() || [one, other].into_iter().flatten().any(|link| link.connected)
+    };
+    let apart: Vec<(usize, usize)> = pairs().filter(|pair| !is_joined(*pair)).collect();
+    let fell_silent = |link: Option<&LinkView>| link.is_some_and(|link| link.fell_silent);
+    // If only one of two nodes lost the other by its silence, data passes in one direction.
+    let deaf = |(first, second): (usize, usize)| {
+        let (one, other) = both((first, second));
+        match (fell_silent(one), fell_silent(other)) {
+            (true, false) => Some((second, first)),
+            (false, true) => Some((first, second)),
+            _ => None,
+        }
+    };
+    let name = |node: usize| nodes[node].name.as_str();
+    let one_way: Vec<String> = apart
+        .iter()
+        .filter_map(|pair| deaf(*pair))
+        .map(|(from, to)| format!("from {} to {}", name(from), name(to)))
+        .collect();
+    let hint = "look at the firewalls, routes and cables between them: `nc -vz HOST PORT` from each side (on a test \
+                network: `synod testnet fault heal`)";
+    let found = |code, sentence| Some(Concern::new(code, false, sentence, hint));
+    if apart.is_empty() {
+        return None;
+    }
+    if one_way.len() == apart.len() {
+        return found("one_way", format!("data passes in one direction only, and not {}", several(&one_way)));
+    }
+    let parts = parts(nodes.len(), &pairs().filter(|pair| is_joined(*pair)).collect());
+    if parts.len() > 1 {
+        let parts: Vec<String> = parts
+            .iter()
+            .map(|part| listed(&part.iter().map(|node| name(*node)).collect::<Vec<_>>()))
+            .collect();
+        let sentence =
+            format!("the network is split into parts that do not reach each other: {}", parts.join(" | "));
+        return found("split", sentence);
+    }
+    let apart: Vec<String> =
+        apart.iter().map(|(one, other)| format!("{} and {}", name(*one), name(*other))).collect();
+    found("apart", format!("running nodes are not connected to each other: {}", several(&apart)))
+}
+
+/// Groups of nodes that are joined, directly or through others.
+fn parts(nodes: usize, joined: &BTreeSet<(usize, usize)>) -> Vec<BTreeSet<usize>> {
+    let mut parts: Vec<BTreeSet<usize>> = (0..nodes).map(|node| BTreeSet::from([node])).collect();
+    for (one, other) in joined {
+        let of = |node: &usize| parts.iter().position(|part| part.contains(node));
+        if let (Some(first), Some(second)) = (of(one), of(other))
+            && first != second
+        {
+            let merged = parts.remove(first.max(second));
+            parts[first.min(second)].extend(merged);
+        }
+    }
+    parts
+}
+
+/// Links that lose, delay or damage data.
+fn links(nodes: &[&StatusView], names: &BTreeMap<String, String>) -> Vec<Concern> {
+    let name = |peer: &str| {
+        let asked = nodes.iter().find(|node| node.peer_id == peer).map(|node| &node.name);
+        asked.or_else(|| names.get(peer)).cloned()
+    };
+    let mut seen: BTreeMap<String, Vec<&LinkView>> = BTreeMap::new();
+    for node in nodes {
+        for link in &node.links {
+            let Some(peer) = name(&link.peer_id) else { continue };
+            let (one, other) = if node.name < peer { (&node.name, &peer) } else { (&peer, &node.name) };
+            seen.entry(format!("{one} and {other}")).or_default().push(link);
+        }
+    }
+    // The pairs on which a figure is bad, and the worst figure.
+    let bad = |figure: fn(&LinkView) -> Option<u64>| -> Option<(String, u64)> {
+        let worst = |views: &Vec<&LinkView>| views.iter().filter_map(|view| figure(view)).max();
+        let found: Vec<(&String, u64)> =
+            seen.iter().filter_map(|(pair, views)| Some((pair, worst(views)?))).collect();
+        let worst = found.iter().map(|(_, figure)| *figure).max()?;
+        Some((several(&found.iter().map(|(pair, _)| (*pair).clone()).collect::<Vec<_>>()), worst))
+    };
+    let damaged = bad(|link| (link.damaged >= DAMAGED).then_some(u64::from(link.damaged))).map(|(pairs, times)| {
+        let sentence = format!("data arrives damaged between {pairs}: {times} connections broke in the last 30 s");
+        let hint = "replace the cable, card or router between them, and test the machines' memory (on a test network: \
+                    `synod testnet fault heal corrupt`)";
+        Concern::new("damaged_data", false, sentence, hint)
+    });
+    let lost = bad(|link| is_lossy(link).then(|| u64::from(link.late * 100 / link.answers))).map(|(pairs, percent)| {
+        let sentence = format!(
+            "data is lost and sent again between {pairs}: {percent} % of the answers come 0.2 s late or more"
+        );
+        let hint = "`mtr HOST` shows where packets are lost; a machine that is overloaded answers late, too (on a test \
+                    network: `synod testnet fault heal loss`)";
+        Concern::new("lost_data", false, sentence, hint)
+    });
+    let slow = bad(|link| {
+        (link.answers >= 5 && link.answer_ms >= SLOW_ANSWER_MS).then_some(u64::from(link.answer_ms))
+    });
+    let slow = slow.map(|(pairs, ms)| {
+        let sentence = format!("answers take long between {pairs}: {ms} ms");
+        let hint = "`mtr HOST` shows where the time goes; a machine that is overloaded answers late, too (on a test \
+                    network: `synod testnet fault heal delay`)";
+        Concern::new("slow_link", false, sentence, hint)
+    });
+    // The slowest link has the longest wait for a megabyte. Lost packets slow a link down, too, and are named above.
+    let narrow = bad(|link| {
+        let speed = link.bytes_per_second.filter(|_| link.connected && !is_lossy(link))?;
+        Some(1_000_000_000 / speed.max(1))
+    });
+    let narrow = narrow.map(|(pairs, wait)| {
+        let sentence = format!(
+            "the connection is narrow between {pairs}: {} kB a second get through",
+            1_000_000 / wait.max(1)
+        );
+        let hint = "use a faster connection, or keep other traffic off it (on a test network: `synod testnet fault heal \
+                    bandwidth`)";
+        Concern::new("narrow_link", false, sentence, hint)
+    });
+    [damaged, lost, slow, narrow].into_iter().flatten().collect()
+}
+
+/// Whether at least one answer of eight came late, as after a loss.
+fn is_lossy(link: &LinkView) -> bool {
+    link.answers >= 16 && link.late >= 3 && link.late.saturating_mul(8) >= link.answers
+}
+
+/// The first pairs, and how many more there are.
+fn several(pairs: &[String]) -> String {
+    let first = pairs.iter().take(PAIRS).map(String::as_str).collect::<Vec<_>>().join(", ");
+    match pairs.len().saturating_sub(PAIRS) {
+        0 => first,
+        1 => format!("{first}, and one more pair"),
+        more => format!("{first}, and {more} more pairs"),
+    }
+}
+
+#[cfg(test)]
+#[path = "network_tests.rs"]
+mod tests;

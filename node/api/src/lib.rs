@@ -1,0 +1,10 @@
+//! A node as its clients see it. A client needs this crate, and not the node.
+//!
+//! - [`types`]: the parameters and results of the JSON-RPC methods.
+//! - [`diagnosis`]: what is wrong with a node or a network, and the command that helps.
+//! - `client`: HTTP and WebSocket to a node, for the other crates of this workspace.
+
+#[doc(hidden)]
+pub mod client;
+pub mod diagnosis;
+pub mod types;

@@ -1,0 +1,160 @@
+//! Passwords, typed or from a file, and all forms that may have encrypted a key.
+//!
+//! The first line of a file is used without a byte order mark, encoding or line end. The text is normalised
+//! to Unicode's form NFC, because some keyboards and editors write an "ä" as one character and others as two.
+//! Spaces and everything else stay. So a key that was encrypted with a password file opens with the same
+//! password typed, and the other way round.
+//!
+//! Earlier versions used the exact bytes, including a byte order mark. Their keys still open, because all
+//! [`Password::forms`] are tried in turn. Nothing tells which one worked.
+
+use std::fmt;
+
+use unicode_normalization::UnicodeNormalization;
+use zeroize::Zeroizing;
+
+use crate::read::{self, EncodingError};
+
+const BYTE_ORDER_MARK: char = '\u{FEFF}';
+
+/// A password. Its memory is wiped when it is dropped.
+#[derive(Clone)]
+pub struct Password {
+    /// The normalised text, which encrypts new keys.
+    text: Zeroizing<String>,
+    /// The exact input.
+    exact: Zeroizing<String>,
+}
+
+impl Password {
+    /// A password that was typed.
+    pub fn new(typed: impl Into<String>) -> Self {
+        let exact = Zeroizing::new(typed.into());
+        let text = exact.trim_start_matches(BYTE_ORDER_MARK).nfc().collect::<String>();
+        Self { text: Zeroizing::new(text), exact }
+    }
+
+    /// The password in the first line of a file.
+    ///
+    /// # Errors
+    /// The file is not text.
+    pub fn from_file(bytes: &[u8]) -> Result<Self, EncodingError> {
+        let exact = std::str::from_utf8(bytes).ok().map(first_line);
+        match (read::decode(bytes).map(Zeroizing::new), exact) {
+            (Ok(text), exact) => {
+                let text = Self::new(first_line(&text)).text;
+                let exact = exact.map_or_else(|| text.clone(), |exact| Zeroizing::new(exact.to_owned()));
+                Ok(Self { text, exact })
+            }
+            // The line holds a zero byte. Earlier versions accepted such passwords unchanged.
+            (Err(_), Some(exact)) => Ok(Self::new(exact)),
+            (Err(error), None) => Err(error),
+        }
+    }
+
+    /// The bytes that encrypt new keys.
+    pub fn as_bytes(&self) -> &[u8] {
+        self.text.as_bytes()
+    }
+
+    /// Whether it is empty.
+    pub fn is_empty(&self) -> bool {
+        self.text.is_empty()
+    }
+
+    /// Its length in characters.
+    pub fn length(&self) -> usize {
+        self.text.chars().count()
+    }
+
+    /// All forms that may have encrypted a key, each once, the most likely first. There are at most six, and
+    /// two for plain ASCII.
+    pub fn forms(&self) -> Vec<Zeroizing<String>> {
+        let marked = |text: &str| Zeroizing::new(format!("{BYTE_ORDER_MARK}{text}"));
+        let apart = Zeroizing::new(self.text.nfd().collect::<String>());
+        let bare = self.exact.trim_start_matches(BYTE_ORDER_MARK);
+        let all = [
+            self.text.clone(),
+            self.exact.clone(),
+            marked(bare),
+            apart.clone(),
+            marked(&self.text),
+            marked(&apart),
+        ];
+        let mut forms: Vec<Zeroizing<String>> = Vec::with_capacity(all.len());
+        for form in all {
+            if !forms.contains(&form) {
+                forms.push(form);
+            }
+        }
+        forms
+    }
+}
+
+/// Two passwords are equal if they encrypt new keys alike.
+impl PartialEq for Password {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for Password {}
+
+impl fmt::Debug for Password {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("Password(…)")
+    }
+}
+
+fn first_line(text: &str) -> &str {
+    text.lines().next().unwrap_or_default()
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    const ONE: &str = "  B\u{E4}r und Bär ";
+
+    fn file(bytes: &[u8]) -> Password {
+        Password::from_file(bytes).unwrap()
+    }
+
+    #[test]
+    fn one_password_seals_alike_however_it_was_saved() {
+        let apart: String = ONE.nfd().collect();
+        let wide: Vec<u8> =
+            format!("\u{FEFF}{apart}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let saved = [
+            ONE.as_bytes().to_vec(),
+            format!("{ONE}\nnot this line\n").into_bytes(),
+            format!("\u{FEFF}{ONE}\r\n").into_bytes(),
+            format!("{apart}\r").into_bytes(),
+            wide,
+        ];
+        for bytes in saved {
+            assert_eq!(file(&bytes).as_bytes(), ONE.as_bytes(), "{bytes:?}");
+        }
+        assert_eq!(Password::new(apart), Password::new(ONE));
+        assert_ne!(Password::new(ONE.trim()), Password::new(ONE));
+        assert!(file(b"\xEF\xBB\xBF\r\n").is_empty());
+        assert!(Password::from_file(b"Z\xFCrich").is_err());
+    }
+
+    /// Earlier versions used the exact bytes of the first line.
+    #[test]
+    fn whatever_was_sealed_with_before_is_tried() {
+        let apart: String = ONE.nfd().collect();
+        let files = [ONE.to_owned(), apart.clone(), format!("\u{FEFF}{ONE}"), format!("\u{FEFF}{apart}")];
+        let tried = |password: &Password, form: &str| password.forms().iter().any(|tried| **tried == form);
+        for sealed in &files {
+            for given in &files {
+                assert!(tried(&file(given.as_bytes()), sealed), "{given:?} for {sealed:?}");
+            }
+            assert!(tried(&Password::new(ONE), sealed), "typed for {sealed:?}");
+        }
+        assert!(tried(&file(b"a\0b\n"), "a\0b") && tried(&file(b"ab\r"), "ab\r"));
+        assert_eq!(Password::new("correct horse").forms().len(), 2);
+    }
+}

@@ -1,0 +1,168 @@
+//! Writes a file whole or not at all.
+//!
+//! A temporary file in the same folder is synced, then moved into place, and then the folder is synced. So a
+//! reader never sees half a file, and the file is durable when the call returns.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::path::Path;
+
+/// Whether a write may replace an existing file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Existing {
+    /// It is replaced.
+    Replace,
+    /// It stays, and the write fails.
+    Keep,
+}
+
+/// Whether a write waits for the disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Durability {
+    /// The file survives a power cut.
+    Synced,
+    /// It does not, as with `storage.sync = false`.
+    Unsynced,
+}
+
+/// Writes a file that only its owner can read.
+///
+/// # Errors
+/// Any failure of the disk, and an existing file under [`Existing::Keep`].
+pub fn write_private(path: &Path, contents: &[u8], existing: Existing) -> io::Result<()> {
+    write_shared(path, contents, existing, 0o600)
+}
+
+/// The same for a file that everybody may read.
+///
+/// # Errors
+/// As [`write_private`].
+pub fn write_public(path: &Path, contents: &[u8], existing: Existing) -> io::Result<()> {
+    write_shared(path, contents, existing, 0o644)
+}
+
+/// Replaces a file that only this process writes. The temporary file is `NAME.new`, so the next write removes
+/// what a crash has left.
+///
+/// # Errors
+/// Any failure of the disk.
+pub fn replace(path: &Path, contents: &[u8]) -> io::Result<()> {
+    replace_with(path, Durability::Synced, |mut file| file.write_all(contents)).map(drop)
+}
+
+/// The same for a file that `fill` writes piece by piece. Returns the file, still open for writing.
+///
+/// # Errors
+/// Any failure of the disk.
+pub fn replace_with(
+    path: &Path,
+    durability: Durability,
+    fill: impl FnOnce(&File) -> io::Result<()>,
+) -> io::Result<File> {
+    let beside = path.with_added_extension("new");
+    put_in_place(File::create(&beside)?, &beside, path, Existing::Replace, durability, fill)
+}
+
+/// Several commands may write the file at once, so each uses a temporary file of its own.
+fn write_shared(path: &Path, contents: &[u8], existing: Existing, mode: u32) -> io::Result<()> {
+    let beside = folder_of(path).join(format!(".{}.new", random_name()?));
+    let mut options = File::options();
+    options.write(true).create_new(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, mode);
+    let fill = |mut file: &File| file.write_all(contents);
+    put_in_place(options.open(&beside)?, &beside, path, existing, Durability::Synced, fill).map(drop)
+}
+
+fn put_in_place(
+    file: File,
+    beside: &Path,
+    path: &Path,
+    existing: Existing,
+    durability: Durability,
+    fill: impl FnOnce(&File) -> io::Result<()>,
+) -> io::Result<File> {
+    let is_synced = durability == Durability::Synced;
+    let written = fill(&file).and_then(|()| if is_synced { file.sync_all() } else { Ok(()) });
+    let moved = written.and_then(|()| match existing {
+        Existing::Replace => std::fs::rename(beside, path),
+        Existing::Keep => match std::fs::hard_link(beside, path) {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => move_into_gap(beside, path),
+            linked => linked,
+        },
+    });
+    let _ = std::fs::remove_file(beside);
+    moved?;
+    if is_synced {
+        File::open(folder_of(path))?.sync_all()?;
+    }
+    Ok(file)
+}
+
+fn folder_of(path: &Path) -> &Path {
+    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// Moves a file to a free path, on file systems without hard links. A rename alone would silently replace an existing
+/// file, so an empty file is created there first, which fails if the path is taken.
+fn move_into_gap(from: &Path, to: &Path) -> io::Result<()> {
+    std::fs::OpenOptions::new().write(true).create_new(true).open(to)?;
+    std::fs::rename(from, to).inspect_err(|_| {
+        let _ = std::fs::remove_file(to);
+    })
+}
+
+fn random_name() -> io::Result<String> {
+    let mut bytes = [0; 8];
+    getrandom::fill(&mut bytes).map_err(io::Error::other)?;
+    Ok(alloy_primitives::hex::encode(bytes))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_private_whole_and_never_overwritten_by_accident() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("alice.json");
+        write_private(&path, b"one", Existing::Keep).unwrap();
+        let refused = write_private(&path, b"two", Existing::Keep).unwrap_err();
+        assert_eq!(refused.kind(), io::ErrorKind::AlreadyExists);
+        assert_eq!(std::fs::read(&path).unwrap(), b"one");
+        write_private(&path, b"three", Existing::Replace).unwrap();
+        assert_eq!(std::fs::read(&path).unwrap(), b"three");
+        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1, "nothing is left beside it");
+        #[cfg(unix)]
+        {
+            use std::os::unix::fs::PermissionsExt;
+            assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        }
+    }
+
+    #[test]
+    fn a_write_that_fails_leaves_the_old_file_and_nothing_else() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("pool.log");
+        std::fs::write(folder.path().join("pool.log.new"), "left by a crash").unwrap();
+        replace(&path, b"one").unwrap();
+        let half = |mut file: &File| file.write_all(b"t").and(Err(io::ErrorKind::StorageFull.into()));
+        assert!(replace_with(&path, Durability::Synced, half).is_err());
+        assert_eq!(std::fs::read(&path).unwrap(), b"one");
+        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn without_hard_links_a_file_is_not_overwritten_either() {
+        let folder = tempfile::tempdir().unwrap();
+        let (from, to) = (folder.path().join("new"), folder.path().join("alice.json"));
+        std::fs::write(&from, "one").unwrap();
+        move_into_gap(&from, &to).unwrap();
+        assert_eq!((std::fs::read(&to).unwrap(), from.exists()), (b"one".to_vec(), false));
+        std::fs::write(&from, "two").unwrap();
+        let refused = move_into_gap(&from, &to).unwrap_err();
+        assert_eq!(refused.kind(), io::ErrorKind::AlreadyExists);
+        assert_eq!(std::fs::read(&to).unwrap(), b"one");
+    }
+}

@@ -1,0 +1,44 @@
+//! The CPU miner: searches for a nonce that brings a header's double SHA-256 below its target.
+//!
+//! From the inside out: a [`Puzzle`] prepares a header. A [`Kernel`] tries nonces. There are three kernels,
+//! chosen at run time, and all find the same solutions. A [`Job`] describes the range of headers to search,
+//! and a [`Miner`] searches it with its threads. None of this depends on blocks, networks or async code: the
+//! driver gives jobs and receives [`Report`]s.
+//!
+//! Only the kernels and the call that lowers a thread's priority need `unsafe`. Each such file
+//! allows it by name and explains why it is safe.
+
+#[cfg(target_arch = "x86_64")]
+mod avx2;
+#[cfg(target_arch = "x86_64")]
+mod avx512;
+mod job;
+mod kernel;
+#[cfg(target_arch = "x86_64")]
+mod lanes;
+mod pace;
+mod polite;
+mod portable;
+#[cfg_attr(
+    not(target_arch = "x86_64"),
+    allow(dead_code, reason = "only the kernels for x86-64 use all of it")
+)]
+mod puzzle;
+mod rate;
+mod search;
+#[cfg(target_arch = "x86_64")]
+mod sha_ni;
+#[cfg(target_arch = "x86_64")]
+mod sse2;
+#[cfg_attr(
+    not(target_arch = "x86_64"),
+    allow(dead_code, reason = "only the kernels for x86-64 use all of it")
+)]
+mod worker;
+
+pub use job::{Job, JobId, Solution, Template};
+pub use kernel::{Kernel, UnknownKernel};
+pub use pace::Share;
+pub use puzzle::{NONCES, Puzzle, digest};
+pub use rate::{HashRate, Snapshot, measure};
+pub use search::{MOST_THREADS, Miner, MinerError, Report, Settings};

@@ -1,0 +1,47 @@
+//! Not attacks: a peer whose host name moves, and a peer of an older release.
+
+use super::*;
+use crate::lookup::Lookup;
+use crate::start::start_with;
+use crate::{RequestError, Subject};
+use std::sync::{Arc, Mutex};
+
+/// The resolver's answer changes while the peer is being redialled, and the new answer counts.
+#[tokio::test]
+async fn a_host_name_is_looked_up_again_at_each_dial() {
+    let nowhere = crate::ports::unused().unwrap();
+    let answer = Arc::new(Mutex::new(nowhere));
+    let (told, asked) = (Arc::clone(&answer), Arc::new(tokio::sync::Semaphore::new(0)));
+    let questions = Arc::clone(&asked);
+    let lookup = Lookup::with(move |name, port| {
+        assert_eq!((name.as_str(), port), ("paris.example", 30300));
+        questions.add_permits(1);
+        let socket = *told.lock().unwrap();
+        async move { Ok(vec![socket]) }
+    });
+    let name = NetworkKey::from_bytes([1; 32]).name();
+    let address = format!("/dns4/paris.example/tcp/30300/p2p/{name}").parse().unwrap();
+    let (_near, mut near_events) =
+        start_with(configuration(2, vec![address]), &mut Registry::default(), lookup).await.unwrap();
+    let twice = timeout(BOUND, asked.acquire_many(2)).await.expect("it dials again").unwrap();
+    drop(twice);
+
+    let (far, _far_events) = start(configuration(1, Vec::new()), &mut Registry::default()).await.unwrap();
+    *answer.lock().unwrap() = far.listening()[0];
+    assert_eq!(connected(&mut near_events).await, name);
+}
+
+/// A peer that offers only the old protocols is told apart from one that is busy or gone, and stays
+/// connected.
+#[tokio::test]
+async fn a_peer_of_an_older_release_is_not_asked_what_it_cannot_read() {
+    let mut victim = Victim::new().await;
+    let (mut old, _direct) = Attacker::joined(&mut victim, &Subject::Sync.name(&GENESIS)).await;
+    let name = PeerName::of(old.swarm.local_peer_id()).unwrap();
+    for subject in [Subject::Pool, Subject::Members, Subject::Readiness, Subject::Probe] {
+        let asked = victim.network.request_about(name, subject, Bytes::from_static(b"?"));
+        assert_eq!(old.during(asked).await, Err(RequestError::Unsupported));
+    }
+    assert!(victim.network.is_connected(name) && !old.dropped);
+    victim.still_works().await;
+}

@@ -1,0 +1,116 @@
+//! Delivers short messages twice or out of order, on test networks that ask for it.
+//!
+//! TCP delivers each byte once and in order, so a proxy between two nodes cannot do this. It happens here, behind
+//! the stream, to frames that were read whole. Long messages, such as blocks, stay as they are.
+
+use std::hash::{BuildHasher, RandomState};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+
+use alloy_primitives::Bytes;
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::config::KIB;
+
+/// Longer messages stay as they are.
+const SHORT: usize = 4 * KIB;
+
+static DUPLICATE: AtomicU8 = AtomicU8::new(0);
+static REORDER: AtomicU8 = AtomicU8::new(0);
+static COUNT: AtomicU64 = AtomicU64::new(0);
+
+/// Sets the [`rates`] for the whole process.
+pub fn set(duplicate: u8, reorder: u8) {
+    DUPLICATE.store(duplicate, Ordering::Relaxed);
+    REORDER.store(reorder, Ordering::Relaxed);
+}
+
+/// How many of 100 short messages to deliver twice, and how many after the next one.
+pub fn rates() -> (u8, u8) {
+    (DUPLICATE.load(Ordering::Relaxed), REORDER.load(Ordering::Relaxed))
+}
+
+/// How many messages were duplicated or reordered since the process started.
+pub fn count() -> u64 {
+    COUNT.load(Ordering::Relaxed)
+}
+
+/// A message with its share of the budget.
+pub(super) type Message = (Bytes, OwnedSemaphorePermit);
+
+/// One peer's messages.
+#[derive(Default)]
+pub(super) struct Disorder {
+    /// A message that is delivered after the next one.
+    late: Option<Message>,
+    seed: RandomState,
+    rolls: u64,
+}
+
+impl Disorder {
+    /// Whether messages pass unchanged.
+    pub(super) fn is_off(&self) -> bool {
+        self.late.is_none() && rates() == (0, 0)
+    }
+
+    /// The messages to deliver when this one has arrived, in order.
+    pub(super) fn pass(&mut self, message: Message, (duplicate, reorder): (u8, u8)) -> Vec<Message> {
+        let is_short = message.0.len() <= SHORT;
+        if is_short && self.late.is_none() && self.falls(reorder) {
+            COUNT.fetch_add(1, Ordering::Relaxed);
+            self.late = Some(message);
+            return Vec::new();
+        }
+        let mut passed = Vec::with_capacity(3);
+        let (data, mut share) = message;
+        if is_short && self.falls(duplicate) {
+            COUNT.fetch_add(1, Ordering::Relaxed);
+            let half = share.num_permits() / 2;
+            passed.extend(share.split(half).map(|half| (data.clone(), half)));
+        }
+        passed.push((data, share));
+        passed.extend(self.late.take());
+        passed
+    }
+
+    /// The message that still waits, after a silence.
+    pub(super) fn rest(&mut self) -> Option<Message> {
+        self.late.take()
+    }
+
+    fn falls(&mut self, percent: u8) -> bool {
+        self.rolls += 1;
+        self.seed.hash_one(self.rolls) % 100 < u64::from(percent)
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::sync::Arc;
+
+    use tokio::sync::Semaphore;
+
+    use super::*;
+
+    #[test]
+    fn nothing_is_lost_whatever_is_delivered_twice_or_late() {
+        let budget = Arc::new(Semaphore::new(1_000_000));
+        let message = |text: String| {
+            let share = Arc::clone(&budget).try_acquire_many_owned(text.len() as u32).unwrap();
+            (Bytes::from(text.into_bytes()), share)
+        };
+        let run = |rates, texts: &[&str]| {
+            let mut disorder = Disorder::default();
+            let passed = texts.iter().flat_map(|text| disorder.pass(message((*text).to_owned()), rates));
+            let mut passed: Vec<Message> = passed.collect();
+            passed.extend(disorder.rest());
+            passed.into_iter().map(|(data, _)| String::from_utf8(data.to_vec()).unwrap()).collect::<Vec<_>>()
+        };
+        assert_eq!(run((0, 0), &["a", "b", "c"]), ["a", "b", "c"]);
+        assert_eq!(run((100, 0), &["a", "b"]), ["a", "a", "b", "b"]);
+        assert_eq!(run((0, 100), &["a", "b", "c", "d", "e"]), ["b", "a", "d", "c", "e"]);
+        let long = "x".repeat(SHORT + 1);
+        assert_eq!(run((100, 100), &[long.as_str(), "a"]), [long.as_str(), "a"]);
+        assert_eq!(budget.available_permits(), 1_000_000);
+    }
+}

@@ -1,0 +1,90 @@
+//! Opens a port, for peers and for the node's other listeners.
+//!
+//! `[::]` also accepts IPv4, as with most programs. If another program has the port for IPv4 already, it only
+//! accepts IPv6. So `0.0.0.0` and `[::]` can share a port, whichever is opened first.
+
+use std::io::{self, ErrorKind};
+use std::net::{SocketAddr, TcpListener};
+
+use socket2::{Domain, Protocol, Socket, Type};
+
+/// How many connections the system accepts before this node does.
+const BACKLOG: i32 = 1024;
+
+/// Opens a port.
+///
+/// # Errors
+/// The system's error: the address is in use, or does not belong to this machine.
+pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let everywhere = address.is_ipv6() && address.ip().is_unspecified();
+    match socket(address, false) {
+        Err(error) if everywhere && error.kind() == ErrorKind::AddrInUse => {
+            // The caller gets the error for the address that it asked for.
+            let listener = socket(address, true).map_err(|_| error)?;
+            tracing::warn!(%address, "another program uses this port for IPv4, so this node accepts only \
+                                      IPv6 here");
+            Ok(listener)
+        }
+        listened => listened,
+    }
+}
+
+/// Opens a port for IPv4, or for IPv6 without IPv4. The p2p listener works this way.
+///
+/// # Errors
+/// The system's error: the address is in use, or does not belong to this machine.
+pub fn bind_alone(address: SocketAddr) -> io::Result<TcpListener> {
+    socket(address, true)
+}
+
+fn socket(address: SocketAddr, only_v6: bool) -> io::Result<TcpListener> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
+    if address.is_ipv6() {
+        socket.set_only_v6(only_v6)?;
+    }
+    // A restarted node gets its port even if old connections are still closing.
+    socket.set_reuse_address(true)?;
+    socket.bind(&address.into())?;
+    socket.listen(BACKLOG)?;
+    Ok(socket.into())
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpStream};
+
+    use super::*;
+
+    fn answers(ip: impl Into<IpAddr>, port: u16) -> bool {
+        TcpStream::connect(SocketAddr::new(ip.into(), port)).is_ok()
+    }
+
+    #[test]
+    fn everywhere_is_ipv4_too() {
+        let Ok(listener) = bind("[::]:0".parse().unwrap()) else {
+            return; /* a machine without IPv6 */
+        };
+        let port = listener.local_addr().unwrap().port();
+        assert!(answers(Ipv4Addr::LOCALHOST, port) && answers(Ipv6Addr::LOCALHOST, port));
+        // Peers use a separate listener for each protocol.
+        let taken = bind_alone(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port))).unwrap_err();
+        assert_eq!(taken.kind(), ErrorKind::AddrInUse);
+    }
+
+    #[test]
+    fn ipv4_and_ipv6_share_a_port_in_either_order() {
+        if bind("[::]:0".parse().unwrap()).is_err() {
+            return; // A machine without IPv6.
+        }
+        let v4 = bind("0.0.0.0:0".parse().unwrap()).unwrap();
+        let port = v4.local_addr().unwrap().port();
+        let v6 = SocketAddr::from((Ipv6Addr::UNSPECIFIED, port));
+        let second = bind(v6).unwrap();
+        assert!(answers(Ipv6Addr::LOCALHOST, port) && answers(Ipv4Addr::LOCALHOST, port));
+        assert_eq!(bind(v6).unwrap_err().kind(), ErrorKind::AddrInUse);
+        drop((v4, second));
+        let _v6 = bind_alone(v6).unwrap();
+        let _v4 = bind_alone(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port))).unwrap();
+    }
+}

@@ -1,0 +1,268 @@
+//! One peer's direct messages over one connection: the hello, then frames both ways until one side ends it.
+//!
+//! A session is one task. It announces the peer (`Connected`) only after three things: both hellos were
+//! valid, gossip reaches the peer, and the peer's earlier session, if any, has reported `Disconnected`. So
+//! the node sees each peer's events in a clear order. While the node has no room for events, the session
+//! stops reading. The peer's own queue then fills, and drops by class. A session also ends after a longer
+//! silence, because a link through a stalled proxy or to a frozen machine gives no other sign.
+
+use super::config::{Clocks, KIB, MESSAGE_LIMIT};
+use super::disorder::{Disorder, Message};
+use super::event::{Budget, EventSender, NetworkEvent};
+use super::frame::{self, FrameError, Hello, HelloError};
+use super::link::Link;
+use super::metrics::{Carrier, Metrics};
+use super::outbox::Outgoing;
+use libp2p::Stream;
+use libp2p::futures::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{oneshot, watch};
+use tokio::time::{sleep, timeout};
+
+/// Small messages that wait are sent together, up to about this many bytes.
+const GATHER: usize = 64 * KIB;
+/// How long a session may take at shutdown to send what is queued.
+const FAREWELL: Duration = Duration::from_millis(500);
+
+/// Everything that a session needs.
+pub(super) struct Session {
+    pub(super) link: Arc<Link>,
+    pub(super) address: SocketAddr,
+    pub(super) outbound: bool,
+    pub(super) hello: Hello,
+    pub(super) clocks: Clocks,
+    pub(super) to_node: EventSender,
+    /// How many bytes from this kind of peer may wait for the node.
+    pub(super) budget: Budget,
+    pub(super) metrics: Metrics,
+    /// Resolves when the peer's earlier session has ended.
+    pub(super) predecessor: Option<oneshot::Receiver<()>>,
+    /// Dropped when this session ends.
+    pub(super) over: oneshot::Sender<()>,
+}
+
+/// Signals that end a session.
+pub(super) struct Ending {
+    /// Resolves when the driver wants this session to end.
+    pub(super) cancel: oneshot::Receiver<()>,
+    /// Turns true when the node shuts down.
+    pub(super) shutdown: watch::Receiver<bool>,
+}
+
+/// Why a session ended.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum End {
+    #[error("this node closed the connection")]
+    Cancelled,
+    #[error("this node is shutting down")]
+    Shutdown,
+    #[error("it did not subscribe to this chain's gossip in time")]
+    NoGossip,
+    #[error(transparent)]
+    Hello(#[from] HelloError),
+    #[error(transparent)]
+    Frame(#[from] FrameError),
+}
+
+impl Session {
+    /// Runs the session to its end.
+    pub(super) async fn run(mut self, mut stream: Stream, mut ending: Ending) -> End {
+        let theirs = tokio::select! {
+            theirs = self.greet(&mut stream) => theirs,
+            end = ending.now() => return end,
+        };
+        let theirs = match theirs {
+            Ok(theirs) => theirs,
+            Err(end) => return end,
+        };
+        if let Some(earlier) = self.predecessor.take() {
+            // An error also means that the earlier session has ended.
+            let _ = earlier.await;
+        }
+        self.link.up(self.address, self.outbound, theirs.agent);
+        let end = self.announced(stream, &mut ending).await;
+        self.fall_silent();
+        drop(self.over);
+        end
+    }
+
+    /// From here on, only votes are queued for the peer.
+    fn fall_silent(&self) {
+        self.link.down();
+        for class in self.link.outbox.close() {
+            self.metrics.dropped(class, "disconnected");
+        }
+    }
+
+    /// Exchanges hellos, and waits for the peer's gossip subscriptions. So after `Connected`, the peer can be
+    /// reached in every way.
+    async fn greet(&self, stream: &mut Stream) -> Result<Hello, End> {
+        let theirs = self.hello.exchange(stream, self.clocks.hello).await?;
+        match timeout(self.clocks.hello, self.link.reachable_by_gossip()).await {
+            Ok(()) => Ok(theirs),
+            Err(_) => Err(End::NoGossip),
+        }
+    }
+
+    /// The session between `Connected` and `Disconnected`.
+    async fn announced(&self, stream: Stream, ending: &mut Ending) -> End {
+        let peer = self.link.name;
+        let event = NetworkEvent::Connected { peer, address: self.address, outbound: self.outbound };
+        tokio::select! {
+            delivered = self.to_node.deliver(event, Some(&self.link.waiting)) => if delivered.is_err() { return End::Shutdown },
+            end = ending.now() => return end,
+        }
+        self.metrics.peer(self.outbound, 1);
+        let end = self.converse(stream, ending).await;
+        self.metrics.peer(self.outbound, -1);
+        // After `Disconnected`, the node must not be able to send to the dead link.
+        self.fall_silent();
+        let event = NetworkEvent::Disconnected { peer };
+        if matches!(end, End::Shutdown) {
+            self.to_node.try_deliver(event);
+        } else if self.to_node.deliver(event, Some(&self.link.waiting)).await.is_err() {
+            return End::Shutdown;
+        }
+        end
+    }
+
+    /// Reads and writes until one of the two ends, or the session is ended from outside.
+    async fn converse(&self, stream: Stream, ending: &mut Ending) -> End {
+        let (reader, writer) = stream.split();
+        let shutdown = ending.shutdown.clone();
+        tokio::select! {
+            end = self.read(reader) => end,
+            end = self.write(writer, shutdown) => end,
+            end = ending.after_farewell() => end,
+        }
+    }
+
+    async fn read(&self, mut stream: impl AsyncRead + Unpin) -> End {
+        let mut disorder = Disorder::default();
+        loop {
+            match self.read_one(&mut stream, &mut disorder).await {
+                Ok(true) => {}
+                Ok(false) => return End::Shutdown,
+                Err(error) => return error.into(),
+            }
+        }
+    }
+
+    /// Reads one frame and delivers it. Returns `false` when the node is gone.
+    async fn read_one(
+        &self,
+        stream: &mut (impl AsyncRead + Unpin),
+        disorder: &mut Disorder,
+    ) -> Result<bool, FrameError> {
+        self.pace().await;
+        let length = frame::read_length(stream, MESSAGE_LIMIT, self.clocks.dead).await?;
+        if length == 0 {
+            let Some(late) = disorder.rest() else { return Ok(true) };
+            return Ok(self.deliver(late).await);
+        }
+        let share = self.budget.take(length).await;
+        let data = frame::read_body(stream, length, self.clocks.frame).await?;
+        self.metrics.received(Carrier::Direct, length);
+        if disorder.is_off() {
+            return Ok(self.deliver((data.into(), share)).await);
+        }
+        for message in disorder.pass((data.into(), share), crate::disorder::rates()) {
+            if !self.deliver(message).await {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn deliver(&self, (data, share): Message) -> bool {
+        let link = &self.link;
+        self.to_node.deliver_message(link.name, data, share, &link.waiting).await.is_ok()
+    }
+
+    /// Pauses reading while the peer has a debt for its questions (P2P-5). The questions wait at the peer,
+    /// and none is lost. So a new node fetches a long chain at this pace, without timeouts. The pause is
+    /// never so long that the peer takes this node for dead.
+    async fn pace(&self) {
+        let debt = self.link.debt();
+        if !debt.is_zero() {
+            self.metrics.paused();
+            sleep(debt.min(self.clocks.dead / 2)).await;
+        }
+    }
+
+    async fn write(&self, mut stream: impl AsyncWrite + Unpin, mut shutdown: watch::Receiver<bool>) -> End {
+        let mut buffer = Vec::new();
+        loop {
+            let (leaving, gathered) = self.gather(&mut buffer, &mut shutdown).await;
+            let long = gathered.last().filter(|last| is_long(last)).map(|last| &last.data[..]);
+            for bytes in [&buffer[..]].into_iter().chain(long) {
+                if let Err(error) = frame::write(&mut stream, bytes, self.clocks.dead).await {
+                    return error.into();
+                }
+            }
+            if leaving && self.link.outbox.len() == 0 {
+                // The connection is closed next, so an error changes nothing.
+                let _ = stream.close().await;
+                return End::Shutdown;
+            }
+        }
+    }
+
+    /// Fills the buffer with waiting messages, or with a sign of life after a silence. Returns `true` at
+    /// shutdown, and the messages in the buffer, which count as waiting until they are written. A long message is
+    /// the last one, and only its length is in the buffer.
+    async fn gather(
+        &self,
+        buffer: &mut Vec<u8>,
+        shutdown: &mut watch::Receiver<bool>,
+    ) -> (bool, Vec<Outgoing>) {
+        buffer.clear();
+        let (mut leaving, mut gathered) = (false, Vec::new());
+        tokio::select! {
+            biased;
+            _ = shutdown.wait_for(|leaving| *leaving) => leaving = true,
+            first = timeout(self.clocks.alive, self.link.outbox.next()) => match first {
+                Ok(message) => self.put(buffer, message, &mut gathered),
+                Err(_) => frame::append(buffer, &[]),
+            }
+        }
+        while buffer.len() < GATHER && !gathered.last().is_some_and(is_long) {
+            let Some(message) = self.link.outbox.try_next() else { break };
+            self.put(buffer, message, &mut gathered);
+        }
+        (leaving, gathered)
+    }
+
+    fn put(&self, buffer: &mut Vec<u8>, message: Outgoing, gathered: &mut Vec<Outgoing>) {
+        self.metrics.sent(Carrier::Direct, message.data.len());
+        let append = if is_long(&message) { frame::append_length } else { frame::append };
+        append(buffer, &message.data);
+        gathered.push(message);
+    }
+}
+
+/// A long message is written from where it is, without a copy.
+fn is_long(message: &Outgoing) -> bool {
+    message.data.len() >= GATHER
+}
+
+impl Ending {
+    /// Resolves when the driver or a shutdown ends the session.
+    async fn now(&mut self) -> End {
+        tokio::select! {
+            _ = &mut self.cancel => End::Cancelled,
+            _ = self.shutdown.wait_for(|leaving| *leaving) => End::Shutdown,
+        }
+    }
+
+    /// The same, but a shutdown leaves the writer some time to send what is queued.
+    async fn after_farewell(&mut self) -> End {
+        let end = self.now().await;
+        if matches!(end, End::Shutdown) {
+            sleep(FAREWELL).await;
+        }
+        end
+    }
+}

@@ -1,0 +1,181 @@
+//! Admits transactions. The checks have a fixed order: known or not, cheap limits, nonce, funds, replacement,
+//! room.
+
+use synod_types::{TransactionId, U256, UnixMillis, VerifiedTransaction};
+use synod_vm::fork::FORK;
+
+use super::queue::{Entry, cost};
+use super::{AccountState, AccountView, Arrival, Insertion, Origin, Pool, Rejection};
+
+impl Pool {
+    /// Adds a transaction. Adding one that is there already changes nothing (RPC-4).
+    ///
+    /// # Errors
+    /// [`Rejection`]. The pool is then unchanged.
+    pub fn insert(
+        &mut self,
+        transaction: VerifiedTransaction,
+        origin: Origin,
+        now: UnixMillis,
+        view: &impl AccountView,
+    ) -> Result<Insertion, Rejection> {
+        if let Some(known) = self.recognise(transaction.id(), origin) {
+            return Ok(known);
+        }
+        let account = view.account(&transaction.sender());
+        self.admit(transaction, Arrival { origin, now }, account, true)
+    }
+
+    fn recognise(&mut self, id: TransactionId, origin: Origin) -> Option<Insertion> {
+        let (sender, nonce) = self.ids.get(&id)?;
+        let entry = self.queues.get_mut(sender)?.entry_mut(*nonce)?;
+        let newly_local = origin == Origin::Local && entry.origin == Origin::Network;
+        if newly_local {
+            entry.origin = Origin::Local;
+            self.local_bytes += entry.bytes;
+        }
+        Some(Insertion::Known { newly_local })
+    }
+
+    /// [`Self::insert`] for an unknown transaction. With `funded`, the account must be able to pay for it
+    /// now. A transaction from a reverted block may wait until the payment that funded it is included again.
+    pub(super) fn admit(
+        &mut self,
+        transaction: VerifiedTransaction,
+        arrival: Arrival,
+        account: AccountState,
+        funded: bool,
+    ) -> Result<Insertion, Rejection> {
+        let (sender, id) = (transaction.sender(), transaction.id());
+        self.check_bounds(&transaction)?;
+        self.check_nonce(transaction.body().nonce, account)?;
+        let cost = self.check_funds(&transaction, account, funded)?;
+        let existing = self.check_replacement(&transaction)?;
+
+        self.refresh(sender, account);
+        let nonce = transaction.body().nonce;
+        let replaced = existing.and_then(|_| self.take(sender, nonce));
+        let ticket = self.ticket();
+        self.put(account, Entry::new(transaction, cost, arrival, ticket));
+        self.settle(sender);
+        self.index_if_crowded();
+        match self.plan_eviction((sender, nonce)) {
+            Ok(victims) => {
+                let evicted = victims.iter().filter_map(|tail| self.take(tail.sender, tail.nonce));
+                let evicted = evicted.map(|entry| entry.id).collect();
+                for tail in &victims {
+                    self.settle(tail.sender);
+                }
+                if let Some(existing) = existing {
+                    self.replaced.note(existing, id);
+                }
+                Ok(Insertion::Added { replaced: existing, evicted })
+            }
+            Err(rank) => {
+                self.take(sender, nonce);
+                if let Some(before) = replaced {
+                    self.put(account, before);
+                }
+                self.settle(sender);
+                let cheapest = self.cheapest().next().map_or(rank.max_fee, |tail| tail.rank.max_fee);
+                Err(Rejection::PoolFull { cheapest })
+            }
+        }
+    }
+
+    /// Checks everything that does not depend on the account.
+    fn check_bounds(&self, transaction: &VerifiedTransaction) -> Result<(), Rejection> {
+        let body = transaction.body();
+        let bytes = transaction.transaction().encoded_length();
+        let limit = self.limits.transaction_bytes.min(self.rules.block_bytes);
+        if bytes > limit {
+            return Err(Rejection::TooLarge { bytes, limit });
+        }
+        if body.gas_limit > self.rules.block_gas {
+            return Err(Rejection::GasTooHigh { limit: body.gas_limit, block: self.rules.block_gas });
+        }
+        if body.to.is_none() && body.data.len() > FORK.init_code_limit_bytes {
+            return Err(Rejection::TooLarge { bytes: body.data.len(), limit: FORK.init_code_limit_bytes });
+        }
+        let needed = (self.rules.intrinsic_gas)(&body);
+        if body.gas_limit < needed {
+            return Err(Rejection::GasTooLow { limit: body.gas_limit, needed });
+        }
+        if body.max_fee < self.rules.fee_floor {
+            return Err(Rejection::FeeTooLow { max_fee: body.max_fee, floor: self.rules.fee_floor });
+        }
+        match body.valid_until {
+            Some(valid_until) if valid_until < self.next_height() => {
+                Err(Rejection::Expired { valid_until, next: self.next_height() })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn check_nonce(&self, nonce: u64, account: AccountState) -> Result<(), Rejection> {
+        let expected = account.nonce;
+        if nonce < expected {
+            return Err(Rejection::NonceTooLow { nonce, expected });
+        }
+        if nonce - expected >= self.limits.nonces_per_sender {
+            let highest = expected.saturating_add(self.limits.nonces_per_sender - 1);
+            return Err(Rejection::NonceTooHigh { nonce, expected, highest });
+        }
+        Ok(())
+    }
+
+    fn check_funds(
+        &self,
+        transaction: &VerifiedTransaction,
+        account: AccountState,
+        funded: bool,
+    ) -> Result<U256, Rejection> {
+        let queue = self.queues.get(&transaction.sender());
+        let waiting = queue.map_or(U256::ZERO, |queue| queue.cost_below(transaction.body().nonce));
+        let balance = account.balance;
+        let refuse = |cost| Rejection::InsufficientFunds { cost, waiting, balance };
+        let cost = cost(transaction).ok_or(refuse(U256::MAX))?;
+        if funded && cost.checked_add(waiting).is_none_or(|sum| sum > balance) {
+            return Err(refuse(cost));
+        }
+        Ok(cost)
+    }
+
+    /// The transaction that this one replaces, if any. It is an error if this one does not pay enough for
+    /// that.
+    fn check_replacement(
+        &self,
+        transaction: &VerifiedTransaction,
+    ) -> Result<Option<TransactionId>, Rejection> {
+        let body = transaction.body();
+        let queue = self.queues.get(&transaction.sender());
+        let Some(entry) = queue.and_then(|queue| queue.entry(body.nonce)) else { return Ok(None) };
+        let (existing, held) = (entry.id, entry.transaction.body());
+        let (fee_needed, tip_needed) = (raised(held.max_fee), raised(held.max_tip));
+        if body.max_fee < fee_needed || body.max_tip < tip_needed || held.max_fee == u128::MAX {
+            return Err(Rejection::ReplacementUnderpriced { existing, fee_needed, tip_needed });
+        }
+        Ok(Some(existing))
+    }
+
+    /// Updates the account's state at the tip, and drops the transactions that can no longer be in a block
+    /// because of it. Returns these. [`Self::settle`] was called.
+    pub(super) fn refresh(&mut self, sender: synod_types::Address, account: AccountState) -> Vec<Entry> {
+        let Some(queue) = self.queues.get_mut(&sender) else { return Vec::new() };
+        if queue.account == account {
+            return Vec::new();
+        }
+        queue.account = account;
+        let window = self.limits.nonces_per_sender;
+        let outside = |nonce: &u64| *nonce < account.nonce || *nonce - account.nonce >= window;
+        let dropped: Vec<u64> = queue.entries().iter().map(|entry| entry.nonce).filter(outside).collect();
+        let dropped = dropped.into_iter().filter_map(|nonce| self.take(sender, nonce)).collect();
+        self.settle(sender);
+        dropped
+    }
+}
+
+/// The lowest fee that replaces `held`: 10 % more, and at least 1 more.
+fn raised(held: u128) -> u128 {
+    held.saturating_add(held.div_ceil(10).max(1))
+}

@@ -1,0 +1,174 @@
+//! When this node proposes other nodes' transactions, in committees where every member proposes.
+//!
+//! A transaction that a client submitted here is proposed at once, and so is every transaction while this node proposes
+//! alone. Others wait first: the member whose client submitted them proposes them, too, and two payloads with the same
+//! transactions would collide. If that member is down, one of the others takes them up. Everything that arrived within
+//! one second waits equally long, so that one member takes up all of it, and each node draws its own time.
+//!
+//! When another member proposes a transaction, the wait begins anew. Under load, a payload may take longer to its block
+//! than the wait, and members that proposed its transactions again would add to the load.
+
+use synod_consensus_core::committee::Pickup;
+use synod_types::{TransactionId, UnixMillis};
+
+use super::queue::Entry;
+use super::{Offers, Origin, Pool};
+
+/// The shortest wait at the leader, and the range of the random addition, in milliseconds.
+const SOON: (u64, u64) = (100, 50);
+/// The same at the other members, which wait longer than the leader.
+const LATE: (u64, u64) = (250, 400);
+
+/// How long other nodes' transactions wait here.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Waits {
+    /// The wait that the ordering protocol asks for.
+    pub pickup: Pickup,
+    /// This node's own number, so that no two nodes draw the same times.
+    pub salt: u64,
+}
+
+/// The transactions that this node may propose now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Due {
+    /// Their bytes, up to the limit that was asked for.
+    pub bytes: usize,
+    /// When the next one may be proposed, if that is later.
+    pub next_at: Option<UnixMillis>,
+}
+
+impl Waits {
+    /// When this node may propose the entry.
+    fn ends_at(self, entry: &Entry) -> UnixMillis {
+        let (least, range) = match self.pickup {
+            Pickup::AtOnce => return entry.received,
+            _ if entry.origin == Origin::Local => return entry.received,
+            Pickup::Soon => SOON,
+            Pickup::Late => LATE,
+        };
+        let since = entry.waits_since().0;
+        let drawn = ((since / 1_000) ^ self.salt).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+        UnixMillis(since.saturating_add(least + drawn % range))
+    }
+
+    /// Whether the wait is over. If the clock was set back, it counts as over.
+    pub(super) fn is_over(self, entry: &Entry, now: UnixMillis) -> bool {
+        now < entry.waits_since() || now >= self.ends_at(entry)
+    }
+}
+
+impl Pool {
+    /// Another node has proposed these transactions. This one waits once more before it does.
+    pub fn offered_elsewhere(&mut self, ids: impl IntoIterator<Item = TransactionId>, now: UnixMillis) {
+        for id in ids {
+            let Some((sender, nonce)) = self.ids.get(&id) else { continue };
+            let entry = self.queues.get_mut(sender).and_then(|queue| queue.entry_mut(*nonce));
+            if let Some(entry) = entry {
+                entry.offered = Some(now);
+            }
+        }
+    }
+
+    /// The transactions that this node may propose now, without those in `offers`. Counting stops at `most` bytes.
+    pub fn due(&self, offers: &Offers, waits: Waits, now: UnixMillis, most: usize) -> Due {
+        let mut due = Due::default();
+        for queue in self.in_line() {
+            let entries = queue.executable().filter(|entry| !offers.has(entry.id));
+            let payable = entries.take_while(|entry| {
+                let is_over = waits.is_over(entry, now);
+                if !is_over {
+                    let ends_at = waits.ends_at(entry);
+                    due.next_at = Some(due.next_at.map_or(ends_at, |known| known.min(ends_at)));
+                }
+                is_over && entry.max_fee >= self.base_fee.now()
+            });
+            due.bytes += payable.map(|entry| entry.bytes).sum::<usize>();
+            if due.bytes >= most {
+                break;
+            }
+        }
+        due
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Accounts, NOW, ROOM, Terms, pool, verified};
+    use crate::{Insertion, PoolLimits};
+
+    const MOST: usize = 1 << 20;
+
+    fn later(ms: u64) -> UnixMillis {
+        UnixMillis(NOW.0 + ms)
+    }
+
+    fn filled(terms: &[(Terms, Origin)]) -> (Pool, Vec<TransactionId>) {
+        let mut pool = pool(PoolLimits::default());
+        let insert = |(terms, origin): &(Terms, Origin)| {
+            let transaction = verified(terms);
+            let inserted = pool.insert(transaction.clone(), *origin, NOW, &Accounts::rich()).unwrap();
+            assert!(matches!(inserted, Insertion::Added { .. }));
+            transaction.id()
+        };
+        let ids = terms.iter().map(insert).collect();
+        (pool, ids)
+    }
+
+    fn selected(pool: &Pool, waits: Waits, now: UnixMillis) -> Vec<TransactionId> {
+        let selected = pool.select_due(&Offers::default(), waits, now, ROOM, 0);
+        selected.iter().map(synod_types::VerifiedTransaction::id).collect()
+    }
+
+    #[test]
+    fn a_member_proposes_its_own_clients_transactions_first_and_the_leader_takes_up_the_others() {
+        let of = |sender| Terms { sender, ..Terms::default() };
+        let (pool, ids) = filled(&[(of(1), Origin::Network), (of(2), Origin::Local)]);
+        for salt in 0..200 {
+            let waits = |pickup| Waits { pickup, salt };
+            assert_eq!(selected(&pool, waits(Pickup::AtOnce), NOW).len(), 2);
+            for (pickup, (least, range)) in [(Pickup::Soon, SOON), (Pickup::Late, LATE)] {
+                assert_eq!(selected(&pool, waits(pickup), later(least - 1)), [ids[1]]);
+                assert_eq!(selected(&pool, waits(pickup), later(least + range)).len(), 2);
+                let due = pool.due(&Offers::default(), waits(pickup), NOW, MOST);
+                let next_at = due.next_at.unwrap();
+                assert!((later(least)..later(least + range)).contains(&next_at));
+                assert_eq!(selected(&pool, waits(pickup), next_at).len(), 2, "it is told exactly when");
+                let then = pool.due(&Offers::default(), waits(pickup), next_at, MOST);
+                assert_eq!(then, Due { bytes: 2 * due.bytes, next_at: None });
+            }
+        }
+        assert!(SOON.0 + SOON.1 < LATE.0, "the leader is always first");
+    }
+
+    #[test]
+    fn a_transaction_that_another_member_proposed_waits_once_more() {
+        let of = |sender| Terms { sender, ..Terms::default() };
+        let (mut pool, ids) = filled(&[(of(1), Origin::Network), (of(2), Origin::Local)]);
+        let waits = Waits { pickup: Pickup::Late, salt: 3 };
+        pool.offered_elsewhere([ids[0], TransactionId::default()], later(200));
+        assert_eq!(selected(&pool, waits, later(200 + LATE.0 - 1)), [ids[1]]);
+        assert_eq!(selected(&pool, waits, later(200 + LATE.0 + LATE.1)).len(), 2);
+        pool.offered_elsewhere([ids[1]], later(200));
+        assert_eq!(selected(&pool, waits, later(200)), [ids[1]], "this node's own clients never wait");
+    }
+
+    /// A later nonce cannot run before the one that waits.
+    #[test]
+    fn a_transaction_behind_one_that_waits_is_not_counted() {
+        let of = |nonce| Terms { nonce, ..Terms::default() };
+        let (pool, _) = filled(&[(of(0), Origin::Network), (of(1), Origin::Local)]);
+        let waits = Waits { pickup: Pickup::Late, salt: 3 };
+        let due = pool.due(&Offers::default(), waits, NOW, MOST);
+        assert_eq!((due.bytes, due.next_at.is_some()), (0, true));
+        assert_eq!(selected(&pool, waits, NOW), []);
+    }
+
+    #[test]
+    fn a_clock_that_was_set_back_makes_nothing_wait_for_long() {
+        let (pool, ids) = filled(&[(Terms::default(), Origin::Network)]);
+        let before = UnixMillis(NOW.0 - 3_600_000);
+        assert_eq!(selected(&pool, Waits { pickup: Pickup::Late, salt: 3 }, before), ids);
+    }
+}

@@ -1,0 +1,8 @@
+//! The pool's tests: stories, a simple model that the pool must agree with, and fairness between senders.
+
+#![allow(clippy::unwrap_used)]
+
+mod hostile;
+mod model;
+mod properties;
+mod stories;

@@ -1,9 +1,0 @@
-//! The pool's tests: stories, a simple model that the pool must agree with, and fairness between senders.
-
-#![allow(clippy::unwrap_used)]
-
-pub(crate) mod fixture;
-mod hostile;
-mod model;
-mod properties;
-mod stories;

@@ -1,0 +1,368 @@
+//! Decides who may stay connected to one of the node's listeners.
+//!
+//! The number of connections is limited, in all and for each address. When the limit is reached, a newcomer
+//! gets the slot of an idle connection: the longest idle one of the address that holds most. A connection is
+//! idle if it has no request in progress; WebSockets and long polls are never idle. Where there is a
+//! password, connections that have not sent it are closed first, so that strangers cannot keep miners out.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use crate::rpc::rate::network;
+
+/// How many connections may be closing. Beyond that, newcomers wait.
+pub(crate) const LEAVING: usize = 4;
+/// How long they wait at most. Closing an idle connection takes no time.
+const CLOSING: Duration = Duration::from_millis(200);
+/// "Too many connections" is logged at most this often.
+const LOG_PAUSE: Duration = Duration::from_secs(60);
+
+/// The connections of a listener.
+#[derive(Debug)]
+pub(crate) struct Slots {
+    /// The listener's name in the log.
+    listener: &'static str,
+    most: usize,
+    most_of_one: usize,
+    guests: Mutex<Guests>,
+    /// Signals that a connection has closed.
+    gone: Notify,
+}
+
+#[derive(Debug, Default)]
+struct Guests {
+    next: u64,
+    /// By number, in the order of arrival.
+    here: BTreeMap<u64, Guest>,
+    crowd: Crowd,
+}
+
+#[derive(Debug)]
+struct Guest {
+    network: IpAddr,
+    trusted: bool,
+    /// How many requests are in progress. A WebSocket counts as one that never ends.
+    requests: usize,
+    /// How many bytes of answers are still being sent.
+    unsent: Arc<AtomicUsize>,
+    idle_since: Instant,
+    leaving: bool,
+    leave: Arc<Notify>,
+}
+
+/// Refused connections that are not logged yet.
+#[derive(Debug, Clone, Copy, Default)]
+struct Crowd {
+    told_at: Option<Instant>,
+    closed: u64,
+    refused: u64,
+}
+
+/// A connection's slot. Dropping it frees the slot.
+#[derive(Debug)]
+pub(crate) struct Slot {
+    slots: Arc<Slots>,
+    number: u64,
+    leave: Arc<Notify>,
+}
+
+/// A request in progress. It ends when this is dropped.
+#[derive(Debug)]
+pub(crate) struct UnderWay<'a>(&'a Slot);
+
+impl Slots {
+    /// Limits the connections: in all, and for each address except loopback.
+    pub(crate) fn new(listener: &'static str, most: usize, most_of_one: usize) -> Arc<Self> {
+        Arc::new(Self { listener, most, most_of_one, guests: Mutex::default(), gone: Notify::new() })
+    }
+
+    /// A slot for a connection from this address, if there is one or an idle connection can be closed.
+    pub(crate) async fn enter(self: &Arc<Self>, address: IpAddr) -> Option<Slot> {
+        let closing = async {
+            while self.taken() >= self.most + LEAVING {
+                self.gone.notified().await;
+            }
+        };
+        // Whether this was in time or not, the newcomer is refused if there is no slot.
+        let _ = tokio::time::timeout(CLOSING, closing).await;
+        self.take(address)
+    }
+
+    fn take(self: &Arc<Self>, address: IpAddr) -> Option<Slot> {
+        let network = network(address);
+        let mut guests = self.guests();
+        let has_room = self.make_room(&mut guests, network, address.is_loopback());
+        if has_room.is_none() {
+            guests.crowd.refused += 1;
+        }
+        self.tell(&mut guests);
+        has_room?;
+        let (number, leave) = (guests.next, Arc::new(Notify::new()));
+        guests.next += 1;
+        let guest = Guest {
+            network,
+            trusted: false,
+            requests: 0,
+            unsent: Arc::default(),
+            idle_since: Instant::now(),
+            leaving: false,
+            leave: Arc::clone(&leave),
+        };
+        guests.here.insert(number, guest);
+        Some(Slot { slots: Arc::clone(self), number, leave })
+    }
+
+    fn make_room(&self, guests: &mut Guests, network: IpAddr, is_loopback: bool) -> Option<()> {
+        if guests.here.len() >= self.most + LEAVING {
+            return None;
+        }
+        let of_one = guests.staying().filter(|guest| guest.network == network).count();
+        if of_one >= self.most_of_one && !is_loopback {
+            guests.send_away(|guest| guest.network == network)?;
+        }
+        if guests.staying().count() >= self.most {
+            guests.send_away(|_| true)?;
+        }
+        Some(())
+    }
+
+    /// Logs one line about many connections, not one for each.
+    fn tell(&self, guests: &mut Guests) {
+        let Crowd { told_at, closed, refused } = guests.crowd;
+        if closed + refused == 0 || told_at.is_some_and(|at| at.elapsed() < LOG_PAUSE) {
+            return;
+        }
+        guests.crowd = Crowd { told_at: Some(Instant::now()), ..Crowd::default() };
+        let (address, most) = guests.most_of_one();
+        tracing::warn!(
+            listener = self.listener, connections = guests.here.len(), %address, of_this_address = most, closed, refused,
+            "too many connections: idle ones are closed for new ones, and without an idle one new ones are \
+             refused"
+        );
+    }
+
+    /// How many connections there are.
+    pub(crate) fn taken(&self) -> usize {
+        self.guests().here.len()
+    }
+
+    /// How many connections have no request in progress.
+    #[cfg(test)]
+    pub(crate) fn idle(&self) -> usize {
+        self.guests().here.values().filter(|guest| !guest.is_busy()).count()
+    }
+
+    fn guests(&self) -> MutexGuard<'_, Guests> {
+        self.guests.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Guest {
+    fn is_busy(&self) -> bool {
+        self.requests > 0 || self.unsent.load(Ordering::Relaxed) > 0
+    }
+}
+
+impl Guests {
+    fn staying(&self) -> impl Iterator<Item = &Guest> {
+        self.here.values().filter(|guest| !guest.leaving)
+    }
+
+    fn by_network(&self) -> HashMap<IpAddr, usize> {
+        let mut held = HashMap::new();
+        self.staying().for_each(|guest| *held.entry(guest.network).or_insert(0) += 1);
+        held
+    }
+
+    fn most_of_one(&self) -> (IpAddr, usize) {
+        let held = self.by_network().into_iter().max_by_key(|(address, held)| (*held, *address));
+        held.unwrap_or((IpAddr::from([0; 4]), 0))
+    }
+
+    /// Closes one of these connections, if one is idle.
+    fn send_away(&mut self, among: impl Fn(&Guest) -> bool) -> Option<()> {
+        let held = self.by_network();
+        let idle = self.here.values_mut().filter(|guest| !guest.is_busy() && !guest.leaving && among(guest));
+        // Of equal ones, the first is the one that came first.
+        let guest =
+            idle.min_by_key(|guest| (guest.trusted, Reverse(held[&guest.network]), guest.idle_since))?;
+        guest.leaving = true;
+        guest.leave.notify_one();
+        self.crowd.closed += 1;
+        Some(())
+    }
+}
+
+impl Slot {
+    /// The connection has sent the password.
+    pub(crate) fn trust(&self) {
+        self.change(|guest| guest.trusted = true);
+    }
+
+    /// Whether it has sent the password.
+    pub(crate) fn is_trusted(&self) -> bool {
+        self.slots.guests().here.get(&self.number).is_some_and(|guest| guest.trusted)
+    }
+
+    /// A request also counts as in progress while this many bytes of its answer are not sent.
+    pub(crate) fn count_unsent(&self, unsent: Arc<AtomicUsize>) {
+        self.change(|guest| guest.unsent = unsent);
+    }
+
+    /// A request begins.
+    pub(crate) fn request(&self) -> UnderWay<'_> {
+        self.keep();
+        UnderWay(self)
+    }
+
+    /// The connection is a WebSocket, until [`Self::release`].
+    pub(crate) fn keep(&self) {
+        self.change(|guest| guest.requests += 1);
+    }
+
+    /// The WebSocket has closed, or was not opened.
+    pub(crate) fn release(&self) {
+        self.change(|guest| {
+            guest.requests -= 1;
+            guest.idle_since = Instant::now();
+        });
+    }
+
+    /// Whether a request is in progress.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.slots.guests().here.get(&self.number).is_some_and(Guest::is_busy)
+    }
+
+    /// Returns when the slot is needed for another connection.
+    pub(crate) async fn sent_away(&self) {
+        self.leave.notified().await;
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Guest)) {
+        if let Some(guest) = self.slots.guests().here.get_mut(&self.number) {
+            change(guest);
+        }
+    }
+}
+
+impl Drop for UnderWay<'_> {
+    fn drop(&mut self) {
+        self.0.release();
+    }
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        self.slots.guests().here.remove(&self.number);
+        self.slots.gone.notify_one();
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    fn stranger(number: u8) -> IpAddr {
+        IpAddr::from([10, 0, 0, number])
+    }
+
+    fn home() -> IpAddr {
+        IpAddr::from([127, 0, 0, 1])
+    }
+
+    /// Whether this connection was told to close.
+    fn leaves(slot: &Slot) -> bool {
+        slot.slots.guests().here[&slot.number].leaving
+    }
+
+    #[test]
+    fn the_longest_idle_connection_of_the_address_that_holds_most_gives_way() {
+        let slots = Slots::new("a test", 5, 5);
+        let single = slots.take(stranger(1)).unwrap();
+        let proxy: Vec<Slot> = (0..4).map(|_| slots.take(home()).unwrap()).collect();
+        // The first one was the last to answer a request, and the second is answering one.
+        drop(proxy[0].request());
+        let _under_way = proxy[1].request();
+        let newcomer = slots.take(stranger(2)).unwrap();
+        let left: Vec<bool> = proxy.iter().map(leaves).collect();
+        assert_eq!(left, [false, false, true, false]);
+        assert!(!leaves(&single) && !leaves(&newcomer));
+    }
+
+    #[tokio::test]
+    async fn requests_long_polls_and_websockets_stay_and_then_newcomers_are_refused() {
+        let slots = Slots::new("a test", 3, 3);
+        let (poll, socket, idle) =
+            (slots.take(home()).unwrap(), slots.take(home()).unwrap(), slots.take(home()).unwrap());
+        let under_way = poll.request();
+        drop(socket.request());
+        socket.keep();
+        let fourth = slots.take(home()).unwrap();
+        idle.sent_away().await;
+        drop(idle);
+        let _answering = fourth.request();
+        assert!(slots.take(home()).is_none());
+        drop(under_way);
+        assert!(slots.take(home()).is_some());
+        assert!(leaves(&poll) && !leaves(&socket));
+    }
+
+    #[tokio::test]
+    async fn whoever_showed_no_password_gives_way_first() {
+        let slots = Slots::new("a test", 3, 3);
+        let miner = slots.take(home()).unwrap();
+        miner.trust();
+        let (first, second) = (slots.take(home()).unwrap(), slots.take(home()).unwrap());
+        let _third = slots.take(home()).unwrap();
+        first.sent_away().await;
+        assert!(miner.is_trusted() && !first.is_trusted() && !leaves(&miner) && !leaves(&second));
+        drop(first);
+        assert_eq!(slots.taken(), 3, "a slot is freed only once");
+    }
+
+    #[test]
+    fn one_address_cannot_take_every_place() {
+        let slots = Slots::new("a test", 10, 2);
+        let held: Vec<Slot> = (0..5).map(|_| slots.take(stranger(1)).unwrap()).collect();
+        assert_eq!(held.iter().filter(|slot| !leaves(slot)).count(), 2);
+        let (_one, _other) = (held[3].request(), held[4].request());
+        assert!(slots.take(stranger(1)).is_none());
+        assert!(slots.take(stranger(2)).is_some());
+    }
+
+    #[tokio::test]
+    async fn connections_that_do_not_close_are_bounded_and_newcomers_wait_for_those_that_do() {
+        let slots = Slots::new("a test", 2, 2);
+        let mut held = Vec::new();
+        while let Some(slot) = slots.enter(home()).await {
+            held.push(slot);
+        }
+        assert_eq!(held.len(), 2 + LEAVING);
+        // However many arrive at once: each idle one closes, and the next gets its slot.
+        for slot in held {
+            tokio::spawn(async move { slot.sent_away().await });
+        }
+        for _ in 0..1000 {
+            let slot = slots.enter(home()).await.unwrap();
+            tokio::spawn(async move { slot.sent_away().await });
+        }
+    }
+
+    #[test]
+    fn an_answer_that_is_being_sent_keeps_its_connection() {
+        let slots = Slots::new("a test", 1, 1);
+        let (reading, unsent) = (slots.take(home()).unwrap(), Arc::new(AtomicUsize::new(5)));
+        reading.count_unsent(Arc::clone(&unsent));
+        assert!(slots.take(home()).is_none());
+        unsent.store(0, Ordering::Relaxed);
+        assert!(slots.take(home()).is_some());
+    }
+}

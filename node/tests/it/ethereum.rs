@@ -1,0 +1,220 @@
+//! One real node, as Ethereum's tools use it: MetaMask's calls in their order, then a contract with its events, its
+//! reverts and its traces.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use jsonrpsee_core::client::{ClientT, Error};
+use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
+use serde_json::{Value, json};
+use synod_ledger::testing::deploying;
+use synod_node::config::{Config, MiningConfig, P2pConfig, RpcConfig, StorageConfig, WebConfig};
+use synod_node::driver::{Node, Reason};
+use synod_types::amount::{GWEI, SYN};
+use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
+use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
+use synod_types::{Address, B256, Bytes, Gas, U256, UnixMillis};
+
+/// Without call data it reverts with one byte. Otherwise it stores the first word in slot 0, emits it with the topic 7,
+/// and returns it.
+const KEEPER: [u8; 26] = [
+    0x36, 0x60, 8, 0x57, 0x60, 1, 0x5f, 0xfd, 0x5b, 0x5f, 0x35, 0x80, 0x5f, 0x55, 0x5f, 0x52, 0x60, 7, 0x60,
+    0x20, 0x5f, 0xa1, 0x60, 0x20, 0x5f, 0xf3,
+];
+/// Returns the hash of the block below.
+const HASH_BELOW: &str = "0x600143034060005260206000f3";
+
+fn key() -> EthereumKey {
+    EthereumKey::from_bytes(&[7; 32]).unwrap()
+}
+
+fn genesis() -> Genesis {
+    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
+    Genesis {
+        chain_id: 77,
+        salt: B256::repeat_byte(3),
+        time: UnixMillis(now.as_millis() as u64),
+        ordering: Ordering::Pow,
+        ethereum_transactions: true,
+        members: Vec::new(),
+        alloc: [(key().address(), U256::from(SYN))].into(),
+        fees: Fees::default(),
+        limits: Limits::default(),
+        pow: ProofOfWork { spacing_seconds: 1, half_life_seconds: 4, ..ProofOfWork::testnet(0x1e0f_ffff) },
+        testnet: true,
+    }
+}
+
+fn config(folder: &Path) -> Config {
+    let free = || -> SocketAddr { synod_node::ports::unused().unwrap() };
+    Config {
+        name: "solo".to_owned(),
+        folder: folder.to_owned(),
+        rpc: RpcConfig { listen: free(), ..RpcConfig::default() },
+        p2p: P2pConfig { listen: vec![free()], ..P2pConfig::default() },
+        web: WebConfig { listen: free(), ..WebConfig::default() },
+        mining: MiningConfig { enabled: true, threads: 1, reward_to: Some(Address::repeat_byte(9)) },
+        getwork: Default::default(),
+        sync: Default::default(),
+        storage: StorageConfig { sync: true },
+        log: Default::default(),
+    }
+}
+
+struct Tool(HttpClient);
+
+impl Tool {
+    async fn ask(&self, method: &str, parameters: Value) -> Value {
+        self.try_to(method, parameters).await.unwrap_or_else(|error| panic!("{method}: {error:?}"))
+    }
+
+    async fn try_to(&self, method: &str, parameters: Value) -> Result<Value, Error> {
+        self.0.request(method, parameters.as_array().unwrap().clone()).await
+    }
+
+    /// Signs, sends, and waits for the receipt, as a wallet does.
+    async fn send(&self, to: Option<Address>, value: u64, data: Bytes) -> Value {
+        let from = key().address();
+        let request = json!({ "from": from, "to": to, "value": format!("{value:#x}"), "data": data });
+        let gas = number(&self.ask("eth_estimateGas", json!([request])).await);
+        assert!(!data.is_empty() || gas == 21_000, "{gas}: wallets know a payment by this number");
+        let nonce = number(&self.ask("eth_getTransactionCount", json!([from, "pending"])).await);
+        let request = EthereumRequest {
+            kind: EthereumKind::DynamicFee,
+            chain_id: Some(77),
+            nonce,
+            max_tip: GWEI,
+            max_fee: 20 * GWEI,
+            gas_limit: Gas(gas),
+            to,
+            value: U256::from(value),
+            data,
+            access_list: Vec::new(),
+        };
+        let raw = alloy_primitives::hex::encode_prefixed(request.sign(&key()).raw());
+        let hash = self.ask("eth_sendRawTransaction", json!([raw])).await;
+        loop {
+            let receipt = self.ask("eth_getTransactionReceipt", json!([hash])).await;
+            if !receipt.is_null() {
+                assert_eq!(receipt["transactionHash"], hash);
+                return receipt;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+}
+
+fn number(quantity: &Value) -> u64 {
+    let digits = quantity.as_str().unwrap().strip_prefix("0x").unwrap();
+    assert!(digits == "0" || !digits.starts_with('0'), "{quantity} is not minimal");
+    u64::from_str_radix(digits, 16).unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ethereums_tools_find_what_they_ask_for() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("genesis.json"), genesis().to_json()).unwrap();
+    let config = config(folder.path());
+    let node = Node::start(config.clone(), None).await.unwrap();
+    let (stop, running) = (node.stopper(), tokio::spawn(node.run()));
+    let tool = Tool(HttpClientBuilder::default().build(format!("http://{}", config.rpc.listen)).unwrap());
+    pay_as_metamask_does(&tool).await;
+    use_a_contract(&tool).await;
+    call_with_money_that_was_spent_since(&tool).await;
+    stop();
+    assert_eq!(running.await.unwrap(), Reason::Asked);
+}
+
+async fn pay_as_metamask_does(tool: &Tool) {
+    let (from, to) = (key().address(), Address::repeat_byte(0x42));
+    assert_eq!(tool.ask("eth_chainId", json!([])).await, "0x4d");
+    assert_eq!(tool.ask("net_version", json!([])).await, "77");
+    number(&tool.ask("eth_blockNumber", json!([])).await);
+    let block = tool.ask("eth_getBlockByNumber", json!(["latest", false])).await;
+    assert!(number(&block["baseFeePerGas"]) > 0 && block["transactions"].is_array(), "{block}");
+    assert_eq!(tool.ask("eth_getBalance", json!([from, "latest"])).await, format!("{SYN:#x}"));
+    assert_eq!(tool.ask("eth_getCode", json!([to, "latest"])).await, "0x");
+    assert!(u128::from(number(&tool.ask("eth_gasPrice", json!([])).await)) > GWEI);
+    let history = tool.ask("eth_feeHistory", json!(["0x5", "latest", [10, 20.5, 30]])).await;
+    let blocks = history["gasUsedRatio"].as_array().unwrap().len();
+    assert_eq!(history["baseFeePerGas"].as_array().unwrap().len(), blocks + 1);
+    assert!(history["reward"].as_array().unwrap().iter().all(|tips| tips.as_array().unwrap().len() == 3));
+    let receipt = tool.send(Some(to), 12_500, Bytes::new()).await;
+    assert_eq!((&receipt["status"], &receipt["gasUsed"]), (&json!("0x1"), &json!("0x5208")));
+    let sent = tool.ask("eth_getTransactionByHash", json!([receipt["transactionHash"]])).await;
+    assert_eq!(
+        (&sent["from"], &sent["type"], &sent["value"]),
+        (&json!(from), &json!("0x2"), &json!("0x30d4"))
+    );
+    assert_eq!(
+        (&sent["blockHash"], &sent["gasPrice"]),
+        (&receipt["blockHash"], &receipt["effectiveGasPrice"])
+    );
+    assert_eq!(tool.ask("eth_getBalance", json!([to, "latest"])).await, "0x30d4");
+    let block = tool.ask("eth_getBlockByHash", json!([receipt["blockHash"], true])).await;
+    assert_eq!(block["transactions"][0], sent);
+    assert_eq!(sent["blockTimestamp"], block["timestamp"]);
+    // The commands of synod take a hash in this byte order, too.
+    let same = tool.ask("synod_block", json!([receipt["blockHash"]])).await;
+    assert_eq!(same["height"].as_u64(), Some(number(&block["number"])));
+    let next = tool.ask("eth_getBlockByNumber", json!(["pending", false])).await;
+    assert!(next["hash"].is_null() && number(&next["number"]) > number(&block["number"]), "{next}");
+    let code = json!({ to.to_string(): { "code": HASH_BELOW } });
+    let above = json!([{ "to": to }, format!("{:#x}", number(&block["number"]) + 1), code]);
+    while tool.try_to("eth_call", above.clone()).await.is_err() {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    assert_eq!(tool.ask("eth_call", above).await, block["hash"], "contracts see the same hash");
+}
+
+/// At the genesis block the account had twice as much as now. Now it cannot pay for any transaction at this price.
+async fn call_with_money_that_was_spent_since(tool: &Tool) {
+    let heir = Address::repeat_byte(0x43);
+    tool.send(Some(heir), SYN as u64 / 2, Bytes::new()).await;
+    let price = format!("{:#x}", SYN / 30_000);
+    let call = json!({ "from": key().address(), "to": heir, "gasPrice": price });
+    assert_eq!(tool.ask("eth_call", json!([call, "earliest"])).await, "0x");
+    assert!(tool.try_to("eth_call", json!([call, "latest"])).await.is_err());
+}
+
+async fn use_a_contract(tool: &Tool) {
+    let word = |last: u8| B256::with_last_byte(last).to_string();
+    let created = tool.send(None, 0, deploying(&KEEPER)).await;
+    let contract: Address = serde_json::from_value(created["contractAddress"].clone()).unwrap();
+    let code = alloy_primitives::hex::encode_prefixed(KEEPER);
+    assert_eq!(tool.ask("eth_getCode", json!([contract, "latest"])).await, code);
+    let question = json!({ "to": contract, "data": word(5) });
+    assert_eq!(tool.ask("eth_call", json!([question, "latest"])).await, word(5));
+    let Err(Error::Call(error)) = tool.try_to("eth_call", json!([{ "to": contract }, "latest"])).await else {
+        panic!("it reverts without call data");
+    };
+    assert_eq!((error.code(), error.data().map(|data| data.get())), (3, Some("\"0x00\"")));
+    // Other code, for this call alone: it returns the block's number.
+    let (state, block) =
+        (json!({ contract.to_string(): { "code": "0x435f5260205ff3" } }), json!({ "number": "0x2a" }));
+    assert_eq!(tool.ask("eth_call", json!([question, "latest", state, block])).await, word(42));
+
+    let receipt = tool.send(Some(contract), 0, B256::with_last_byte(9).to_vec().into()).await;
+    assert_eq!(tool.ask("eth_getStorageAt", json!([contract, "0x0", "latest"])).await, word(9));
+    let filter = json!({ "address": contract, "topics": [word(7)], "fromBlock": "earliest" });
+    let logs = tool.ask("eth_getLogs", json!([filter])).await;
+    assert_eq!((&logs, &logs[0]["data"]), (&receipt["logs"], &json!(word(9))));
+    let other = json!({ "topics": [word(8)], "blockHash": receipt["blockHash"] });
+    assert_eq!(tool.ask("eth_getLogs", json!([other])).await, json!([]));
+
+    let hash = &receipt["transactionHash"];
+    let with_log = json!({ "tracer": "callTracer", "tracerConfig": { "withLog": true } });
+    let tree = tool.ask("debug_traceTransaction", json!([hash, with_log])).await;
+    assert_eq!(
+        (&tree["type"], &tree["gasUsed"], &tree["output"]),
+        (&json!("CALL"), &receipt["gasUsed"], &json!(word(9)))
+    );
+    assert_eq!(tree["logs"][0]["data"], word(9));
+    let steps = tool.ask("debug_traceTransaction", json!([hash])).await;
+    assert_eq!(steps["gas"].as_u64(), Some(number(&receipt["gasUsed"])));
+    let ops: Vec<_> = steps["structLogs"].as_array().unwrap().iter().map(|step| &step["op"]).collect();
+    assert_eq!((ops[0], ops.len()), (&json!("CALLDATASIZE"), 18));
+    let tried = tool.ask("debug_traceCall", json!([question, "latest", { "tracer": "callTracer" }])).await;
+    assert_eq!(tried["output"], word(5));
+}

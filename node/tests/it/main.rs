@@ -1,0 +1,12 @@
+//! Whole nodes in this process, and hostile input for their decoders and their pool.
+
+#![allow(clippy::print_stdout, clippy::unwrap_used)]
+
+mod ethereum;
+mod getwork;
+mod hostile_decoders;
+mod hostile_pool;
+mod page;
+mod repair;
+mod solo;
+mod waiting;

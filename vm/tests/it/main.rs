@@ -1,0 +1,14 @@
+//! The virtual machine through its public interface, alone and beside revm.
+
+#![allow(clippy::unwrap_used)]
+
+mod contracts;
+mod differential;
+mod fuzz;
+mod hostile;
+mod money;
+mod mutants;
+mod precompiles;
+mod simulation;
+mod stage;
+mod state_tests;
