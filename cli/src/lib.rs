@@ -19,6 +19,7 @@ mod wallet;
 
 use std::io::IsTerminal;
 use std::process::ExitCode;
+use std::sync::LazyLock;
 
 use clap::{Args, CommandFactory, Parser, Subcommand};
 
@@ -28,7 +29,7 @@ use crate::wallet::terminal::NothingLeft;
 
 /// A Byzantine-tolerant blockchain node: one ledger, every way to agree on it
 #[derive(Debug, Parser)]
-#[command(name = "synod", version, arg_required_else_help = true)]
+#[command(name = "synod", version = version(), arg_required_else_help = true)]
 #[command(
     after_help = "Start a local network with ./testnet/up.sh, then:\n  synod wallet new alice\n  synod wallet send --from dev0 --to alice 12.5"
 )]
@@ -79,6 +80,9 @@ enum Command {
 
 /// Runs the command that the arguments name.
 pub fn run() -> ExitCode {
+    if let Some(commit) = option_env!("SYNOD_COMMIT") {
+        synod_types::version::set_commit(commit);
+    }
     let synod = match usage::parse::<Synod>() {
         Ok(synod) => synod,
         Err(exit) => return exit,
@@ -109,6 +113,11 @@ pub fn run() -> ExitCode {
             failure.exit().into()
         }
     }
+}
+
+fn version() -> &'static str {
+    static VERSION: LazyLock<String> = LazyLock::new(synod_types::version::full);
+    &VERSION
 }
 
 #[cfg(test)]

@@ -18,9 +18,9 @@ use serde_json::{Value, json};
 use synod_api::client::{self, HttpError, Patience, Url, http};
 use synod_api::types::{
     AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView, CommitteeView,
-    ErrorCode, EstimateView, EvidenceView, FeesView, HistoryPage, LogsPage, LogsRequest, PoolView, ProofView,
-    ReadIndexView, ReadinessView, Refusal, SolveView, StatusView, SubmitView, TemplateView, TraceView,
-    TransactionStatusView,
+    ErrorCode, EstimateView, EvidenceView, FeesView, HistoryPage, LogsPage, LogsRequest, PeerView, PoolView,
+    ProofView, ReadIndexView, ReadinessView, Refusal, SolveView, StatusView, SubmitView, TemplateView,
+    TraceView, TransactionStatusView,
 };
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, TransactionId};
@@ -148,6 +148,11 @@ impl Node {
     /// `synod_validators`.
     pub(crate) fn validators(&self) -> Result<CommitteeView, CallError> {
         self.call("synod_validators", json!([]))
+    }
+
+    /// `synod_peers`.
+    pub(crate) fn peers(&self) -> Result<Vec<PeerView>, CallError> {
+        self.call("synod_peers", json!([]))
     }
 
     /// `synod_readIndex`.

@@ -506,6 +506,7 @@ impl State {
         let genesis = self.genesis.as_ref().unwrap();
         StatusView {
             version: "0.1.0".to_owned(),
+            commit: None,
             name: "fake".to_owned(),
             chain_id: genesis.chain_id,
             genesis_hash: genesis.hash(),

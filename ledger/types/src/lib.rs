@@ -30,6 +30,8 @@ pub mod number;
 pub mod receipt;
 pub mod signature;
 pub mod transaction;
+#[doc(hidden)]
+pub mod version;
 
 pub use alloy_primitives::{Address, B256, Bloom, Bytes, U256};
 pub use block::{Block, BlockHash, Commitment, Header, Payload};

@@ -120,11 +120,7 @@ pub(super) enum HelloError {
 
 impl Hello {
     pub(super) fn ours(genesis: B256) -> Self {
-        Self {
-            version: WIRE_VERSION,
-            genesis,
-            agent: concat!("synod/", env!("CARGO_PKG_VERSION")).to_owned(),
-        }
+        Self { version: WIRE_VERSION, genesis, agent: format!("synod/{}", synod_types::version::full()) }
     }
 
     /// Sends this node's hello, reads the peer's, and compares them.

@@ -44,6 +44,7 @@ where
         let reason = syncing.as_ref().map(|sync| sync.waiting_for.clone()).or(stops);
         StatusView {
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            commit: synod_types::version::commit().map(str::to_owned),
             name: self.config.name.clone(),
             chain_id: genesis.chain_id,
             genesis_hash: self.chain.reader().rules().genesis,

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::{CommitteeView, MemberView};
+use synod_api::types::{CommitteeView, MemberView, PeerView};
 
 use crate::client::Settle;
 use crate::context::Context;
@@ -20,7 +20,7 @@ use crate::output::shown;
 /// The pause before members that seem apart are looked at again.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Show which members are connected to each other
+/// Show which members are connected to each other, and their versions
 ///
 /// All members of a committee must be able to reach each other. The command names each pair that is not connected,
 /// and says what to do.
@@ -48,6 +48,8 @@ struct Connected {
     /// The addresses that it announces.
     addresses: Vec<String>,
     peer_id: Option<String>,
+    /// Its version, if it is the node that was asked, or connected to it.
+    version: Option<String>,
 }
 
 /// A member's state, as far as this node knows.
@@ -65,8 +67,10 @@ enum State {
 
 impl Peers {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let view = context.node()?.validators().settle()?;
-        context.output.result(&Shown::of(&view));
+        let node = context.node()?;
+        let view = node.validators().settle()?;
+        let (status, peers) = (node.status().settle()?, node.peers().settle()?);
+        context.output.result(&Shown::of(&view).with_versions(&status.full_version(), &peers));
         Ok(())
     }
 }
@@ -91,12 +95,27 @@ impl Shown {
                 .map(|others| others.iter().filter_map(name).collect()),
             addresses: member.addresses.clone(),
             peer_id: member.peer_id.clone(),
+            version: None,
         };
         Self {
             epoch: view.epoch,
             members: view.members.iter().map(member).collect(),
             apart: members_apart(view),
         }
+    }
+
+    /// Adds the version of the node that was asked, and those that its peers have named.
+    fn with_versions(mut self, own: &str, peers: &[PeerView]) -> Self {
+        for member in &mut self.members {
+            let peer = peers.iter().find(|peer| Some(&peer.peer_id) == member.peer_id.as_ref());
+            let agent = if member.state == State::ThisNode {
+                Some(own)
+            } else {
+                peer.and_then(|peer| peer.agent.as_deref())
+            };
+            member.version = agent.map(|agent| agent.strip_prefix("synod/").unwrap_or(agent).to_owned());
+        }
+        self
     }
 }
 
@@ -119,7 +138,8 @@ impl fmt::Display for Shown {
                 None => "has not reported its connections (a new member, or an older release)".to_owned(),
             };
             let name = shown(&member.name);
-            write!(formatter, "\n  {:<3} {name:<10} {state:<9}  {others}", member.index)?;
+            let version = shown(member.version.as_deref().unwrap_or("-"));
+            write!(formatter, "\n  {:<3} {name:<10} {state:<9}  {version:<13}  {others}", member.index)?;
         }
         for sentence in &self.apart {
             write!(formatter, "\n✗ {sentence}")?;
@@ -334,6 +354,26 @@ mod tests {
         assert_eq!(members_apart(&view), Vec::<String>::new(), "nobody knows of oslo and rome");
         view.members[1].connected_to = Some(vec![0]);
         assert_eq!(members_apart(&view).len(), 1, "oslo is upgraded, and does not reach rome");
+    }
+
+    #[test]
+    fn each_member_is_shown_with_the_version_that_it_names() {
+        let mut oslo = member(1, "oslo", Some(&[0]));
+        oslo.peer_id = Some("of oslo".to_owned());
+        let peer = |peer_id: &str, agent: &str| PeerView {
+            peer_id: peer_id.to_owned(),
+            address: String::new(),
+            outbound: true,
+            height: None,
+            connected_ms: 0,
+            agent: Some(agent.to_owned()),
+        };
+        let peers = [peer("of a follower", "synod/9"), peer("of oslo", "synod/0.1.0")];
+        let view = committee(vec![member(0, "paris", Some(&[1])), oslo, member(2, "rome", None)]);
+        let shown = Shown::of(&view).with_versions("0.3.0+728a9f0", &peers);
+        let versions: Vec<_> = shown.members.iter().map(|member| member.version.as_deref()).collect();
+        assert_eq!(versions, [Some("0.3.0+728a9f0"), Some("0.1.0"), None]);
+        assert!(shown.to_string().contains("connected  0.1.0  "), "{shown}");
     }
 
     #[test]

@@ -96,7 +96,7 @@ impl fmt::Display for Shown {
         for concern in &status.concerns {
             writeln!(formatter, "  WARNING  {}", concern.sentence)?;
         }
-        write!(formatter, "  version  {}", status.version)
+        write!(formatter, "  version  {}", status.full_version())
     }
 }
 

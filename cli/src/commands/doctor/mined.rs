@@ -94,6 +94,7 @@ mod tests {
         };
         StatusView {
             version: "1".to_owned(),
+            commit: None,
             name: "n".to_owned(),
             chain_id: 1,
             genesis_hash: B256::ZERO,

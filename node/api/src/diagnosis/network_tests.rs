@@ -29,6 +29,7 @@ fn node(number: usize) -> StatusView {
     };
     StatusView {
         version: "1".to_owned(),
+        commit: None,
         name: format!("node{number}"),
         chain_id: 1,
         genesis_hash: B256::ZERO,

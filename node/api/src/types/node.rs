@@ -14,6 +14,9 @@ use super::text;
 pub struct StatusView {
     /// The software's version.
     pub version: String,
+    /// The commit that the software was built from, if it is known.
+    #[serde(default)]
+    pub commit: Option<String>,
     /// The name that the operator gave the node.
     pub name: String,
     /// The chain's id.
@@ -81,6 +84,13 @@ pub struct StatusView {
     /// The node's clock when it answered; 0 from older nodes.
     #[serde(default)]
     pub clock: UnixMillis,
+}
+
+impl StatusView {
+    /// The version with the commit, if that is known: `0.3.0+728a9f0`.
+    pub fn full_version(&self) -> String {
+        synod_types::version::with_commit(&self.version, self.commit.as_deref())
+    }
 }
 
 /// A problem of a node or its committee that an operator should know about.

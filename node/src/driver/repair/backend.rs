@@ -93,6 +93,7 @@ impl Backend for RepairBackend {
     fn status(&self) -> StatusView {
         StatusView {
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            commit: synod_types::version::commit().map(str::to_owned),
             name: self.name.clone(),
             chain_id: self.genesis.chain_id,
             genesis_hash: self.genesis.hash(),

@@ -48,7 +48,7 @@ pub(super) async fn peer_count<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn client_version<B: Backend>(call: Call<'_, B>) -> Answer {
-    Ok(json(&format!("synod/{}", call.context()?.backend.status().version)))
+    Ok(json(&format!("synod/{}", call.context()?.backend.status().full_version())))
 }
 
 pub(super) async fn keccak<B: Backend>(mut call: Call<'_, B>) -> Answer {

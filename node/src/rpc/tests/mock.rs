@@ -148,6 +148,7 @@ impl Backend for Mock {
         let pool = self.pool.lock().unwrap();
         StatusView {
             version: "0".to_owned(),
+            commit: None,
             name: "mock".to_owned(),
             chain_id: CHAIN.id,
             genesis_hash: GENESIS,
