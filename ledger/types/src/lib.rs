@@ -19,6 +19,7 @@ pub mod amount;
 pub mod block;
 pub mod codec;
 pub mod committee;
+mod deprecated;
 pub mod ethereum;
 pub mod genesis;
 pub mod hash;

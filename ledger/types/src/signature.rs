@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::batch::KnownKeys;
 use crate::codec::fixed;
+#[allow(deprecated)]
+pub use crate::deprecated::verify_batch;
 use crate::keys::PublicKey;
 
 /// An ed25519 signature, 64 bytes.

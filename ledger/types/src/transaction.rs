@@ -18,6 +18,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::address::{address_of, addresses_of};
 use crate::codec::{self, DecodeError, TRANSACTION_LIMIT, fixed};
+#[allow(deprecated)]
+pub use crate::deprecated::UnverifiedTransaction;
 use crate::ethereum::{EthereumError, EthereumTransaction};
 use crate::genesis::Genesis;
 use crate::hash::{sha256, sha256_each};
@@ -334,7 +336,7 @@ impl Transaction {
     }
 
     /// Makes all checks except the signature.
-    fn check_fields(&self, chain: &Chain) -> Result<(), TransactionError> {
+    pub(crate) fn check_fields(&self, chain: &Chain) -> Result<(), TransactionError> {
         let signed_for = match self {
             Self::Native(signed) => signed.transaction.chain_id,
             Self::Ethereum(_) if !chain.takes_ethereum => return Err(TransactionError::NativeOnly),

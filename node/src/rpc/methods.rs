@@ -15,6 +15,11 @@ use super::context::{Answer, Call, Context};
 use super::limits::RpcLimits;
 use super::{chain, committee, contracts, discover, ethereum, mining, subscriptions};
 
+/// The most headers that one call gives.
+pub const HEADERS_LIMIT: u32 = 2_000;
+/// The most history items that one call gives.
+pub const HISTORY_LIMIT: u32 = 1_000;
+
 /// A method, as the manual shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Method {
@@ -153,13 +158,13 @@ const CALL: Parameter = Parameter::new(
     "call",
     "an object of from, to, data, value, gas_limit, max_fee, max_tip and nonce, all of them optional",
 );
-const COUNT: Parameter = Parameter::count("count", 2_000, None);
+const COUNT: Parameter = Parameter::count("count", HEADERS_LIMIT, None);
 const CURSOR: Parameter = Parameter::new("cursor", "a former page's next_cursor");
 const EXTRA_NONCE: Parameter = Parameter::new("extra_nonce", "a number, or a decimal string");
 const FROM_HEIGHT: Parameter = Parameter::new("from_height", "a height");
 const FULL: Parameter = Parameter::new("full", "true or false");
 const ID: Parameter = Parameter::new("id", "a transaction's id: 0x and 64 hex digits");
-const LIMIT: Parameter = Parameter::count("limit", 1_000, Some(50));
+const LIMIT: Parameter = Parameter::count("limit", HISTORY_LIMIT, Some(50));
 const LOGS: Parameter = Parameter::new(
     "logs",
     "an object of filter (addresses, topics), from_height, to_height, cursor and limit",

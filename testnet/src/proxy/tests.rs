@@ -183,3 +183,12 @@ fn the_faults_of_a_node_add_up_and_one_that_ended_by_itself_is_forgotten() {
     table.heal(&["clock".to_owned(), "disk".to_owned()]);
     assert!(table.nodes().is_empty() && table.answer(now, None).faults.is_empty());
 }
+
+#[test]
+#[allow(deprecated)]
+fn the_first_releases_partition_cuts_the_links_between_groups() {
+    let [Order::Heal { .. }, Order::Begin(fault)] = &partition(&[vec![0, 1], vec![2]], Rule::Cut)[..] else {
+        panic!("it heals, and then begins one fault");
+    };
+    assert_eq!((fault.effect, &fault.links[..]), (Effect::Cut, &[(0, 2), (1, 2), (2, 0), (2, 1)][..]));
+}

@@ -33,6 +33,8 @@ pub(crate) mod rules;
 pub(crate) mod stage;
 pub mod succession;
 
+#[allow(deprecated)]
+pub use crate::deprecated::committee::{attestation, evidence, signatures};
 pub use certificate::{Attestation, Attested, Certificate, CertificateError, Signatures};
 pub use common::Common;
 pub use config::{Config, Limits};

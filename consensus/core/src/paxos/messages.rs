@@ -6,9 +6,13 @@ use synod_types::Slot;
 use synod_types::codec::{BLOCK_LIMIT, fixed};
 
 pub use crate::ballots::Ballot;
+pub use crate::ballots::ROUND_LIMIT;
 use crate::ballots::promises::{self, Accepted};
+pub use crate::ballots::promises::{PART_LIMIT, PARTS_LIMIT, SPAN};
 pub use crate::committee::Standing;
 use crate::committee::{Attestation, Certificate, Payload, committee_message};
+#[allow(deprecated)]
+pub use crate::deprecated::protocol::Fault;
 
 /// The largest encoding of a message: a proposal with its body.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;

@@ -6,7 +6,6 @@ use synod_types::{Slot, codec, mutant};
 use super::messages::{Choice, Decision, Message, NEW_VIEW_TAG, NewView, Phase, Prepared, ViewChange, Vote};
 use crate::committee::fault::{check_digest, check_speaker};
 use crate::committee::{Committee, Config, Fault, MemberIndex, Payload};
-use crate::views::messages::{Carried as _, Phase as _};
 use crate::views::plan::plan;
 
 /// Whether the message may be useful to the machine. Votes and decisions must be for a slot that it keeps

@@ -8,6 +8,8 @@ use synod_types::Slot;
 use synod_types::codec::{BLOCK_LIMIT, fixed};
 
 use crate::committee::{Attestation, Certificate, Payload, Signatures, committee_message};
+#[allow(deprecated)]
+pub use crate::deprecated::protocol::Fault;
 use crate::views::messages::{self, Carried};
 pub use crate::views::messages::{Choice, Decision, Standing, View};
 

@@ -37,7 +37,6 @@ mod agree;
 mod catch_up;
 mod check;
 mod checkpoint;
-mod config;
 pub mod evidence;
 mod memory;
 pub mod messages;
@@ -48,12 +47,16 @@ mod slots;
 pub(crate) mod stage;
 mod status;
 mod view_change;
+mod window;
 
 use std::collections::BTreeMap;
 
 use synod_types::Slot;
 
 pub use crate::committee::{Config, Limits};
+#[allow(deprecated)]
+pub use crate::deprecated::protocol::{Fault, config};
+pub use crate::views::horizon::Horizon;
 pub use messages::{MESSAGE_LIMIT, Message, Record, View};
 pub use status::Promises;
 

@@ -6,7 +6,7 @@ use alloy_primitives::B256;
 use synod_types::{Slot, mutant};
 
 use super::messages::{Choice, Message, Phase, Record, View, Vote};
-use super::{Common, Config, Cx, Pbft, check, config};
+use super::{Common, Config, Cx, Pbft, check, window};
 use crate::committee::rules::Rules;
 use crate::committee::{Fault, FaultModel, History, MemberIndex, Payload};
 use crate::protocol::{Peer, Status};
@@ -20,7 +20,7 @@ impl Rules for Pbft {
     type Record = Record;
 
     fn configure(config: Config) -> Config {
-        let fits = config::window(config.committee.quorum());
+        let fits = window::window(config.committee.quorum());
         config.with_window_up_to(fits)
     }
 

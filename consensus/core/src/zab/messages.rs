@@ -8,6 +8,8 @@ use synod_types::codec::{BLOCK_LIMIT, fixed};
 use super::zxid::{Point, ZabEpoch, Zxid};
 pub use crate::committee::Standing;
 use crate::committee::{Attestation, Certificate, MemberIndex, Payload, committee_message};
+#[allow(deprecated)]
+pub use crate::deprecated::protocol::Fault;
 
 /// The largest encoding of a message: a proposal with its body.
 pub const MESSAGE_LIMIT: usize = BLOCK_LIMIT + 64 * 1024;

@@ -233,6 +233,10 @@ fn known_keys(members: usize) -> Vec<SecretKey> {
     (0..members).map(|index| SecretKey::from_seed(&[index as u8 + 1; 32])).collect()
 }
 
+/// The limits of a run.
+#[deprecated(since = "0.3.0", note = "use `committee::Limits`")]
+pub type Bounds = synod_consensus_core::committee::Limits;
+
 /// A committee of `members` members with these keys on the chain `genesis`, and its signers.
 pub(super) fn known_committee<P: Simulated>(
     genesis: B256,

@@ -12,6 +12,8 @@ use self::lanes::LANES;
 pub use self::lanes::compress_each;
 use self::words::INITIAL_STATE;
 use crate::codec;
+#[allow(deprecated)]
+pub use crate::deprecated::{list_leaf, root_of_leaves};
 
 /// SHA-256 of the concatenated parts.
 pub fn sha256(parts: &[&[u8]]) -> B256 {
@@ -110,10 +112,16 @@ pub fn encoded_root<T: Serialize>(values: &[T]) -> B256 {
 }
 
 fn root_of<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> B256 {
-    let mut level = sha256_each(items, |item, bytes| {
-        bytes.extend_from_slice(b"synod/list/leaf/v1");
+    root_above(sha256_each(items, |item, bytes| {
+        bytes.extend_from_slice(LEAF_TAG);
         write(item, bytes);
-    });
+    }))
+}
+
+pub(crate) const LEAF_TAG: &[u8] = b"synod/list/leaf/v1";
+
+/// The root above a list's leaves.
+pub(crate) fn root_above(mut level: Vec<B256>) -> B256 {
     let length = level.len() as u64;
     while level.len() > 1 {
         let (pairs, odd) = level.as_chunks();
