@@ -1,11 +1,12 @@
 //! The node's log: standard error, or a file. A file is rotated at 10 MiB, and five are kept.
 //!
 //! Logging never stops the node: [`lines`] queues the lines for a thread that writes them. [`level`] reads
-//! the log level.
+//! the log level, and [`moved`] knows the earlier names of modules.
 
 mod file;
 mod level;
 mod lines;
+mod moved;
 
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};

@@ -5,7 +5,7 @@
 
 use tracing_subscriber::EnvFilter;
 
-use super::LoggingError;
+use super::{LoggingError, moved};
 
 /// The default level.
 const USUAL: &str = "info";
@@ -24,8 +24,9 @@ pub fn filter(level: &str) -> Result<EnvFilter, LoggingError> {
     let refuse = |problem| LoggingError::Level { level: level.to_owned(), problem };
     let directives = directives(level).map_err(refuse)?;
     // Gossip logs a warning for every message that it has sent before, although this is normal.
-    EnvFilter::try_new(format!("libp2p_gossipsub=error,{directives}"))
-        .map_err(|error| refuse(error.to_string()))
+    let ours = [vec!["libp2p_gossipsub=error".to_owned()], moved::directives(&directives)].concat();
+    // Of two directives with one target, the later one holds.
+    EnvFilter::try_new(format!("{},{directives}", ours.join(","))).map_err(|error| refuse(error.to_string()))
 }
 
 /// The filter in tracing's own syntax.
