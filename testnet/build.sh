@@ -4,7 +4,7 @@ case "$target" in /*) ;; *) target="$root/$target" ;; esac
 synod="$target/release/synod"
 if [ -x "$synod" ]; then quiet=--quiet; else
   quiet=
-  echo "building synod; this takes 5 to 20 minutes the first time" >&2
+  echo "building synod; this takes some minutes the first time" >&2
 fi
 # There, where cargo finds the repository's own settings.
 (cd "$root" && cargo build $quiet --release --bin synod)

@@ -5,7 +5,7 @@
 //! line each minute, and at its end programs a second and opcode coverage:
 //!
 //! ```text
-//! SYNOD_FUZZ_SECONDS=3600 cargo test --release -p synod-vm --test differential evm_17 -- --nocapture
+//! SYNOD_FUZZ_SECONDS=3600 cargo test --release -p synod-vm --test it differential::evm_17 -- --nocapture
 //! ```
 //!
 //! A difference is shrunk and printed with its seed. Each scene also checks that money is conserved and that the diff

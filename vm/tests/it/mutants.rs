@@ -2,10 +2,10 @@
 //! deliberate bugs. The table, with its times:
 //!
 //! ```text
-//! cargo test -p synod-vm --test mutants -- --nocapture
+//! cargo test -p synod-vm --test it mutants -- --nocapture
 //! ```
 //!
-//! The ledger finds the list's mutants once more, over random chains (`ledger/tests/ledger_random_chains.rs`).
+//! The ledger finds the list's mutants once more, over random chains (`ledger/tests/it/random_chains.rs`).
 
 #![allow(clippy::print_stdout)]
 
