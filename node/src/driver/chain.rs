@@ -12,7 +12,7 @@ use synod_ledger::history::HistoryError;
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::sync::watch;
 
-use super::history::SharedBlocks;
+use super::storage::history::SharedBlocks;
 use crate::rpc::backend::Tips;
 use crate::rpc::changes::BlockTree;
 use crate::rpc::types::Cursor;

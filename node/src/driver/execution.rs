@@ -18,9 +18,9 @@ use synod_types::{Address, BlockHash, Height, Position, Transaction, Transaction
 
 use super::chain::Chain;
 use super::clock::Clock;
-use super::door::Door;
-use super::history::SharedBlocks;
+use super::intake::door::Door;
 use super::stop::Stop;
+use super::storage::history::SharedBlocks;
 use crate::mempool::Changed;
 
 /// How many commands may wait. Ordering has few appends in flight; the rest is for questions.

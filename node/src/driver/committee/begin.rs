@@ -17,14 +17,14 @@ use synod_types::{B256, BlockHash, Genesis, Height, SecretKey, Slot};
 use super::certificates::Certificates;
 use super::checked::CheckedPayloads;
 use super::epoch::{Current, Epochs, Now};
-use super::memory::{Memory, Opened};
+use super::vote_journal::{Memory, Opened};
 use super::wire::{Payloads, Writer};
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
-use crate::driver::door::Door;
-use crate::driver::history::NodeDisk;
+use crate::driver::intake::door::Door;
 use crate::driver::ordering::{NETWORK_QUEUE, Next, Successor};
 use crate::driver::start::{NodeError, random};
+use crate::driver::storage::disk::NodeDisk;
 
 /// Everything that an epoch begins with.
 pub(super) struct Begun {

@@ -24,12 +24,12 @@ const PACE: Duration = Duration::from_millis(100);
 /// How many of the newest ones stay in memory.
 const RECENT: usize = 1_024;
 /// The largest frame.
-pub(super) const FRAME_LIMIT: usize = 8 * 1024 * 1024;
+pub(in crate::driver) const FRAME_LIMIT: usize = 8 * 1024 * 1024;
 /// How many certificates one frame holds. Even the largest ones, with 64 signatures, then fit into a segment.
 const GROUP: usize = 128;
 
 /// The certificates' store. Clones share it.
-pub(super) struct Certificates<D: Disk> {
+pub(in crate::driver) struct Certificates<D: Disk> {
     shared: Arc<Mutex<Store<D>>>,
     /// Locked from a frame's append until its sync. The log takes one frame at a time, and readers do not
     /// wait for it.
@@ -67,7 +67,10 @@ where
     ///
     /// # Errors
     /// The disk failed.
-    pub(super) fn open(disk: D, options: LogOptions) -> Result<(Self, Receiver<Certificate>), LogError>
+    pub(in crate::driver) fn open(
+        disk: D,
+        options: LogOptions,
+    ) -> Result<(Self, Receiver<Certificate>), LogError>
     where
         D: Clone,
     {
@@ -99,7 +102,7 @@ where
     ///
     /// # Errors
     /// The system has no thread left.
-    pub(super) fn spawn(
+    pub(in crate::driver) fn spawn(
         &self,
         waiting: Receiver<Certificate>,
         stop: Stop,
@@ -111,7 +114,7 @@ where
     }
 
     /// Stores a certificate. Readers see it at once; the disk gets it soon.
-    pub(super) fn keep(&self, certificate: &Certificate) {
+    pub(in crate::driver) fn keep(&self, certificate: &Certificate) {
         self.store().note(certificate.clone());
         self.news.notify_all();
         if self.queue.try_send(certificate.clone()).is_err() {
@@ -132,7 +135,7 @@ where
     }
 
     /// The newest certificate.
-    pub(super) fn newest(&self) -> Option<Certificate> {
+    pub(in crate::driver) fn newest(&self) -> Option<Certificate> {
         self.store().newest.clone()
     }
 

@@ -22,22 +22,22 @@ use crate::rpc::types::WeakestView;
 
 /// The data of one epoch.
 #[derive(Debug)]
-pub(super) struct Current {
+pub(in crate::driver) struct Current {
     /// The committee, and this node's signer if it is a member.
-    pub(super) config: Config,
+    pub(in crate::driver) config: Config,
     /// Which peer is which member.
-    pub(super) members: Members,
+    pub(in crate::driver) members: Members,
     /// The queue into the epoch's ordering.
     pub(super) ordering: Sender<Input<Agreement>>,
 }
 
 impl Current {
-    pub(super) fn new(config: Config, ordering: Sender<Input<Agreement>>) -> Self {
+    pub(in crate::driver) fn new(config: Config, ordering: Sender<Input<Agreement>>) -> Self {
         let members = Members::new(config.committee().clone());
         Self { config, members, ordering }
     }
 
-    pub(super) fn committee(&self) -> &Committee {
+    pub(in crate::driver) fn committee(&self) -> &Committee {
         self.config.committee()
     }
 
@@ -53,15 +53,15 @@ impl Current {
 
 /// The current epoch. When the next one begins, all clones switch to it.
 #[derive(Debug, Clone)]
-pub(super) struct Now(Arc<RwLock<Arc<Current>>>);
+pub(in crate::driver) struct Now(Arc<RwLock<Arc<Current>>>);
 
 impl Now {
-    pub(super) fn new(current: Current) -> Self {
+    pub(in crate::driver) fn new(current: Current) -> Self {
         Self(Arc::new(RwLock::new(Arc::new(current))))
     }
 
     /// The epoch at this moment. It may end at any time.
-    pub(super) fn current(&self) -> Arc<Current> {
+    pub(in crate::driver) fn current(&self) -> Arc<Current> {
         Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -72,7 +72,7 @@ impl Now {
 }
 
 /// The data that can be sent to lagging peers.
-pub(super) trait Known: Send + 'static {
+pub(in crate::driver) trait Known: Send + 'static {
     /// The newest certificate.
     fn newest(&self) -> Option<Certificate>;
     /// The tip's height.
@@ -84,7 +84,7 @@ pub(super) trait Known: Send + 'static {
 }
 
 /// The epochs, as far as this node's log and certificates go back.
-pub(super) struct Epochs<D: Disk> {
+pub(in crate::driver) struct Epochs<D: Disk> {
     chain: Arc<Chain<D>>,
     certificates: Certificates<D>,
     /// The ends of the epochs before the snapshot at which this node's log begins. Their blocks are not here.
@@ -106,7 +106,7 @@ where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    pub(super) fn new(
+    pub(in crate::driver) fn new(
         chain: Arc<Chain<D>>,
         certificates: Certificates<D>,
         inherited: Vec<Succession>,
@@ -175,7 +175,7 @@ where
 
     /// How the committees followed each other up to `epoch`, oldest first. `None` while a certificate is
     /// missing.
-    pub(super) fn successions(&self, epoch: Epoch) -> Option<Vec<Succession>> {
+    pub(in crate::driver) fn successions(&self, epoch: Epoch) -> Option<Vec<Succession>> {
         let reader = self.chain.reader();
         let prove = |next: EpochRecord| {
             if let Some(end) = self.inherited.iter().find(|end| end.next.epoch == next.epoch) {

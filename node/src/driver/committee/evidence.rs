@@ -6,7 +6,7 @@
 //! contradict itself without end, so only the first few findings for each member and epoch are stored.
 //!
 //! One short proof for each liar also stays in memory, for nodes that ask ([`super::readiness`],
-//! [`super::spreading`]).
+//! [`super::evidence_sync`]).
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -42,7 +42,7 @@ pub(super) struct Caught {
 
 /// The folder. Clones share what is in memory.
 #[derive(Debug, Clone)]
-pub(super) struct EvidenceFolder {
+pub(in crate::driver) struct EvidenceFolder {
     path: PathBuf,
     /// The shortest proof for each liar's key.
     caught: Arc<Mutex<BTreeMap<PublicKey, Caught>>>,
@@ -50,7 +50,7 @@ pub(super) struct EvidenceFolder {
 
 impl EvidenceFolder {
     /// The evidence folder in a node's folder. It is made for the first finding.
-    pub(super) fn of(node: &Path) -> Self {
+    pub(in crate::driver) fn of(node: &Path) -> Self {
         let folder = Self { path: node.join("evidence"), caught: Arc::default() };
         let all = folder.all().unwrap_or_else(|error| {
             tracing::warn!(%error, "evidence/ cannot be read");

@@ -16,9 +16,9 @@ use synod_types::{
 };
 
 use super::checked::CheckedPayloads;
-use super::liar::Censor;
 use super::payload::{after, payload_of, payload_room, proposal_of};
 use crate::driver::execution::{Desk, Worker};
+use crate::driver::liar::Censor;
 use crate::mempool::BlockRoom;
 
 /// A task that a committee's ordering gives to the ledger.

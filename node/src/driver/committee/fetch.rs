@@ -7,7 +7,7 @@
 //! fetch, and its score falls.
 //!
 //! A node that is far behind, or whose peers no longer have the blocks that it lacks, first takes a snapshot
-//! ([`super::take`]) and restarts from it.
+//! ([`super::snapshot_sync`]) and restarts from it.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -25,7 +25,7 @@ use synod_types::{Block, BlockHash, Header, Height};
 use tokio::runtime::Handle;
 
 use super::execution::Task;
-use super::take::{Offer, Servers, take};
+use super::snapshot_sync::{Offer, Servers, take};
 use crate::config::SyncConfig;
 use crate::driver::chain::Chain;
 use crate::driver::execution::Command;
@@ -44,11 +44,11 @@ pub(super) const ANSWER_LIMIT: usize = 8 * 1024 * 1024;
 /// The pause before all peers are asked again.
 const PAUSE: Duration = Duration::from_millis(300);
 /// How many questions may wait. The network limits how many of them come from one peer.
-pub(super) const QUESTIONS: usize = 64;
+pub(in crate::driver) const QUESTIONS: usize = 64;
 
 /// A question to a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Question {
+pub(in crate::driver) enum Question {
     /// Headers of the chain, in order, up to `end`.
     Headers {
         /// The last one's height.
@@ -76,7 +76,7 @@ pub(super) enum Question {
 
 /// An answer to a question.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Answer {
+pub(in crate::driver) enum Answer {
     /// The requested data.
     Here(Bytes),
     /// These blocks are pruned. The peer has those from this height on (GEN-13).

@@ -7,13 +7,13 @@ use synod_consensus::committee::{
 };
 use synod_types::{B256, BlockHash, Epoch, Genesis, Height, Position, SecretKey, Slot, UnixMillis};
 
-pub(super) struct Four {
-    pub(super) committee: Committee,
-    pub(super) signers: Vec<Signer>,
+pub(in crate::driver) struct Four {
+    pub(in crate::driver) committee: Committee,
+    pub(in crate::driver) signers: Vec<Signer>,
 }
 
 impl Four {
-    pub(super) fn new(network: u8) -> Self {
+    pub(in crate::driver) fn new(network: u8) -> Self {
         let keys: Vec<SecretKey> = (1..=4).map(|seed| SecretKey::from_seed(&[seed; 32])).collect();
         let record = EpochRecord {
             epoch: Epoch(0),
@@ -33,7 +33,7 @@ impl Four {
     }
 
     /// A certificate of the block `hash` at `height`.
-    pub(super) fn certificate(&self, height: u64, hash: BlockHash) -> Certificate {
+    pub(in crate::driver) fn certificate(&self, height: u64, hash: BlockHash) -> Certificate {
         let position = Position { epoch: Epoch(0), slot: Slot(height) };
         let statement = Attested { position, height: Height(height), block_hash: hash };
         let attest = |signer: &Signer| {
@@ -45,7 +45,7 @@ impl Four {
 }
 
 /// A genesis with default values.
-pub(super) fn genesis() -> Genesis {
+pub(in crate::driver) fn genesis() -> Genesis {
     Genesis {
         chain_id: 1,
         salt: B256::ZERO,

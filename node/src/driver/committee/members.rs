@@ -43,7 +43,7 @@ impl Introduction {
 
 /// The table. Clones share it.
 #[derive(Debug, Clone)]
-pub(super) struct Members {
+pub(in crate::driver) struct Members {
     committee: Committee,
     table: Arc<Mutex<Table>>,
 }
@@ -113,7 +113,7 @@ impl Members {
     }
 
     /// The peers of all connected members.
-    pub(super) fn peers(&self) -> Vec<PeerName> {
+    pub(in crate::driver) fn peers(&self) -> Vec<PeerName> {
         self.table().members.keys().copied().collect()
     }
 }

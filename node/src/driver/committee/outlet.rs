@@ -14,14 +14,14 @@ use super::evidence::EvidenceFolder;
 use super::execution::Task;
 use super::wire::Writer;
 use crate::driver::chain::Chain;
-use crate::driver::door::Door;
 use crate::driver::execution::Command;
+use crate::driver::intake::door::Door;
 use crate::driver::ordering::Outlet;
 use crate::driver::stop::Stop;
 
-pub(super) struct CommitteeOutlet<D: Disk> {
+pub(in crate::driver) struct CommitteeOutlet<D: Disk> {
     /// Sends to members.
-    pub(super) writer: Writer,
+    pub(in crate::driver) writer: Writer,
     /// Commands for the ledger's thread.
     pub(super) commands: Sender<Command<Task>>,
     /// The certificates to fetch blocks up to.

@@ -12,13 +12,13 @@ const PROOF_LIMIT: usize = 4 * 1024 * 1024;
 pub(super) const LINKS: u64 = 1_024;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Proof {
+pub(in crate::driver) struct Proof {
     /// The ends of all epochs before the certificate's, oldest first.
-    pub(super) ends: Vec<Succession>,
+    pub(in crate::driver) ends: Vec<Succession>,
     /// The certificate of the block itself, or of one above it.
-    pub(super) certificate: Certificate,
+    pub(in crate::driver) certificate: Certificate,
     /// The headers above the block, up to the certified one, lowest first.
-    pub(super) headers: Vec<Header>,
+    pub(in crate::driver) headers: Vec<Header>,
 }
 
 impl Proof {
@@ -33,7 +33,7 @@ impl Proof {
     }
 
     /// Whether this network's committees made this block final.
-    pub(super) fn proves(&self, genesis: &Genesis, height: Height, hash: BlockHash) -> bool {
+    pub(in crate::driver) fn proves(&self, genesis: &Genesis, height: Height, hash: BlockHash) -> bool {
         let Some(first) = EpochRecord::first(genesis) else { return false };
         let certified = self.certificate.statement;
         let is_linked = certified.height.0.checked_sub(height.0) == Some(self.headers.len() as u64);

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
+use std::path::Path;
 use std::sync::Arc;
 
-use crossbeam_channel::bounded;
+use crossbeam_channel::{Receiver, bounded};
 use synod_consensus::agreement::Agreement;
 use synod_consensus::committee::{Certificate, Committee, EpochRecord, RecordError, Succession};
 use synod_ledger::log::{LogOptions, Salt};
@@ -18,32 +19,32 @@ use super::checked::CheckedPayloads;
 use super::contacts::{Acquainting, Contacts, Own};
 use super::epoch::{Current, Epochs, Now};
 use super::evidence::EvidenceFolder;
+use super::evidence_sync::Spreading;
 use super::execution::Executor;
 use super::fetch::{Fetching, QUESTIONS, Serving};
-use super::liar::{self, Censor};
 use super::outlet::CommitteeOutlet;
 use super::proof::Proof;
 use super::readiness::Readiness;
 use super::reads::Reads;
 use super::side::CommitteeSide;
 use super::snapshots::Making;
-use super::spreading::Spreading;
 use super::wire::{Reader, Writer};
 use crate::attack::Attack;
 use crate::driver::chain::Chain;
 use crate::driver::execution::{COMMAND_QUEUE, Desk, Execution, Group};
-use crate::driver::history::NodeDisk;
+use crate::driver::liar::{self, Censor};
 use crate::driver::ordering::{Inbox, Inputs, Ordering};
-use crate::driver::start::{NodeError, Parts, Running, open_disk, prove_through, random};
+use crate::driver::start::{NodeError, Parts, Running, prove_through, random};
+use crate::driver::storage::disk::{NodeDisk, open_disk};
 
 /// Certificates are small, and only a few a second are written.
-pub(super) const CERTIFICATES_SEGMENT: u32 = 1 << 20;
+const CERTIFICATES_SEGMENT: u32 = 1 << 20;
 
 /// The first committee of a network.
 ///
 /// # Errors
 /// [`RecordError`], with the numbers.
-pub(in crate::driver) fn of(genesis: &Genesis) -> Result<Option<Committee>, RecordError> {
+pub(in crate::driver) fn first_committee(genesis: &Genesis) -> Result<Option<Committee>, RecordError> {
     EpochRecord::first(genesis).map(|record| Committee::new(genesis.hash(), record)).transpose()
 }
 
@@ -58,13 +59,7 @@ pub(in crate::driver) fn start(
     inbox: Inbox<Agreement>,
 ) -> Result<Running, NodeError> {
     let Parts { config: node, genesis, stores, clock, network, chain, door, .. } = parts;
-    let disk = open_disk(&node.folder.join("certificates"), node.storage.sync)?;
-    let options = LogOptions {
-        segment_bytes: CERTIFICATES_SEGMENT,
-        step_bytes: CERTIFICATES_SEGMENT,
-        ..LogOptions::votes(Salt(random()?))
-    };
-    let (certificates, waiting) = Certificates::open(disk, options).map_err(NodeError::Certificates)?;
+    let (certificates, waiting) = open_certificates(&node.folder, node.storage.sync)?;
     let snapshots = stores.snapshots.ok_or(NodeError::Ordering(genesis.ordering))?;
     let inherited = inherited(chain, &snapshots, &certificates)?;
     let epochs = Epochs::new(Arc::clone(chain), certificates.clone(), inherited);
@@ -238,9 +233,26 @@ pub(in crate::driver) fn start(
     })
 }
 
+/// Opens the certificates in a node's folder. The receiver is for the thread that writes them.
+///
+/// # Errors
+/// [`NodeError`].
+pub(in crate::driver) fn open_certificates(
+    folder: &Path,
+    sync: bool,
+) -> Result<(Certificates<NodeDisk>, Receiver<Certificate>), NodeError> {
+    let disk = open_disk(&folder.join("certificates"), sync)?;
+    let options = LogOptions {
+        segment_bytes: CERTIFICATES_SEGMENT,
+        step_bytes: CERTIFICATES_SEGMENT,
+        ..LogOptions::votes(Salt(random()?))
+    };
+    Certificates::open(disk, options).map_err(NodeError::Certificates)
+}
+
 /// The earlier epochs, for a node whose log begins at a snapshot. The certificate that proves the snapshot
 /// joins this node's own certificates.
-pub(super) fn inherited(
+pub(in crate::driver) fn inherited(
     chain: &Chain<NodeDisk>,
     snapshots: &Snapshots<NodeDisk>,
     certificates: &Certificates<NodeDisk>,

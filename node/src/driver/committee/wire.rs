@@ -32,10 +32,10 @@ use super::payload::check_payload;
 use super::readiness;
 use super::reads::stand;
 use crate::driver::chain::Chain;
-use crate::driver::door::{Door, TransactionDoor};
-use crate::driver::history::NodeDisk;
+use crate::driver::intake::door::{Door, TransactionDoor};
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
+use crate::driver::storage::disk::NodeDisk;
 use crate::network::{
     Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Reply, Subject, Topic, Verdict,
 };
@@ -74,7 +74,7 @@ enum Wire {
         height: Height,
     },
     /// Transactions that were submitted at the sender and wait there. Only members of the first release send
-    /// this and need it. Others ask for them ([`crate::driver::passing`]).
+    /// this and need it. Others ask for them ([`crate::driver::intake::pool_sync`]).
     Waiting(Vec<Bytes>),
 }
 
@@ -109,26 +109,26 @@ impl Validity for Payloads {
 }
 
 /// The reading side.
-pub(super) struct Reader<T, K> {
-    pub(super) events: NetworkEvents,
+pub(in crate::driver) struct Reader<T, K> {
+    pub(in crate::driver) events: NetworkEvents,
     /// For verdicts and demerits.
-    pub(super) network: Network,
+    pub(in crate::driver) network: Network,
     /// The committee, its peers, and the queue into ordering.
-    pub(super) now: Now,
+    pub(in crate::driver) now: Now,
     /// The earlier committees and the certificates.
-    pub(super) epochs: K,
+    pub(in crate::driver) epochs: K,
     /// When each peer was last sent something that it lacks, and its epoch then.
-    pub(super) shown: BTreeMap<PeerName, (Epoch, Instant)>,
+    pub(in crate::driver) shown: BTreeMap<PeerName, (Epoch, Instant)>,
     /// The members' addresses.
-    pub(super) contacts: Contacts,
+    pub(in crate::driver) contacts: Contacts,
     /// The members that were caught in a lie.
-    pub(super) kept: EvidenceFolder,
+    pub(in crate::driver) kept: EvidenceFolder,
     /// The heights that peers reported.
-    pub(super) heights: PeerTable,
+    pub(in crate::driver) heights: PeerTable,
     /// Where messages about transactions go.
-    pub(super) transactions: T,
+    pub(in crate::driver) transactions: T,
     /// Questions about blocks.
-    pub(super) questions: Sender<(PeerName, Question, Reply)>,
+    pub(in crate::driver) questions: Sender<(PeerName, Question, Reply)>,
 }
 
 impl<T: TransactionDoor, K: Known> Reader<T, K> {
@@ -136,7 +136,7 @@ impl<T: TransactionDoor, K: Known> Reader<T, K> {
     ///
     /// # Errors
     /// The system has no thread left.
-    pub(super) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
+    pub(in crate::driver) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
         let (now, heights) = (self.now.clone(), self.heights.clone());
         self.events.take_directly(move |from, data| take_vote(&now, &heights, from, data).is_some());
         std::thread::Builder::new().name("wire".to_owned()).spawn(move || {
@@ -395,15 +395,15 @@ fn check_and_hand_on(current: &Current, from: Peer, message: Message) -> Result<
 
 /// The writing side: sends what ordering asks for.
 #[derive(Clone)]
-pub(super) struct Writer {
-    pub(super) network: Network,
+pub(in crate::driver) struct Writer {
+    pub(in crate::driver) network: Network,
     /// The epoch, and the peers of its members.
-    pub(super) now: Now,
+    pub(in crate::driver) now: Now,
 }
 
 impl Writer {
     /// Sends to one member. The message is lost if the member is not connected or its queue is full.
-    pub(super) fn send(&self, to: Peer, message: Message) {
+    pub(in crate::driver) fn send(&self, to: Peer, message: Message) {
         let current = self.now.current();
         let member = u8::try_from(to.0).ok().map(MemberIndex);
         if let Some(peer) = member.and_then(|member| current.members.peer(member)) {
@@ -413,7 +413,7 @@ impl Writer {
     }
 
     /// Sends to every other member.
-    pub(super) fn broadcast(&self, message: Message) {
+    pub(in crate::driver) fn broadcast(&self, message: Message) {
         let (current, class) = (self.now.current(), class(&message));
         let epoch = current.epoch();
         let bytes = Bytes::from(codec::encode(&Wire::Ordering { epoch, message }));
@@ -461,7 +461,7 @@ impl Writer {
     }
 
     /// Lowers the score of a member's peer.
-    pub(super) fn accuse(&self, member: Peer, fault: &Fault) {
+    pub(in crate::driver) fn accuse(&self, member: Peer, fault: &Fault) {
         let member = u8::try_from(member.0).ok().map(MemberIndex);
         if let Some(peer) = member.and_then(|member| self.now.current().members.peer(member)) {
             blame(&self.network, peer, fault);

@@ -13,7 +13,7 @@ use tokio::sync::{oneshot, watch};
 
 use super::templates::{Templates, pays};
 use crate::driver::execution::{Desk, Worker};
-use crate::driver::history::SharedBlocks;
+use crate::driver::storage::history::SharedBlocks;
 use crate::mempool::BlockRoom;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::TemplateView;

@@ -16,8 +16,9 @@ use super::wire::{Reader, TipBits, Writer};
 use crate::config::Config;
 use crate::driver::execution::{COMMAND_QUEUE, Desk, Execution, Group};
 use crate::driver::ordering::{Inbox, Inputs, Ordering};
-use crate::driver::records::DiskRecords;
-use crate::driver::start::{NodeError, Parts, Running, open_disk, prove_through, random};
+use crate::driver::start::{NodeError, Parts, Running, prove_through, random};
+use crate::driver::storage::disk::open_disk;
+use crate::driver::storage::records::DiskRecords;
 
 /// Starts ordering, the ledger's thread and the miner.
 ///

@@ -53,7 +53,7 @@ pub(in crate::driver::committee) struct Malformed;
 
 /// The stored contacts. Clones share them.
 #[derive(Clone)]
-pub(in crate::driver::committee) struct Contacts(Arc<Inner>);
+pub(in crate::driver) struct Contacts(Arc<Inner>);
 
 struct Inner {
     genesis: B256,
@@ -74,7 +74,7 @@ struct State {
 
 impl Contacts {
     /// Reads a node's stored contacts.
-    pub(in crate::driver::committee) fn open(
+    pub(in crate::driver) fn open(
         folder: &Path,
         genesis: B256,
         own: Option<Own>,

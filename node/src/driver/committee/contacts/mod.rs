@@ -25,7 +25,7 @@ use synod_consensus::committee::MemberIndex;
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, SecretKey};
 
-pub(super) use book::Contacts;
+pub(in crate::driver) use book::Contacts;
 pub(super) use task::Acquainting;
 
 use super::epoch::Current;
@@ -34,7 +34,7 @@ use crate::network::{Endpoint, Network, PeerName};
 use statement::{ADDRESSES, Links};
 
 /// The parts of this node's own contact.
-pub(super) struct Own {
+pub(in crate::driver) struct Own {
     key: SecretKey,
     peer: PeerName,
     addresses: Vec<String>,

@@ -1,0 +1,588 @@
+//! Answers the RPC from the ledger's reader, the pool, the network and ordering's status.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use alloy_primitives::U256;
+use crossbeam_channel::{Sender, bounded};
+use synod_consensus::Status;
+use synod_consensus::committee::Certificate;
+use synod_ledger::disk::Disk;
+use synod_ledger::snapshot::Snapshots;
+use synod_ledger::state::StateRead;
+use synod_ledger::{AccountProof, HistoryEntry};
+use synod_types::block::HEADER_LENGTH;
+use synod_types::{
+    Address, B256, Block, BlockHash, Height, Receipt, Transaction, TransactionId, UnixMillis, codec,
+    transaction,
+};
+use synod_vm::Execution;
+use synod_vm::tracer::Tracer;
+use tokio::sync::{broadcast, watch};
+
+use super::refusals;
+use super::views;
+use crate::config::Config;
+use crate::driver::chain::Chain;
+use crate::driver::clock::Clock;
+use crate::driver::committee::CommitteeSide;
+use crate::driver::intake::door::{Door, Refused};
+use crate::driver::peers::PeerTable;
+use crate::driver::pow::MiningSide;
+use crate::mempool::{Listed, Waiting};
+use crate::network::Network;
+use crate::rpc::backend::{Backend, Boundary, ChangesQuery, Pending, TemplateBase, Tips, Traced, Trial};
+use crate::rpc::changes;
+use crate::rpc::types::{
+    AccountView, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView, ErrorCode,
+    EstimateView, Event, EventKind, EvidenceView, FeesView, HistoryItem, HistoryPage, LogsPage, LogsRequest,
+    PeerView, PoolEntry, PoolView, ProofView, ReadIndexView, ReadinessView, Refusal, SolveView, StatusView,
+    StorageView, SubmitOutcome, SubmitView, TemplateView, TraceView, TransactionStatus,
+    TransactionStatusView,
+};
+
+/// How long a reader waits for the ledger's thread.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// The pause before an account is proven in a later state.
+const PAUSE: Duration = Duration::from_millis(10);
+/// How many transactions one answer about the pool lists.
+const POOL_PAGE: usize = 1_000;
+/// A tip that is enough for the next block while blocks are not full, in wei for each unit of gas.
+const SUGGESTED_TIP: u128 = 1_000_000_000;
+
+/// Asks the ledger's thread to prove an account in the tip's state. Returns `false` when the thread is too
+/// busy.
+pub(in crate::driver) type Prove = Box<dyn Fn(Address, Sender<AccountProof>) -> bool + Send + Sync>;
+
+/// The node, as the RPC reads it.
+pub(in crate::driver) struct NodeBackend<D: Disk> {
+    pub(in crate::driver) config: Config,
+    pub(in crate::driver) chain: Arc<Chain<D>>,
+    /// State snapshots for nodes that join late. Only under a committee.
+    pub(in crate::driver) snapshots: Option<Arc<Snapshots<D>>>,
+    pub(in crate::driver) door: Arc<Door>,
+    pub(in crate::driver) network: Network,
+    /// The peers' numbers and heights.
+    pub(in crate::driver) peers: PeerTable,
+    pub(in crate::driver) ordering: watch::Receiver<Status>,
+    pub(in crate::driver) prove: Prove,
+    /// Only under proof of work.
+    pub(in crate::driver) mining: Option<MiningSide>,
+    /// Only under a committee.
+    pub(in crate::driver) committee: Option<CommitteeSide<D>>,
+    /// The block that mining templates build on. Always `None` under a committee.
+    pub(in crate::driver) base: watch::Receiver<Option<TemplateBase>>,
+    pub(in crate::driver) clock: Clock,
+    pub(in crate::driver) started_at: UnixMillis,
+}
+
+impl<D> Backend for NodeBackend<D>
+where
+    D: Disk + Send + Sync + 'static,
+    D::File: Send + Sync,
+{
+    fn status(&self) -> StatusView {
+        self.status_view()
+    }
+
+    fn genesis(&self) -> serde_json::Value {
+        serde_json::to_value(&**self.chain.reader().genesis()).expect("a genesis serializes")
+    }
+
+    fn fees(&self) -> FeesView {
+        let head = self.chain.reader().head();
+        let (height, next_base_fee) = self.door.expectation();
+        FeesView {
+            base_fee: head.commitment.base_fee,
+            next_base_fee,
+            suggested_tip: SUGGESTED_TIP,
+            gas_target_per_second: self.chain.reader().genesis().fees.target_gas_per_second,
+            height,
+        }
+    }
+
+    fn peers(&self) -> Vec<PeerView> {
+        self.peers.views(&self.network)
+    }
+
+    fn tips(&self) -> watch::Receiver<Tips> {
+        self.chain.tips()
+    }
+
+    fn template_base(&self) -> watch::Receiver<Option<TemplateBase>> {
+        self.base.clone()
+    }
+
+    fn chain(&self) -> transaction::Chain {
+        self.chain.reader().rules().chain()
+    }
+
+    fn arrivals(&self) -> broadcast::Receiver<TransactionId> {
+        self.door.arrivals()
+    }
+
+    fn validators(&self) -> Result<CommitteeView, Refusal> {
+        let side = self.committee.as_ref().ok_or_else(Refusal::no_committee)?;
+        Ok(side.view(&self.peers, &self.chain.reader().head()))
+    }
+
+    async fn read_index(&self) -> Result<ReadIndexView, Refusal> {
+        let side = self.committee.as_ref().ok_or_else(Refusal::no_committee)?;
+        side.reads().index().await.map(|height| ReadIndexView { height })
+    }
+
+    async fn readiness(&self) -> Result<ReadinessView, Refusal> {
+        self.committee.as_ref().ok_or_else(Refusal::no_committee)?.readiness().await
+    }
+
+    fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {
+        let side = self.committee.as_ref().ok_or_else(Refusal::no_committee)?;
+        side.evidence().map_err(|error| {
+            tracing::error!(%error, "evidence/ cannot be read");
+            Refusal::new(ErrorCode::Internal, "this node's evidence cannot be read: its log says why")
+        })
+    }
+
+    fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, Refusal> {
+        let side = self.committee.as_ref().ok_or_else(Refusal::no_committee)?;
+        let tip = self.chain.reader().head().height();
+        let height = match at {
+            Some(at) => self.reference(at)?.0,
+            None => self.chain.settled_height(),
+        };
+        side.certificate(height, tip).ok_or_else(|| {
+            Refusal::new(ErrorCode::NotFound, format!("block {height} is not certified yet"))
+                .hint("`synod chain status` shows what is final")
+        })
+    }
+
+    fn account(&self, address: Address, at: Option<BlockReference>) -> Result<AccountView, Refusal> {
+        let block = self.reference(at.unwrap_or(BlockReference::Latest))?;
+        let view = self.chain.reader().view_at(block.0).map_err(refusals::no_state)?;
+        if !self.chain.is_best(block.0, block.1) {
+            return Err(refusals::not_on_best_chain(block.1));
+        }
+        let account = view.account(&address);
+        let maturity = self.chain.reader().rules().pow.settled_depth;
+        let oldest = block.0.0.saturating_sub(maturity);
+        let immature = (oldest..=block.0.0)
+            .filter_map(|height| view.reward(Height(height)))
+            .filter(|reward| reward.recipient == address)
+            .fold(U256::ZERO, |sum, reward| sum.saturating_add(reward.amount));
+        let pool = self.door.pool();
+        Ok(AccountView {
+            address,
+            nonce: account.nonce,
+            balance: account.balance,
+            immature,
+            pending_nonce: pool.next_nonce(address).unwrap_or(account.nonce).max(account.nonce),
+            pending_out: pool.outgoing(address),
+            pending_in: pool.incoming(address),
+            code_hash: account.code_hash.map(|hash| *hash),
+            height: block.0,
+            block_hash: block.1,
+        })
+    }
+
+    fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal> {
+        let (tip_height, genesis) = (self.chain.reader().head().height(), self.genesis_hash());
+        let mut answer = TransactionStatusView {
+            id,
+            status: TransactionStatus::Unknown,
+            transaction: None,
+            receipt: None,
+            block_hash: None,
+            height: None,
+            block_time: None,
+            index: None,
+            depth: None,
+            work_on_top: None,
+            settled: false,
+            reason: None,
+            replaced_by: None,
+            tip_height,
+        };
+        if let Some(located) = self.chain.reader().transaction(&id).map_err(refusals::internal)? {
+            let block = self.chain.reader().block_at(located.height).map_err(refusals::internal)?;
+            // A reorganisation in between may have put another block there.
+            let included = |block: &Block| Some(block.transactions.get(located.index as usize)?.id(genesis));
+            let block = block.filter(|block| included(block) == Some(id));
+            let Some(block) = block else { return Ok(answer) };
+            let depth = tip_height.0.saturating_sub(located.height.0) + 1;
+            answer.status = TransactionStatus::Included;
+            answer.transaction =
+                block.transactions.get(located.index as usize).map(|one| views::transaction(one, id));
+            answer.receipt = Some((&located.receipt).into());
+            answer.block_hash = Some(block.hash());
+            answer.height = Some(located.height);
+            answer.block_time = Some(block.time());
+            answer.index = Some(located.index);
+            answer.depth = Some(depth);
+            let works = self.chain.work_at(tip_height).zip(self.chain.work_at(located.height));
+            answer.work_on_top = works.map(|(tip, block)| tip.saturating_sub(block));
+            answer.settled = located.height <= self.chain.settled_height();
+            return Ok(answer);
+        }
+        let pool = self.door.pool();
+        if let Some(listed) = pool.find(id) {
+            answer.status = TransactionStatus::Pending;
+            answer.transaction = Some(views::transaction(listed.transaction.transaction(), id));
+            answer.reason = pool.waiting(id, self.door.base_fee()).map(|waiting| waiting.to_string());
+        } else {
+            answer.replaced_by = pool.replaced_by(id);
+            if let Some(kept) = self.kept_from() {
+                // The transaction may be in a block that this node does not have.
+                answer.reason = Some(refusals::pruned(kept).message);
+            }
+        }
+        Ok(answer)
+    }
+
+    fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
+        let (height, hash) = self.reference(reference)?;
+        let block = self.read_block(hash)?;
+        let is_best = self.chain.is_best(height, hash);
+        let tip = self.chain.reader().head().height();
+        let depth = if is_best { tip.0.saturating_sub(height.0) + 1 } else { 0 };
+        let settled = is_best && height <= self.chain.settled_height();
+        let work = if is_best { self.chain.work_at(height).unwrap_or_default() } else { U256::ZERO };
+        let rules = self.chain.reader().rules();
+        let reward = if rules.ordering.has_committee() { U256::ZERO } else { rules.pow.reward_at(height.0) };
+        Ok(views::block(&block, full, self.genesis_hash(), views::Place { depth, settled, work, reward }))
+    }
+
+    fn whole_block(&self, reference: BlockReference) -> Result<Block, Refusal> {
+        self.read_block(self.reference(reference)?.1)
+    }
+
+    fn block_receipts(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
+        let (height, hash) = (block.height(), block.hash());
+        let receipts = self.receipts(height)?.unwrap_or_default();
+        // Asked after they were read: they are of this block if it still stands there.
+        if self.chain.is_best(height, hash) { Ok(receipts) } else { Err(refusals::not_on_best_chain(hash)) }
+    }
+
+    fn headers(&self, from: Height, count: u32) -> Result<Vec<[u8; HEADER_LENGTH]>, Refusal> {
+        let tip = self.chain.reader().head().height();
+        let end = from.0.saturating_add(u64::from(count)).min(tip.0.saturating_add(1));
+        let mut headers = Vec::new();
+        if let Some(kept) = self.kept_from().filter(|kept| from < *kept && end > from.0.max(1)) {
+            return Err(refusals::pruned(kept));
+        }
+        for height in from.0..end {
+            let block = self.chain.reader().block_at(Height(height)).map_err(refusals::internal)?;
+            let Some(block) = block else { break };
+            headers.push(block.header.to_bytes());
+        }
+        Ok(headers)
+    }
+
+    fn history(&self, address: Address, cursor: Option<&str>, limit: u32) -> Result<HistoryPage, Refusal> {
+        let before = cursor.map(parse_history_cursor).transpose()?;
+        let entries =
+            self.chain.reader().history(&address, before, limit as usize).map_err(refusals::internal)?;
+        let height = self.chain.reader().head().height();
+        let next = entries.last().filter(|_| entries.len() == limit as usize);
+        let next_cursor = next.map(|entry| format!("{}.{}", entry.height, entry.index));
+        let mut items = Vec::with_capacity(entries.len());
+        for of_one_block in entries.chunk_by(|left, right| left.height == right.height) {
+            items.extend(self.history_items(of_one_block, height)?);
+        }
+        Ok(HistoryPage { items, next_cursor, height, base_height: self.chain.reader().base() })
+    }
+
+    fn proof(&self, address: Address) -> Result<ProofView, Refusal> {
+        let (proof, certificate) = self.certified_proof(address)?;
+        let is_absent = proof.account.is_empty();
+        let epoch = certificate.as_ref().map(|certificate| certificate.statement.position.epoch);
+        let epochs = epoch.and_then(|epoch| self.committee.as_ref()?.successions(epoch)).unwrap_or_default();
+        Ok(ProofView {
+            address,
+            account: (!is_absent).then(|| codec::encode(&proof.account).into()),
+            proof: proof.proof.to_bytes().into(),
+            state_root: proof.commitment.state_root,
+            block_hash: proof.header.hash(),
+            height: proof.commitment.height,
+            header: proof.header.to_bytes().into(),
+            commitment: codec::encode(&proof.commitment).into(),
+            certificate: certificate.map(|certificate| certificate.to_bytes().into()),
+            epochs: epochs.iter().map(|end| end.to_bytes().into()).collect(),
+        })
+    }
+
+    fn pool(&self, sender: Option<Address>) -> Result<PoolView, Refusal> {
+        let pool = self.door.pool();
+        let (now, base_fee) = (self.clock.wall(), self.door.base_fee());
+        let entry = |listed: Listed<'_>| PoolEntry {
+            reason: pool.waiting(listed.transaction.id(), base_fee).map(|waiting| waiting.to_string()),
+            ..views::pool_entry(&listed, now)
+        };
+        let total = sender.map_or(pool.len(), |sender| pool.of_sender(sender).count());
+        let entries: Vec<PoolEntry> = match sender {
+            Some(sender) => pool.of_sender(sender).take(POOL_PAGE).map(entry).collect(),
+            None => pool.all().take(POOL_PAGE).map(entry).collect(),
+        };
+        Ok(PoolView {
+            transactions: pool.len() as u64,
+            bytes: pool.bytes() as u64,
+            bytes_limit: pool.limits().bytes as u64,
+            senders: pool.senders() as u64,
+            fee_to_enter: pool.fee_to_enter(),
+            truncated: entries.len() < total,
+            entries,
+        })
+    }
+
+    fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal> {
+        let pool = self.door.pool();
+        let listed = |one: Listed<'_>| {
+            let waiting = pool.waiting(one.transaction.id(), 0);
+            (one.transaction.clone(), !matches!(waiting, Some(Waiting::Gap { .. })))
+        };
+        Ok(match sender {
+            Some(sender) => {
+                let listed: Vec<_> = pool.of_sender(sender).map(listed).collect();
+                let unbroken = listed.iter().filter(|(_, follows)| *follows).count();
+                Pending { all: listed.len(), unbroken, listed: listed.into_iter().take(limit).collect() }
+            }
+            None => Pending {
+                all: pool.len(),
+                unbroken: pool.unbroken(),
+                listed: pool.all().take(limit).map(listed).collect(),
+            },
+        })
+    }
+
+    fn call(&self, trial: &Trial) -> Result<CallView, Refusal> {
+        self.try_call(trial)
+    }
+
+    fn estimate_gas(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
+        self.try_estimate(trial)
+    }
+
+    fn watch<T: Tracer>(&self, what: &Traced, tracer: T) -> Result<(Execution, T), Refusal> {
+        self.run_traced(what, tracer)
+    }
+
+    fn trace(&self, id: TransactionId) -> Result<TraceView, Refusal> {
+        self.trace_calls(id)
+    }
+
+    fn logs(&self, request: LogsRequest) -> Result<LogsPage, Refusal> {
+        self.find_logs(&request)
+    }
+
+    fn code(&self, address: Address, at: Option<BlockReference>) -> Result<CodeView, Refusal> {
+        self.read_code(address, at)
+    }
+
+    fn storage(
+        &self,
+        address: Address,
+        slot: B256,
+        at: Option<BlockReference>,
+    ) -> Result<StorageView, Refusal> {
+        self.read_slot(address, slot, at)
+    }
+
+    fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal> {
+        let tips = *self.chain.tips().borrow();
+        let end = match query.boundary {
+            Boundary::Head => tips.head.height,
+            Boundary::Settled => tips.settled.height,
+        };
+        let steps = changes::steps(&*self.chain, query.after, end, query.limit)?;
+        let mut events = Vec::with_capacity(steps.len());
+        for step in steps {
+            let block = self.read_block(step.block)?;
+            let kind = match (query.boundary, step.joins) {
+                (Boundary::Head, true) => EventKind::Block,
+                (Boundary::Head, false) => EventKind::Reverted,
+                (Boundary::Settled, true) => EventKind::Settled,
+                (Boundary::Settled, false) => EventKind::SettledReversed,
+            };
+            let receipts =
+                if step.joins && query.transactions { self.receipts(block.height())? } else { None };
+            let transactions = query.transactions.then(|| {
+                views::outcomes(&block, self.genesis_hash(), receipts.as_deref().unwrap_or_default())
+            });
+            let logs = query.logs.as_ref().map(|filter| self.logs_of(&block, step.joins, filter));
+            let (logs, truncated) =
+                logs.transpose()?.flatten().map_or((None, false), |(logs, more)| (Some(logs), more));
+            let (cursor, block) = (step.cursor, views::summary(&block));
+            events.push(Event { kind, cursor, block, transactions, logs, truncated });
+        }
+        Ok(events)
+    }
+
+    async fn submit(&self, transaction: Transaction) -> Result<SubmitView, Refusal> {
+        match self.door.submit(transaction).await {
+            Ok(submitted) => Ok(SubmitView {
+                id: submitted.id,
+                outcome: SubmitOutcome::Pending,
+                height: None,
+                depth: None,
+                replaced: submitted.replaced,
+                reason: submitted.waiting.map(|waiting| waiting.to_string()),
+            }),
+            Err(refused) => self.resubmitted(refused),
+        }
+    }
+
+    async fn template(
+        &self,
+        reward_to: Address,
+        wait_for_change_of: Option<String>,
+    ) -> Result<TemplateView, Refusal> {
+        self.mining()?.template(reward_to, wait_for_change_of).await
+    }
+
+    async fn solve(
+        &self,
+        template_id: String,
+        extra_nonce: u64,
+        time: u32,
+        nonce: u32,
+    ) -> Result<SolveView, Refusal> {
+        let (tip, now) = (self.chain.reader().head().hash, self.clock.wall());
+        self.mining()?.solve(&template_id, (extra_nonce, time, nonce), tip, now)
+    }
+}
+
+impl<D> NodeBackend<D>
+where
+    D: Disk + Send + Sync + 'static,
+    D::File: Send + Sync,
+{
+    /// An account's proof in the tip's state, with the tip's certificate. Under EPaxos, only some blocks have a
+    /// certificate of their own. If the tip has none, a later one is tried.
+    fn certified_proof(&self, address: Address) -> Result<(AccountProof, Option<Certificate>), Refusal> {
+        let busy = || Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds");
+        let begun = Instant::now();
+        loop {
+            let (reply, answer) = bounded(1);
+            if !(self.prove)(address, reply) {
+                return Err(busy());
+            }
+            let proof = answer.recv_timeout(PATIENCE).map_err(|_| busy())?;
+            let Some(side) = &self.committee else { return Ok((proof, None)) };
+            let certificate = side.of_block(proof.commitment.height, PATIENCE);
+            if certificate.is_some() || begun.elapsed() >= PATIENCE {
+                return Ok((proof, certificate));
+            }
+            std::thread::sleep(PAUSE);
+        }
+    }
+}
+
+impl<D: Disk> NodeBackend<D> {
+    fn genesis_hash(&self) -> synod_types::B256 {
+        self.chain.reader().rules().genesis
+    }
+
+    fn mining(&self) -> Result<&MiningSide, Refusal> {
+        self.mining.as_ref().ok_or_else(|| {
+            let message = "there is no mining here: a committee orders this network";
+            Refusal::new(ErrorCode::Unavailable, message).hint("`synod chain status` shows the ordering")
+        })
+    }
+
+    /// The height and hash that a reference names.
+    pub(super) fn reference(&self, reference: BlockReference) -> Result<(Height, BlockHash), Refusal> {
+        let height = match reference {
+            BlockReference::Latest => {
+                let head = self.chain.reader().head();
+                return Ok((head.height(), head.hash));
+            }
+            BlockReference::Safe => self.chain.safe_height(),
+            BlockReference::Settled => self.chain.settled_height(),
+            BlockReference::Genesis => Height(0),
+            BlockReference::Height(height) => height,
+            BlockReference::Hash(hash) => {
+                // Ethereum's tools show hashes in the opposite order, and people copy them from there.
+                for hash in [hash, hash.reversed()] {
+                    if let Some(block) = self.chain.block(hash).map_err(refusals::internal)? {
+                        return Ok((block.height(), hash));
+                    }
+                }
+                return Err(self.missing(&reference));
+            }
+        };
+        let hash = self.chain.hash_at(height).ok_or_else(|| self.missing(&BlockReference::Height(height)))?;
+        Ok((height, hash))
+    }
+
+    /// The first height whose block is here, if the chain's beginning is not (GEN-13).
+    fn kept_from(&self) -> Option<Height> {
+        let base = self.chain.reader().base();
+        (base > Height(0)).then(|| Height(base.0.saturating_add(1)))
+    }
+
+    /// The refusal for a block that is not here: it is pruned or unknown.
+    fn missing(&self, reference: &BlockReference) -> Refusal {
+        match (self.kept_from(), reference) {
+            (Some(kept), BlockReference::Height(height)) if *height < kept => refusals::pruned(kept),
+            (Some(kept), BlockReference::Hash(_)) => {
+                let refusal = refusals::no_block(reference);
+                let message = format!("{} from height {kept} on; lower ones are pruned", refusal.message);
+                Refusal { message, ..refusal }.hint("ask a node that has the whole chain")
+            }
+            _ => refusals::no_block(reference),
+        }
+    }
+
+    pub(super) fn receipts(&self, height: Height) -> Result<Option<Vec<Receipt>>, Refusal> {
+        self.chain.reader().receipts(height).map_err(refusals::internal)
+    }
+
+    fn read_block(&self, hash: BlockHash) -> Result<Block, Refusal> {
+        let block = self.chain.block(hash).map_err(refusals::internal)?;
+        block.ok_or_else(|| {
+            // Of a snapshot's block only the header is here.
+            let height = self.chain.reader().recent_block(&hash).map(|block| block.height());
+            self.missing(&height.map_or(BlockReference::Hash(hash), BlockReference::Height))
+        })
+    }
+
+    /// An account's transactions in one block. The block is read once for all of them.
+    fn history_items(&self, entries: &[HistoryEntry], tip: Height) -> Result<Vec<HistoryItem>, Refusal> {
+        let Some(height) = entries.first().map(|entry| entry.height) else { return Ok(Vec::new()) };
+        let block = self.chain.reader().block_at(height).map_err(refusals::internal)?;
+        let Some(block) = block else { return Ok(Vec::new()) };
+        let indexes: Vec<u32> = entries.iter().map(|entry| entry.index).collect();
+        let receipts = self.chain.reader().receipts_of(height, &indexes).map_err(refusals::internal)?;
+        let place = (block.height(), block.hash());
+        let items = indexes.iter().zip(&receipts).filter_map(|(index, receipt)| {
+            let transaction = block.transactions.get(*index as usize)?;
+            Some(views::history_item(transaction, place, block.time(), *index, receipt.as_ref()?, tip))
+        });
+        Ok(items.collect())
+    }
+
+    /// If the pool refuses a transaction that the chain already has, the answer says where it is.
+    fn resubmitted(&self, refused: Refused) -> Result<SubmitView, Refusal> {
+        if let Refused::Pool { id, .. } = &refused
+            && let Some(located) = self.chain.reader().transaction(id).map_err(refusals::internal)?
+        {
+            let tip = self.chain.reader().head().height();
+            return Ok(SubmitView {
+                id: *id,
+                outcome: SubmitOutcome::Included,
+                height: Some(located.height),
+                depth: Some(tip.0.saturating_sub(located.height.0) + 1),
+                replaced: None,
+                reason: None,
+            });
+        }
+        Err(refusals::submission(&refused))
+    }
+}
+
+fn parse_history_cursor(text: &str) -> Result<HistoryEntry, Refusal> {
+    let malformed = || Refusal::new(ErrorCode::Malformed, "the cursor does not come from synod_history");
+    let (height, index) = text.split_once('.').ok_or_else(malformed)?;
+    let height = height.parse().map_err(|_| malformed())?;
+    let index = index.parse().map_err(|_| malformed())?;
+    Ok(HistoryEntry { height: Height(height), index })
+}

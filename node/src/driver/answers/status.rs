@@ -1,0 +1,142 @@
+//! Answers `synod_status`.
+
+use synod_ledger::Executed;
+use synod_ledger::disk::Disk;
+use synod_types::{Height, UnixMillis};
+
+use super::backend::NodeBackend;
+use super::views;
+use crate::diagnosis::{self, CommitteeFacts};
+use crate::driver::pow::MiningSide;
+use crate::driver::storage::space;
+use crate::faults;
+use crate::network::LinkInfo;
+use crate::rpc::types::{Concern, LinkView, MempoolSummary, StatusView, SyncView};
+
+/// A node that is further behind than this many blocks counts as synchronising.
+const BEHIND: u64 = 6;
+
+impl<D> NodeBackend<D>
+where
+    D: Disk + Send + Sync + 'static,
+    D::File: Send + Sync,
+{
+    pub(super) fn status_view(&self) -> StatusView {
+        let head = self.chain.reader().head();
+        let genesis = self.chain.reader().genesis();
+        let syncing = self.syncing(head.height());
+        let (protocol, facts, waits_for) = {
+            let ordering = self.ordering.borrow();
+            let facts = ordering.facts.iter().map(|(name, value)| ((*name).to_owned(), value.clone()));
+            (ordering.protocol, facts.collect(), ordering.waits_for.clone())
+        };
+        let pool = self.door.pool();
+        let mempool = MempoolSummary { transactions: pool.len() as u64, bytes: pool.bytes() as u64 };
+        let oldest = pool.oldest_executable();
+        drop(pool);
+        let clock = self.clock.wall();
+        // A node that is behind sees an old state of its committee.
+        let mut concerns = match &syncing {
+            Some(_) => Vec::new(),
+            None => self.concerns(&head, oldest, clock),
+        };
+        concerns.extend(self.own_concerns());
+        let stops = concerns.iter().find(|concern| concern.stops).map(|concern| concern.sentence.clone());
+        let reason = syncing.as_ref().map(|sync| sync.waiting_for.clone()).or(stops);
+        StatusView {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            commit: synod_types::version::commit().map(str::to_owned),
+            name: self.config.name.clone(),
+            chain_id: genesis.chain_id,
+            genesis_hash: self.chain.reader().rules().genesis,
+            // A committee may have changed it since the genesis.
+            ordering: protocol.to_owned(),
+            facts,
+            waits_for,
+            testnet: genesis.testnet,
+            peer_id: self.network.name().to_string(),
+            head: views::executed_summary(&head),
+            safe_height: self.chain.safe_height(),
+            settled_height: self.chain.settled_height(),
+            settled_reversals: self.mining.as_ref().map_or(0, MiningSide::reversals),
+            base_height: self.chain.reader().base(),
+            snapshot_height: self.snapshots.as_ref().and_then(|all| all.newest()).map(|one| one.height()),
+            base_fee: head.commitment.base_fee,
+            work: self.chain.work_at(head.height()).unwrap_or_default(),
+            peers: u32::try_from(self.network.peers().len()).unwrap_or(u32::MAX),
+            configured_peers: u32::try_from(self.config.p2p.peers.len()).unwrap_or(u32::MAX),
+            mempool,
+            mining: self
+                .mining
+                .as_ref()
+                .and_then(|side| side.view(self.config.mining.reward_to.unwrap_or_default())),
+            ready: reason.is_none(),
+            reason,
+            concerns,
+            links: self.network.links().into_iter().map(link_view).collect(),
+            clock,
+            syncing,
+            started_at: self.started_at,
+        }
+    }
+
+    /// The node's problems, by the rules that `/ready` and `synod doctor` share.
+    fn concerns(&self, head: &Executed, oldest: Option<UnixMillis>, now: UnixMillis) -> Vec<Concern> {
+        let status = self.ordering.borrow().clone();
+        let fact = |wanted: &str| {
+            let found = status.facts.iter().find(|(name, _)| *name == wanted);
+            found.and_then(|(_, text)| text.parse::<i64>().ok())
+        };
+        let Some(side) = &self.committee else {
+            let limit = self.chain.reader().genesis().pow.future_limit_seconds;
+            let ahead = fact("clock_ahead_seconds");
+            return ahead.and_then(|ahead| diagnosis::of_clock(ahead, limit)).into_iter().collect();
+        };
+        let seconds_since = |time: UnixMillis| now.0.saturating_sub(time.0) / 1_000;
+        // Transactions that waited before the node started could not be decided here then.
+        let up = seconds_since(self.started_at);
+        // Each ordering has its own name for failed attempts to get a leader.
+        let failed =
+            ["failed_views", "failed_ballots", "failed_attempts"].into_iter().filter_map(fact).sum::<i64>();
+        diagnosis::of_committee(&CommitteeFacts {
+            view: &side.view(&self.peers, head),
+            oldest_wait_seconds: oldest.map(|since| seconds_since(since).min(up)),
+            head_age_seconds: seconds_since(head.time()).min(up),
+            failed_leaders: u64::try_from(failed).unwrap_or_default(),
+            waits_for: &status.waits_for,
+        })
+    }
+
+    /// Problems of this node's own machine, which stop nothing yet.
+    fn own_concerns(&self) -> Vec<Concern> {
+        let name = &self.config.name;
+        let disk = space::free(&self.config.folder).and_then(|free| diagnosis::of_disk(name, free));
+        let disorder =
+            (faults::disorder() != (0, 0)).then(|| diagnosis::of_disorder(name, faults::disordered()));
+        disk.into_iter().chain(disorder).collect()
+    }
+
+    fn syncing(&self, height: Height) -> Option<SyncView> {
+        let status = self.ordering.borrow();
+        let best = status.best_height;
+        (best.0 > height.0.saturating_add(BEHIND)).then(|| SyncView {
+            target_height: best,
+            current_height: height,
+            waiting_for: status.waits_for.clone(),
+        })
+    }
+}
+
+fn link_view(link: LinkInfo) -> LinkView {
+    let health = link.health;
+    LinkView {
+        peer_id: link.name.to_string(),
+        connected: link.connected,
+        answers: health.answers,
+        answer_ms: health.answer_ms,
+        late: health.late,
+        damaged: health.damaged,
+        bytes_per_second: health.bytes_per_second,
+        fell_silent: health.fell_silent,
+    }
+}

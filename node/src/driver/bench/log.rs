@@ -1,0 +1,410 @@
+//! The thread that appends decided payloads to their log. All that wait share one frame and one sync, and
+//! only then does ordering hear that they are executed.
+//!
+//! Where members may lie, each group is synced at once, because this member's attestation depends on it.
+//! Where members only crash, a decided payload is already in the journals of a quorum, this member's among
+//! them, and would be decided again from there. Clients then get their answer as soon as the payload is
+//! executed here. The log is synced a little later, as a database file is after its journal, and the journal
+//! keeps everything until then.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use alloy_primitives::{B256, Bytes};
+use crossbeam_channel::{Receiver, Sender, select};
+use synod_consensus::Input;
+use synod_consensus::agreement::Agreement;
+use synod_consensus::committee::{Certificate, Outcome};
+use synod_ledger::disk::RealDisk;
+use synod_ledger::log::{FrameLog, LogError, LogOptions, Opened, Salt, create, open};
+use synod_types::committee::FaultModel;
+use synod_types::hash::sha256;
+use synod_types::{BlockHash, Height, Position, Slot};
+
+use super::calls::Desk;
+use crate::driver::stop::Stop;
+use crate::driver::storage::disk::NodeDisk;
+
+/// The log's folder in the member's folder.
+pub(super) const FOLDER: &str = "ordered";
+/// A frame that has reached this length is written.
+const FRAME: usize = 4 << 20;
+/// Where members only crash, the log is synced when this many slots wait, ...
+const MOST_SLOTS: usize = 8;
+/// ... or this long after the first of them arrived.
+const LATEST: Duration = Duration::from_millis(10);
+/// Practically for ever.
+const LONG: Duration = Duration::from_secs(3_600);
+/// Written in place of a payload's length. The number of skipped slots follows; this member does not have
+/// their payloads.
+const SKIPPED: u32 = u32::MAX;
+/// The domain tag of a decided payload's hash in the chain of hashes.
+const TAG: &[u8] = b"synod/ordered/v1";
+
+/// A task from ordering.
+pub(super) enum Errand {
+    /// Append a decided payload.
+    Append {
+        /// Its place in the order.
+        position: Position,
+        /// The payload. It is empty if the slot was given up.
+        body: Bytes,
+        /// Its digest. Zero if the payload is empty.
+        digest: B256,
+    },
+    /// Continue after this certificate.
+    Skip { certificate: Certificate },
+}
+
+/// The thread that appends.
+pub(super) struct Scribe {
+    log: FrameLog<NodeDisk>,
+    desk: Arc<Desk>,
+    model: FaultModel,
+    /// Whether a sync may wait for further slots.
+    collects: bool,
+    answers: Sender<Input<Agreement>>,
+    head: B256,
+    /// The newest slot in the log.
+    last: Slot,
+    /// The frame that is being filled. For each payload it holds the length, in four bytes, and the payload.
+    frame: Vec<u8>,
+    written: Vec<(Position, BlockHash)>,
+    /// When the first of them arrived.
+    since: Instant,
+}
+
+impl Scribe {
+    /// Creates a log. There must be none yet.
+    ///
+    /// # Errors
+    /// The log's error, as a sentence.
+    pub(super) fn create(
+        disk: NodeDisk,
+        salt: Salt,
+        desk: Arc<Desk>,
+        model: FaultModel,
+        answers: Sender<Input<Agreement>>,
+    ) -> Result<Self, String> {
+        let log = create(disk, LogOptions::blocks(salt), 0).map_err(|error| error.to_string())?;
+        let (head, last) = (B256::ZERO, Slot(0));
+        Ok(Self {
+            log,
+            desk,
+            model,
+            collects: model == FaultModel::Crash,
+            answers,
+            head,
+            last,
+            frame: Vec::new(),
+            written: Vec::new(),
+            since: Instant::now(),
+        })
+    }
+
+    /// The same for an ordering that proposes the next payload only when the last one is durable.
+    pub(super) fn one_by_one(self) -> Self {
+        Self { collects: false, ..self }
+    }
+
+    /// Starts the thread.
+    ///
+    /// # Errors
+    /// The system has no thread left.
+    pub(super) fn spawn(mut self, errands: Receiver<Errand>, stop: Stop) -> std::io::Result<JoinHandle<()>> {
+        std::thread::Builder::new().name("execution".to_owned()).spawn(move || {
+            loop {
+                let first = select! {
+                    recv(errands) -> errand => errand.ok(),
+                    recv(stop.signal()) -> _ => None,
+                    default(self.patience()) => {
+                        if let Err(error) = self.commit() {
+                            return stop.fail(error.to_string());
+                        }
+                        continue;
+                    }
+                };
+                let is_last = first.is_none();
+                let group = first.into_iter().chain(errands.try_iter());
+                let done = group.into_iter().try_for_each(|errand| self.carry_out(errand));
+                let done = done.and_then(|()| if is_last { self.commit() } else { self.end_group() });
+                if let Err(error) = done {
+                    return stop.fail(error.to_string());
+                }
+                if is_last {
+                    return;
+                }
+            }
+        })
+    }
+
+    fn carry_out(&mut self, errand: Errand) -> Result<(), LogError> {
+        match errand {
+            Errand::Append { position, body, digest } => {
+                self.desk.decided(digest, Height(position.slot.0));
+                let place = [position.epoch.0.to_be_bytes(), position.slot.0.to_be_bytes()].concat();
+                self.head = sha256(&[TAG, self.head.as_slice(), &place, digest.as_slice()]);
+                // A payload is far shorter than 4 GiB.
+                self.frame.extend_from_slice(&(body.len() as u32).to_be_bytes());
+                self.frame.extend_from_slice(&body);
+                if self.written.is_empty() {
+                    self.since = Instant::now();
+                }
+                self.written.push((position, BlockHash(self.head)));
+                self.last = position.slot;
+                if self.frame.len() > FRAME {
+                    self.commit()?;
+                }
+            }
+            Errand::Skip { certificate } => self.skip(&certificate)?,
+        }
+        Ok(())
+    }
+
+    /// The log records how many slots are missing. No member serves old payloads, but a quorum has them, as
+    /// the certificate says, and nothing here depends on more than their number.
+    fn skip(&mut self, certificate: &Certificate) -> Result<(), LogError> {
+        self.commit()?;
+        let slot = certificate.slot();
+        if let Some(missing) = slot.0.checked_sub(self.last.0).filter(|missing| *missing > 0) {
+            self.log.append(&[&SKIPPED.to_be_bytes()[..], &missing.to_be_bytes()].concat())?;
+            self.log.commit()?;
+            self.last = slot;
+            self.head = certificate.statement.block_hash.0;
+            tracing::warn!(%slot, missing, "this member fell behind, and continues after a certificate");
+        }
+        let position = Position { epoch: certificate.statement.position.epoch, slot: self.last };
+        self.answer(Input::Done(Outcome::Installed { position, block_hash: BlockHash(self.head) }));
+        Ok(())
+    }
+
+    /// Where members only crash, a quorum has accepted everything that is executed here, so clients can be
+    /// answered.
+    fn settle(&self) {
+        if let (FaultModel::Crash, Some((last, _))) = (self.model, self.written.last()) {
+            self.desk.settled(Height(last.slot.0));
+        }
+    }
+
+    /// Ends a group, after all waiting tasks were carried out.
+    fn end_group(&mut self) -> Result<(), LogError> {
+        if self.collects {
+            self.settle();
+            let is_late = self.since.elapsed() >= LATEST;
+            if self.written.len() < MOST_SLOTS && !is_late {
+                return Ok(());
+            }
+        }
+        self.commit()
+    }
+
+    /// How long the thread waits for a task before it syncs the group.
+    fn patience(&self) -> Duration {
+        if self.written.is_empty() { LONG } else { LATEST.saturating_sub(self.since.elapsed()) }
+    }
+
+    fn commit(&mut self) -> Result<(), LogError> {
+        if self.written.is_empty() {
+            return Ok(());
+        }
+        self.settle();
+        self.log.append(&self.frame)?;
+        self.frame.clear();
+        self.log.commit()?;
+        for (position, block_hash) in std::mem::take(&mut self.written) {
+            self.answer(Input::Executed { position, block_hash });
+        }
+        Ok(())
+    }
+
+    fn answer(&self, input: Input<Agreement>) {
+        // Ordering has ended only if the member is stopping.
+        let _ = self.answers.send(input);
+    }
+}
+
+/// Reads the log of a stopped member from its folder: the payloads of each decided slot, in order. `None`
+/// stands for a slot that the member skipped when it continued after a certificate.
+///
+/// # Errors
+/// The problem with the log, or the error of `each`.
+pub fn ordered_log(
+    folder: &Path,
+    mut each: impl FnMut(Option<&[u8]>) -> Result<(), String>,
+) -> Result<(), String> {
+    let disk = RealDisk::open(&folder.join(FOLDER)).map_err(|error| error.to_string())?;
+    let log = match open(disk, LogOptions::blocks(Salt([0; 16]))).map_err(|error| error.to_string())? {
+        Opened::Whole(log, _) => log,
+        Opened::Damaged(damaged) => return Err(format!("damaged: {:?}", damaged.damage())),
+    };
+    let mut number = log.floor();
+    while number < log.next_frame() {
+        let frame = log.read(number).map_err(|error| error.to_string())?;
+        let mut rest = &frame[..];
+        let cut = || format!("frame {number:?} is cut short");
+        while let Some((length, after)) = rest.split_first_chunk::<4>() {
+            let length = u32::from_be_bytes(*length);
+            if length == SKIPPED {
+                let (missing, after) = after.split_first_chunk::<8>().ok_or_else(cut)?;
+                (0..u64::from_be_bytes(*missing)).try_for_each(|_| each(None))?;
+                rest = after;
+                continue;
+            }
+            let (body, after) = after.split_at_checked(length as usize).ok_or_else(cut)?;
+            // The payload of a slot that was given up is empty. All others begin with a time.
+            each(Some(body.get(8..).unwrap_or_default()))?;
+            rest = after;
+        }
+        number.0 += 1;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use synod_consensus::committee::MemberIndex;
+    use synod_types::Epoch;
+    use tempfile::TempDir;
+    use tokio::sync::oneshot;
+
+    use super::super::calls::PAYLOAD_BYTES;
+    use super::*;
+    use crate::driver::clock::Clock;
+    use crate::driver::committee::fixture::Four;
+    use crate::driver::ordering;
+
+    /// The length of the longest payload. Three of them exceed a frame.
+    const LONG_PAYLOAD: usize = 4_000 * PAYLOAD_BYTES;
+
+    /// A member that leads, the thread's state, and what it answers to ordering.
+    struct Member {
+        scribe: Scribe,
+        answers: Receiver<Input<Agreement>>,
+        slot: u64,
+        folder: TempDir,
+    }
+
+    impl Member {
+        fn of(model: FaultModel) -> Self {
+            let folder = tempfile::tempdir().unwrap();
+            let disk = NodeDisk::open(&folder.path().join(FOLDER), false).unwrap();
+            let (inputs, _) = ordering::queues::<Agreement>();
+            let (answer, answers) = crossbeam_channel::bounded(64);
+            let own = Some(MemberIndex(0));
+            let desk = Arc::new(Desk::new(inputs.demand, Clock::start(), own, own));
+            let scribe = Scribe::create(disk, Salt([1; 16]), desk, model, answer).unwrap();
+            Self { scribe, answers, slot: 0, folder }
+        }
+
+        /// A client submits a payload of this length, and the next slot decides it.
+        fn append(&mut self, length: usize) -> oneshot::Receiver<Height> {
+            let told = self.scribe.desk.hand_in(vec![7; length].into()).unwrap();
+            let payload = self.scribe.desk.assemble(length + 8, usize::MAX).unwrap();
+            self.slot += 1;
+            let position = Position { epoch: Epoch(0), slot: Slot(self.slot) };
+            let (body, digest) = (payload.bytes().clone(), payload.digest());
+            self.scribe.carry_out(Errand::Append { position, body, digest }).unwrap();
+            told
+        }
+
+        /// The slots that ordering heard to be executed since the last call.
+        fn executed(&self) -> Vec<u64> {
+            let slots = self.answers.try_iter().map(|input| match input {
+                Input::Executed { position, .. } => position.slot.0,
+                Input::Done(Outcome::Installed { position, .. }) => position.slot.0,
+                other => panic!("{other:?}"),
+            });
+            slots.collect()
+        }
+    }
+
+    /// The group's last payload fills the frame, which is then written at once. At the group's end nothing is
+    /// left to write, and no further payload may come.
+    #[test]
+    fn clients_hear_of_what_fills_a_frame_at_a_groups_end() {
+        let mut member = Member::of(FaultModel::Crash);
+        let clients: Vec<_> = (0..3).map(|_| member.append(LONG_PAYLOAD)).collect();
+        assert_eq!(member.executed(), [1, 2, 3], "the third filled the frame");
+        member.scribe.end_group().unwrap();
+        for (mut client, height) in clients.into_iter().zip(1..) {
+            assert_eq!(client.try_recv(), Ok(Height(height)));
+        }
+    }
+
+    #[test]
+    fn a_proposer_that_waits_for_its_block_waits_for_no_timer() {
+        let mut member = Member::of(FaultModel::Crash);
+        member.scribe = member.scribe.one_by_one();
+        let mut client = member.append(PAYLOAD_BYTES);
+        member.scribe.end_group().unwrap();
+        assert_eq!((client.try_recv(), member.executed()), (Ok(Height(1)), vec![1]));
+    }
+
+    /// Payloads that were decided before this member fell behind are committed by the skip.
+    #[test]
+    fn clients_hear_of_what_is_decided_before_a_skip() {
+        let mut member = Member::of(FaultModel::Crash);
+        let mut client = member.append(PAYLOAD_BYTES);
+        let certificate = Four::new(1).certificate(9, BlockHash(B256::repeat_byte(9)));
+        member.scribe.carry_out(Errand::Skip { certificate }).unwrap();
+        assert_eq!(client.try_recv(), Ok(Height(1)));
+        assert_eq!(member.executed(), [1, 9]);
+        assert_eq!(member.scribe.head, B256::repeat_byte(9));
+    }
+
+    /// Where members only crash, clients do not wait for this log's sync, but ordering does.
+    #[test]
+    fn crash_members_sync_behind_their_clients() {
+        let mut member = Member::of(FaultModel::Crash);
+        for slot in 1..=MOST_SLOTS as u64 {
+            assert_eq!(member.executed(), [0_u64; 0], "slot {slot}");
+            let mut client = member.append(PAYLOAD_BYTES);
+            // The test does not depend on the machine's speed: the first payload counts as new.
+            member.scribe.since = Instant::now() + LATEST;
+            member.scribe.end_group().unwrap();
+            assert_eq!(client.try_recv(), Ok(Height(slot)));
+        }
+        assert_eq!(member.executed().len(), MOST_SLOTS);
+        let mut late = member.append(PAYLOAD_BYTES);
+        member.scribe.since -= LATEST;
+        member.scribe.end_group().unwrap();
+        assert_eq!(late.try_recv(), Ok(Height(MOST_SLOTS as u64 + 1)));
+        assert_eq!(member.executed(), [MOST_SLOTS as u64 + 1], "it has waited long enough for others");
+    }
+
+    /// Where members may lie, nobody is answered before the certificate, and each group is synced.
+    #[test]
+    fn among_liars_clients_wait_for_the_certificate() {
+        let mut member = Member::of(FaultModel::Byzantine);
+        let mut client = member.append(PAYLOAD_BYTES);
+        member.scribe.end_group().unwrap();
+        assert_eq!(member.executed(), [1]);
+        assert_eq!(client.try_recv(), Err(oneshot::error::TryRecvError::Empty));
+        member.scribe.desk.settled(Height(1));
+        assert_eq!(client.try_recv(), Ok(Height(1)));
+    }
+
+    /// The appended payloads are read back, and the skipped slots are counted.
+    #[test]
+    fn the_log_is_read_as_it_was_written() {
+        let mut member = Member::of(FaultModel::Crash);
+        member.append(PAYLOAD_BYTES);
+        let certificate = Four::new(1).certificate(4, BlockHash(B256::repeat_byte(4)));
+        member.scribe.carry_out(Errand::Skip { certificate }).unwrap();
+        member.slot = 4;
+        member.append(2 * PAYLOAD_BYTES);
+        member.scribe.commit().unwrap();
+        let Member { scribe, folder, .. } = member;
+        drop(scribe);
+        let mut lengths = Vec::new();
+        ordered_log(folder.path(), |payload| {
+            lengths.push(payload.map(<[u8]>::len));
+            Ok(())
+        })
+        .unwrap();
+        assert_eq!(lengths, [Some(PAYLOAD_BYTES), None, None, None, Some(2 * PAYLOAD_BYTES)]);
+    }
+}

@@ -1,0 +1,286 @@
+//! A member's memory: its promises, by epoch and incarnation.
+//!
+//! `votes/` is one journal. Its first record names the owner: an incarnation, and the epoch of the promises
+//! after it. A new epoch begins with a frame that replaces all earlier ones, since no promise outlives its
+//! epoch. The memory does not count if its incarnation is not the one in the committee's record, or if the
+//! block log has not reached its epoch. The node then follows and does not vote (GEN-3).
+
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use synod_consensus::agreement::Record;
+use synod_consensus::committee::{Committee, Signer};
+use synod_consensus::{Frame, FrameNumber, Journal};
+use synod_ledger::disk::DiskError;
+use synod_ledger::log::{LogOptions, Salt};
+use synod_types::{Epoch, SecretKey};
+
+use crate::driver::liar;
+use crate::driver::ordering::RecordJournal;
+use crate::driver::start::{NodeError, random};
+use crate::driver::storage::disk::{NodeDisk, open_disk};
+use crate::driver::storage::records::DiskRecords;
+
+/// A member's journal in its folder.
+pub(in crate::driver) const VOTES: &str = "votes";
+/// The journal of a node without a vote. Nothing depends on it.
+const FOLLOWER: &str = "follower";
+
+/// The owner of a memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Owner {
+    incarnation: u32,
+    /// The epoch of the promises that follow. `None` before the first epoch.
+    epoch: Option<Epoch>,
+}
+
+/// A record of the journal.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+enum Kept {
+    Owner(Owner),
+    Said(Record),
+}
+
+/// The open journal of one epoch.
+#[derive(Debug)]
+pub(in crate::driver) struct Memory {
+    journal: DiskRecords<NodeDisk, Kept>,
+    owner: Owner,
+}
+
+pub(in crate::driver) struct Opened {
+    pub(in crate::driver) memory: Memory,
+    /// The promises of this epoch.
+    pub(in crate::driver) records: Vec<Record>,
+    /// Signs this node's votes, if it may vote.
+    pub(in crate::driver) signer: Option<Signer>,
+}
+
+fn open(folder: &Path, sync: bool) -> Result<(DiskRecords<NodeDisk, Kept>, Vec<Kept>), NodeError> {
+    let disk = open_disk(folder, sync)?;
+    Ok(DiskRecords::open(disk, LogOptions::votes(Salt(random()?)), newest)?)
+}
+
+/// The records from the last owner on.
+fn newest(mut records: Vec<Kept>) -> Vec<Kept> {
+    let last = records.iter().rposition(|kept| matches!(kept, Kept::Owner(_)));
+    records.split_off(last.unwrap_or(0))
+}
+
+fn owner(records: &[Kept]) -> Option<Owner> {
+    match records.first() {
+        Some(Kept::Owner(owner)) => Some(*owner),
+        _ => None,
+    }
+}
+
+/// Begins an empty memory in a member's folder, for this incarnation. It is called once, when a network or a
+/// member is made, and never by a node. If a node has lost its memory, nobody knows what it promised, and it
+/// must not vote (GEN-3). Such a member comes back with the next incarnation.
+///
+/// # Errors
+/// [`NodeError`].
+pub fn begin_member(folder: &Path, incarnation: u32) -> Result<(), NodeError> {
+    let (journal, _) = open(&folder.join(VOTES), true)?;
+    let mut memory = Memory { journal, owner: Owner { incarnation, epoch: None } };
+    memory.begin().map_err(NodeError::Memory)
+}
+
+/// The memory in a member's folder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MemberMemory {
+    /// There is none, or it does not name its owner.
+    Missing,
+    /// It belongs to this incarnation.
+    Of(u32),
+    /// A running node uses it.
+    InUse,
+}
+
+/// Reads whose memory a member's folder holds.
+///
+/// # Errors
+/// [`NodeError`].
+pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
+    let votes = folder.join(VOTES);
+    if !votes.is_dir() {
+        return Ok(MemberMemory::Missing);
+    }
+    if matches!(NodeDisk::open(&votes, true), Err(DiskError::Locked { .. })) {
+        return Ok(MemberMemory::InUse);
+    }
+    let (_, records) = open(&votes, true)?;
+    Ok(owner(&newest(records)).map_or(MemberMemory::Missing, |owner| MemberMemory::Of(owner.incarnation)))
+}
+
+impl Memory {
+    /// Opens this node's promises in the committee's epoch. A node that is no member, or whose memory belongs
+    /// to another incarnation, gets a follower's journal.
+    ///
+    /// # Errors
+    /// [`NodeError`].
+    pub(in crate::driver) fn open(
+        folder: &Path,
+        sync: bool,
+        committee: &Committee,
+        key: Option<&SecretKey>,
+    ) -> Result<Opened, NodeError> {
+        if let Some(signer) = key.and_then(|key| Signer::new(committee, key.clone())) {
+            let incarnation = committee.record().members[usize::from(signer.index().0)].incarnation;
+            match Self::open_votes(folder, sync, committee.epoch(), incarnation)? {
+                Ok((memory, records)) => return Ok(Opened { memory, records, signer: Some(signer) }),
+                Err(reason) => tracing::error!("{reason}: this node follows the committee and does not vote"),
+            }
+        } else {
+            tracing::warn!(
+                "validator.key is not the key of a member: this node follows the committee and does not vote"
+            );
+        }
+        let (journal, _) = open(&folder.join(FOLLOWER), sync)?;
+        let mut memory = Self { journal, owner: Owner { incarnation: 0, epoch: Some(committee.epoch()) } };
+        memory.begin().map_err(NodeError::Memory)?;
+        Ok(Opened { memory, records: Vec::new(), signer: None })
+    }
+
+    /// The member's own memory, or the reason why it does not count.
+    fn open_votes(
+        folder: &Path,
+        sync: bool,
+        epoch: Epoch,
+        incarnation: u32,
+    ) -> Result<Result<(Self, Vec<Record>), String>, NodeError> {
+        let path = folder.join(VOTES);
+        if liar::has_lied(folder) {
+            return Ok(
+                Err("this member has lied (`synod testnet attack`), so its votes are void".to_owned()),
+            );
+        }
+        if !path.is_dir() {
+            return Ok(Err("votes/ is missing, so this member's promises are unknown".to_owned()));
+        }
+        let (journal, records) = open(&path, sync)?;
+        let mut records = newest(records);
+        let Some(found) = owner(&records) else {
+            return Ok(Err("votes/ does not name its owner".to_owned()));
+        };
+        if found.incarnation != incarnation {
+            return Ok(Err(format!(
+                "votes/ belongs to incarnation {} of this member, and the committee expects incarnation \
+                 {incarnation}",
+                found.incarnation
+            )));
+        }
+        if found.epoch.is_some_and(|known| known > epoch) {
+            return Ok(Err(format!(
+                "votes/ holds promises of epoch {}, but the block log has only reached epoch {epoch}",
+                found.epoch.unwrap_or_default()
+            )));
+        }
+        let mut memory = Self { journal, owner: Owner { incarnation, epoch: Some(epoch) } };
+        if found.epoch != Some(epoch) {
+            memory.begin().map_err(NodeError::Memory)?;
+            records.clear();
+        }
+        let said = |kept| match kept {
+            Kept::Said(record) => Some(record),
+            Kept::Owner(_) => None,
+        };
+        Ok(Ok((memory, records.into_iter().filter_map(said).collect())))
+    }
+
+    /// Writes the owner, and removes everything before it.
+    fn begin(&mut self) -> Result<(), String> {
+        let number = self.journal.durable_through().next();
+        self.journal.write(&Frame { number, records: vec![Kept::Owner(self.owner)], restates: true })
+    }
+}
+
+impl Journal for Memory {
+    fn durable_through(&self) -> FrameNumber {
+        self.journal.durable_through()
+    }
+}
+
+impl RecordJournal<Record> for Memory {
+    fn write(&mut self, frame: &Frame<Record>) -> Result<(), String> {
+        let owner = frame.restates.then_some(Kept::Owner(self.owner));
+        let said = frame.records.iter().cloned().map(Kept::Said);
+        let records = owner.into_iter().chain(said).collect();
+        self.journal.write(&Frame { number: frame.number, records, restates: frame.restates })
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::driver::committee::fixture::Four;
+    use synod_consensus::committee::Certificate;
+    use synod_consensus::pbft;
+    use synod_types::{B256, BlockHash};
+
+    fn key() -> SecretKey {
+        SecretKey::from_seed(&[2; 32])
+    }
+
+    fn at(epoch: u64, incarnation: u32) -> Committee {
+        let mut record = Four::new(1).committee.record().clone();
+        record.epoch = Epoch(epoch);
+        record.members[1].incarnation = incarnation;
+        Committee::new(B256::repeat_byte(1), record).unwrap()
+    }
+
+    fn remembered(folder: &Path, epoch: u64, incarnation: u32) -> Option<usize> {
+        let opened = Memory::open(folder, false, &at(epoch, incarnation), Some(&key())).unwrap();
+        opened.signer.map(|_| opened.records.len())
+    }
+
+    fn promise(folder: &Path, epoch: u64, incarnation: u32, restates: bool) {
+        let mut memory = Memory::open(folder, false, &at(epoch, incarnation), Some(&key())).unwrap().memory;
+        let certificate: Certificate = Four::new(1).certificate(1, BlockHash(B256::ZERO));
+        let number = memory.durable_through().next();
+        memory
+            .write(&Frame {
+                number,
+                records: vec![Record::Pbft(pbft::Record::Stable(certificate))],
+                restates,
+            })
+            .unwrap();
+    }
+
+    #[test]
+    fn gen_3_a_member_votes_only_with_the_memory_of_its_incarnation() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        assert_eq!(remembered(folder, 0, 0), None, "there is no memory yet");
+        assert_eq!(member_memory(folder).unwrap(), MemberMemory::Missing);
+        begin_member(folder, 0).unwrap();
+        assert_eq!(remembered(folder, 0, 0), Some(0));
+        promise(folder, 0, 0, false);
+        assert_eq!(remembered(folder, 0, 0), Some(1));
+        promise(folder, 0, 0, true);
+        assert_eq!(remembered(folder, 0, 0), Some(1), "restated records are there once, with their owner");
+        assert_eq!(
+            remembered(folder, 3, 1),
+            None,
+            "after the member rejoined, its old memory does not count"
+        );
+        begin_member(folder, 1).unwrap();
+        assert_eq!(member_memory(folder).unwrap(), MemberMemory::Of(1));
+        assert_eq!(remembered(folder, 2, 0), None, "not before the committee has the new incarnation");
+        assert_eq!(remembered(folder, 3, 1), Some(0));
+    }
+
+    #[test]
+    fn promises_end_with_their_epoch_and_never_come_back() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        begin_member(folder, 0).unwrap();
+        promise(folder, 0, 0, false);
+        assert_eq!(remembered(folder, 1, 0), Some(0));
+        promise(folder, 1, 0, false);
+        assert_eq!(remembered(folder, 1, 0), Some(1));
+        assert_eq!(remembered(folder, 0, 0), None, "the block log is behind the promises");
+        assert_eq!(remembered(folder, 1, 0), Some(1), "it has caught up");
+    }
+}

@@ -1,0 +1,10 @@
+//! Reads a node's folder without starting the node.
+//!
+//! - [`stored`]: the blocks and certificates, for an audit. The node may run meanwhile.
+//! - [`balances`]: the last certified balances, to begin a new network with. The node must be stopped.
+
+mod balances;
+mod stored;
+
+pub use balances::{BalancesError, CertifiedBalances, certified_balances};
+pub use stored::{StoredChain, StoredChainError};

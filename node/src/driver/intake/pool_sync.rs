@@ -1,0 +1,585 @@
+//! Fetches transactions that wait at peers and that gossip did not deliver here.
+//!
+//! Gossip sends each transaction once. A peer that was away has missed it, and a full queue or a busy
+//! receiver drops it. So every node lists what waits at its peers, in the order in which it arrived there,
+//! and fetches what it lacks. The receiver sets the pace: it asks a peer for the next piece, of at most 1
+//! MiB, once the previous one is in its pool. Transactions that it could not take (its chain may lag) are
+//! offered again in the next round through that peer's pool.
+//!
+//! Peers of the first release do not answer these questions. They are sent what was submitted here, in pieces
+//! of the same size, and again after a while.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use alloy_primitives::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use synod_types::{TransactionId, UnixMillis, codec};
+use tokio::task::{AbortHandle, JoinSet};
+
+use super::door::Door;
+use crate::driver::stop::Stop;
+use crate::mempool::{Listed, Origin, Pool};
+use crate::network::{
+    Class, Demerit, Network, PeerInfo, PeerName, REQUEST_LIMIT, RequestError, Subject, Topic,
+};
+
+/// How many bytes of transactions may be in flight from or to one peer.
+const PIECE_BYTES: usize = 1024 * 1024;
+/// How many transactions one answer may name, and how many one question may ask for.
+const LISTED: usize = 4_096;
+const ASKED: usize = 1_024;
+/// Room for a piece, the frame around it, and one more transaction.
+const ANSWER_LIMIT: usize = 2 * PIECE_BYTES;
+/// How long gossip has to deliver a transaction before it is listed, in milliseconds.
+const GRACE_MS: u64 = 1_000;
+/// How many peers are asked at a time.
+const TURNS: usize = 3;
+/// How often the list of connected peers is read.
+const TICK: Duration = Duration::from_millis(250);
+/// The pause after a peer had nothing more, or nothing that could be taken.
+const PAUSE: Duration = Duration::from_secs(1);
+/// How long a transaction that one peer was asked for is asked of no other.
+const CLAIM: Duration = Duration::from_secs(2);
+/// The pause before the next part of a long list of transactions that are known here.
+const STEP: Duration = Duration::from_millis(100);
+/// The pause after a peer did not answer.
+const REST: Duration = Duration::from_secs(5);
+/// How long a round through a peer's pool lasts before the next one starts: at first, and at most. It doubles
+/// while rounds bring nothing.
+const ROUND: Duration = Duration::from_secs(15);
+const LONGEST_ROUND: Duration = Duration::from_secs(480);
+
+/// A question to a peer.
+#[derive(Debug, Serialize, Deserialize)]
+enum Question {
+    /// Which transactions stand after this place in the order of arrival? The answer is a [`Listing`].
+    List { after: u64 },
+    /// Send these transactions, as many as fit. The answer is a [`Piece`].
+    Give(Vec<TransactionId>),
+}
+
+/// Waiting transactions, in the order of arrival.
+#[derive(Debug, Serialize, Deserialize)]
+struct Listing {
+    /// Each transaction and its place.
+    entries: Vec<(u64, TransactionId)>,
+    /// Whether more follow.
+    more: bool,
+}
+
+/// Transactions that were asked for.
+#[derive(Debug, Serialize, Deserialize)]
+struct Piece {
+    /// Those that still wait.
+    transactions: Vec<Bytes>,
+    /// How many ids of the question this answer covers.
+    done: u32,
+}
+
+/// Answers a question. `None` when the question is malformed.
+pub(super) fn answer(pool: &Pool, question: &[u8], now: UnixMillis) -> Option<Bytes> {
+    match codec::decode::<Question, REQUEST_LIMIT>(question).ok()? {
+        Question::List { after } => Some(codec::encode(&list(pool, after, now)).into()),
+        Question::Give(ids) => Some(codec::encode(&give(pool, &ids)).into()),
+    }
+}
+
+fn list(pool: &Pool, after: u64, now: UnixMillis) -> Listing {
+    let mut old = pool.arrivals(after).take_while(|(_, listed)| has_waited(listed, now));
+    let entries: Vec<_> =
+        old.by_ref().take(LISTED).map(|(place, listed)| (place, listed.transaction.id())).collect();
+    Listing { entries, more: old.next().is_some() }
+}
+
+fn has_waited(listed: &Listed<'_>, now: UnixMillis) -> bool {
+    listed.received.0.saturating_add(GRACE_MS) <= now.0
+}
+
+fn give(pool: &Pool, ids: &[TransactionId]) -> Piece {
+    let (mut transactions, mut room, mut done) = (Vec::new(), PIECE_BYTES, 0);
+    for id in ids.iter().take(ASKED) {
+        if let Some(listed) = pool.find(*id) {
+            let Some(left) = room.checked_sub(listed.bytes) else { break };
+            room = left;
+            transactions.push(listed.transaction.transaction().to_bytes().into());
+        }
+        done += 1;
+    }
+    Piece { transactions, done }
+}
+
+/// Batches for peers of the first release: transactions that were submitted here and stand after a place, up
+/// to a piece's size. With each batch comes the place of its last transaction.
+pub(super) fn batches(
+    pool: &Pool,
+    after: u64,
+    now: UnixMillis,
+    batch_bytes: usize,
+) -> Vec<(u64, Vec<Bytes>)> {
+    let mut batches = Vec::<(u64, Vec<Bytes>)>::new();
+    let (mut total, mut room) = (0, 0);
+    let old = pool.arrivals(after).take_while(|(_, listed)| has_waited(listed, now));
+    for (place, listed) in old.filter(|(_, listed)| listed.origin == Origin::Local) {
+        total += listed.bytes;
+        if total > PIECE_BYTES {
+            break;
+        }
+        let bytes = Bytes::from(listed.transaction.transaction().to_bytes());
+        match batches.last_mut().filter(|_| listed.bytes <= room) {
+            Some((last, batch)) => {
+                room -= listed.bytes;
+                *last = place;
+                batch.push(bytes);
+            }
+            None => {
+                room = batch_bytes.saturating_sub(listed.bytes);
+                batches.push((place, vec![bytes]));
+            }
+        }
+    }
+    batches
+}
+
+/// Sends a batch to a peer of the first release.
+pub(super) type Tell = Box<dyn Fn(PeerName, Vec<Bytes>) -> bool + Send + Sync>;
+
+/// Which transactions were asked for, and when. A transaction that several peers have is fetched from one of
+/// them. If that peer does not answer, the delay is only [`CLAIM`].
+#[derive(Debug, Clone, Default)]
+struct UnderWay(Arc<Mutex<BTreeMap<TransactionId, Instant>>>);
+
+/// The transactions that one peer is asked for. Dropping it releases them.
+struct Claim {
+    under_way: UnderWay,
+    ids: Vec<TransactionId>,
+}
+
+impl UnderWay {
+    /// Claims the first lacking transactions, and stops at one that another peer was asked for.
+    fn claim(&self, lacking: &[(u64, TransactionId)], now: Instant) -> Claim {
+        let mut claimed = self.lock();
+        let is_free = |id: &TransactionId| claimed.get(id).is_none_or(|since| *since + CLAIM <= now);
+        let free = lacking.iter().map(|(_, id)| *id).take_while(is_free);
+        let ids: Vec<TransactionId> = free.take(ASKED).collect();
+        claimed.extend(ids.iter().map(|id| (*id, now)));
+        Claim { under_way: self.clone(), ids }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<TransactionId, Instant>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        let mut claimed = self.under_way.lock();
+        for id in &self.ids {
+            claimed.remove(id);
+        }
+    }
+}
+
+/// How far this node has read one connected peer's pool.
+#[derive(Debug)]
+struct Talk {
+    /// How long the peer had been connected at the last look. A shorter time now means a new connection.
+    connected_for: Duration,
+    /// It does not answer questions about its pool.
+    is_of_first_release: bool,
+    /// A question is in flight.
+    is_asked: bool,
+    /// Every transaction up to this place is known here. With a peer of the first release: was sent to it.
+    place: u64,
+    next: Instant,
+    round_ends: Instant,
+    round: Duration,
+    /// Whether this round has brought anything.
+    has_brought: bool,
+}
+
+/// The result of one question.
+#[derive(Debug, PartialEq, Eq)]
+struct Turn {
+    place: u64,
+    fetched: usize,
+    taken: usize,
+    is_through: bool,
+}
+
+impl Turn {
+    /// All listed transactions are known here.
+    fn of_known(listing: &Listing, after: u64) -> Self {
+        let place = listing.entries.last().map_or(after, |(place, _)| after.max(*place));
+        Self { place, fetched: 0, taken: 0, is_through: !listing.more }
+    }
+
+    /// A piece answered the first `asked` of the lacking ids. `None` when it does not match the question.
+    fn of_piece(
+        listing: &Listing,
+        lacking: &[(u64, TransactionId)],
+        asked: usize,
+        piece: &Piece,
+    ) -> Option<Self> {
+        let (done, fetched) = (piece.done as usize, piece.transactions.len());
+        let (place, _) = lacking.iter().take(asked).nth(done.checked_sub(1)?)?;
+        let is_through = !listing.more && done == lacking.len();
+        (fetched <= done).then_some(Self { place: *place, fetched, taken: 0, is_through })
+    }
+}
+
+impl Talk {
+    fn new(connected_for: Duration, now: Instant) -> Self {
+        Self {
+            connected_for,
+            is_of_first_release: false,
+            is_asked: false,
+            place: 0,
+            next: now,
+            round_ends: now + ROUND,
+            round: ROUND,
+            has_brought: false,
+        }
+    }
+
+    fn is_due(&self, now: Instant) -> bool {
+        !self.is_asked && self.next <= now
+    }
+
+    /// Records how far the peer's pool was read. The next question follows at once only if something could be
+    /// taken.
+    fn note(&mut self, turn: &Turn, now: Instant) {
+        self.place = turn.place;
+        self.has_brought |= turn.taken > 0;
+        let pause = match turn {
+            Turn { is_through: true, .. } => PAUSE,
+            Turn { taken: 1.., .. } => Duration::ZERO,
+            Turn { fetched: 0, .. } => STEP,
+            _ => PAUSE,
+        };
+        self.next = now + pause;
+        if turn.is_through && self.round_ends <= now {
+            self.round = if self.has_brought { ROUND } else { (self.round * 2).min(LONGEST_ROUND) };
+            (self.place, self.has_brought, self.round_ends) = (0, false, now + self.round);
+        }
+    }
+}
+
+/// Reads through the pools of this node's peers.
+pub(super) struct Passing {
+    pub(super) door: Arc<Door>,
+    pub(super) network: Network,
+    pub(super) tell: Tell,
+    pub(super) stop: Stop,
+}
+
+impl Passing {
+    /// Starts the task. Must be called inside a tokio runtime.
+    pub(super) fn spawn(self) -> AbortHandle {
+        tokio::spawn(self.run()).abort_handle()
+    }
+
+    async fn run(self) {
+        let mut talks = BTreeMap::<PeerName, Talk>::new();
+        let mut turns = JoinSet::<(PeerName, Result<Turn, RequestError>)>::new();
+        let under_way = UnderWay::default();
+        let mut ticks = tokio::time::interval(TICK);
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                _ = ticks.tick() => {}
+                Some(Ok((peer, turn))) = turns.join_next() => {
+                    if let Some(talk) = talks.get_mut(&peer) {
+                        note(talk, turn);
+                    }
+                }
+                _ = self.stop.stopped() => return,
+            }
+            let peers = self.network.peers();
+            follow(&mut talks, &peers);
+            self.go_on(&mut talks, &peers, &under_way, &mut turns);
+        }
+    }
+
+    /// Asks the peers that are due, the longest-waiting first.
+    fn go_on(
+        &self,
+        talks: &mut BTreeMap<PeerName, Talk>,
+        peers: &[PeerInfo],
+        under_way: &UnderWay,
+        turns: &mut JoinSet<(PeerName, Result<Turn, RequestError>)>,
+    ) {
+        let now = Instant::now();
+        let mut due: Vec<_> = talks.iter_mut().filter(|(_, talk)| talk.is_due(now)).collect();
+        due.sort_by_key(|(_, talk)| talk.next);
+        let has_room = self.door.has_room(PIECE_BYTES);
+        for (peer, talk) in due {
+            if talk.is_of_first_release {
+                let is_idle = peers.iter().any(|info| info.name == *peer && info.queued == 0);
+                if is_idle {
+                    talk.note(&self.tell_piece(*peer, talk.place), now);
+                    talk.next = talk.next.min(now + TICK);
+                }
+            } else if has_room && turns.len() < TURNS {
+                talk.is_asked = true;
+                let (door, network, peer, place) =
+                    (Arc::clone(&self.door), self.network.clone(), *peer, talk.place);
+                let under_way = under_way.clone();
+                turns.spawn(async move { (peer, turn(&door, &network, &under_way, peer, place).await) });
+            }
+        }
+    }
+
+    /// Sends a peer of the first release the next piece of what was submitted here.
+    fn tell_piece(&self, peer: PeerName, after: u64) -> Turn {
+        let batches = self.door.batches(after);
+        let (mut place, mut told) = (after, 0);
+        for (last, batch) in &batches {
+            if !(self.tell)(peer, batch.clone()) {
+                break;
+            }
+            (place, told) = (*last, told + batch.len());
+        }
+        // The peer does not say whether it took them. So what still waits is sent again, at growing
+        // intervals.
+        Turn { place, fetched: told, taken: 0, is_through: batches.is_empty() }
+    }
+}
+
+/// Forgets peers that left. For a peer that reconnected, reading starts again from the first place.
+fn follow(talks: &mut BTreeMap<PeerName, Talk>, peers: &[PeerInfo]) {
+    let now = Instant::now();
+    talks.retain(|name, _| peers.iter().any(|info| info.name == *name));
+    for info in peers {
+        let talk = talks.entry(info.name).or_insert_with(|| Talk::new(info.connected_for, now));
+        if info.connected_for < talk.connected_for {
+            *talk = Talk { is_asked: talk.is_asked, ..Talk::new(info.connected_for, now) };
+        }
+        talk.connected_for = info.connected_for;
+    }
+}
+
+fn note(talk: &mut Talk, turn: Result<Turn, RequestError>) {
+    let now = Instant::now();
+    talk.is_asked = false;
+    match turn {
+        Ok(turn) => talk.note(&turn, now),
+        Err(RequestError::Unsupported) => {
+            *talk = Talk { is_of_first_release: true, ..Talk::new(talk.connected_for, now) };
+        }
+        Err(_) => talk.next = now + REST,
+    }
+}
+
+/// Asks a peer which transactions stand after a place, and fetches the next piece of those that are lacking
+/// here.
+async fn turn(
+    door: &Arc<Door>,
+    network: &Network,
+    under_way: &UnderWay,
+    peer: PeerName,
+    after: u64,
+) -> Result<Turn, RequestError> {
+    let listing: Listing = ask(network, peer, &Question::List { after }).await?;
+    let lacking = door.lacking(&listing.entries);
+    if lacking.is_empty() {
+        return Ok(Turn::of_known(&listing, after));
+    }
+    let claim = under_way.claim(&lacking, Instant::now());
+    if claim.ids.is_empty() {
+        // Another peer was asked for it.
+        return Ok(Turn { place: after, fetched: 0, taken: 0, is_through: false });
+    }
+    let piece: Piece = ask(network, peer, &Question::Give(claim.ids.clone())).await?;
+    let Some(turn) = Turn::of_piece(&listing, &lacking, claim.ids.len(), &piece) else {
+        return Err(broken(network, peer));
+    };
+    let taking = Arc::clone(door);
+    let taken = tokio::task::spawn_blocking(move || taking.take_fetched(&piece.transactions)).await;
+    let Ok(Some(taken)) = taken else { return Err(broken(network, peer)) };
+    Ok(Turn { taken, ..turn })
+}
+
+async fn ask<T: Serialize + DeserializeOwned>(
+    network: &Network,
+    peer: PeerName,
+    question: &Question,
+) -> Result<T, RequestError> {
+    let answer = network.request_about(peer, Subject::Pool, codec::encode(question).into()).await?;
+    codec::decode::<T, ANSWER_LIMIT>(&answer).map_err(|_| broken(network, peer))
+}
+
+/// The peer breaks the protocol, or sends transactions with invalid signatures.
+fn broken(network: &Network, peer: PeerName) -> RequestError {
+    tracing::warn!(%peer, "a peer gave a wrong answer about its pool");
+    network.demote(peer, Demerit::Invalid);
+    RequestError::Broken("the answer does not describe a pool".to_owned())
+}
+
+/// Sends by gossip, which is how peers of the first release receive transactions under proof of work.
+pub(super) fn by_gossip(network: Network) -> Tell {
+    Box::new(move |_, batch| network.gossip(Topic::Transactions, codec::encode(&batch).into()).is_ok())
+}
+
+/// Sends directly, as committee members do.
+pub(super) fn directly(network: Network) -> Tell {
+    Box::new(move |peer, batch| {
+        network.send(peer, Class::Transaction, crate::driver::committee::waiting_message(batch))
+    })
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::mempool::PoolLimits;
+    use crate::mempool::fixture::{Accounts, CHAIN, NOW, Terms, pool, verified};
+    use synod_types::{Gas, Transaction};
+
+    const LATER: UnixMillis = UnixMillis(NOW.0 + GRACE_MS);
+
+    /// A pool of `count` transactions of `data` bytes each, from 30 senders.
+    fn full(count: u64, data: usize) -> Pool {
+        let mut pool = pool(PoolLimits::default());
+        for number in 0..count {
+            let terms = Terms { sender: (number % 30) as u8, nonce: number / 30, data, ..Terms::default() };
+            pool.insert(verified(&terms), Origin::Local, NOW, &Accounts::rich()).unwrap();
+        }
+        pool
+    }
+
+    fn asked<T: Serialize + DeserializeOwned>(there: &Pool, question: &Question) -> T {
+        let answer = answer(there, &codec::encode(question), LATER).unwrap();
+        codec::decode::<T, ANSWER_LIMIT>(&answer).unwrap()
+    }
+
+    /// One turn, like [`turn`] but without a network.
+    fn fetch(here: &mut Pool, there: &Pool, after: u64) -> Turn {
+        let listing: Listing = asked(there, &Question::List { after });
+        let lacking: Vec<_> =
+            listing.entries.iter().filter(|(_, id)| here.find(*id).is_none()).copied().collect();
+        if lacking.is_empty() {
+            return Turn::of_known(&listing, after);
+        }
+        let ids = lacking.iter().take(ASKED).map(|(_, id)| *id).collect();
+        let piece: Piece = asked(there, &Question::Give(ids));
+        assert!(piece.transactions.iter().map(|one| one.len()).sum::<usize>() <= PIECE_BYTES);
+        for bytes in &piece.transactions {
+            let one = Transaction::from_bytes(bytes).unwrap().verify(&CHAIN).unwrap();
+            here.insert(one, Origin::Network, LATER, &Accounts::rich()).unwrap();
+        }
+        let turn = Turn::of_piece(&listing, &lacking, ASKED, &piece).unwrap();
+        Turn { taken: turn.fetched, ..turn }
+    }
+
+    #[test]
+    fn all_that_waits_comes_in_pieces_and_what_is_known_does_not_come_again() {
+        // 9 MB of large transactions, then more small ones than one listing holds.
+        for (count, data) in [(100, 90_000), (LISTED as u64 / 3 + 300, 0)] {
+            let (there, mut here) = (full(count, data), full(count / 3, data));
+            let (mut after, mut turns, mut fetched) = (0, 0, 0);
+            loop {
+                let turn = fetch(&mut here, &there, after);
+                assert!(turn.place > after || turn.is_through, "it makes progress: {turn:?}");
+                (after, turns, fetched) = (turn.place, turns + 1, fetched + turn.fetched);
+                if turn.is_through {
+                    break;
+                }
+            }
+            assert_eq!((here.len(), fetched as u64), (there.len(), count - count / 3));
+            assert!(turns > 1);
+            assert_eq!(fetch(&mut here, &there, 0).fetched, 0);
+        }
+    }
+
+    #[test]
+    fn what_one_peer_was_asked_for_is_asked_of_no_other_for_a_while() {
+        let (there, under_way, now) = (full(5, 0), UnderWay::default(), Instant::now());
+        let lacking = list(&there, 0, LATER).entries;
+        let first = under_way.claim(&lacking[2..4], now);
+        assert_eq!(first.ids.len(), 2);
+        let second = under_way.claim(&lacking, now);
+        assert_eq!(second.ids.len(), 2, "the two before them");
+        assert!(under_way.claim(&lacking, now).ids.is_empty());
+        assert_eq!(under_way.claim(&lacking, now + CLAIM).ids.len(), 5, "the peers did not answer");
+        drop((first, second));
+        assert_eq!(under_way.claim(&lacking, now).ids.len(), 5);
+        assert!(under_way.lock().is_empty());
+    }
+
+    #[test]
+    fn gossip_has_its_time_before_a_transaction_is_listed() {
+        let there = full(1, 0);
+        assert_eq!(list(&there, 0, NOW).entries, []);
+        assert_eq!(list(&there, 0, LATER).entries.len(), 1);
+        assert!(batches(&there, 0, NOW, 60_000).is_empty());
+        assert!(answer(&there, b"no question", LATER).is_none());
+    }
+
+    #[test]
+    fn answers_that_do_not_fit_the_question_are_found_out() {
+        let there = full(3, 0);
+        let listing = list(&there, 0, LATER);
+        let lacking = &listing.entries[1..];
+        let of_piece = |transactions: usize, done| {
+            let piece = Piece { transactions: vec![Bytes::new(); transactions], done };
+            Turn::of_piece(&listing, lacking, ASKED, &piece).map(|turn| (turn.place, turn.is_through))
+        };
+        assert_eq!(of_piece(1, 1), Some((lacking[0].0, false)));
+        assert_eq!(of_piece(0, 2), Some((lacking[1].0, true)), "they are in a block by now");
+        for (transactions, done) in [(0, 0), (2, 1), (0, 3), (0, u32::MAX)] {
+            assert_eq!(of_piece(transactions, done), None);
+        }
+    }
+
+    /// Transactions submitted here go to a peer of the first release in batches, in order, a piece at a time.
+    #[test]
+    fn peers_of_the_first_release_are_told_in_pieces() {
+        let here = full(60, 50_000);
+        let (mut after, mut told) = (0, 0);
+        loop {
+            let batches = batches(&here, after, LATER, 120_000);
+            let Some((last, _)) = batches.last() else { break };
+            let bytes: Vec<usize> =
+                batches.iter().map(|(_, batch)| batch.iter().map(|one| one.len()).sum()).collect();
+            assert!(
+                bytes.iter().sum::<usize>() <= PIECE_BYTES && bytes.iter().all(|bytes| *bytes <= 120_000)
+            );
+            told += batches.iter().map(|(_, batch)| batch.len()).sum::<usize>();
+            assert!(*last > after);
+            after = *last;
+        }
+        assert_eq!(told, 60);
+        let foreign = Terms { gas: Gas(21_000).0, ..Terms::default() };
+        let mut pool = pool(PoolLimits::default());
+        pool.insert(verified(&foreign), Origin::Network, NOW, &Accounts::rich()).unwrap();
+        assert!(
+            super::batches(&pool, 0, LATER, 60_000).is_empty(),
+            "the nodes where they were submitted send them"
+        );
+    }
+
+    #[test]
+    fn a_pool_is_gone_through_again_ever_more_seldom_while_that_brings_nothing() {
+        let start = Instant::now();
+        let mut talk = Talk::new(Duration::ZERO, start);
+        let through = |taken| Turn { place: 7, fetched: taken, taken, is_through: true };
+        talk.note(&through(3), start);
+        assert_eq!((talk.place, talk.next), (7, start + PAUSE));
+        talk.note(&through(0), start + ROUND);
+        assert_eq!((talk.place, talk.round), (0, ROUND), "this round brought something");
+        let mut now = start + ROUND;
+        for _ in 0..9 {
+            now = talk.round_ends;
+            talk.note(&through(0), now);
+        }
+        assert_eq!(talk.round, LONGEST_ROUND);
+        let piece = |taken| Turn { place: 9, fetched: 2, taken, is_through: false };
+        talk.note(&piece(2), now);
+        assert!(talk.is_due(now), "the next piece is asked for at once");
+        talk.note(&piece(0), now);
+        assert!(!talk.is_due(now), "after a piece that was refused here there is a pause");
+    }
+}

@@ -1,0 +1,145 @@
+//! The thread that takes clients' transactions: checks them, puts them into the pool, and writes the pool log.
+//!
+//! A client hears that its transaction is pending only after the log is synced. One thread does all of this, so
+//! that also holds for a client that submits the same transaction meanwhile. Submissions that arrive together
+//! share one check and one sync.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use alloy_primitives::Bytes;
+use crossbeam_channel::{Receiver, never, select};
+use synod_types::Transaction;
+use tokio::sync::oneshot;
+
+use super::backlog::{Backlog, Client};
+use super::door::{Door, Inserted, Refused, Submitted};
+use crate::driver::stop::Stop;
+use crate::mempool::journal::{JournalError, PoolLog};
+use crate::mempool::{Insertion, Origin, Waiting};
+
+/// How many submissions may wait for this thread. More are refused as busy.
+pub(super) const QUEUE: usize = 8_192;
+
+/// A client's transaction, and where the answer goes.
+pub(super) struct Submission {
+    pub(super) transaction: Transaction,
+    pub(super) reply: oneshot::Sender<Result<Submitted, Refused>>,
+}
+
+/// The thread's state.
+pub(super) struct Submissions {
+    pub(super) door: Arc<Door>,
+    pub(super) log: PoolLog,
+    pub(super) backlog: Backlog<Submission>,
+    /// Whether the backlog is limited. On a mined chain long waits are normal, and fees decide who is in the pool.
+    pub(super) is_paced: bool,
+    pub(super) stop: Stop,
+}
+
+impl Submissions {
+    /// Takes submissions until the node stops. `moves` signals each new tip.
+    pub(super) fn run(mut self, submitted: &Receiver<Submission>, moves: &Receiver<()>) {
+        let (idle, mut next_group) = (never(), Instant::now());
+        loop {
+            let pause = self.door.pause();
+            let first = select! {
+                recv(submitted) -> one => one.ok(),
+                recv(if self.backlog.is_empty() { &idle } else { moves }) -> _ => {
+                    self.note_tip();
+                    None
+                }
+                recv(self.stop.signal()) -> _ => return,
+                default(pause) => None,
+            };
+            if first.is_some() {
+                std::thread::sleep(next_group.saturating_duration_since(Instant::now()).min(pause));
+            }
+            self.hold(first);
+            while !self.stop.is_stopping() {
+                let now = Instant::now();
+                if moves.try_recv().is_ok() {
+                    self.note_tip();
+                }
+                self.hold(submitted.try_iter().take(QUEUE));
+                let group = self.backlog.release(now);
+                self.backlog.overdue(now).into_iter().for_each(refuse);
+                if !group.is_empty() {
+                    next_group = now + self.backlog.linger(now);
+                    self.take_group(group);
+                }
+                self.door.look();
+                if !self.backlog.has_more(Instant::now()) {
+                    break;
+                }
+            }
+        }
+    }
+
+    fn note_tip(&mut self) {
+        let pool = self.door.pool();
+        self.backlog.moved(|id| pool.has(id), Instant::now());
+    }
+
+    fn hold(&mut self, submissions: impl IntoIterator<Item = Submission>) {
+        let now = Instant::now();
+        for one in submissions {
+            self.backlog.hold(one.transaction.sender(), one, now).unwrap_or_else(refuse);
+        }
+    }
+
+    fn take_group(&mut self, group: Vec<(Client, Submission)>) {
+        let (transactions, replies): (Vec<_>, Vec<_>) =
+            group.into_iter().map(|(client, one)| (one.transaction, (client, one.reply))).unzip();
+        let inserted = self.door.insert_all(self.door.verifier().verify(transactions), Origin::Local);
+        let is_new = |insertion: &Insertion| !matches!(insertion, Insertion::Known { newly_local: false });
+        let fresh = inserted.iter().flatten().filter(|(_, insertion)| is_new(insertion));
+        let fresh: Vec<Bytes> = fresh.map(|(verified, _)| verified.transaction().to_bytes().into()).collect();
+        // Gossip promises nothing, so it need not wait for the sync.
+        self.door.gossip(&fresh);
+        let answers = self.answers(replies.iter().map(|(client, _)| *client).zip(inserted));
+        let kept = self.journal(&fresh).inspect_err(|error| self.stop.fail(error.to_string()));
+        for ((_, reply), answer) in replies.into_iter().zip(answers) {
+            // The client may have disconnected.
+            let _ = reply.send(if kept.is_ok() { answer } else { answer.and(Err(Refused::Stopping)) });
+        }
+    }
+
+    /// The answers for clients. New transactions that wait only for their turn join the backlog.
+    fn answers(
+        &mut self,
+        group: impl Iterator<Item = (Client, Inserted)>,
+    ) -> Vec<Result<Submitted, Refused>> {
+        let (now, pool) = (Instant::now(), self.door.pool());
+        let base_fee = self.door.base_fee();
+        let answer = |(client, inserted): (Client, Inserted)| {
+            let (verified, insertion) = inserted?;
+            let (id, waiting) = (verified.id(), pool.waiting(verified.id(), base_fee));
+            let Insertion::Added { replaced, .. } = insertion else {
+                return Ok(Submitted { id, replaced: None, waiting });
+            };
+            if self.is_paced && waiting == Some(Waiting::Turn) {
+                self.backlog.entered(client, verified.sender(), id, now);
+            }
+            Ok(Submitted { id, replaced, waiting })
+        };
+        group.map(answer).collect()
+    }
+
+    fn journal(&mut self, transactions: &[Bytes]) -> Result<(), JournalError> {
+        if transactions.is_empty() {
+            return Ok(());
+        }
+        self.log.append(transactions)?;
+        if !self.log.is_due(self.door.pool().local_bytes()) {
+            return Ok(());
+        }
+        let live: Vec<Transaction> = self.door.pool().local().map(|one| one.transaction().clone()).collect();
+        self.log.compact(&live)
+    }
+}
+
+fn refuse(submission: Submission) {
+    // The client may have disconnected.
+    let _ = submission.reply.send(Err(Refused::Overloaded));
+}

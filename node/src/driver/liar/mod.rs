@@ -1,0 +1,176 @@
+//! A member of a test network that lies ([`crate::attack`]).
+//!
+//! Its ordering is the honest code, and believes that it takes part as usual. The lies are told where its messages
+//! leave:
+//!
+//! ```text
+//!   ordering ──► LyingOutlet ──► Liar: changes, drops, delays, repeats and adds messages ──► members
+//! ```
+//!
+//! - `words`: the false form of each ordering's messages, signed with the member's own key.
+//! - `outlet`: sends them. `censor`: leaves out a sender's payments. [`falsified`]: wrong answers to nodes that
+//!   catch up.
+//! - `twin`: a second node with the member's key.
+//! - `votes`: the memory of a member that has lied. It never votes with that memory as an honest member.
+//!
+//! A node that does not lie runs none of this.
+
+mod censor;
+mod outlet;
+#[cfg(test)]
+mod tests;
+mod twin;
+mod votes;
+mod words;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::PathBuf;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use alloy_primitives::Bytes;
+use synod_consensus::agreement::{Agreement, Message};
+use synod_consensus::committee::{Limits, MemberIndex};
+
+pub(super) use self::censor::Censor;
+use self::outlet::LyingOutlet;
+pub use self::votes::{has_lied, is_lying, void_votes};
+use self::words::{Lies as _, Voice, falsify};
+use crate::attack::Attack;
+use crate::config::Config;
+use crate::driver::committee::fetch::Answer;
+use crate::driver::committee::outlet::CommitteeOutlet;
+use crate::driver::committee::vote_journal::Memory;
+use crate::driver::ordering::Ordering;
+use crate::driver::start::NodeError;
+use crate::driver::stop::Stop;
+use crate::driver::storage::disk::NodeDisk;
+
+/// After how many other messages an old one is sent again.
+const REPEATED_AFTER: usize = 60;
+/// How often each member is asked for another leader.
+const DEMAND_MS: u64 = 50;
+
+/// The folder with a node's memory of its votes, and the thread of its twin. All but lying members use their own folder,
+/// and have no twin.
+///
+/// # Errors
+/// The disk failed, or the system has no port or thread left.
+pub(super) fn prepare(node: &Config, stop: &Stop) -> Result<(PathBuf, Option<JoinHandle<()>>), NodeError> {
+    let Some(attack) = node.p2p.attack else { return Ok((node.folder.clone(), None)) };
+    let lies = void_votes(&node.folder)?;
+    let twin = (attack == Attack::Twins).then(|| twin::spawn(node, &lies, stop)).transpose()?;
+    Ok((lies, twin))
+}
+
+/// Starts the ordering thread of a member that lies.
+///
+/// # Errors
+/// The system has no thread left.
+pub(super) fn spawn(
+    ordering: Ordering<Agreement, Memory, CommitteeOutlet<NodeDisk>>,
+    attack: Attack,
+) -> std::io::Result<JoinHandle<()>> {
+    tracing::warn!(%attack, "THIS MEMBER LIES: it {}", attack.does());
+    let Ordering { replica, journal, outlet, inbox, clock, status, stop, successor } = ordering;
+    let outlet = LyingOutlet::new(outlet, Liar::new(attack));
+    Ordering { replica, journal, outlet, inbox, clock, status, stop, successor }.spawn()
+}
+
+/// How this node's answers to nodes that catch up are changed.
+pub(super) fn falsified(attack: Option<Attack>) -> fn(Answer) -> Answer {
+    if attack == Some(Attack::LyingSync) { spoiled } else { std::convert::identity }
+}
+
+/// Flips a bit in the middle of headers, blocks, and snapshots.
+fn spoiled(answer: Answer) -> Answer {
+    match answer {
+        Answer::Here(bytes) => {
+            let mut bytes = bytes.to_vec();
+            let middle = bytes.len() / 2;
+            bytes.get_mut(middle).into_iter().for_each(|byte| *byte ^= 1);
+            Answer::Here(Bytes::from(bytes))
+        }
+        other => other,
+    }
+}
+
+/// Decides what each member gets instead of the honest messages.
+struct Liar {
+    attack: Attack,
+    /// The view or ballot that began last.
+    view: u64,
+    /// The last view that each member was asked for.
+    demanded: BTreeMap<MemberIndex, u64>,
+    /// Messages that will be sent again.
+    old: VecDeque<Message>,
+}
+
+impl Liar {
+    fn new(attack: Attack) -> Self {
+        Self { attack, view: 0, demanded: BTreeMap::new(), old: VecDeque::new() }
+    }
+
+    /// The messages that `to` gets instead of this one, in their order.
+    fn say(&mut self, voice: &Voice<'_>, to: MemberIndex, message: &Message, now_ms: u64) -> Vec<Message> {
+        let honest = || message.clone();
+        match self.attack {
+            Attack::Silent => Vec::new(),
+            Attack::Selective if is_deceived(voice, to) => Vec::new(),
+            // Each half of the members hears another statement first.
+            Attack::Equivocate => match falsify!(message, own => own.contradicted(voice)) {
+                None => vec![honest()],
+                Some(other) if !voice.is_provable() => {
+                    vec![if is_deceived(voice, to) { other } else { honest() }]
+                }
+                Some(other) if is_deceived(voice, to) => vec![other, honest()],
+                Some(other) => vec![honest(), other],
+            },
+            Attack::Withhold => falsify!(message, own => own.without_payload()).into_iter().collect(),
+            Attack::Forge => falsify!(message, own => Some(own.forged())).into_iter().collect(),
+            Attack::Replay => [Some(honest()), self.repeated(message)].into_iter().flatten().collect(),
+            Attack::ViewChanges => {
+                [Some(honest()), self.demand(voice, to, message, now_ms)].into_iter().flatten().collect()
+            }
+            Attack::Selective | Attack::Slow | Attack::Censor | Attack::LyingSync | Attack::Twins => {
+                vec![honest()]
+            }
+        }
+    }
+
+    /// How long a message is held back. The others replace a leader after the timeout.
+    fn delay(&self, message: &Message) -> Duration {
+        let is_late = self.attack == Attack::Slow && message.has_body();
+        Duration::from_millis(if is_late { Limits::default().base_timeout_ms * 3 / 4 } else { 0 })
+    }
+
+    /// Keeps a message, and returns one that was kept long ago. Payloads are too long to keep.
+    fn repeated(&mut self, message: &Message) -> Option<Message> {
+        if !message.has_body() {
+            self.old.push_back(message.clone());
+        }
+        if self.old.len() > REPEATED_AFTER { self.old.pop_front() } else { None }
+    }
+
+    /// Asks a member for a later view than before.
+    fn demand(
+        &mut self,
+        voice: &Voice<'_>,
+        to: MemberIndex,
+        message: &Message,
+        now_ms: u64,
+    ) -> Option<Message> {
+        let view = self.view.saturating_add(1).saturating_add(now_ms / DEMAND_MS);
+        if self.demanded.get(&to).is_some_and(|last| *last >= view) {
+            return None;
+        }
+        self.demanded.insert(to, view);
+        falsify!(message, own => own.demand(voice, view))
+    }
+}
+
+/// Whether a member belongs to the deceived half: every second one of the others.
+fn is_deceived(voice: &Voice<'_>, to: MemberIndex) -> bool {
+    let rank = if to > voice.signer.index() { to.0 - 1 } else { to.0 };
+    rank % 2 == 1
+}

@@ -1,0 +1,90 @@
+//! Where the messages of a lying member leave. All other effects are carried out as at an honest one.
+
+use std::time::Instant;
+
+use synod_consensus::agreement::{Agreement, Message};
+use synod_consensus::committee::Event;
+use synod_consensus::{Effect, Peer};
+use tokio::sync::mpsc;
+
+use super::Liar;
+use super::words::Voice;
+use crate::driver::committee::outlet::CommitteeOutlet;
+use crate::driver::committee::wire::Writer;
+use crate::driver::ordering::Outlet;
+use crate::driver::storage::disk::NodeDisk;
+
+/// How many messages may be held back. Beyond that, they are lost.
+const HELD_BACK: usize = 64;
+
+/// The outlet of a member that lies.
+pub(super) struct LyingOutlet {
+    honest: CommitteeOutlet<NodeDisk>,
+    liar: Liar,
+    began: Instant,
+    /// Messages that leave later, in the order of their times.
+    later: mpsc::Sender<Late>,
+}
+
+/// A message that is held back until this time.
+struct Late {
+    at: Instant,
+    to: Peer,
+    message: Message,
+}
+
+impl LyingOutlet {
+    /// Must be called within the node's runtime.
+    pub(super) fn new(honest: CommitteeOutlet<NodeDisk>, liar: Liar) -> Self {
+        let (later, held_back) = mpsc::channel(HELD_BACK);
+        tokio::spawn(send_late(honest.writer.clone(), held_back));
+        Self { honest, liar, began: Instant::now(), later }
+    }
+
+    /// Sends to one member, or to all others, what the liar says instead of a message.
+    fn say(&mut self, to: Option<Peer>, message: &Message) {
+        let current = self.honest.writer.now.current();
+        let Some(signer) = current.config.signer() else { return };
+        let voice = Voice { committee: current.committee(), signer };
+        let now_ms = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let others = voice.committee.indexes().filter(|member| *member != signer.index());
+        for member in others.filter(|member| to.is_none_or(|to| to == member.peer())) {
+            for said in self.liar.say(&voice, member, message, now_ms) {
+                self.send(member.peer(), said);
+            }
+        }
+    }
+
+    fn send(&self, to: Peer, message: Message) {
+        let delay = self.liar.delay(&message);
+        if delay.is_zero() {
+            return self.honest.writer.send(to, message);
+        }
+        // Any message may be lost, so a full queue does no harm.
+        let _ = self.later.try_send(Late { at: Instant::now() + delay, to, message });
+    }
+}
+
+impl Outlet<Agreement> for LyingOutlet {
+    fn carry_out(&mut self, effect: Effect<Agreement>) -> Result<(), Box<Effect<Agreement>>> {
+        match &effect {
+            Effect::Send { to, message } => self.say(Some(*to), message),
+            Effect::Broadcast(message) => self.say(None, message),
+            _ => {
+                if let Effect::Tell(Event::LeaderChanged { view, .. }) = &effect {
+                    self.liar.view = *view;
+                }
+                return self.honest.carry_out(effect);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Sends each message when its time has come, until the outlet is gone.
+async fn send_late(writer: Writer, mut held_back: mpsc::Receiver<Late>) {
+    while let Some(Late { at, to, message }) = held_back.recv().await {
+        tokio::time::sleep_until(at.into()).await;
+        writer.send(to, message);
+    }
+}

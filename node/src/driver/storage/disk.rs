@@ -1,0 +1,141 @@
+//! The node's disk: a locked folder of files. A test network may run it without syncs, or make it full on purpose.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use synod_ledger::disk::{Disk, DiskError, DiskFile, Operation, RealDisk, RealFile};
+
+use crate::driver::start::NodeError;
+use crate::faults;
+
+/// Makes the folder if it is missing, and locks it.
+///
+/// # Errors
+/// [`NodeError::Folder`].
+pub(in crate::driver) fn open_disk(path: &Path, sync: bool) -> Result<NodeDisk, NodeError> {
+    let fail = |problem: String| NodeError::Folder { path: path.to_owned(), problem };
+    std::fs::create_dir_all(path).map_err(|error| fail(error.to_string()))?;
+    NodeDisk::open(path, sync).map_err(|error| fail(error.to_string()))
+}
+
+/// How often this process has synced.
+static SYNCS: AtomicU64 = AtomicU64::new(0);
+
+/// How often this process has synced a file or a folder. Benches use it to measure the cost of a decision.
+pub(in crate::driver) fn syncs() -> u64 {
+    SYNCS.load(Ordering::Relaxed)
+}
+
+fn counted<T>(sync: impl FnOnce() -> T) -> T {
+    SYNCS.fetch_add(1, Ordering::Relaxed);
+    sync()
+}
+
+/// The node's disk. A test network may run it without syncs.
+#[derive(Debug, Clone)]
+pub(in crate::driver) struct NodeDisk {
+    real: Arc<RealDisk>,
+    sync: bool,
+}
+
+#[derive(Debug)]
+pub(in crate::driver) struct NodeFile {
+    real: RealFile,
+    name: String,
+    sync: bool,
+}
+
+/// On a test network whose disk is full on purpose, no file is made and none grows. Data in place can still be
+/// replaced, as on a disk that is really full.
+fn refuse_growth(operation: Operation, name: &str) -> Result<(), DiskError> {
+    match faults::is_disk_full() {
+        true => Err(DiskError::NoSpace { operation, name: name.to_owned() }),
+        false => Ok(()),
+    }
+}
+
+impl NodeFile {
+    fn check_room(&self, end: u64) -> Result<(), DiskError> {
+        if faults::is_disk_full() && end > self.real.length()? {
+            return refuse_growth(Operation::Write, &self.name);
+        }
+        Ok(())
+    }
+}
+
+impl NodeDisk {
+    /// Opens the folder and locks it. Without `sync` the data survives the end of the process, but not a
+    /// power cut.
+    ///
+    /// # Errors
+    /// [`DiskError`].
+    pub(in crate::driver) fn open(folder: &Path, sync: bool) -> Result<Self, DiskError> {
+        Ok(Self { real: Arc::new(RealDisk::open(folder)?), sync })
+    }
+}
+
+impl Disk for NodeDisk {
+    type File = NodeFile;
+
+    fn list(&self) -> Result<Vec<String>, DiskError> {
+        self.real.list()
+    }
+
+    fn open(&self, name: &str) -> Result<NodeFile, DiskError> {
+        let real = Disk::open(&*self.real, name)?;
+        Ok(NodeFile { real, name: name.to_owned(), sync: self.sync })
+    }
+
+    fn create(&self, name: &str) -> Result<NodeFile, DiskError> {
+        refuse_growth(Operation::Create, name)?;
+        let real = self.real.create(name)?;
+        Ok(NodeFile { real, name: name.to_owned(), sync: self.sync })
+    }
+
+    fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
+        self.real.rename(from, to)
+    }
+
+    fn remove(&self, name: &str) -> Result<(), DiskError> {
+        self.real.remove(name)
+    }
+
+    fn sync_folder(&self) -> Result<(), DiskError> {
+        if self.sync { counted(|| self.real.sync_folder()) } else { Ok(()) }
+    }
+}
+
+impl DiskFile for NodeFile {
+    fn length(&self) -> Result<u64, DiskError> {
+        self.real.length()
+    }
+
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), DiskError> {
+        self.real.read_at(offset, buffer)
+    }
+
+    fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
+        self.check_room(offset.saturating_add(bytes.len() as u64))?;
+        self.real.write_at(offset, bytes)
+    }
+
+    fn grow_by_zeros(&self, offset: u64, length: usize) -> Result<(), DiskError> {
+        let end = offset.saturating_add(length as u64);
+        self.check_room(end)?;
+        if self.sync {
+            return self.real.grow_by_zeros(offset, length);
+        }
+        if self.real.length()? < end { self.real.end_at(end) } else { Ok(()) }
+    }
+
+    fn sync_data(&self) -> Result<(), DiskError> {
+        if self.sync { counted(|| self.real.sync_data()) } else { Ok(()) }
+    }
+
+    fn release_memory(&self) {
+        if self.sync {
+            self.real.release_memory();
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! The ledger's blocks on the node's disk. The ledger writes them, and readers share them.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use synod_ledger::BlockHistory;
+use synod_ledger::disk::{Disk, DiskError, PendingSync};
+use synod_ledger::history::{HistoryError, LoggedHistory, Undecoded};
+use synod_ledger::log::Durable;
+use synod_ledger::log::blocks::{Record, Tip};
+use synod_types::block::HEADER_LENGTH;
+use synod_types::codec::{self, DecodeError};
+use synod_types::{Block, BlockHash, Header, Height};
+
+/// The block log's folder in the node's folder.
+pub(in crate::driver) const BLOCKS: &str = "blocks";
+/// How many blocks off the chain a start reads.
+const UNDONE: usize = 1_024;
+
+/// A block history with several owners: the ledger writes it, and readers read blocks off the chain from it.
+#[derive(Debug)]
+pub struct SharedBlocks<D: Disk>(Arc<Mutex<LoggedHistory<D>>>);
+
+impl<D: Disk> Clone for SharedBlocks<D> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl<D: Disk> SharedBlocks<D> {
+    /// Shares `blocks`.
+    pub fn new(blocks: LoggedHistory<D>) -> Self {
+        Self(Arc::new(Mutex::new(blocks)))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, LoggedHistory<D>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A committed block, on the chain or off it.
+    ///
+    /// # Errors
+    /// [`HistoryError`].
+    pub fn any_block(&self, hash: BlockHash) -> Result<Option<Block>, HistoryError> {
+        let stored = self.lock().log().block_with(hash)?;
+        stored.map(|stored| Ok(Block::from_bytes(&stored.bytes)?)).transpose()
+    }
+
+    /// The headers of blocks that left the chain. They may still have more work, for example after a power
+    /// cut during a reorganisation. Only the newest are returned, in the order in which they arrived.
+    ///
+    /// # Errors
+    /// [`HistoryError`].
+    pub fn undone(&self) -> Result<Vec<Header>, HistoryError> {
+        let blocks = self.lock();
+        let stored = blocks.log().off_chain(UNDONE)?.into_iter();
+        let off = stored.filter(|stored| !blocks.log().is_on_chain(stored.block));
+        off.map(|stored| Ok(Block::from_bytes(&stored.bytes)?.header)).collect()
+    }
+}
+
+/// Gathers the chain's headers while the log is read at the start. Reading a million blocks a second time,
+/// only for their first 80 bytes, would take longer than the rest of the start.
+#[derive(Debug, Default)]
+pub(in crate::driver) struct HeaderChain {
+    /// The height of the block below the first header.
+    base: u64,
+    headers: Vec<Header>,
+    unreadable: Option<DecodeError>,
+}
+
+impl HeaderChain {
+    /// Takes the log's next record.
+    pub(in crate::driver) fn follow(&mut self, record: &Record<'_>) {
+        match record {
+            Record::Appended { bytes, .. } => {
+                let header = bytes.get(..HEADER_LENGTH).unwrap_or_default();
+                match codec::decode::<Header, HEADER_LENGTH>(header) {
+                    Ok(header) => self.headers.push(header),
+                    Err(error) => self.unreadable = self.unreadable.take().or(Some(error)),
+                }
+            }
+            Record::Rewound(to) => {
+                let kept = to.height.0.saturating_sub(self.base);
+                self.headers.truncate(usize::try_from(kept).unwrap_or(usize::MAX));
+            }
+            // The chain below this block is no longer in the log.
+            Record::Restarted(from) => {
+                self.base = from.height.0;
+                self.headers.clear();
+            }
+        }
+    }
+
+    /// The gathered headers.
+    ///
+    /// # Errors
+    /// [`HistoryError::Decode`] when a block in the log does not begin with a header.
+    pub(in crate::driver) fn finish(self) -> Result<Vec<Header>, HistoryError> {
+        self.unreadable.map_or(Ok(self.headers), |error| Err(error.into()))
+    }
+}
+
+impl<D: Disk> BlockHistory for SharedBlocks<D> {
+    type Durable = Durable;
+    type Error = HistoryError;
+
+    fn append(&mut self, block: &Block) -> Result<(), HistoryError> {
+        self.lock().append(block)
+    }
+
+    fn rewind(&mut self, to: Height) -> Result<(), HistoryError> {
+        self.lock().rewind(to)
+    }
+
+    fn commit(&mut self) -> Result<Durable, HistoryError> {
+        let sync = self.lock().write()?;
+        // The lock is released here, so that readers do not wait for the disk.
+        let synced = sync.map_or(Ok(()), |sync| sync());
+        self.lock().finish_commit(synced)
+    }
+
+    fn write(&mut self) -> Result<Option<PendingSync>, HistoryError> {
+        self.lock().write()
+    }
+
+    fn finish_commit(&mut self, synced: Result<(), DiskError>) -> Result<Durable, HistoryError> {
+        self.lock().finish_commit(synced)
+    }
+
+    fn height(&self) -> Height {
+        self.lock().height()
+    }
+
+    fn base(&self) -> Option<Tip> {
+        self.lock().base()
+    }
+
+    fn is_on_chain(&self, height: Height, hash: &BlockHash) -> bool {
+        self.lock().is_on_chain(height, hash)
+    }
+
+    fn block_with(&self, hash: &BlockHash) -> Result<Option<Block>, HistoryError> {
+        self.lock().block_with(hash)
+    }
+
+    fn block_at(&self, height: Height) -> Result<Option<Block>, HistoryError> {
+        self.lock().block_at(height)
+    }
+
+    fn read_at(&self, height: Height) -> Result<Option<Undecoded<HistoryError>>, HistoryError> {
+        self.lock().read_at(height)
+    }
+
+    fn prepare(&mut self) -> Result<bool, HistoryError> {
+        self.lock().prepare()
+    }
+}

@@ -1,0 +1,15 @@
+//! What a node keeps on disk under every ordering, and what it does when the disk is damaged or full.
+//!
+//! - [`disk`]: a locked folder, with the faults that a test network may switch on.
+//! - [`history`]: the block log, shared by the ledger and its readers.
+//! - [`records`]: ordering's journal.
+//! - [`repair`]: mends a block log that is damaged in its middle, before the node starts.
+//! - [`space`]: waits while the disk is full.
+//!
+//! Certificates, snapshots and evidence exist only under a committee, and are in [`super::committee`].
+
+pub(super) mod disk;
+pub(super) mod history;
+pub(super) mod records;
+pub(super) mod repair;
+pub(super) mod space;

@@ -1,0 +1,83 @@
+//! Cuts a committee's damaged block log before the damage. The missing blocks are fetched again by
+//! certificate.
+//!
+//! A committee's chain never rewinds, and certificates cover all its blocks. So a node whose log ends early
+//! just lags, and fetches the missing blocks like any node that was away. The intact beginning is copied into
+//! a new folder, which replaces the log in one step, and the node starts with it at once. Its promises are in
+//! `votes/`, which is not touched. So it votes on nothing at or below the newest certificate that it knew,
+//! and never contradicts its votes above it (GEN-3).
+//!
+//! If one of the node's own snapshots is above what is left, the log begins there instead, and the blocks
+//! below are pruned (unless `sync.full_history` is set).
+//!
+//! The damaged log is kept as `blocks.aside` until a start finds the new log as high as the old one was.
+//! Until then it may hold blocks that no other node has.
+
+use synod_ledger::disk::RealFolders;
+use synod_ledger::log::LogOptions;
+use synod_ledger::log::blocks::{
+    BlockLog, DamagedBlockLog, OpenedBlocks, Tip, begin_copy, forget_replaced, replace_by_copy, replaced_log,
+};
+
+use crate::config::Config;
+use crate::driver::start::NodeError;
+use crate::driver::storage::disk::{NodeDisk, open_disk};
+use crate::driver::storage::history::BLOCKS;
+
+/// Replaces the log with a copy of the chain below the damage.
+///
+/// # Errors
+/// The disk failed. The damaged log is still complete, in its place or as `blocks.aside`.
+pub(in crate::driver) fn cut_before_damage(
+    config: &Config,
+    log: DamagedBlockLog<NodeDisk>,
+    options: LogOptions,
+) -> Result<(), NodeError> {
+    let home = RealFolders(config.folder.clone());
+    let copy = config.folder.join(begin_copy(&home, BLOCKS)?);
+    let end = log.copy_before_damage(open_disk(&copy, config.storage.sync)?, options)?;
+    let (kept, had) = (height(end), height(log.tip()));
+    let at = log.lost().first().map(|lost| lost.at);
+    drop(log);
+    replace_by_copy(&home, BLOCKS)?;
+    tracing::error!(
+        ?at,
+        kept,
+        had,
+        "the block log was damaged in its middle: the node keeps the blocks before the damage, and fetches \
+         the others from peers; until they are here, the damaged log is kept as blocks.aside"
+    );
+    Ok(())
+}
+
+/// Removes `blocks.aside` if the new log is as high as that one was.
+///
+/// # Errors
+/// The disk failed.
+pub(in crate::driver) fn forget_when_as_high(
+    config: &Config,
+    log: &BlockLog<NodeDisk>,
+    options: LogOptions,
+) -> Result<(), NodeError> {
+    let home = RealFolders(config.folder.clone());
+    let Some(aside) = replaced_log(&home, BLOCKS)? else { return Ok(()) };
+    let opened = BlockLog::open(open_disk(&config.folder.join(aside), config.storage.sync)?, options);
+    let had = match opened {
+        Ok(OpenedBlocks::Damaged(damaged)) => height(damaged.tip()),
+        Ok(OpenedBlocks::Whole(whole, _)) => height(whole.tip()),
+        Err(error) => {
+            tracing::warn!(%error, "blocks.aside cannot be read, so it is kept: remove it by hand once this \
+                                    node is up to date");
+            return Ok(());
+        }
+    };
+    if height(log.tip()) < had {
+        tracing::info!(had, "blocks.aside is kept until the chain is as high again");
+        return Ok(());
+    }
+    Ok(forget_replaced(&home, BLOCKS)?)
+}
+
+fn height(tip: Option<Tip>) -> u64 {
+    tip.map_or(0, |tip| tip.height.0)
+}
