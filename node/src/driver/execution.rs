@@ -47,11 +47,15 @@ pub(super) trait Worker<D: Disk>: Send + 'static {
     ///
     /// # Errors
     /// The node must stop.
-    fn carry_out(&mut self, task: Self::Task, desk: &mut Desk<D, Self::Protocol>) -> Result<(), String>;
+    fn carry_out(
+        &mut self,
+        task: Self::Task,
+        context: &mut LedgerContext<D, Self::Protocol>,
+    ) -> Result<(), String>;
 }
 
 /// The part of the ledger's thread that all orderings share.
-pub(super) struct Desk<D: Disk, P: Protocol> {
+pub(super) struct LedgerContext<D: Disk, P: Protocol> {
     pub(super) ledger: Ledger<SharedBlocks<D>>,
     /// The chain as readers see it.
     pub(super) chain: Arc<Chain<D>>,
@@ -64,8 +68,8 @@ pub(super) struct Desk<D: Disk, P: Protocol> {
 }
 
 /// The ledger's thread.
-pub(super) struct Execution<D: Disk, W: Worker<D>> {
-    pub(super) desk: Desk<D, W::Protocol>,
+pub(super) struct ExecutionThread<D: Disk, W: Worker<D>> {
+    pub(super) context: LedgerContext<D, W::Protocol>,
     pub(super) worker: W,
     pub(super) commands: Receiver<Command<W::Task>>,
     /// Ends the node.
@@ -106,7 +110,7 @@ impl Written {
     }
 }
 
-impl<D, W> Execution<D, W>
+impl<D, W> ExecutionThread<D, W>
 where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
@@ -124,7 +128,7 @@ where
     fn run(mut self) {
         while let Some(command) = self.next_command() {
             let carried = self.carry_out(command).and_then(|()| self.drain());
-            if let Err(reason) = carried.and_then(|()| self.desk.commit()) {
+            if let Err(reason) = carried.and_then(|()| self.context.commit()) {
                 self.stop.fail(reason);
                 return;
             }
@@ -148,18 +152,18 @@ where
 
     fn carry_out(&mut self, command: Command<W::Task>) -> Result<(), String> {
         match command {
-            Command::Task(task) => self.worker.carry_out(task, &mut self.desk),
+            Command::Task(task) => self.worker.carry_out(task, &mut self.context),
             Command::Prove { address, reply } => {
-                self.desk.commit()?;
+                self.context.commit()?;
                 // The reader may have disconnected.
-                let _ = reply.send(self.desk.ledger.proof(&address));
+                let _ = reply.send(self.context.ledger.proof(&address));
                 Ok(())
             }
         }
     }
 }
 
-impl<D, P> Desk<D, P>
+impl<D, P> LedgerContext<D, P>
 where
     D: Disk + Send + 'static,
     D::File: Send + Sync,

@@ -142,7 +142,7 @@ pub(super) fn queues<P: Protocol>() -> (Inputs<P>, Inbox<P>) {
 }
 
 /// The ordering thread's state.
-pub(super) struct Ordering<P: Protocol, J, O> {
+pub(super) struct OrderingThread<P: Protocol, J, O> {
     /// The state machine.
     pub(super) replica: Replica<P>,
     /// Where its records go. `None` while one replica replaces another.
@@ -158,7 +158,7 @@ pub(super) struct Ordering<P: Protocol, J, O> {
     pub(super) successor: Successor<P, J>,
 }
 
-impl<P, J, O> Ordering<P, J, O>
+impl<P, J, O> OrderingThread<P, J, O>
 where
     P: Protocol + Send + 'static,
     P::Message: Send,
@@ -208,7 +208,7 @@ where
         }
     }
 
-    /// Updates the status, or returns when to do so. The updates so far are paid for until `paced`.
+    /// Updates the status, or returns when to do so. `paced` advances by one pause for each update.
     fn show_status(&self, paced: &mut Instant) -> Option<Instant> {
         let now = Instant::now();
         if *paced > now + STATUS_BURST {
@@ -381,7 +381,7 @@ mod tests {
         let proof = Durable::proven_by(&journal);
         let replica = Replica::recover((), Vec::new(), (), &proof, 1, Time(0), UnixMillis(0));
         let (status, stop) = (watch::channel(replica.status()).0, Stop::new());
-        let thread = Ordering {
+        let thread = OrderingThread {
             replica,
             journal: Some(journal),
             outlet: Mouth(story),

@@ -29,7 +29,7 @@ const TIMES: usize = 100_000;
 type Reply = oneshot::Sender<Height>;
 
 /// Calls on their way from the client to a decision.
-pub(super) struct Desk {
+pub(super) struct Calls {
     state: Mutex<State>,
     board: DemandBoard,
     clock: Clock,
@@ -66,7 +66,7 @@ struct Offer {
     replies: Vec<Reply>,
 }
 
-impl Desk {
+impl Calls {
     /// `first` leads until ordering names a leader.
     pub(super) fn new(
         board: DemandBoard,
@@ -90,14 +90,14 @@ impl Desk {
     }
 
     /// Reports demand to ordering. The state stays locked meanwhile, so that no older report arrives last.
-    fn tell(&self, state: &State) {
+    fn report(&self, state: &State) {
         let oldest_since = state.waiting.front().map(|call| call.since).or(state.knocked);
         self.board.write(Demand { oldest_since, bytes: state.waiting_bytes as u64 });
     }
 
     /// Reports demand once more.
-    pub(super) fn tell_again(&self) {
-        self.tell(&self.state());
+    pub(super) fn report_demand(&self) {
+        self.report(&self.state());
     }
 
     /// Takes a client's payloads. The receiver gets the height once they are final.
@@ -109,7 +109,7 @@ impl Desk {
         if !state.leads {
             if state.knocked.is_none() {
                 state.knocked = Some(self.clock.now());
-                self.tell(&state);
+                self.report(&state);
             }
             return Err(
                 Refusal::new(ErrorCode::NotReady, "another member leads").hint("submit it to the leader")
@@ -122,7 +122,7 @@ impl Desk {
         let (reply, answer) = oneshot::channel();
         state.waiting_bytes += bytes.len();
         state.waiting.push_back(Call { bytes, since: self.clock.now(), reply });
-        self.tell(&state);
+        self.report(&state);
         Ok(answer)
     }
 
@@ -141,7 +141,7 @@ impl Desk {
             content.extend_from_slice(&call.bytes);
             replies.push(call.reply);
         }
-        self.tell(&state);
+        self.report(&state);
         if replies.is_empty() {
             return None;
         }
@@ -156,7 +156,7 @@ impl Desk {
     pub(super) fn decided(&self, digest: B256, height: Height) {
         let mut state = self.state();
         if state.knocked.take().is_some() {
-            self.tell(&state);
+            self.report(&state);
         }
         let Some(offer) = state.offered.remove(&digest) else { return };
         if state.decided_after.len() == TIMES {
@@ -198,7 +198,7 @@ impl Desk {
             state.waiting.clear();
             state.waiting_bytes = 0;
         }
-        self.tell(&state);
+        self.report(&state);
     }
 }
 
@@ -211,7 +211,7 @@ fn answer(height: Height, replies: Vec<Reply>) {
 
 /// The parts of the node that the RPC uses.
 pub(super) struct Front {
-    pub(super) desk: Arc<Desk>,
+    pub(super) calls: Arc<Calls>,
     pub(super) network: Network,
     pub(super) now: Now,
 }
@@ -222,7 +222,7 @@ impl Orders for Front {
     }
 
     async fn order(&self, bytes: Bytes) -> Result<Height, Refusal> {
-        let answer = self.desk.hand_in(bytes)?;
+        let answer = self.calls.hand_in(bytes)?;
         answer.await.map_err(|_| {
             Refusal::new(ErrorCode::Busy, "the payload was not ordered before the view changed")
                 .hint("try again")
@@ -230,7 +230,7 @@ impl Orders for Front {
     }
 
     fn figures(&self) -> OrderedView {
-        let state = self.desk.state();
+        let state = self.calls.state();
         let times: Vec<_> = state.decided_after.iter().copied().collect();
         let (leads, height) = (state.leads, state.settled);
         drop(state);

@@ -23,7 +23,7 @@ use synod_types::committee::FaultModel;
 use synod_types::hash::sha256;
 use synod_types::{BlockHash, Height, Position, Slot};
 
-use super::calls::Desk;
+use super::calls::Calls;
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
 
@@ -61,7 +61,7 @@ pub(super) enum Errand {
 /// The thread that appends.
 pub(super) struct Scribe {
     log: FrameLog<NodeDisk>,
-    desk: Arc<Desk>,
+    calls: Arc<Calls>,
     model: FaultModel,
     /// Whether a sync may wait for further slots.
     collects: bool,
@@ -84,7 +84,7 @@ impl Scribe {
     pub(super) fn create(
         disk: NodeDisk,
         salt: Salt,
-        desk: Arc<Desk>,
+        calls: Arc<Calls>,
         model: FaultModel,
         answers: Sender<Input<Agreement>>,
     ) -> Result<Self, String> {
@@ -92,7 +92,7 @@ impl Scribe {
         let (head, last) = (B256::ZERO, Slot(0));
         Ok(Self {
             log,
-            desk,
+            calls,
             model,
             collects: model == FaultModel::Crash,
             answers,
@@ -143,7 +143,7 @@ impl Scribe {
     fn carry_out(&mut self, errand: Errand) -> Result<(), LogError> {
         match errand {
             Errand::Append { position, body, digest } => {
-                self.desk.decided(digest, Height(position.slot.0));
+                self.calls.decided(digest, Height(position.slot.0));
                 let place = [position.epoch.0.to_be_bytes(), position.slot.0.to_be_bytes()].concat();
                 self.head = sha256(&[TAG, self.head.as_slice(), &place, digest.as_slice()]);
                 // A payload is far shorter than 4 GiB.
@@ -184,7 +184,7 @@ impl Scribe {
     /// answered.
     fn settle(&self) {
         if let (FaultModel::Crash, Some((last, _))) = (self.model, self.written.last()) {
-            self.desk.settled(Height(last.slot.0));
+            self.calls.settled(Height(last.slot.0));
         }
     }
 
@@ -294,15 +294,15 @@ mod tests {
             let (inputs, _) = ordering::queues::<Agreement>();
             let (answer, answers) = crossbeam_channel::bounded(64);
             let own = Some(MemberIndex(0));
-            let desk = Arc::new(Desk::new(inputs.demand, Clock::start(), own, own));
-            let scribe = Scribe::create(disk, Salt([1; 16]), desk, model, answer).unwrap();
+            let calls = Arc::new(Calls::new(inputs.demand, Clock::start(), own, own));
+            let scribe = Scribe::create(disk, Salt([1; 16]), calls, model, answer).unwrap();
             Self { scribe, answers, slot: 0, folder }
         }
 
         /// A client submits a payload of this length, and the next slot decides it.
         fn append(&mut self, length: usize) -> oneshot::Receiver<Height> {
-            let told = self.scribe.desk.hand_in(vec![7; length].into()).unwrap();
-            let payload = self.scribe.desk.assemble(length + 8, usize::MAX).unwrap();
+            let told = self.scribe.calls.hand_in(vec![7; length].into()).unwrap();
+            let payload = self.scribe.calls.assemble(length + 8, usize::MAX).unwrap();
             self.slot += 1;
             let position = Position { epoch: Epoch(0), slot: Slot(self.slot) };
             let (body, digest) = (payload.bytes().clone(), payload.digest());
@@ -383,7 +383,7 @@ mod tests {
         member.scribe.end_group().unwrap();
         assert_eq!(member.executed(), [1]);
         assert_eq!(client.try_recv(), Err(oneshot::error::TryRecvError::Empty));
-        member.scribe.desk.settled(Height(1));
+        member.scribe.calls.settled(Height(1));
         assert_eq!(client.try_recv(), Ok(Height(1)));
     }
 

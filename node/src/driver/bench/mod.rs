@@ -30,7 +30,7 @@ use synod_ledger::log::{LogOptions, Salt};
 use synod_types::{Epoch, Height};
 use tokio::sync::watch;
 
-use self::calls::{Desk, Front, PAYLOAD_BYTES};
+use self::calls::{Calls, Front, PAYLOAD_BYTES};
 pub use self::log::ordered_log;
 use self::log::{Errand, Scribe};
 use crate::config::Config;
@@ -41,10 +41,10 @@ use crate::driver::committee::epoch::{Current, Known, Now};
 use crate::driver::committee::evidence::EvidenceFolder;
 use crate::driver::committee::fetch::QUESTIONS;
 use crate::driver::committee::first_committee;
-use crate::driver::committee::vote_journal::{Memory, Opened};
+use crate::driver::committee::vote_journal::{Opened, VoteJournal};
 use crate::driver::committee::wire::{Reader, Writer};
-use crate::driver::intake::door::TransactionDoor;
-use crate::driver::ordering::{self, Ordering, Outlet};
+use crate::driver::intake::door::TransactionHandler;
+use crate::driver::ordering::{self, OrderingThread, Outlet};
 use crate::driver::peers::PeerTable;
 use crate::driver::start::{NodeError, network_config, random};
 use crate::driver::stop::{Reason, Stop};
@@ -103,8 +103,8 @@ impl OpaqueMember {
         let disk = |name: &str| open_disk(&config.folder.join(name), config.storage.sync);
         let salted = || Ok::<_, NodeError>(LogOptions::votes(Salt(random()?)));
         let sync = config.storage.sync;
-        let Opened { memory, records, signer } =
-            Memory::open(&config.folder, sync, &committee, validator.as_ref())?;
+        let Opened { journal, records, signer } =
+            VoteJournal::open(&config.folder, sync, &committee, validator.as_ref())?;
         let (certificates, unwritten) =
             Certificates::open(disk("certificates")?, salted()?).map_err(NodeError::Certificates)?;
         let rules = Rules::new(committee, signer, Arc::new(Framed), &genesis.limits)?;
@@ -113,13 +113,13 @@ impl OpaqueMember {
         let first = (model == FaultModel::Byzantine).then_some(MemberIndex(0));
         let now = Now::new(Current::new(rules.clone(), inputs.network));
         let board = inputs.demand.clone();
-        let desk = Desk::new(board, clock, rules.me(), first);
+        let calls = Calls::new(board, clock, rules.me(), first);
         let has_leader = genesis.ordering != synod_types::genesis::Ordering::EPaxos;
-        let desk = Arc::new(if has_leader { desk } else { desk.without_leader() });
+        let calls = Arc::new(if has_leader { calls } else { calls.without_leader() });
         let scribe = Scribe::create(
             disk(log::FOLDER)?,
             Salt(random()?),
-            Arc::clone(&desk),
+            Arc::clone(&calls),
             model,
             inputs.answers.clone(),
         )
@@ -130,7 +130,7 @@ impl OpaqueMember {
             rules,
             records,
             History::default(),
-            &Durable::proven_by(&memory),
+            &Durable::proven_by(&journal),
             u64::from_be_bytes(random::<8>()?),
             clock.now(),
             clock.wall(),
@@ -138,16 +138,16 @@ impl OpaqueMember {
         let (status, _) = watch::channel(replica.status());
         let (errands, waiting) = bounded(ERRANDS);
         let (questions, _) = bounded(QUESTIONS);
-        let ordering = Ordering {
+        let ordering = OrderingThread {
             replica,
-            journal: Some(memory),
-            outlet: OpaqueOutlet {
+            journal: Some(journal),
+            outlet: BenchOutlet {
                 writer: Writer { network: network.clone(), now: now.clone() },
                 errands,
                 assembled: None,
                 answers: inputs.answers.clone(),
                 certificates: certificates.clone(),
-                desk: Arc::clone(&desk),
+                calls: Arc::clone(&calls),
                 stop: stop.clone(),
             },
             inbox,
@@ -160,7 +160,7 @@ impl OpaqueMember {
         // All members are configured, and only the ordering is to be measured.
         let contacts =
             Contacts::open(&config.folder, genesis.hash(), None, false, now.current().committee().record());
-        let front = Arc::new(Front { desk, network: network.clone(), now: now.clone() });
+        let front = Arc::new(Front { calls, network: network.clone(), now: now.clone() });
         let reader = Reader {
             events,
             network: network.clone(),
@@ -226,7 +226,7 @@ impl Validity for Framed {
 /// There are no transactions here.
 struct NoTransactions(Network);
 
-impl TransactionDoor for NoTransactions {
+impl TransactionHandler for NoTransactions {
     fn asked(&self, _: &[u8]) -> Option<Bytes> {
         None
     }
@@ -260,18 +260,18 @@ impl Known for OneEpoch {
 }
 
 /// Carries out ordering's effects.
-struct OpaqueOutlet {
+struct BenchOutlet {
     writer: Writer,
     errands: Sender<Errand>,
     /// An assembled payload that found no room in the queue of answers.
     assembled: Option<Input<Agreement>>,
     answers: Sender<Input<Agreement>>,
     certificates: Certificates<NodeDisk>,
-    desk: Arc<Desk>,
+    calls: Arc<Calls>,
     stop: Stop,
 }
 
-impl Outlet<Agreement> for OpaqueOutlet {
+impl Outlet<Agreement> for BenchOutlet {
     fn carry_out(&mut self, effect: Effect<Agreement>) -> Result<(), Box<Effect<Agreement>>> {
         let errand = match &effect {
             Effect::Append { position, body, digest, .. } => {
@@ -295,22 +295,22 @@ impl Outlet<Agreement> for OpaqueOutlet {
     }
 }
 
-impl OpaqueOutlet {
+impl BenchOutlet {
     /// Answers with a payload of what waits. It is made in this thread. The ordering thread must not wait for
     /// a disk, and waking another thread would take a good part of a single payload's time.
     ///
     /// # Errors
     /// The queue of answers is full.
     fn assemble(&mut self, max_bytes: usize, most: usize) -> Result<(), ()> {
-        let desk = &self.desk;
-        let made = || Input::Done(Outcome::Assembled(desk.assemble(max_bytes, most)));
+        let calls = &self.calls;
+        let made = || Input::Done(Outcome::Assembled(calls.assemble(max_bytes, most)));
         let answer = self.assembled.take().unwrap_or_else(made);
         if let Err(TrySendError::Full(answer)) = self.answers.try_send(answer) {
             self.assembled = Some(answer);
             return Err(());
         }
         // Ordering subtracts this payload from the last demand that it heard, which may be newer.
-        self.desk.tell_again();
+        self.calls.report_demand();
         Ok(())
     }
 
@@ -321,12 +321,12 @@ impl OpaqueOutlet {
             Effect::Accuse { peer, fault } => self.writer.accuse(peer, &fault),
             Effect::Tell(Event::Certified(certificate)) => {
                 self.certificates.keep(&certificate);
-                self.desk.settled(certificate.statement.height);
+                self.calls.settled(certificate.statement.height);
             }
-            Effect::Tell(Event::Abandoned { digest }) => self.desk.abandoned(digest),
+            Effect::Tell(Event::Abandoned { digest }) => self.calls.abandoned(digest),
             Effect::Tell(Event::LeaderChanged { view, leader }) => {
                 tracing::info!(view, leader, "a new view began");
-                self.desk.leads(leader);
+                self.calls.leads(leader);
             }
             // No member knows the payloads of other members' clients.
             Effect::Tell(Event::Pickup(_)) => {}

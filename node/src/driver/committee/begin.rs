@@ -17,7 +17,7 @@ use synod_types::{B256, BlockHash, Genesis, Height, SecretKey, Slot};
 use super::certificates::Certificates;
 use super::checked::CheckedPayloads;
 use super::epoch::{Current, Epochs, Now};
-use super::vote_journal::{Memory, Opened};
+use super::vote_journal::{Opened, VoteJournal};
 use super::wire::{Payloads, Writer};
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
@@ -30,7 +30,7 @@ use crate::driver::storage::disk::NodeDisk;
 pub(super) struct Begun {
     pub(super) config: Config,
     pub(super) replica: Replica<Agreement>,
-    pub(super) memory: Memory,
+    pub(super) journal: VoteJournal,
 }
 
 /// Begins epochs.
@@ -73,8 +73,8 @@ impl Beginner {
 
     /// Opens an epoch's ordering, beginning at the block log's tip.
     pub(super) fn begin(&self, committee: &Committee, has_ended: bool) -> Result<Begun, NodeError> {
-        let Opened { memory, records, signer } =
-            Memory::open(&self.folder, self.sync, committee, self.validator.as_ref())?;
+        let Opened { journal, records, signer } =
+            VoteJournal::open(&self.folder, self.sync, committee, self.validator.as_ref())?;
         let validity = Payloads {
             door: Arc::clone(&self.door),
             limits: self.genesis.limits.clone(),
@@ -85,12 +85,12 @@ impl Beginner {
             config.clone(),
             records,
             self.history(committee, has_ended),
-            &Durable::proven_by(&memory),
+            &Durable::proven_by(&journal),
             u64::from_be_bytes(random::<8>()?),
             self.clock.now(),
             self.clock.wall(),
         );
-        Ok(Begun { config, replica, memory })
+        Ok(Begun { config, replica, journal })
     }
 
     fn history(&self, committee: &Committee, has_ended: bool) -> History {
@@ -113,7 +113,7 @@ impl Beginner {
     }
 
     /// Tells the ordering thread after each step whether the next epoch begins.
-    pub(super) fn successor(self, now: Now, writer: Writer) -> Successor<Agreement, Memory> {
+    pub(super) fn successor(self, now: Now, writer: Writer) -> Successor<Agreement, VoteJournal> {
         let beginner = Arc::new(self);
         Box::new(move |replica| {
             let certificate = replica.protocol().end_certificate()?.clone();
@@ -127,13 +127,13 @@ impl Beginner {
         certificate: &Certificate,
         now: &Now,
         writer: &Writer,
-    ) -> Result<Next<Agreement, Memory>, String> {
+    ) -> Result<Next<Agreement, VoteJournal>, String> {
         self.certificates.secure(certificate).map_err(|error| format!("certificates/: {error}"))?;
         let begun = self.standing().and_then(|(committee, has_ended)| {
             let begun = self.begin(&committee, has_ended)?;
             Ok((committee, begun))
         });
-        let (committee, Begun { config, replica, memory }) = begun.map_err(|error| error.to_string())?;
+        let (committee, Begun { config, replica, journal }) = begun.map_err(|error| error.to_string())?;
         let (sender, network) = crossbeam_channel::bounded(NETWORK_QUEUE);
         tracing::info!(
             epoch = %committee.epoch(), members = committee.len(), votes = config.signer().is_some(),
@@ -145,6 +145,6 @@ impl Beginner {
         self.door.give_up_offers();
         self.door.pick_up(Pickup::AtOnce);
         writer.say_where(self.chain.reader().head().height());
-        Ok(Next { replica, journal: memory, network })
+        Ok(Next { replica, journal, network })
     }
 }

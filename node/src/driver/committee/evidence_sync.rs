@@ -1,8 +1,8 @@
-//! Spreads evidence: this node asks its peers whom they caught in a lie, and stores the proofs that hold.
+//! Asks peers which members they caught in a lie, and stores the proofs that hold.
 //!
 //! A lie is often seen by one member only. With this, all nodes know the liar within seconds, and the proof outlives the
-//! member that found it. A peer's answer has one proof for each liar ([`super::readiness`]). Of a liar that is known here,
-//! no further proofs are taken over.
+//! member that found it. A peer's answer has one proof for each liar ([`super::readiness`]).
+//! Further proofs against a known liar are ignored.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,8 +25,8 @@ const PAUSE: Duration = Duration::from_secs(5);
 /// How many proofs are remembered, so that none is checked again after each question.
 const JUDGED: usize = 4_096;
 
-/// The task that asks.
-pub(super) struct Spreading<D: Disk> {
+/// The task that asks peers for evidence.
+pub(super) struct EvidenceSync<D: Disk> {
     pub(super) now: Now,
     pub(super) epochs: Epochs<D>,
     pub(super) kept: EvidenceFolder,
@@ -34,7 +34,7 @@ pub(super) struct Spreading<D: Disk> {
     pub(super) stop: Stop,
 }
 
-impl<D> Spreading<D>
+impl<D> EvidenceSync<D>
 where
     D: Disk + Send + Sync + 'static,
     D::File: Send + Sync,
@@ -49,9 +49,9 @@ where
                 _ = ticks.tick() => {}
                 _ = this.stop.stopped() => return,
             }
-            let told = this.ask().await;
+            let answered = this.ask().await;
             let is_news = |caught: &Caught| !judged.contains(&caught.evidence.id());
-            let news: Vec<Caught> = told.into_iter().filter(is_news).collect();
+            let news: Vec<Caught> = answered.into_iter().filter(is_news).collect();
             if news.is_empty() {
                 continue;
             }

@@ -17,7 +17,7 @@ use synod_types::{
 
 use super::checked::CheckedPayloads;
 use super::payload::{after, payload_of, payload_room, proposal_of};
-use crate::driver::execution::{Desk, Worker};
+use crate::driver::execution::{LedgerContext, Worker};
 use crate::driver::liar::Censor;
 use crate::mempool::BlockRoom;
 
@@ -58,7 +58,7 @@ pub(in crate::driver) struct Executor {
     pub(super) censor: Option<Censor>,
 }
 
-type CommitteeDesk<D> = Desk<D, Agreement>;
+type CommitteeContext<D> = LedgerContext<D, Agreement>;
 
 impl<D> Worker<D> for Executor
 where
@@ -68,28 +68,28 @@ where
     type Protocol = Agreement;
     type Task = Task;
 
-    fn carry_out(&mut self, task: Task, desk: &mut CommitteeDesk<D>) -> Result<(), String> {
+    fn carry_out(&mut self, task: Task, context: &mut CommitteeContext<D>) -> Result<(), String> {
         match task {
-            Task::Append { position, body, digest } => self.append(position, &body, digest, desk),
+            Task::Append { position, body, digest } => self.append(position, &body, digest, context),
             Task::Assemble { max_bytes, max_transactions } => {
-                let payload = self.assemble(max_bytes, max_transactions, desk);
-                desk.answer(Input::Done(Outcome::Assembled(payload)));
+                let payload = self.assemble(max_bytes, max_transactions, context);
+                context.answer(Input::Done(Outcome::Assembled(payload)));
                 // Ordering subtracts this payload from the last demand that it heard, which may be newer.
-                desk.door.tell_ordering();
+                context.door.tell_ordering();
                 Ok(())
             }
             Task::Install { blocks, reply } => {
-                let verdict = self.install(&blocks, desk);
-                desk.commit()?;
+                let verdict = self.install(&blocks, context);
+                context.commit()?;
                 // The fetch may have ended.
                 let _ = reply.send(verdict);
                 Ok(())
             }
             Task::FetchEnded => {
-                desk.commit()?;
-                let head = desk.ledger.head();
+                context.commit()?;
+                let head = context.ledger.head();
                 let position = head.commitment.position;
-                desk.answer(Input::Done(Outcome::Installed { position, block_hash: head.hash }));
+                context.answer(Input::Done(Outcome::Installed { position, block_hash: head.hash }));
                 Ok(())
             }
         }
@@ -99,7 +99,7 @@ where
 impl Executor {
     /// Records a new tip. Ordering hears of an epoch's last block before it is durable, and what it appends
     /// after that block is void.
-    fn extended<D>(&mut self, block: &Executed, desk: &CommitteeDesk<D>)
+    fn extended<D>(&mut self, block: &Executed, context: &CommitteeContext<D>)
     where
         D: Disk + Send + 'static,
         D::File: Send + Sync,
@@ -107,11 +107,11 @@ impl Executor {
         if block.commitment.next_committee == B256::ZERO {
             return;
         }
-        let reader = desk.ledger.reader();
+        let reader = context.ledger.reader();
         self.record = reader.record_after(block).expect("a committee's chain has a record after each block");
         tracing::info!(epoch = %self.record.epoch, height = %block.height(), "the committee changes after \
                                                                               this block");
-        desk.answer(Input::Done(Outcome::Ended { position: block.commitment.position }));
+        context.answer(Input::Done(Outcome::Ended { position: block.commitment.position }));
     }
 
     fn append<D>(
@@ -119,13 +119,13 @@ impl Executor {
         position: Position,
         body: &[u8],
         digest: Option<B256>,
-        desk: &mut CommitteeDesk<D>,
+        context: &mut CommitteeContext<D>,
     ) -> Result<(), String>
     where
         D: Disk + Send + 'static,
         D::File: Send + Sync,
     {
-        let head = desk.ledger.head();
+        let head = context.ledger.head();
         let next = position_in(Some(&self.record), Height(head.height().0 + 1));
         if position.epoch < next.epoch {
             tracing::debug!(%position, "a payload was decided after its epoch's last block, and is void");
@@ -134,26 +134,26 @@ impl Executor {
         if position != next {
             return Err(format!("ordering appends {position}, but {next} is next: this is a bug"));
         }
-        let payload = match self.read(body, digest, head.time(), desk) {
+        let payload = match self.read(body, digest, head.time(), context) {
             Ok(payload) => payload,
             Err(reason) => {
-                desk.commit()?;
-                desk.answer(Input::Refused { block_hash: BlockHash::default(), reason });
+                context.commit()?;
+                context.answer(Input::Refused { block_hash: BlockHash::default(), reason });
                 return Ok(());
             }
         };
-        self.demand_known_ordering(payload.transactions.iter().map(VerifiedTransaction::body), desk)?;
-        let extended = desk.ledger.extend(payload).map_err(|error| error.to_string())?;
+        self.demand_known_ordering(payload.transactions.iter().map(VerifiedTransaction::body), context)?;
+        let extended = context.ledger.extend(payload).map_err(|error| error.to_string())?;
         for (transaction, reason) in &extended.left_out {
             tracing::debug!(id = %transaction.id(), %reason, "transaction left out of a block");
             if !reason.may_pass_later() {
-                desk.door.pool().remove(transaction.id());
+                context.door.pool().remove(transaction.id());
             }
         }
-        self.extended(&extended.executed, desk);
-        desk.appended(&extended.executed, Some(position));
+        self.extended(&extended.executed, context);
+        context.appended(&extended.executed, Some(position));
         if let Some(digest) = digest {
-            desk.door.offer_ended(digest);
+            context.door.offer_ended(digest);
         }
         Ok(())
     }
@@ -162,17 +162,17 @@ impl Executor {
     fn demand_known_ordering<'a, D>(
         &self,
         transactions: impl Iterator<Item = Body<'a>>,
-        desk: &CommitteeDesk<D>,
+        context: &CommitteeContext<D>,
     ) -> Result<(), String>
     where
         D: Disk + Send + 'static,
         D::File: Send + Sync,
     {
-        match unknown_ordering(desk.ledger.rules(), &self.record, transactions) {
+        match unknown_ordering(context.ledger.rules(), &self.record, transactions) {
             Some(ordering) => Err(format!(
                 "the committee chose the ordering {ordering:?} for the time after block {}, and this version does not \
                  know it: update synod, and start it again",
-                desk.ledger.head().height()
+                context.ledger.head().height()
             )),
             None => Ok(()),
         }
@@ -183,7 +183,7 @@ impl Executor {
         body: &[u8],
         digest: Option<B256>,
         parent: UnixMillis,
-        desk: &CommitteeDesk<D>,
+        context: &CommitteeContext<D>,
     ) -> Result<Proposal, String>
     where
         D: Disk + Send + 'static,
@@ -191,7 +191,7 @@ impl Executor {
     {
         match digest.and_then(|digest| self.checked.take(digest)) {
             Some(content) => Ok(after(parent, content)),
-            None => proposal_of(body, parent, |transactions| desk.door.verifier().verify(transactions)),
+            None => proposal_of(body, parent, |transactions| context.door.verifier().verify(transactions)),
         }
     }
 
@@ -199,7 +199,7 @@ impl Executor {
         &mut self,
         max_bytes: usize,
         max_transactions: usize,
-        desk: &CommitteeDesk<D>,
+        context: &CommitteeContext<D>,
     ) -> Option<Payload>
     where
         D: Disk + Send + 'static,
@@ -208,11 +208,11 @@ impl Executor {
         // A block's time is never below its parent's. The payload still carries this node's own clock time.
         // If wrong clocks had put the parent far into the future, all members would refuse a payload with
         // that time for as long (PBFT-2).
-        let time = desk.clock.wall();
-        let base_fee = desk.ledger.base_fee_at(time.max(desk.ledger.head().time()));
-        let whole = BlockRoom::of(desk.ledger.genesis());
+        let time = context.clock.wall();
+        let base_fee = context.ledger.base_fee_at(time.max(context.ledger.head().time()));
+        let whole = BlockRoom::of(context.ledger.genesis());
         let room = payload_room(whole, max_bytes, max_transactions);
-        let mut selected = desk.door.select_beyond_offers(room, base_fee);
+        let mut selected = context.door.select_beyond_offers(room, base_fee);
         if let Some(censor) = &mut self.censor {
             censor.leave_out(&mut selected);
         }
@@ -221,22 +221,22 @@ impl Executor {
         }
         let (proposer, fee_recipient) = (self.proposer, self.fee_recipient);
         let payload = payload_of(time, proposer, fee_recipient, &selected)?;
-        desk.door.offered(payload.digest(), &selected);
+        context.door.offered(payload.digest(), &selected);
         self.checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions: selected });
         Some(payload)
     }
 
-    fn install<D>(&mut self, blocks: &[Block], desk: &mut CommitteeDesk<D>) -> Result<(), String>
+    fn install<D>(&mut self, blocks: &[Block], context: &mut CommitteeContext<D>) -> Result<(), String>
     where
         D: Disk + Send + 'static,
         D::File: Send + Sync,
     {
         for block in blocks {
-            self.demand_known_ordering(block.transactions.iter().map(Transaction::body), desk)?;
-            let checked = desk.checked(block.transactions.clone());
-            let executed = desk.ledger.append(block, &checked).map_err(|error| error.to_string())?;
-            self.extended(&executed, desk);
-            desk.appended(&executed, None);
+            self.demand_known_ordering(block.transactions.iter().map(Transaction::body), context)?;
+            let checked = context.checked(block.transactions.clone());
+            let executed = context.ledger.append(block, &checked).map_err(|error| error.to_string())?;
+            self.extended(&executed, context);
+            context.appended(&executed, None);
         }
         Ok(())
     }

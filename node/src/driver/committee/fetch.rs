@@ -25,7 +25,7 @@ use synod_types::{Block, BlockHash, Header, Height};
 use tokio::runtime::Handle;
 
 use super::execution::Task;
-use super::snapshot_sync::{Offer, Servers, take};
+use super::snapshot_sync::{Offer, Servers, fetch_snapshot};
 use crate::config::SyncConfig;
 use crate::driver::chain::Chain;
 use crate::driver::execution::Command;
@@ -296,7 +296,7 @@ where
     /// Takes a snapshot that saves at least `spared` blocks, and restarts the node from it.
     fn begins_elsewhere(&self, from: Height, spared: u64) -> bool {
         let lowest = Height(from.0.saturating_add(spared.max(1)));
-        match take(self, &self.snapshots, self.chain.reader().genesis(), lowest) {
+        match fetch_snapshot(self, &self.snapshots, self.chain.reader().genesis(), lowest) {
             Ok(Some(manifest)) => {
                 tracing::info!(height = %manifest.height(), "fetched a snapshot: the node restarts from it");
                 self.stop.again();

@@ -1,4 +1,4 @@
-//! Takes a snapshot from peers, some of which may lie (PBFT-15, S-B9).
+//! Fetches a snapshot from peers, some of which may lie (PBFT-15, S-B9).
 //!
 //! The node asks one peer after another for its snapshot. An offer counts if its proof leads from the genesis
 //! to its block. Then the chunks are fetched in order, from any peer that has this snapshot, the offering
@@ -59,7 +59,7 @@ enum Ended {
 ///
 /// # Errors
 /// The disk failed.
-pub(super) fn take<S: Servers, D: Disk>(
+pub(super) fn fetch_snapshot<S: Servers, D: Disk>(
     servers: &S,
     snapshots: &Snapshots<D>,
     genesis: &Genesis,
@@ -295,12 +295,12 @@ mod tests {
         }
 
         /// Takes a snapshot from these peers, asked in this order.
-        fn taken(&self, peers: Vec<Server>, lowest: u64) -> Told {
+        fn taken(&self, peers: Vec<Server>, lowest: u64) -> Fetched {
             let disk = SimDisk::new(1);
             let (snapshots, _) = Snapshots::open(disk.clone(), &self.genesis).unwrap();
             let peers = (1..).map(|number| PeerName::from_bytes([number; 32])).zip(peers).collect();
             let crowd = Crowd { peers, blamed: RefCell::default(), asked: RefCell::default() };
-            let taken = take(&crowd, &snapshots, &self.genesis, Height(lowest)).unwrap();
+            let taken = fetch_snapshot(&crowd, &snapshots, &self.genesis, Height(lowest)).unwrap();
             let is_whole = taken.is_some();
             if is_whole {
                 assert_eq!(taken, Some(self.manifest.clone()));
@@ -313,7 +313,7 @@ mod tests {
             } else {
                 assert_eq!(disk.list().unwrap(), Vec::<String>::new(), "no unfinished snapshot is left");
             }
-            Told { is_whole, blamed: crowd.blamed.into_inner(), asked: crowd.asked.into_inner() }
+            Fetched { is_whole, blamed: crowd.blamed.into_inner(), asked: crowd.asked.into_inner() }
         }
     }
 
@@ -326,13 +326,13 @@ mod tests {
     }
 
     /// The outcome.
-    struct Told {
+    struct Fetched {
         is_whole: bool,
         blamed: Vec<u8>,
         asked: Vec<(u8, Question)>,
     }
 
-    impl Told {
+    impl Fetched {
         fn highest_chunk(&self, peer: u8) -> Option<u32> {
             let chunks = self.asked.iter().filter(|(asked, _)| *asked == peer);
             let chunks = chunks.filter_map(|(_, question)| match question {
@@ -374,9 +374,9 @@ mod tests {
     #[test]
     fn one_honest_server_is_enough_and_each_lie_is_found_where_it_is_told() {
         let world = world();
-        let told = world.taken(vec![nobody(), silent(), world.honest()], 1);
+        let fetched = world.taken(vec![nobody(), silent(), world.honest()], 1);
         assert_eq!(
-            (told.is_whole, told.blamed),
+            (fetched.is_whole, fetched.blamed),
             (true, vec![]),
             "a peer without a snapshot, or without an answer, has not lied"
         );
@@ -403,8 +403,8 @@ mod tests {
             }),
         ];
         let count = liars.len() as u8;
-        let told = world.taken(liars.into_iter().chain([world.honest()]).collect(), 1);
-        assert_eq!((told.is_whole, told.blamed), (true, (1..=count).collect()));
+        let fetched = world.taken(liars.into_iter().chain([world.honest()]).collect(), 1);
+        assert_eq!((fetched.is_whole, fetched.blamed), (true, (1..=count).collect()));
 
         // A wrong snapshot with a valid certificate. The peer that sent the manifest is found at the first
         // wrong chunk.
@@ -415,19 +415,19 @@ mod tests {
             bytes[last] ^= 1;
             chunks[at] = bytes.into();
             let liar = world.serving(&world.naming(&chunks), &chunks);
-            let told = world.taken(vec![liar, world.honest()], 1);
-            assert_eq!((told.is_whole, &told.blamed), (true, &vec![1]), "chunk {at}");
-            assert_eq!(told.highest_chunk(1), Some(at as u32));
+            let fetched = world.taken(vec![liar, world.honest()], 1);
+            assert_eq!((fetched.is_whole, &fetched.blamed), (true, &vec![1]), "chunk {at}");
+            assert_eq!(fetched.highest_chunk(1), Some(at as u32));
         }
 
         // An endless list of chunks ends at the first one that is not in the state. A list that is too short
         // is refused.
         let endless: Vec<Bytes> = world.chunks.iter().cycle().take(60_000).cloned().collect();
-        let told = world.taken(vec![world.serving(&world.naming(&endless), &endless), world.honest()], 1);
-        assert_eq!((told.is_whole, &told.blamed, told.highest_chunk(1)), (true, &vec![1], Some(2)));
+        let fetched = world.taken(vec![world.serving(&world.naming(&endless), &endless), world.honest()], 1);
+        assert_eq!((fetched.is_whole, &fetched.blamed, fetched.highest_chunk(1)), (true, &vec![1], Some(2)));
         let few = &world.chunks[..1];
-        let told = world.taken(vec![world.serving(&world.naming(few), few), world.honest()], 1);
-        assert_eq!((told.is_whole, &told.blamed), (true, &vec![1]));
+        let fetched = world.taken(vec![world.serving(&world.naming(few), few), world.honest()], 1);
+        assert_eq!((fetched.is_whole, &fetched.blamed), (true, &vec![1]));
     }
 
     #[test]
@@ -435,16 +435,16 @@ mod tests {
         let world = world();
         // A chunk with the wrong index: its sender lied, and the snapshot continues with other peers.
         let shifted = [&world.chunks[1..], &world.chunks[..1]].concat();
-        let told = world.taken(vec![world.serving(&world.offer, &shifted), world.honest()], 1);
-        assert_eq!((told.is_whole, &told.blamed, told.highest_chunk(2)), (true, &vec![1], Some(1)));
-        assert!(!told.asked.contains(&(2, Question::Snapshot)), "one manifest was enough");
+        let fetched = world.taken(vec![world.serving(&world.offer, &shifted), world.honest()], 1);
+        assert_eq!((fetched.is_whole, &fetched.blamed, fetched.highest_chunk(2)), (true, &vec![1], Some(1)));
+        assert!(!fetched.asked.contains(&(2, Question::Snapshot)), "one manifest was enough");
         // A peer that replaces its snapshot in the middle.
         let cut = world.serving(&world.offer, &world.chunks[..1]);
-        let told = world.taken(vec![cut, silent(), world.honest()], 1);
-        assert_eq!((told.is_whole, told.blamed), (true, vec![]));
+        let fetched = world.taken(vec![cut, silent(), world.honest()], 1);
+        assert_eq!((fetched.is_whole, fetched.blamed), (true, vec![]));
         let cut = world.serving(&world.offer, &world.chunks[..1]);
-        let told = world.taken(vec![cut, nobody()], 1);
-        assert_eq!((told.is_whole, told.blamed), (false, vec![]));
+        let fetched = world.taken(vec![cut, nobody()], 1);
+        assert_eq!((fetched.is_whole, fetched.blamed), (false, vec![]));
         // A peer that sometimes does not answer.
         let (answers, honest) = (RefCell::new(0), world.honest());
         let slow: Server = Box::new(move |question| {
@@ -457,12 +457,12 @@ mod tests {
     #[test]
     fn nobody_is_led_down_or_over_an_unknown_committee() {
         let world = world();
-        let told = world.taken(vec![world.honest()], HEIGHT + 1);
-        assert_eq!((told.is_whole, told.blamed), (false, vec![]), "it would save too few blocks");
-        assert_eq!(told.asked, [(1, Question::Snapshot)]);
+        let fetched = world.taken(vec![world.honest()], HEIGHT + 1);
+        assert_eq!((fetched.is_whole, fetched.blamed), (false, vec![]), "it would save too few blocks");
+        assert_eq!(fetched.asked, [(1, Question::Snapshot)]);
         assert!(world.taken(vec![world.honest()], HEIGHT).is_whole);
-        let told = world.taken(vec![], 1);
-        assert!(!told.is_whole);
+        let fetched = world.taken(vec![], 1);
+        assert!(!fetched.is_whole);
         let abroad = Genesis { salt: B256::repeat_byte(5), ..world.genesis.clone() };
         assert!(world.proof.proves(&world.genesis, Height(HEIGHT), world.manifest.hash()));
         assert!(!world.proof.proves(&abroad, Height(HEIGHT), world.manifest.hash()));

@@ -19,7 +19,7 @@ use super::checked::CheckedPayloads;
 use super::contacts::{Acquainting, Contacts, Own};
 use super::epoch::{Current, Epochs, Now};
 use super::evidence::EvidenceFolder;
-use super::evidence_sync::Spreading;
+use super::evidence_sync::EvidenceSync;
 use super::execution::Executor;
 use super::fetch::{Fetching, QUESTIONS, Serving};
 use super::outlet::CommitteeOutlet;
@@ -31,9 +31,9 @@ use super::snapshots::Making;
 use super::wire::{Reader, Writer};
 use crate::attack::Attack;
 use crate::driver::chain::Chain;
-use crate::driver::execution::{COMMAND_QUEUE, Desk, Execution, Group};
+use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread, Group, LedgerContext};
 use crate::driver::liar::{self, Censor};
-use crate::driver::ordering::{Inbox, Inputs, Ordering};
+use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
 use crate::driver::start::{NodeError, Parts, Running, prove_through, random};
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 
@@ -82,7 +82,7 @@ pub(in crate::driver) fn start(
     if let Some(certificate) = certificates.newest() {
         chain.certified(certificate.statement.height);
     }
-    let Begun { config, replica, memory } = beginner.begin(&committee, has_ended)?;
+    let Begun { config, replica, journal } = beginner.begin(&committee, has_ended)?;
     let now = Now::new(Current::new(config, inputs.network.clone()));
     let (status, status_watch) = watch::channel(replica.status());
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
@@ -93,8 +93,8 @@ pub(in crate::driver) fn start(
     let kept = EvidenceFolder::of(&node.folder);
     let writer = Writer { network: network.clone(), now: now.clone() };
 
-    let execution = Execution {
-        desk: Desk {
+    let execution = ExecutionThread {
+        context: LedgerContext {
             ledger: stores.ledger,
             chain: Arc::clone(chain),
             door: Arc::clone(door),
@@ -112,9 +112,9 @@ pub(in crate::driver) fn start(
         commands: command_queue,
         stop: parts.stop.clone(),
     };
-    let ordering = Ordering {
+    let ordering = OrderingThread {
         replica,
-        journal: Some(memory),
+        journal: Some(journal),
         outlet: CommitteeOutlet {
             writer: writer.clone(),
             commands: commands.clone(),
@@ -143,14 +143,14 @@ pub(in crate::driver) fn start(
         stop: parts.stop.clone(),
     };
     let acquainting = tokio::spawn(acquainting.run()).abort_handle();
-    let spreading = Spreading {
+    let evidence_sync = EvidenceSync {
         now: now.clone(),
         epochs: epochs.clone(),
         kept: kept.clone(),
         network: network.clone(),
         stop: parts.stop.clone(),
     };
-    let spreading = tokio::spawn(spreading.run()).abort_handle();
+    let evidence_sync = tokio::spawn(evidence_sync.run()).abort_handle();
     let side = CommitteeSide {
         contacts: contacts.clone(),
         network: network.clone(),
@@ -228,7 +228,7 @@ pub(in crate::driver) fn start(
         tasks: vec![
             ("the task that exchanges the members' addresses", acquainting),
             ("the task that tells peers how far this node is", saying),
-            ("the task that asks peers for evidence", spreading),
+            ("the task that asks peers for evidence", evidence_sync),
         ],
     })
 }

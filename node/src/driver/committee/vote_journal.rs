@@ -1,8 +1,9 @@
-//! A member's memory: its promises, by epoch and incarnation.
+//! A member's vote journal: its promises, by epoch and incarnation. Commands and hints call it the member's
+//! memory.
 //!
 //! `votes/` is one journal. Its first record names the owner: an incarnation, and the epoch of the promises
 //! after it. A new epoch begins with a frame that replaces all earlier ones, since no promise outlives its
-//! epoch. The memory does not count if its incarnation is not the one in the committee's record, or if the
+//! epoch. The journal does not count if its incarnation is not the one in the committee's record, or if the
 //! block log has not reached its epoch. The node then follows and does not vote (GEN-3).
 
 use std::path::Path;
@@ -26,7 +27,7 @@ pub(in crate::driver) const VOTES: &str = "votes";
 /// The journal of a node without a vote. Nothing depends on it.
 const FOLLOWER: &str = "follower";
 
-/// The owner of a memory.
+/// The owner of a journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Owner {
     incarnation: u32,
@@ -43,13 +44,14 @@ enum Kept {
 
 /// The open journal of one epoch.
 #[derive(Debug)]
-pub(in crate::driver) struct Memory {
-    journal: DiskRecords<NodeDisk, Kept>,
+pub(in crate::driver) struct VoteJournal {
+    log: DiskRecords<NodeDisk, Kept>,
     owner: Owner,
 }
 
+/// What [`VoteJournal::open`] found.
 pub(in crate::driver) struct Opened {
-    pub(in crate::driver) memory: Memory,
+    pub(in crate::driver) journal: VoteJournal,
     /// The promises of this epoch.
     pub(in crate::driver) records: Vec<Record>,
     /// Signs this node's votes, if it may vote.
@@ -74,19 +76,19 @@ fn owner(records: &[Kept]) -> Option<Owner> {
     }
 }
 
-/// Begins an empty memory in a member's folder, for this incarnation. It is called once, when a network or a
-/// member is made, and never by a node. If a node has lost its memory, nobody knows what it promised, and it
+/// Begins an empty vote journal in a member's folder, for this incarnation. It is called once, when a network or a
+/// member is made, and never by a node. If a node has lost its journal, nobody knows what it promised, and it
 /// must not vote (GEN-3). Such a member comes back with the next incarnation.
 ///
 /// # Errors
 /// [`NodeError`].
 pub fn begin_member(folder: &Path, incarnation: u32) -> Result<(), NodeError> {
-    let (journal, _) = open(&folder.join(VOTES), true)?;
-    let mut memory = Memory { journal, owner: Owner { incarnation, epoch: None } };
-    memory.begin().map_err(NodeError::Memory)
+    let (log, _) = open(&folder.join(VOTES), true)?;
+    let mut journal = VoteJournal { log, owner: Owner { incarnation, epoch: None } };
+    journal.begin().map_err(NodeError::Memory)
 }
 
-/// The memory in a member's folder.
+/// The vote journal in a member's folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberMemory {
     /// There is none, or it does not name its owner.
@@ -97,7 +99,7 @@ pub enum MemberMemory {
     InUse,
 }
 
-/// Reads whose memory a member's folder holds.
+/// Reads whose vote journal a member's folder holds.
 ///
 /// # Errors
 /// [`NodeError`].
@@ -113,8 +115,8 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
     Ok(owner(&newest(records)).map_or(MemberMemory::Missing, |owner| MemberMemory::Of(owner.incarnation)))
 }
 
-impl Memory {
-    /// Opens this node's promises in the committee's epoch. A node that is no member, or whose memory belongs
+impl VoteJournal {
+    /// Opens this node's promises in the committee's epoch. A node that is no member, or whose journal belongs
     /// to another incarnation, gets a follower's journal.
     ///
     /// # Errors
@@ -128,7 +130,7 @@ impl Memory {
         if let Some(signer) = key.and_then(|key| Signer::new(committee, key.clone())) {
             let incarnation = committee.record().members[usize::from(signer.index().0)].incarnation;
             match Self::open_votes(folder, sync, committee.epoch(), incarnation)? {
-                Ok((memory, records)) => return Ok(Opened { memory, records, signer: Some(signer) }),
+                Ok((journal, records)) => return Ok(Opened { journal, records, signer: Some(signer) }),
                 Err(reason) => tracing::error!("{reason}: this node follows the committee and does not vote"),
             }
         } else {
@@ -136,13 +138,13 @@ impl Memory {
                 "validator.key is not the key of a member: this node follows the committee and does not vote"
             );
         }
-        let (journal, _) = open(&folder.join(FOLLOWER), sync)?;
-        let mut memory = Self { journal, owner: Owner { incarnation: 0, epoch: Some(committee.epoch()) } };
-        memory.begin().map_err(NodeError::Memory)?;
-        Ok(Opened { memory, records: Vec::new(), signer: None })
+        let (log, _) = open(&folder.join(FOLLOWER), sync)?;
+        let mut journal = Self { log, owner: Owner { incarnation: 0, epoch: Some(committee.epoch()) } };
+        journal.begin().map_err(NodeError::Memory)?;
+        Ok(Opened { journal, records: Vec::new(), signer: None })
     }
 
-    /// The member's own memory, or the reason why it does not count.
+    /// The member's own journal, or the reason why it does not count.
     fn open_votes(
         folder: &Path,
         sync: bool,
@@ -158,7 +160,7 @@ impl Memory {
         if !path.is_dir() {
             return Ok(Err("votes/ is missing, so this member's promises are unknown".to_owned()));
         }
-        let (journal, records) = open(&path, sync)?;
+        let (log, records) = open(&path, sync)?;
         let mut records = newest(records);
         let Some(found) = owner(&records) else {
             return Ok(Err("votes/ does not name its owner".to_owned()));
@@ -176,37 +178,37 @@ impl Memory {
                 found.epoch.unwrap_or_default()
             )));
         }
-        let mut memory = Self { journal, owner: Owner { incarnation, epoch: Some(epoch) } };
+        let mut journal = Self { log, owner: Owner { incarnation, epoch: Some(epoch) } };
         if found.epoch != Some(epoch) {
-            memory.begin().map_err(NodeError::Memory)?;
+            journal.begin().map_err(NodeError::Memory)?;
             records.clear();
         }
         let said = |kept| match kept {
             Kept::Said(record) => Some(record),
             Kept::Owner(_) => None,
         };
-        Ok(Ok((memory, records.into_iter().filter_map(said).collect())))
+        Ok(Ok((journal, records.into_iter().filter_map(said).collect())))
     }
 
     /// Writes the owner, and removes everything before it.
     fn begin(&mut self) -> Result<(), String> {
-        let number = self.journal.durable_through().next();
-        self.journal.write(&Frame { number, records: vec![Kept::Owner(self.owner)], restates: true })
+        let number = self.log.durable_through().next();
+        self.log.write(&Frame { number, records: vec![Kept::Owner(self.owner)], restates: true })
     }
 }
 
-impl Journal for Memory {
+impl Journal for VoteJournal {
     fn durable_through(&self) -> FrameNumber {
-        self.journal.durable_through()
+        self.log.durable_through()
     }
 }
 
-impl RecordJournal<Record> for Memory {
+impl RecordJournal<Record> for VoteJournal {
     fn write(&mut self, frame: &Frame<Record>) -> Result<(), String> {
         let owner = frame.restates.then_some(Kept::Owner(self.owner));
         let said = frame.records.iter().cloned().map(Kept::Said);
         let records = owner.into_iter().chain(said).collect();
-        self.journal.write(&Frame { number: frame.number, records, restates: frame.restates })
+        self.log.write(&Frame { number: frame.number, records, restates: frame.restates })
     }
 }
 
@@ -231,15 +233,16 @@ mod tests {
     }
 
     fn remembered(folder: &Path, epoch: u64, incarnation: u32) -> Option<usize> {
-        let opened = Memory::open(folder, false, &at(epoch, incarnation), Some(&key())).unwrap();
+        let opened = VoteJournal::open(folder, false, &at(epoch, incarnation), Some(&key())).unwrap();
         opened.signer.map(|_| opened.records.len())
     }
 
     fn promise(folder: &Path, epoch: u64, incarnation: u32, restates: bool) {
-        let mut memory = Memory::open(folder, false, &at(epoch, incarnation), Some(&key())).unwrap().memory;
+        let mut journal =
+            VoteJournal::open(folder, false, &at(epoch, incarnation), Some(&key())).unwrap().journal;
         let certificate: Certificate = Four::new(1).certificate(1, BlockHash(B256::ZERO));
-        let number = memory.durable_through().next();
-        memory
+        let number = journal.durable_through().next();
+        journal
             .write(&Frame {
                 number,
                 records: vec![Record::Pbft(pbft::Record::Stable(certificate))],

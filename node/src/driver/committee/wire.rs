@@ -32,7 +32,7 @@ use super::payload::check_payload;
 use super::readiness;
 use super::reads::stand;
 use crate::driver::chain::Chain;
-use crate::driver::intake::door::{Door, TransactionDoor};
+use crate::driver::intake::door::{Door, TransactionHandler};
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
@@ -131,7 +131,7 @@ pub(in crate::driver) struct Reader<T, K> {
     pub(in crate::driver) questions: Sender<(PeerName, Question, Reply)>,
 }
 
-impl<T: TransactionDoor, K: Known> Reader<T, K> {
+impl<T: TransactionHandler, K: Known> Reader<T, K> {
     /// Starts the thread. It ends when the network does.
     ///
     /// # Errors

@@ -23,7 +23,7 @@ use tokio::task::AbortHandle;
 
 use super::backlog::Backlog;
 use super::batches::{self, BATCH_BYTES};
-use super::pool_sync::{self, Passing};
+use super::pool_sync::{self, PoolSync};
 use super::submissions::{self, Submission, Submissions};
 use crate::driver::clock::Clock;
 use crate::driver::ordering::{Demand, DemandBoard};
@@ -206,8 +206,8 @@ impl Door {
             .name("submissions".to_owned())
             .spawn(move || taking.run(&submitted, &moves))?;
         let (network, stop) = (door.network.clone(), door.stop.clone());
-        let passing = Passing { door: Arc::clone(&door), network, tell, stop }.spawn();
-        Ok((door, [batches, submissions], passing))
+        let pool_sync = PoolSync { door: Arc::clone(&door), network, tell, stop }.spawn();
+        Ok((door, [batches, submissions], pool_sync))
     }
 
     /// The pool, for reading and selecting.
@@ -541,7 +541,7 @@ impl Door {
 }
 
 /// Where messages about transactions go; see [`crate::mempool`].
-pub(in crate::driver) trait TransactionDoor: Send + 'static {
+pub(in crate::driver) trait TransactionHandler: Send + 'static {
     /// A batch came by gossip. The implementation reports a verdict for `id`.
     fn gossiped(&self, id: GossipId, from: PeerName, data: Bytes);
 
@@ -552,7 +552,7 @@ pub(in crate::driver) trait TransactionDoor: Send + 'static {
     fn told(&self, from: PeerName, batch: Vec<Bytes>);
 }
 
-impl TransactionDoor for Arc<Door> {
+impl TransactionHandler for Arc<Door> {
     fn gossiped(&self, id: GossipId, from: PeerName, data: Bytes) {
         if let Err(verdict) = self.take_batch(id, from, &data) {
             self.network.report(id, verdict);

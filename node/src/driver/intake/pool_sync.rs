@@ -268,14 +268,14 @@ impl Talk {
 }
 
 /// Reads through the pools of this node's peers.
-pub(super) struct Passing {
+pub(super) struct PoolSync {
     pub(super) door: Arc<Door>,
     pub(super) network: Network,
     pub(super) tell: Tell,
     pub(super) stop: Stop,
 }
 
-impl Passing {
+impl PoolSync {
     /// Starts the task. Must be called inside a tokio runtime.
     pub(super) fn spawn(self) -> AbortHandle {
         tokio::spawn(self.run()).abort_handle()

@@ -11,7 +11,7 @@
 //! - `outlet`: sends them. `censor`: leaves out a sender's payments. [`falsified`]: wrong answers to nodes that
 //!   catch up.
 //! - `twin`: a second node with the member's key.
-//! - `votes`: the memory of a member that has lied. It never votes with that memory as an honest member.
+//! - `votes`: the vote journal of a member that has lied. It never votes with that journal as an honest member.
 //!
 //! A node that does not lie runs none of this.
 
@@ -40,8 +40,8 @@ use crate::attack::Attack;
 use crate::config::Config;
 use crate::driver::committee::fetch::Answer;
 use crate::driver::committee::outlet::CommitteeOutlet;
-use crate::driver::committee::vote_journal::Memory;
-use crate::driver::ordering::Ordering;
+use crate::driver::committee::vote_journal::VoteJournal;
+use crate::driver::ordering::OrderingThread;
 use crate::driver::start::NodeError;
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
@@ -51,7 +51,7 @@ const REPEATED_AFTER: usize = 60;
 /// How often each member is asked for another leader.
 const DEMAND_MS: u64 = 50;
 
-/// The folder with a node's memory of its votes, and the thread of its twin. All but lying members use their own folder,
+/// The folder with a node's vote journal, and the thread of its twin. All but lying members use their own folder,
 /// and have no twin.
 ///
 /// # Errors
@@ -68,13 +68,13 @@ pub(super) fn prepare(node: &Config, stop: &Stop) -> Result<(PathBuf, Option<Joi
 /// # Errors
 /// The system has no thread left.
 pub(super) fn spawn(
-    ordering: Ordering<Agreement, Memory, CommitteeOutlet<NodeDisk>>,
+    ordering: OrderingThread<Agreement, VoteJournal, CommitteeOutlet<NodeDisk>>,
     attack: Attack,
 ) -> std::io::Result<JoinHandle<()>> {
     tracing::warn!(%attack, "THIS MEMBER LIES: it {}", attack.does());
-    let Ordering { replica, journal, outlet, inbox, clock, status, stop, successor } = ordering;
+    let OrderingThread { replica, journal, outlet, inbox, clock, status, stop, successor } = ordering;
     let outlet = LyingOutlet::new(outlet, Liar::new(attack));
-    Ordering { replica, journal, outlet, inbox, clock, status, stop, successor }.spawn()
+    OrderingThread { replica, journal, outlet, inbox, clock, status, stop, successor }.spawn()
 }
 
 /// How this node's answers to nodes that catch up are changed.

@@ -13,7 +13,7 @@ use synod_types::{B256, BlockHash, Epoch, Position, SecretKey, Slot, UnixMillis}
 
 use super::*;
 use crate::driver::committee::fixture::{Four, genesis};
-use crate::driver::committee::vote_journal::{Memory, begin_member};
+use crate::driver::committee::vote_journal::{VoteJournal, begin_member};
 
 /// How many blocks each honest member must have.
 const GOAL: usize = 25;
@@ -309,7 +309,7 @@ fn votes(folder: &std::path::Path, incarnation: u32) -> bool {
     record.members[1].incarnation = incarnation;
     let committee = Committee::new(B256::repeat_byte(1), record).unwrap();
     let key = SecretKey::from_seed(&[2; 32]);
-    Memory::open(folder, false, &committee, Some(&key)).unwrap().signer.is_some()
+    VoteJournal::open(folder, false, &committee, Some(&key)).unwrap().signer.is_some()
 }
 
 #[test]
@@ -324,7 +324,8 @@ fn gen_3_a_member_that_has_lied_votes_only_after_it_rejoined() {
     assert_eq!(void_votes(node).unwrap(), lies);
     assert!(votes(&lies, 0), "another attack goes on with the same memory");
 
-    let running = Memory::open(&lies, false, &Four::new(1).committee, Some(&SecretKey::from_seed(&[2; 32])));
+    let running =
+        VoteJournal::open(&lies, false, &Four::new(1).committee, Some(&SecretKey::from_seed(&[2; 32])));
     assert!(is_lying(node));
     drop(running);
     assert!(!is_lying(node));

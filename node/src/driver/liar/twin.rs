@@ -20,7 +20,7 @@ use crate::home::GENESIS_FILE;
 use crate::identity::VALIDATOR_KEY_FILE;
 use crate::ports;
 
-/// The twin's folder, beside the memory of the lies.
+/// The twin's folder, beside the vote journal of the lies.
 const TWIN: &str = "twin";
 /// What it copies from the node's own folder. It makes a network key of its own.
 const COPIED: [&str; 5] = [GENESIS_FILE, VALIDATOR_KEY_FILE, "blocks", "certificates", "snapshots"];

@@ -1,7 +1,7 @@
-//! The memory of a member that has lied.
+//! The vote journal of a member that has lied.
 //!
-//! A member must never vote as an honest one with the memory of its lies. So before it says anything false, `votes/`
-//! moves to `lies/`. An ordinary start finds no memory, and follows without a vote until the member rejoins
+//! A member must never vote as an honest one with the journal of its lies. So before it says anything false, `votes/`
+//! moves to `lies/`. An ordinary start finds no journal, and follows without a vote until the member rejoins
 //! ([`crate::driver::committee::vote_journal`], GEN-3).
 
 use std::fs::{self, File};
@@ -17,8 +17,8 @@ use crate::driver::storage::disk::NodeDisk;
 /// The folder, in a node's folder, for what a lying member keeps.
 const LIES: &str = "lies";
 
-/// Moves a member's memory to where only a lying member uses it, and returns that folder. A member that has lied
-/// before goes on with the memory that is there.
+/// Moves a member's vote journal to where only a lying member uses it, and returns that folder. A member that has lied
+/// before goes on with the journal that is there.
 ///
 /// # Errors
 /// The disk failed.
@@ -48,7 +48,7 @@ pub fn has_lied(node: &Path) -> bool {
     node.join(LIES).join(VOTES).is_dir() && !node.join(VOTES).is_dir()
 }
 
-/// Whether the member in this folder lies now: a running process uses the memory of its lies.
+/// Whether the member in this folder lies now: a running process uses the journal of its lies.
 pub fn is_lying(node: &Path) -> bool {
     let votes = node.join(LIES).join(VOTES);
     votes.is_dir() && matches!(NodeDisk::open(&votes, true), Err(DiskError::Locked { .. }))

@@ -12,7 +12,7 @@ use synod_types::{Address, Block, BlockHash, Height, Position, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
 use super::templates::{Templates, pays};
-use crate::driver::execution::{Desk, Worker};
+use crate::driver::execution::{LedgerContext, Worker};
 use crate::driver::storage::history::SharedBlocks;
 use crate::mempool::BlockRoom;
 use crate::rpc::TemplateBase;
@@ -52,7 +52,7 @@ pub(super) struct Mining<D: Disk> {
     pub(super) reward_to: Option<Address>,
 }
 
-type MinedDesk<D> = Desk<D, ProofOfWork>;
+type MiningContext<D> = LedgerContext<D, ProofOfWork>;
 
 impl<D> Worker<D> for Mining<D>
 where
@@ -62,67 +62,67 @@ where
     type Protocol = ProofOfWork;
     type Task = Task;
 
-    fn carry_out(&mut self, task: Task, desk: &mut MinedDesk<D>) -> Result<(), String> {
+    fn carry_out(&mut self, task: Task, context: &mut MiningContext<D>) -> Result<(), String> {
         match task {
-            Task::Append { position, body } => append(position, &body, desk),
-            Task::Rewind { to } => rewind(to, desk),
-            Task::Load { block_hash } => self.load(block_hash, desk),
+            Task::Append { position, body } => append(position, &body, context),
+            Task::Rewind { to } => rewind(to, context),
+            Task::Load { block_hash } => self.load(block_hash, context),
             Task::Job(job) => {
-                desk.commit()?;
-                self.start(job, desk);
+                context.commit()?;
+                self.start(job, context);
                 Ok(())
             }
             Task::Template { reward_to, reply } => {
-                desk.commit()?;
+                context.commit()?;
                 // The miner may have disconnected.
-                let _ = reply.send(self.template_for(reward_to, desk));
+                let _ = reply.send(self.template_for(reward_to, context));
                 Ok(())
             }
         }
     }
 }
 
-fn append<D>(position: Position, body: &[u8], desk: &mut MinedDesk<D>) -> Result<(), String>
+fn append<D>(position: Position, body: &[u8], context: &mut MiningContext<D>) -> Result<(), String>
 where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
     let block =
         Block::from_bytes(body).map_err(|error| format!("ordering gave an invalid block: {error}"))?;
-    let checked = desk.checked(block.transactions.clone());
-    match desk.ledger.append(&block, &checked) {
+    let checked = context.checked(block.transactions.clone());
+    match context.ledger.append(&block, &checked) {
         Ok(executed) => {
-            desk.appended(&executed, Some(position));
+            context.appended(&executed, Some(position));
             Ok(())
         }
         // The block was in flight behind a refused one. Ordering drops it with that block's descendants.
         Err(AppendError::Refused(Refused::NotOnHead { .. })) => Ok(()),
         Err(AppendError::Refused(refusal)) => {
             // Ordering must hear that the blocks before this one are executed before it hears of the refusal.
-            desk.commit()?;
+            context.commit()?;
             let (block_hash, reason) = (block.hash(), refusal.to_string());
             tracing::warn!(block = %block_hash, %reason, "block refused");
-            desk.answer(Input::Refused { block_hash, reason });
+            context.answer(Input::Refused { block_hash, reason });
             Ok(())
         }
         Err(error @ AppendError::History(_)) => Err(error.to_string()),
     }
 }
 
-fn rewind<D>(to: BlockHash, desk: &mut MinedDesk<D>) -> Result<(), String>
+fn rewind<D>(to: BlockHash, context: &mut MiningContext<D>) -> Result<(), String>
 where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    let rewound = desk.ledger.rewind(&to).map_err(|error| error.to_string())?;
-    let height = desk.ledger.head().height();
+    let rewound = context.ledger.rewind(&to).map_err(|error| error.to_string())?;
+    let height = context.ledger.head().height();
     tracing::info!(%to, %height, blocks = rewound.blocks.len(), replayed = rewound.replayed, "rewound");
     let mut reverted = Vec::new();
     for block in rewound.blocks.into_iter().rev() {
-        let verdicts = desk.door.verifier().verify(block.transactions);
+        let verdicts = context.door.verifier().verify(block.transactions);
         reverted.extend(verdicts.into_iter().filter_map(Result::ok));
     }
-    desk.rewound(height, reverted);
+    context.rewound(height, reverted);
     Ok(())
 }
 
@@ -131,31 +131,31 @@ where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    fn load(&self, block_hash: BlockHash, desk: &MinedDesk<D>) -> Result<(), String> {
+    fn load(&self, block_hash: BlockHash, context: &MiningContext<D>) -> Result<(), String> {
         let block = self.blocks.any_block(block_hash).map_err(|error| error.to_string())?;
         let body = block.map(|block| Bytes::from(block.to_bytes()));
-        desk.answer(Input::Loaded { block_hash, body });
+        context.answer(Input::Loaded { block_hash, body });
         Ok(())
     }
 
-    fn start(&mut self, job: Job, desk: &mut MinedDesk<D>) {
+    fn start(&mut self, job: Job, context: &mut MiningContext<D>) {
         let Job::Assemble { parent, height, bits, earliest } = job else { return };
         let base = TemplateBase { parent, height, bits, earliest };
         if let Some(reward_to) = self.reward_to
-            && let Some((block, _)) = build(&base, reward_to, desk)
+            && let Some((block, _)) = build(&base, reward_to, context)
         {
-            desk.answer(Input::Done(Outcome::Assembled(Body::from_block(&block))));
+            context.answer(Input::Done(Outcome::Assembled(Body::from_block(&block))));
         }
         self.base.send_replace(Some(base));
     }
 
-    fn template_for(&mut self, reward_to: Address, desk: &mut MinedDesk<D>) -> Option<TemplateView> {
+    fn template_for(&mut self, reward_to: Address, context: &mut MiningContext<D>) -> Option<TemplateView> {
         let base = self.base.borrow().clone()?;
-        let (block, receipts) = build(&base, reward_to, desk)?;
-        let reward = desk.ledger.rules().pow.reward_at(base.height.0);
+        let (block, receipts) = build(&base, reward_to, context)?;
+        let reward = context.ledger.rules().pow.reward_at(base.height.0);
         let pays = pays(reward, block.commitment.base_fee, &receipts);
         let mut templates = self.templates.lock().unwrap_or_else(PoisonError::into_inner);
-        Some(templates.issue(&base, block, pays, desk.clock.wall()))
+        Some(templates.issue(&base, block, pays, context.clock.wall()))
     }
 }
 
@@ -163,27 +163,27 @@ where
 fn build<D>(
     base: &TemplateBase,
     reward_to: Address,
-    desk: &mut MinedDesk<D>,
+    context: &mut MiningContext<D>,
 ) -> Option<(Block, Vec<synod_types::Receipt>)>
 where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    if desk.ledger.head().hash != base.parent {
+    if context.ledger.head().hash != base.parent {
         return None;
     }
     let earliest = UnixMillis(u64::from(base.earliest) * 1000);
-    let parent_time = desk.ledger.head().time();
-    let lowest = if desk.ledger.rules().pow.monotonic_time { earliest.max(parent_time) } else { earliest };
-    let time = desk.clock.wall().max(lowest);
-    let room = BlockRoom::of(desk.ledger.genesis());
-    let transactions = desk.door.select(room, desk.ledger.base_fee_at(time));
+    let parent_time = context.ledger.head().time();
+    let lowest = if context.ledger.rules().pow.monotonic_time { earliest.max(parent_time) } else { earliest };
+    let time = context.clock.wall().max(lowest);
+    let room = BlockRoom::of(context.ledger.genesis());
+    let transactions = context.door.select(room, context.ledger.base_fee_at(time));
     let proposal = Proposal { time, proposer: reward_to, fee_recipient: reward_to, transactions };
-    let built = desk.ledger.build(proposal, base.bits);
+    let built = context.ledger.build(proposal, base.bits);
     for (transaction, reason) in &built.left_out {
         tracing::debug!(id = %transaction.id(), %reason, "transaction left out of a template");
         if !reason.may_pass_later() {
-            desk.door.pool().remove(transaction.id());
+            context.door.pool().remove(transaction.id());
         }
     }
     debug_assert_eq!(built.block.height(), Height(base.height.0));

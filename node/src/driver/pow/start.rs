@@ -14,8 +14,8 @@ use super::outlet::PowOutlet;
 use super::side::MiningSide;
 use super::wire::{Reader, TipBits, Writer};
 use crate::config::Config;
-use crate::driver::execution::{COMMAND_QUEUE, Desk, Execution, Group};
-use crate::driver::ordering::{Inbox, Inputs, Ordering};
+use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread, Group, LedgerContext};
+use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
 use crate::driver::start::{NodeError, Parts, Running, prove_through, random};
 use crate::driver::storage::disk::open_disk;
 use crate::driver::storage::records::DiskRecords;
@@ -58,8 +58,8 @@ pub(in crate::driver) fn start(
     let tip_bits = TipBits::default();
     let miner = own_miner(config, &inputs.answers)?;
 
-    let execution = Execution {
-        desk: Desk {
+    let execution = ExecutionThread {
+        context: LedgerContext {
             ledger: stores.ledger,
             chain: Arc::clone(parts.chain),
             door: Arc::clone(parts.door),
@@ -76,7 +76,7 @@ pub(in crate::driver) fn start(
         commands: command_queue,
         stop: parts.stop.clone(),
     };
-    let ordering = Ordering {
+    let ordering = OrderingThread {
         replica,
         journal: Some(journal),
         outlet: PowOutlet {

@@ -13,7 +13,7 @@ use crossbeam_channel::Sender;
 use synod_consensus::pow::{self, Fault, Message, ProofOfWork, Target};
 use synod_consensus::{Input, Peer, Protocol};
 
-use crate::driver::intake::door::TransactionDoor;
+use crate::driver::intake::door::TransactionHandler;
 use crate::driver::peers::PeerTable;
 use crate::network::{
     Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,
@@ -60,7 +60,7 @@ pub(super) struct Reader<D> {
     pub(super) transactions: D,
 }
 
-impl<D: TransactionDoor> Reader<D> {
+impl<D: TransactionHandler> Reader<D> {
     /// Starts the thread. It ends when the network does.
     ///
     /// # Errors

@@ -334,7 +334,7 @@ impl Node {
         let (log, recovered) =
             PoolLog::open(&config.folder.join("pool.log"), genesis.hash(), config.storage.sync)?;
         let head = stores.ledger.head();
-        let (door, door_threads, passing) = Door::open(door::Parts {
+        let (door, door_threads, pool_sync) = Door::open(door::Parts {
             genesis: genesis.clone(),
             log,
             view: head.view.clone(),
@@ -429,7 +429,7 @@ impl Node {
         if let Some(mining) = &backend.mining {
             mining.guard(&mut guard);
         }
-        guard.task("the task that fetches waiting transactions from peers", passing);
+        guard.task("the task that fetches waiting transactions from peers", pool_sync);
         guard.task("the RPC server", rpc.accepting());
         guard.task("the web server", web.accepting());
         if let Some(getwork) = &getwork {
