@@ -18,7 +18,7 @@ use synod_types::{Address, BlockHash, Height, Position, Transaction, Transaction
 
 use super::chain::Chain;
 use super::clock::Clock;
-use super::intake::door::Door;
+use super::intake::Intake;
 use super::stop::Stop;
 use super::storage::history::SharedBlocks;
 use crate::mempool::Changed;
@@ -59,7 +59,7 @@ pub(super) struct LedgerContext<D: Disk, P: Protocol> {
     pub(super) ledger: Ledger<SharedBlocks<D>>,
     /// The chain as readers see it.
     pub(super) chain: Arc<Chain<D>>,
-    pub(super) door: Arc<Door>,
+    pub(super) intake: Intake,
     /// Answers to ordering.
     pub(super) answers: Sender<Input<P>>,
     pub(super) clock: Clock,
@@ -211,11 +211,14 @@ where
             Written::These(accounts) => Changed::Accounts(accounts),
             Written::Unknown => Changed::Unknown,
         };
-        self.door.reset(&head.view, head.height(), included, reverted, changed);
+        if !self.intake.pool.reset(&head.view, head.height(), included, reverted, changed).returned.is_empty()
+        {
+            self.intake.demand.report();
+        }
         self.chain.publish();
         if self.ledger.rules().ordering.has_committee() {
             // A committee's timers depend on what still waits.
-            self.door.tell_ordering();
+            self.intake.demand.report();
         }
         tracing::info!(
             height = %head.height(), block = %head.hash, transactions = head.transactions.len(), "new tip"
@@ -230,7 +233,7 @@ where
 
     /// Checks transactions with the pool's verifier, which remembers those it has seen.
     pub(super) fn checked(&self, transactions: Vec<Transaction>) -> Checked {
-        let verdicts = self.door.verifier().verify(transactions);
+        let verdicts = self.intake.signatures.verify(transactions);
         Checked(RefCell::new(verdicts.into_iter().map(Result::ok).collect::<Vec<_>>().into_iter()))
     }
 }

@@ -26,7 +26,7 @@ use crate::config::Config;
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
 use crate::driver::committee::CommitteeSide;
-use crate::driver::intake::door::{Door, Refused};
+use crate::driver::intake::{Intake, Refused};
 use crate::driver::peers::PeerTable;
 use crate::driver::pow::MiningSide;
 use crate::mempool::{Listed, Waiting};
@@ -60,7 +60,7 @@ pub(in crate::driver) struct NodeBackend<D: Disk> {
     pub(in crate::driver) chain: Arc<Chain<D>>,
     /// State snapshots for nodes that join late. Only under a committee.
     pub(in crate::driver) snapshots: Option<Arc<Snapshots<D>>>,
-    pub(in crate::driver) door: Arc<Door>,
+    pub(in crate::driver) intake: Intake,
     pub(in crate::driver) network: Network,
     /// The peers' numbers and heights.
     pub(in crate::driver) peers: PeerTable,
@@ -91,7 +91,7 @@ where
 
     fn fees(&self) -> FeesView {
         let head = self.chain.reader().head();
-        let (height, next_base_fee) = self.door.expectation();
+        let (height, next_base_fee) = self.intake.pool.height_and_base_fee();
         FeesView {
             base_fee: head.commitment.base_fee,
             next_base_fee,
@@ -118,7 +118,7 @@ where
     }
 
     fn arrivals(&self) -> broadcast::Receiver<TransactionId> {
-        self.door.arrivals()
+        self.intake.pool.arrivals()
     }
 
     fn validators(&self) -> Result<CommitteeView, Refusal> {
@@ -169,7 +169,7 @@ where
             .filter_map(|height| view.reward(Height(height)))
             .filter(|reward| reward.recipient == address)
             .fold(U256::ZERO, |sum, reward| sum.saturating_add(reward.amount));
-        let pool = self.door.pool();
+        let pool = self.intake.pool.lock();
         Ok(AccountView {
             address,
             nonce: account.nonce,
@@ -223,11 +223,11 @@ where
             answer.settled = located.height <= self.chain.settled_height();
             return Ok(answer);
         }
-        let pool = self.door.pool();
+        let pool = self.intake.pool.lock();
         if let Some(listed) = pool.find(id) {
             answer.status = TransactionStatus::Pending;
             answer.transaction = Some(views::transaction(listed.transaction.transaction(), id));
-            answer.reason = pool.waiting(id, self.door.base_fee()).map(|waiting| waiting.to_string());
+            answer.reason = pool.waiting(id, self.intake.pool.base_fee()).map(|waiting| waiting.to_string());
         } else {
             answer.replaced_by = pool.replaced_by(id);
             if let Some(kept) = self.kept_from() {
@@ -311,8 +311,8 @@ where
     }
 
     fn pool(&self, sender: Option<Address>) -> Result<PoolView, Refusal> {
-        let pool = self.door.pool();
-        let (now, base_fee) = (self.clock.wall(), self.door.base_fee());
+        let pool = self.intake.pool.lock();
+        let (now, base_fee) = (self.clock.wall(), self.intake.pool.base_fee());
         let entry = |listed: Listed<'_>| PoolEntry {
             reason: pool.waiting(listed.transaction.id(), base_fee).map(|waiting| waiting.to_string()),
             ..views::pool_entry(&listed, now)
@@ -334,7 +334,7 @@ where
     }
 
     fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal> {
-        let pool = self.door.pool();
+        let pool = self.intake.pool.lock();
         let listed = |one: Listed<'_>| {
             let waiting = pool.waiting(one.transaction.id(), 0);
             (one.transaction.clone(), !matches!(waiting, Some(Waiting::Gap { .. })))
@@ -417,7 +417,7 @@ where
     }
 
     async fn submit(&self, transaction: Transaction) -> Result<SubmitView, Refusal> {
-        match self.door.submit(transaction).await {
+        match self.intake.submit(transaction).await {
             Ok(submitted) => Ok(SubmitView {
                 id: submitted.id,
                 outcome: SubmitOutcome::Pending,

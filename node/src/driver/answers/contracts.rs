@@ -94,7 +94,7 @@ impl<D: Disk> NodeBackend<D> {
     /// The time now, and the caller's waiting transactions unless the call is for the latest block.
     fn next(&self, call: &CallRequest, as_latest: bool) -> Next {
         let waiting = call.from.filter(|_| !as_latest).map(|from| {
-            let pool = self.door.pool();
+            let pool = self.intake.pool.lock();
             let waiting = pool.of_sender(from).map(|listed| listed.transaction);
             let before = waiting.filter(|one| call.nonce.is_none_or(|nonce| one.body().nonce < nonce));
             before.cloned().collect()
@@ -127,7 +127,7 @@ impl<D: Disk> NodeBackend<D> {
         let earlier = trial.at.and_then(|at| self.chain.reader().view_at(self.reference(at).ok()?.0).ok());
         let view = earlier.unwrap_or_else(|| self.chain.reader().view());
         let balance = other.unwrap_or_else(|| view.account(&from).balance);
-        let waiting = if trial.at.is_none() { self.door.pool().outgoing(from) } else { U256::ZERO };
+        let waiting = if trial.at.is_none() { self.intake.pool.lock().outgoing(from) } else { U256::ZERO };
         let left = balance.saturating_sub(waiting).saturating_sub(call.value);
         let gas = (left / U256::from(call.max_fee)).saturating_to::<u64>();
         if gas < gas::TRANSACTION { most } else { gas.min(most) }

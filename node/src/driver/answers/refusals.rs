@@ -6,7 +6,7 @@ use std::fmt::Display;
 use synod_ledger::NoState;
 use synod_types::{BlockHash, Height};
 
-use crate::driver::intake::door::Refused;
+use crate::driver::intake::Refused;
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 /// A fault of this node. The log has the details.

@@ -30,7 +30,7 @@ where
             let facts = ordering.facts.iter().map(|(name, value)| ((*name).to_owned(), value.clone()));
             (ordering.protocol, facts.collect(), ordering.waits_for.clone())
         };
-        let pool = self.door.pool();
+        let pool = self.intake.pool.lock();
         let mempool = MempoolSummary { transactions: pool.len() as u64, bytes: pool.bytes() as u64 };
         let oldest = pool.oldest_executable();
         drop(pool);

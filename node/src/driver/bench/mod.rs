@@ -43,7 +43,7 @@ use crate::driver::committee::fetch::QUESTIONS;
 use crate::driver::committee::first_committee;
 use crate::driver::committee::vote_journal::{Opened, VoteJournal};
 use crate::driver::committee::wire::{Reader, Writer};
-use crate::driver::intake::door::TransactionHandler;
+use crate::driver::intake::TransactionHandler;
 use crate::driver::ordering::{self, OrderingThread, Outlet};
 use crate::driver::peers::PeerTable;
 use crate::driver::start::{NodeError, network_config, random};
@@ -231,7 +231,7 @@ impl TransactionHandler for NoTransactions {
         None
     }
 
-    fn told(&self, _: PeerName, _: Vec<Bytes>) {}
+    fn pushed(&self, _: PeerName, _: Vec<Bytes>) {}
 
     fn gossiped(&self, id: GossipId, _from: PeerName, _data: Bytes) {
         self.0.report(id, Verdict::Ignore);

@@ -21,7 +21,7 @@ use super::vote_journal::{Opened, VoteJournal};
 use super::wire::{Payloads, Writer};
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
-use crate::driver::intake::door::Door;
+use crate::driver::intake::Intake;
 use crate::driver::ordering::{NETWORK_QUEUE, Next, Successor};
 use crate::driver::start::{NodeError, random};
 use crate::driver::storage::disk::NodeDisk;
@@ -42,7 +42,7 @@ pub(super) struct Beginner {
     pub(super) chain: Arc<Chain<NodeDisk>>,
     pub(super) certificates: Certificates<NodeDisk>,
     pub(super) epochs: Epochs<NodeDisk>,
-    pub(super) door: Arc<Door>,
+    pub(super) intake: Intake,
     pub(super) checked: CheckedPayloads,
     pub(super) clock: Clock,
 }
@@ -76,7 +76,8 @@ impl Beginner {
         let Opened { journal, records, signer } =
             VoteJournal::open(&self.folder, self.sync, committee, self.validator.as_ref())?;
         let validity = Payloads {
-            door: Arc::clone(&self.door),
+            signatures: Arc::clone(&self.intake.signatures),
+            demand: Arc::clone(&self.intake.demand),
             limits: self.genesis.limits.clone(),
             checked: self.checked.clone(),
         };
@@ -142,8 +143,8 @@ impl Beginner {
         now.begin(Current::new(config, sender));
         // Proposals of the old epoch that were not decided are void, and their transactions can be proposed
         // again.
-        self.door.give_up_offers();
-        self.door.pick_up(Pickup::AtOnce);
+        self.intake.pool.give_up_offers();
+        self.intake.demand.pick_up(Pickup::AtOnce);
         writer.say_where(self.chain.reader().head().height());
         Ok(Next { replica, journal, network })
     }

@@ -75,7 +75,7 @@ where
                 let payload = self.assemble(max_bytes, max_transactions, context);
                 context.answer(Input::Done(Outcome::Assembled(payload)));
                 // Ordering subtracts this payload from the last demand that it heard, which may be newer.
-                context.door.tell_ordering();
+                context.intake.demand.report();
                 Ok(())
             }
             Task::Install { blocks, reply } => {
@@ -147,13 +147,13 @@ impl Executor {
         for (transaction, reason) in &extended.left_out {
             tracing::debug!(id = %transaction.id(), %reason, "transaction left out of a block");
             if !reason.may_pass_later() {
-                context.door.pool().remove(transaction.id());
+                context.intake.pool.lock().remove(transaction.id());
             }
         }
         self.extended(&extended.executed, context);
         context.appended(&extended.executed, Some(position));
         if let Some(digest) = digest {
-            context.door.offer_ended(digest);
+            context.intake.pool.offer_ended(digest);
         }
         Ok(())
     }
@@ -191,7 +191,7 @@ impl Executor {
     {
         match digest.and_then(|digest| self.checked.take(digest)) {
             Some(content) => Ok(after(parent, content)),
-            None => proposal_of(body, parent, |transactions| context.door.verifier().verify(transactions)),
+            None => proposal_of(body, parent, |transactions| context.intake.signatures.verify(transactions)),
         }
     }
 
@@ -212,7 +212,7 @@ impl Executor {
         let base_fee = context.ledger.base_fee_at(time.max(context.ledger.head().time()));
         let whole = BlockRoom::of(context.ledger.genesis());
         let room = payload_room(whole, max_bytes, max_transactions);
-        let mut selected = context.door.select_beyond_offers(room, base_fee);
+        let mut selected = context.intake.demand.select_beyond_offers(room, base_fee);
         if let Some(censor) = &mut self.censor {
             censor.leave_out(&mut selected);
         }
@@ -221,7 +221,7 @@ impl Executor {
         }
         let (proposer, fee_recipient) = (self.proposer, self.fee_recipient);
         let payload = payload_of(time, proposer, fee_recipient, &selected)?;
-        context.door.offered(payload.digest(), &selected);
+        context.intake.pool.offered(payload.digest(), &selected);
         self.checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions: selected });
         Some(payload)
     }

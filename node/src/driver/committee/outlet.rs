@@ -15,7 +15,7 @@ use super::execution::Task;
 use super::wire::Writer;
 use crate::driver::chain::Chain;
 use crate::driver::execution::Command;
-use crate::driver::intake::door::Door;
+use crate::driver::intake::{DemandReport, SharedPool};
 use crate::driver::ordering::Outlet;
 use crate::driver::stop::Stop;
 
@@ -28,7 +28,8 @@ pub(in crate::driver) struct CommitteeOutlet<D: Disk> {
     pub(super) fetches: Sender<Certificate>,
     pub(super) chain: Arc<Chain<D>>,
     pub(super) certificates: Certificates<D>,
-    pub(super) door: Arc<Door>,
+    pub(super) pool: Arc<SharedPool>,
+    pub(super) demand: Arc<DemandReport>,
     /// Where evidence of members' faults is stored.
     pub(super) kept: EvidenceFolder,
     /// Ends the node.
@@ -109,11 +110,11 @@ where
                 self.chain.certified(certificate.statement.height);
             }
             Event::Abandoned { digest } => {
-                self.door.offer_ended(digest);
-                self.door.tell_ordering();
+                self.pool.offer_ended(digest);
+                self.demand.report();
             }
             Event::LeaderChanged { view, leader } => tracing::info!(view, leader, "a new view began"),
-            Event::Pickup(pickup) => self.door.pick_up(pickup),
+            Event::Pickup(pickup) => self.demand.pick_up(pickup),
             Event::Caught(evidence) => self.caught(&evidence),
             Event::Diverged { position, ours, theirs, height } => {
                 tracing::error!(%position, %ours, %theirs, %height, "THIS MEMBER AND THE COMMITTEE DISAGREE");

@@ -58,7 +58,7 @@ pub(in crate::driver) fn start(
     inputs: Inputs<Agreement>,
     inbox: Inbox<Agreement>,
 ) -> Result<Running, NodeError> {
-    let Parts { config: node, genesis, stores, clock, network, chain, door, .. } = parts;
+    let Parts { config: node, genesis, stores, clock, network, chain, intake, .. } = parts;
     let (certificates, waiting) = open_certificates(&node.folder, node.storage.sync)?;
     let snapshots = stores.snapshots.ok_or(NodeError::Ordering(genesis.ordering))?;
     let inherited = inherited(chain, &snapshots, &certificates)?;
@@ -74,7 +74,7 @@ pub(in crate::driver) fn start(
         chain: Arc::clone(chain),
         certificates: certificates.clone(),
         epochs: epochs.clone(),
-        door: Arc::clone(door),
+        intake: intake.clone(),
         checked: checked.clone(),
         clock,
     };
@@ -97,7 +97,7 @@ pub(in crate::driver) fn start(
         context: LedgerContext {
             ledger: stores.ledger,
             chain: Arc::clone(chain),
-            door: Arc::clone(door),
+            intake: intake.clone(),
             answers: inputs.answers.clone(),
             clock,
             group: Group::default(),
@@ -121,7 +121,8 @@ pub(in crate::driver) fn start(
             fetches,
             chain: Arc::clone(chain),
             certificates: certificates.clone(),
-            door: Arc::clone(door),
+            pool: Arc::clone(&intake.pool),
+            demand: Arc::clone(&intake.demand),
             kept: kept.clone(),
             stop: parts.stop.clone(),
         },
@@ -170,7 +171,7 @@ pub(in crate::driver) fn start(
         contacts,
         kept,
         heights: parts.peers.clone(),
-        transactions: Arc::clone(door),
+        transactions: intake.clone(),
         questions,
     };
     let serving = Serving {

@@ -32,7 +32,7 @@ use super::payload::check_payload;
 use super::readiness;
 use super::reads::stand;
 use crate::driver::chain::Chain;
-use crate::driver::intake::door::{Door, TransactionHandler};
+use crate::driver::intake::{DemandReport, SignatureCheck, TransactionHandler};
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
@@ -81,7 +81,8 @@ enum Wire {
 /// Checks whether a member may vote for a payload: it decodes, fits into a block, and all signatures are
 /// valid. A payload that passes is on its way into a block, so this node need not propose its transactions.
 pub(super) struct Payloads {
-    pub(super) door: Arc<Door>,
+    pub(super) signatures: Arc<SignatureCheck>,
+    pub(super) demand: Arc<DemandReport>,
     pub(super) limits: Limits,
     pub(super) checked: CheckedPayloads,
 }
@@ -95,8 +96,8 @@ impl std::fmt::Debug for Payloads {
 impl Validity for Payloads {
     fn check(&self, payload: &Payload) -> Result<(), String> {
         let content = check_payload(payload, &self.limits, |transactions| {
-            let verdicts = self.door.verifier().verify(transactions);
-            self.door.offered_elsewhere(&verdicts);
+            let verdicts = self.signatures.verify(transactions);
+            self.demand.offered_elsewhere(&verdicts);
             verdicts
         })?;
         self.checked.keep(payload, content);
@@ -256,7 +257,7 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
                 }
             }
             Ok(Wire::Where { epoch, height }) => self.located(from, epoch, height, &current),
-            Ok(Wire::Waiting(batch)) => self.transactions.told(from, batch),
+            Ok(Wire::Waiting(batch)) => self.transactions.pushed(from, batch),
             Err(error) => {
                 tracing::warn!(peer = %from, %error, "malformed message");
                 self.network.demote(from, Demerit::Invalid);

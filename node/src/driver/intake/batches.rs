@@ -1,5 +1,6 @@
 //! Gossips the transactions of this node's clients, in batches.
 
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
@@ -14,8 +15,19 @@ pub(super) const BATCH_BYTES: usize = 60 * 1024;
 /// The time between two batches that are not full.
 const BATCH_AGE: Duration = Duration::from_millis(5);
 
-/// Gossips until the node stops.
-pub(super) fn gossip(outgoing: &Receiver<Vec<Bytes>>, network: &Network, stop: &Stop) {
+/// Starts the thread. It gossips until the node stops.
+///
+/// # Errors
+/// The system has no thread left.
+pub(super) fn spawn(
+    outgoing: Receiver<Vec<Bytes>>,
+    network: Network,
+    stop: Stop,
+) -> std::io::Result<JoinHandle<()>> {
+    std::thread::Builder::new().name("batches".to_owned()).spawn(move || gossip(&outgoing, &network, &stop))
+}
+
+fn gossip(outgoing: &Receiver<Vec<Bytes>>, network: &Network, stop: &Stop) {
     collect(outgoing, BATCH_AGE, stop, |batch| {
         if let Err(error) = network.gossip(Topic::Transactions, codec::encode(&batch).into()) {
             tracing::debug!(%error, "a batch of transactions was not gossiped");

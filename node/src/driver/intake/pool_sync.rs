@@ -19,7 +19,8 @@ use serde::{Deserialize, Serialize};
 use synod_types::{TransactionId, UnixMillis, codec};
 use tokio::task::{AbortHandle, JoinSet};
 
-use super::door::Door;
+use super::Intake;
+use super::batches::BATCH_BYTES;
 use crate::driver::stop::Stop;
 use crate::mempool::{Listed, Origin, Pool};
 use crate::network::{
@@ -113,12 +114,7 @@ fn give(pool: &Pool, ids: &[TransactionId]) -> Piece {
 
 /// Batches for peers of the first release: transactions that were submitted here and stand after a place, up
 /// to a piece's size. With each batch comes the place of its last transaction.
-pub(super) fn batches(
-    pool: &Pool,
-    after: u64,
-    now: UnixMillis,
-    batch_bytes: usize,
-) -> Vec<(u64, Vec<Bytes>)> {
+fn batches(pool: &Pool, after: u64, now: UnixMillis, batch_bytes: usize) -> Vec<(u64, Vec<Bytes>)> {
     let mut batches = Vec::<(u64, Vec<Bytes>)>::new();
     let (mut total, mut room) = (0, 0);
     let old = pool.arrivals(after).take_while(|(_, listed)| has_waited(listed, now));
@@ -144,7 +140,7 @@ pub(super) fn batches(
 }
 
 /// Sends a batch to a peer of the first release.
-pub(super) type Tell = Box<dyn Fn(PeerName, Vec<Bytes>) -> bool + Send + Sync>;
+pub(super) type SendBatch = Box<dyn Fn(PeerName, Vec<Bytes>) -> bool + Send + Sync>;
 
 /// Which transactions were asked for, and when. A transaction that several peers have is fetched from one of
 /// them. If that peer does not answer, the delay is only [`CLAIM`].
@@ -269,9 +265,9 @@ impl Talk {
 
 /// Reads through the pools of this node's peers.
 pub(super) struct PoolSync {
-    pub(super) door: Arc<Door>,
+    pub(super) intake: Intake,
     pub(super) network: Network,
-    pub(super) tell: Tell,
+    pub(super) send: SendBatch,
     pub(super) stop: Stop,
 }
 
@@ -314,37 +310,38 @@ impl PoolSync {
         let now = Instant::now();
         let mut due: Vec<_> = talks.iter_mut().filter(|(_, talk)| talk.is_due(now)).collect();
         due.sort_by_key(|(_, talk)| talk.next);
-        let has_room = self.door.has_room(PIECE_BYTES);
+        let has_room = self.intake.pool.has_room(PIECE_BYTES);
         for (peer, talk) in due {
             if talk.is_of_first_release {
                 let is_idle = peers.iter().any(|info| info.name == *peer && info.queued == 0);
                 if is_idle {
-                    talk.note(&self.tell_piece(*peer, talk.place), now);
+                    talk.note(&self.send_piece(*peer, talk.place), now);
                     talk.next = talk.next.min(now + TICK);
                 }
             } else if has_room && turns.len() < TURNS {
                 talk.is_asked = true;
-                let (door, network, peer, place) =
-                    (Arc::clone(&self.door), self.network.clone(), *peer, talk.place);
+                let (intake, network, peer, place) =
+                    (self.intake.clone(), self.network.clone(), *peer, talk.place);
                 let under_way = under_way.clone();
-                turns.spawn(async move { (peer, turn(&door, &network, &under_way, peer, place).await) });
+                turns.spawn(async move { (peer, turn(&intake, &network, &under_way, peer, place).await) });
             }
         }
     }
 
     /// Sends a peer of the first release the next piece of what was submitted here.
-    fn tell_piece(&self, peer: PeerName, after: u64) -> Turn {
-        let batches = self.door.batches(after);
-        let (mut place, mut told) = (after, 0);
+    fn send_piece(&self, peer: PeerName, after: u64) -> Turn {
+        let pool = &self.intake.pool;
+        let batches = batches(&pool.lock(), after, pool.clock.wall(), BATCH_BYTES);
+        let (mut place, mut sent) = (after, 0);
         for (last, batch) in &batches {
-            if !(self.tell)(peer, batch.clone()) {
+            if !(self.send)(peer, batch.clone()) {
                 break;
             }
-            (place, told) = (*last, told + batch.len());
+            (place, sent) = (*last, sent + batch.len());
         }
         // The peer does not say whether it took them. So what still waits is sent again, at growing
         // intervals.
-        Turn { place, fetched: told, taken: 0, is_through: batches.is_empty() }
+        Turn { place, fetched: sent, taken: 0, is_through: batches.is_empty() }
     }
 }
 
@@ -376,14 +373,14 @@ fn note(talk: &mut Talk, turn: Result<Turn, RequestError>) {
 /// Asks a peer which transactions stand after a place, and fetches the next piece of those that are lacking
 /// here.
 async fn turn(
-    door: &Arc<Door>,
+    intake: &Intake,
     network: &Network,
     under_way: &UnderWay,
     peer: PeerName,
     after: u64,
 ) -> Result<Turn, RequestError> {
     let listing: Listing = ask(network, peer, &Question::List { after }).await?;
-    let lacking = door.lacking(&listing.entries);
+    let lacking = intake.pool.lacking(&listing.entries);
     if lacking.is_empty() {
         return Ok(Turn::of_known(&listing, after));
     }
@@ -396,8 +393,8 @@ async fn turn(
     let Some(turn) = Turn::of_piece(&listing, &lacking, claim.ids.len(), &piece) else {
         return Err(broken(network, peer));
     };
-    let taking = Arc::clone(door);
-    let taken = tokio::task::spawn_blocking(move || taking.take_fetched(&piece.transactions)).await;
+    let signatures = Arc::clone(&intake.signatures);
+    let taken = tokio::task::spawn_blocking(move || signatures.take_fetched(&piece.transactions)).await;
     let Ok(Some(taken)) = taken else { return Err(broken(network, peer)) };
     Ok(Turn { taken, ..turn })
 }
@@ -419,12 +416,12 @@ fn broken(network: &Network, peer: PeerName) -> RequestError {
 }
 
 /// Sends by gossip, which is how peers of the first release receive transactions under proof of work.
-pub(super) fn by_gossip(network: Network) -> Tell {
+pub(super) fn by_gossip(network: Network) -> SendBatch {
     Box::new(move |_, batch| network.gossip(Topic::Transactions, codec::encode(&batch).into()).is_ok())
 }
 
 /// Sends directly, as committee members do.
-pub(super) fn directly(network: Network) -> Tell {
+pub(super) fn directly(network: Network) -> SendBatch {
     Box::new(move |peer, batch| {
         network.send(peer, Class::Transaction, crate::driver::committee::waiting_message(batch))
     })
@@ -538,7 +535,7 @@ mod tests {
     #[test]
     fn peers_of_the_first_release_are_told_in_pieces() {
         let here = full(60, 50_000);
-        let (mut after, mut told) = (0, 0);
+        let (mut after, mut sent) = (0, 0);
         loop {
             let batches = batches(&here, after, LATER, 120_000);
             let Some((last, _)) = batches.last() else { break };
@@ -547,11 +544,11 @@ mod tests {
             assert!(
                 bytes.iter().sum::<usize>() <= PIECE_BYTES && bytes.iter().all(|bytes| *bytes <= 120_000)
             );
-            told += batches.iter().map(|(_, batch)| batch.len()).sum::<usize>();
+            sent += batches.iter().map(|(_, batch)| batch.len()).sum::<usize>();
             assert!(*last > after);
             after = *last;
         }
-        assert_eq!(told, 60);
+        assert_eq!(sent, 60);
         let foreign = Terms { gas: Gas(21_000).0, ..Terms::default() };
         let mut pool = pool(PoolLimits::default());
         pool.insert(verified(&foreign), Origin::Network, NOW, &Accounts::rich()).unwrap();

@@ -4,22 +4,26 @@
 //! that also holds for a client that submits the same transaction meanwhile. Submissions that arrive together
 //! share one check and one sync.
 
-use std::sync::Arc;
+use std::thread::JoinHandle;
 use std::time::Instant;
 
 use alloy_primitives::Bytes;
-use crossbeam_channel::{Receiver, never, select};
-use synod_types::Transaction;
+use crossbeam_channel::{Receiver, TrySendError, never, select};
+use synod_types::{Transaction, TransactionId};
 use tokio::sync::oneshot;
 
+use super::Intake;
 use super::backlog::{Backlog, Client};
-use super::door::{Door, Inserted, Refused, Submitted};
+use super::pool::{Inserted, Refused};
 use crate::driver::stop::Stop;
 use crate::mempool::journal::{JournalError, PoolLog};
-use crate::mempool::{Insertion, Origin, Waiting};
+use crate::mempool::verify::Busy;
+use crate::mempool::{Insertion, Waiting};
 
 /// How many submissions may wait for this thread. More are refused as busy.
 pub(super) const QUEUE: usize = 8_192;
+/// The most transactions in one entry of the queue for gossip.
+const OUTGOING_GROUP: usize = 128;
 
 /// A client's transaction, and where the answer goes.
 pub(super) struct Submission {
@@ -27,22 +31,78 @@ pub(super) struct Submission {
     pub(super) reply: oneshot::Sender<Result<Submitted, Refused>>,
 }
 
+/// The result of a submission.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::driver) struct Submitted {
+    pub(in crate::driver) id: TransactionId,
+    /// The transaction that it replaced.
+    pub(in crate::driver) replaced: Option<TransactionId>,
+    /// What it waits for.
+    pub(in crate::driver) waiting: Option<Waiting>,
+}
+
+impl Intake {
+    /// Takes a client's transaction: checks it, puts it into the pool and writes it to the pool log.
+    /// Submitting it again while it waits changes nothing (RPC-4).
+    ///
+    /// # Errors
+    /// [`Refused`].
+    pub(in crate::driver) async fn submit(&self, transaction: Transaction) -> Result<Submitted, Refused> {
+        let (reply, answer) = oneshot::channel();
+        self.submissions.try_send(Submission { transaction, reply }).map_err(|error| match error {
+            TrySendError::Full(_) => Refused::Busy(Busy),
+            TrySendError::Disconnected(_) => Refused::Stopping,
+        })?;
+        answer.await.unwrap_or(Err(Refused::Stopping))
+    }
+
+    /// Restores transactions from the pool log after a restart. The nonce check refuses those that the chain
+    /// has by now.
+    pub(in crate::driver) fn restore(&self, transactions: Vec<Transaction>) -> usize {
+        let inserted = self.signatures.take_local(transactions);
+        let restored = inserted.into_iter().flatten();
+        let restored: Vec<Bytes> = restored.map(|(one, _)| one.transaction().to_bytes().into()).collect();
+        self.gossip(&restored);
+        restored.len()
+    }
+
+    /// Sends encoded transactions to the peers.
+    fn gossip(&self, transactions: &[Bytes]) {
+        for group in transactions.chunks(OUTGOING_GROUP) {
+            if let Err(TrySendError::Full(_)) = self.outgoing.try_send(group.to_vec()) {
+                tracing::debug!("transactions are not gossiped: the queue is full");
+            }
+        }
+    }
+}
+
 /// The thread's state.
 pub(super) struct Submissions {
-    pub(super) door: Arc<Door>,
+    pub(super) intake: Intake,
     pub(super) log: PoolLog,
     pub(super) backlog: Backlog<Submission>,
-    /// Whether the backlog is limited. On a mined chain long waits are normal, and fees decide who is in the pool.
+    /// Whether the backlog is limited. On a mined chain long waits are normal, and fees decide what stays in the pool.
     pub(super) is_paced: bool,
     pub(super) stop: Stop,
 }
 
 impl Submissions {
-    /// Takes submissions until the node stops. `moves` signals each new tip.
-    pub(super) fn run(mut self, submitted: &Receiver<Submission>, moves: &Receiver<()>) {
+    /// Starts the thread. It takes submissions until the node stops. `moves` signals each new tip.
+    ///
+    /// # Errors
+    /// The system has no thread left.
+    pub(super) fn spawn(
+        self,
+        submitted: Receiver<Submission>,
+        moves: Receiver<()>,
+    ) -> std::io::Result<JoinHandle<()>> {
+        std::thread::Builder::new().name("submissions".to_owned()).spawn(move || self.run(&submitted, &moves))
+    }
+
+    fn run(mut self, submitted: &Receiver<Submission>, moves: &Receiver<()>) {
         let (idle, mut next_group) = (never(), Instant::now());
         loop {
-            let pause = self.door.pause();
+            let pause = self.intake.demand.until_tick();
             let first = select! {
                 recv(submitted) -> one => one.ok(),
                 recv(if self.backlog.is_empty() { &idle } else { moves }) -> _ => {
@@ -68,7 +128,7 @@ impl Submissions {
                     next_group = now + self.backlog.linger(now);
                     self.take_group(group);
                 }
-                self.door.look();
+                self.intake.demand.tick();
                 if !self.backlog.has_more(Instant::now()) {
                     break;
                 }
@@ -77,7 +137,7 @@ impl Submissions {
     }
 
     fn note_tip(&mut self) {
-        let pool = self.door.pool();
+        let pool = self.intake.pool.lock();
         self.backlog.moved(|id| pool.has(id), Instant::now());
     }
 
@@ -91,12 +151,12 @@ impl Submissions {
     fn take_group(&mut self, group: Vec<(Client, Submission)>) {
         let (transactions, replies): (Vec<_>, Vec<_>) =
             group.into_iter().map(|(client, one)| (one.transaction, (client, one.reply))).unzip();
-        let inserted = self.door.insert_all(self.door.verifier().verify(transactions), Origin::Local);
+        let inserted = self.intake.signatures.take_local(transactions);
         let is_new = |insertion: &Insertion| !matches!(insertion, Insertion::Known { newly_local: false });
         let fresh = inserted.iter().flatten().filter(|(_, insertion)| is_new(insertion));
         let fresh: Vec<Bytes> = fresh.map(|(verified, _)| verified.transaction().to_bytes().into()).collect();
         // Gossip promises nothing, so it need not wait for the sync.
-        self.door.gossip(&fresh);
+        self.intake.gossip(&fresh);
         let answers = self.answers(replies.iter().map(|(client, _)| *client).zip(inserted));
         let kept = self.journal(&fresh).inspect_err(|error| self.stop.fail(error.to_string()));
         for ((_, reply), answer) in replies.into_iter().zip(answers) {
@@ -110,8 +170,8 @@ impl Submissions {
         &mut self,
         group: impl Iterator<Item = (Client, Inserted)>,
     ) -> Vec<Result<Submitted, Refused>> {
-        let (now, pool) = (Instant::now(), self.door.pool());
-        let base_fee = self.door.base_fee();
+        let (now, pool) = (Instant::now(), self.intake.pool.lock());
+        let base_fee = self.intake.pool.base_fee();
         let answer = |(client, inserted): (Client, Inserted)| {
             let (verified, insertion) = inserted?;
             let (id, waiting) = (verified.id(), pool.waiting(verified.id(), base_fee));
@@ -131,10 +191,11 @@ impl Submissions {
             return Ok(());
         }
         self.log.append(transactions)?;
-        if !self.log.is_due(self.door.pool().local_bytes()) {
+        if !self.log.is_due(self.intake.pool.lock().local_bytes()) {
             return Ok(());
         }
-        let live: Vec<Transaction> = self.door.pool().local().map(|one| one.transaction().clone()).collect();
+        let live: Vec<Transaction> =
+            self.intake.pool.lock().local().map(|one| one.transaction().clone()).collect();
         self.log.compact(&live)
     }
 }

@@ -119,7 +119,7 @@ where
     tracing::info!(%to, %height, blocks = rewound.blocks.len(), replayed = rewound.replayed, "rewound");
     let mut reverted = Vec::new();
     for block in rewound.blocks.into_iter().rev() {
-        let verdicts = context.door.verifier().verify(block.transactions);
+        let verdicts = context.intake.signatures.verify(block.transactions);
         reverted.extend(verdicts.into_iter().filter_map(Result::ok));
     }
     context.rewound(height, reverted);
@@ -177,13 +177,13 @@ where
     let lowest = if context.ledger.rules().pow.monotonic_time { earliest.max(parent_time) } else { earliest };
     let time = context.clock.wall().max(lowest);
     let room = BlockRoom::of(context.ledger.genesis());
-    let transactions = context.door.select(room, context.ledger.base_fee_at(time));
+    let transactions = context.intake.demand.select(room, context.ledger.base_fee_at(time));
     let proposal = Proposal { time, proposer: reward_to, fee_recipient: reward_to, transactions };
     let built = context.ledger.build(proposal, base.bits);
     for (transaction, reason) in &built.left_out {
         tracing::debug!(id = %transaction.id(), %reason, "transaction left out of a template");
         if !reason.may_pass_later() {
-            context.door.pool().remove(transaction.id());
+            context.intake.pool.lock().remove(transaction.id());
         }
     }
     debug_assert_eq!(built.block.height(), Height(base.height.0));

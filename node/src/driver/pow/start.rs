@@ -62,7 +62,7 @@ pub(in crate::driver) fn start(
         context: LedgerContext {
             ledger: stores.ledger,
             chain: Arc::clone(parts.chain),
-            door: Arc::clone(parts.door),
+            intake: parts.intake.clone(),
             answers: inputs.answers.clone(),
             clock,
             group: Group::default(),
@@ -99,7 +99,7 @@ pub(in crate::driver) fn start(
         config: pow_config,
         tip_bits,
         ordering: inputs.network,
-        transactions: Arc::clone(parts.door),
+        transactions: parts.intake.clone(),
     };
     let threads = vec![
         execution.spawn().map_err(NodeError::System)?,

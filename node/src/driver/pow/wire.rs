@@ -13,7 +13,7 @@ use crossbeam_channel::Sender;
 use synod_consensus::pow::{self, Fault, Message, ProofOfWork, Target};
 use synod_consensus::{Input, Peer, Protocol};
 
-use crate::driver::intake::door::TransactionHandler;
+use crate::driver::intake::TransactionHandler;
 use crate::driver::peers::PeerTable;
 use crate::network::{
     Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Subject, Topic, Verdict,

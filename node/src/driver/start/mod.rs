@@ -37,7 +37,7 @@ use crate::attack::{Attack, AttackRefused};
 use crate::config::{Config, ConfigError};
 use crate::driver::answers::{MinersFigures, NodeFigures};
 use crate::driver::answers::{NodeBackend, Prove};
-use crate::driver::intake::door::{self, Door};
+use crate::driver::intake::{self, Intake};
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::driver::storage::history::{BLOCKS, HeaderChain, SharedBlocks};
 use crate::driver::storage::records::RecordsError;
@@ -192,7 +192,7 @@ pub(super) struct Parts<'a> {
     pub(super) headers: Vec<Header>,
     /// The chain as readers see it.
     pub(super) chain: &'a Arc<Chain<NodeDisk>>,
-    pub(super) door: &'a Arc<Door>,
+    pub(super) intake: &'a Intake,
     pub(super) network: &'a network::Network,
     /// Messages from peers.
     pub(super) events: network::NetworkEvents,
@@ -334,19 +334,17 @@ impl Node {
         let (log, recovered) =
             PoolLog::open(&config.folder.join("pool.log"), genesis.hash(), config.storage.sync)?;
         let head = stores.ledger.head();
-        let (door, door_threads, pool_sync) = Door::open(door::Parts {
-            genesis: genesis.clone(),
+        let (intake, intake_workers) = Intake::start(intake::Parts {
+            genesis: &genesis,
             log,
-            view: head.view.clone(),
-            height: head.height(),
-            network: network.clone(),
-            ordering: lane.demand(),
+            head: &head,
+            network: &network,
+            board: lane.demand(),
             clock,
-            stop: stop.clone(),
-            threads: std::thread::available_parallelism().map_or(1, std::num::NonZero::get),
+            stop: &stop,
         })
         .map_err(NodeError::System)?;
-        let restored = door.restore(recovered.transactions);
+        let restored = intake.restore(recovered.transactions);
         tracing::info!(height = %head.height(), block = %head.hash, restored, "the ledger is open");
 
         let peers = PeerTable::default();
@@ -356,7 +354,7 @@ impl Node {
             stores,
             headers,
             chain: &chain,
-            door: &door,
+            intake: &intake,
             network: &network,
             events,
             peers: &peers,
@@ -374,7 +372,7 @@ impl Node {
             config: config.clone(),
             chain,
             snapshots,
-            door,
+            intake,
             network: network.clone(),
             peers,
             ordering: running.status,
@@ -422,14 +420,16 @@ impl Node {
             }
         });
         let mut guard = Guard::default();
-        guard.threads(running.threads.into_iter().chain(door_threads));
+        guard.threads(running.threads.into_iter().chain(intake_workers.threads));
         running.tasks.into_iter().for_each(|(name, task)| guard.task(name, task));
         let checking = Arc::clone(&backend);
-        guard.other("the pool of threads that check signatures", move || checking.door.verifier().is_whole());
+        guard.other("the pool of threads that check signatures", move || {
+            checking.intake.signatures.is_whole()
+        });
         if let Some(mining) = &backend.mining {
             mining.guard(&mut guard);
         }
-        guard.task("the task that fetches waiting transactions from peers", pool_sync);
+        guard.task("the task that fetches waiting transactions from peers", intake_workers.pool_sync);
         guard.task("the RPC server", rpc.accepting());
         guard.task("the web server", web.accepting());
         if let Some(getwork) = &getwork {

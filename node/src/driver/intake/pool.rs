@@ -1,0 +1,221 @@
+//! The pool as the node's threads share it, with the tip that it belongs to and the payloads in flight.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use crossbeam_channel::Sender;
+use synod_ledger::Executed;
+use synod_ledger::execution::{Rules, fees, intrinsic_gas};
+use synod_ledger::state::{StateRead, View};
+use synod_types::transaction::TransactionError;
+use synod_types::{Address, B256, Genesis, Height, TransactionId, VerifiedTransaction};
+use tokio::sync::broadcast;
+
+use crate::driver::clock::Clock;
+use crate::mempool::verify::{Busy, Verdicts};
+use crate::mempool::{
+    AccountState, AccountView, ChainRules, Changed, Insertion, NewTip, Offers, Origin, Pool, PoolLimits,
+    Rejection, ResetReport, Tip,
+};
+
+/// How many ids of new transactions are kept for listeners. A listener that is further behind misses the oldest.
+const ARRIVALS: usize = 4_096;
+
+/// The pool behind its lock.
+pub(in crate::driver) struct SharedPool {
+    pool: Mutex<Pool>,
+    /// Replaced only under the pool's lock.
+    head: Mutex<Head>,
+    /// The transactions in this node's payloads that are in flight.
+    offers: Mutex<Offers>,
+    rules: Rules,
+    /// Tells the thread of submissions that the tip has moved.
+    moved: Sender<()>,
+    arrivals: broadcast::Sender<TransactionId>,
+    pub(super) clock: Clock,
+}
+
+/// The chain's tip, as the pool last heard of it.
+struct Head {
+    view: View,
+    height: Height,
+}
+
+/// Why a submission is refused.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::driver) enum Refused {
+    /// Its form or its signature is invalid.
+    #[error(transparent)]
+    Invalid(#[from] TransactionError),
+    /// The pool's rules refuse it. The chain may have it already.
+    #[error("{rejection}")]
+    Pool { id: TransactionId, rejection: Box<Rejection> },
+    /// Too many submissions wait.
+    #[error(transparent)]
+    Busy(#[from] Busy),
+    /// Clients submit more than the committee orders.
+    #[error("the network gets more transactions than it can order, so this one was not taken")]
+    Overloaded,
+    /// The pool log failed, and the node is stopping.
+    #[error("the node cannot keep submissions and is stopping")]
+    Stopping,
+}
+
+/// The pool's answer to one transaction.
+pub(super) type Inserted = Result<(VerifiedTransaction, Insertion), Refused>;
+
+impl SharedPool {
+    /// An empty pool on this tip. `moved` gets a signal after each new tip.
+    pub(super) fn new(genesis: &Genesis, head: &Executed, moved: Sender<()>, clock: Clock) -> Self {
+        let rules = Rules::from(genesis);
+        let tip = Tip { height: head.height(), base_fee: base_fee(&rules, &head.view, &clock) };
+        Self {
+            pool: Mutex::new(Pool::new(PoolLimits::default(), ChainRules::of(genesis, intrinsic_gas), tip)),
+            head: Mutex::new(Head { view: head.view.clone(), height: head.height() }),
+            offers: Mutex::default(),
+            rules,
+            moved,
+            arrivals: broadcast::Sender::new(ARRIVALS),
+            clock,
+        }
+    }
+
+    /// Locks the pool.
+    pub(in crate::driver) fn lock(&self) -> MutexGuard<'_, Pool> {
+        self.pool.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Inserts the valid transactions under one lock. If any is new, also returns by how many bytes the pool grew.
+    pub(super) fn insert_all(&self, verdicts: Verdicts, origin: Origin) -> (Vec<Inserted>, Option<usize>) {
+        let (now, mut pool) = (self.clock.wall(), self.lock());
+        // Read under the pool's lock, so that pool and view belong to the same tip.
+        let view = self.head().view.clone();
+        let (before, mut is_news) = (pool.bytes(), false);
+        let inserted = verdicts.into_iter().map(|verdict| {
+            let verified = verdict.map_err(Refused::Invalid)?;
+            let id = verified.id();
+            let inserted = pool
+                .insert(verified.clone(), origin, now, &TipAccounts(&view))
+                .map_err(|rejection| Refused::Pool { id, rejection: Box::new(rejection) })?;
+            is_news |= matches!(inserted, Insertion::Added { .. });
+            Ok((verified, inserted))
+        });
+        let inserted: Vec<Inserted> = inserted.collect();
+        (inserted, is_news.then(|| pool.bytes().saturating_sub(before)))
+    }
+
+    /// Brings the pool to a new tip. If transactions have returned to it, the caller reports the new demand.
+    pub(in crate::driver) fn reset(
+        &self,
+        view: &View,
+        height: Height,
+        included: &[(Address, TransactionId)],
+        reverted: Vec<VerifiedTransaction>,
+        changed: Changed<'_>,
+    ) -> ResetReport {
+        let mut pool = self.lock();
+        *self.head() = Head { view: view.clone(), height };
+        let report = pool.reset(NewTip {
+            tip: Tip { height, base_fee: self.base_fee() },
+            view: &TipAccounts(view),
+            changed,
+            included,
+            reverted,
+            now: self.clock.wall(),
+        });
+        let mut offers = self.offers();
+        included.iter().for_each(|(_, id)| offers.included(*id));
+        drop(offers);
+        drop(pool);
+        // A signal that is still unread says the same.
+        let _ = self.moved.try_send(());
+        if !report.returned.is_empty() {
+            tracing::info!(
+                transactions = report.returned.len(),
+                "transactions of reverted blocks are back in the pool"
+            );
+        }
+        report
+    }
+
+    /// The tip's height, and the base fee of a block made on it now.
+    pub(in crate::driver) fn height_and_base_fee(&self) -> (Height, u128) {
+        let head = self.head();
+        (head.height, base_fee(&self.rules, &head.view, &self.clock))
+    }
+
+    /// The base fee of a block made now, in wei for each unit of gas.
+    pub(in crate::driver) fn base_fee(&self) -> u128 {
+        self.height_and_base_fee().1
+    }
+
+    /// Marks the transactions of a proposed payload as in flight.
+    pub(in crate::driver) fn offered(&self, digest: B256, transactions: &[VerifiedTransaction]) {
+        let pool = self.lock();
+        let sized = |one: &VerifiedTransaction| {
+            pool.has(one.id()).then(|| (one.id(), one.transaction().encoded_length()))
+        };
+        self.offers().begin(digest, transactions.iter().filter_map(sized));
+    }
+
+    /// A payload is in a block, or never will be. Its remaining transactions can be proposed again.
+    pub(in crate::driver) fn offer_ended(&self, digest: B256) {
+        self.offers().end(digest);
+    }
+
+    /// Proposals end with their epoch, so all transactions can be proposed again.
+    pub(in crate::driver) fn give_up_offers(&self) {
+        *self.offers() = Offers::default();
+    }
+
+    /// Whether the pool has room for this many bytes without evicting anything.
+    pub(super) fn has_room(&self, bytes: usize) -> bool {
+        let pool = self.lock();
+        pool.bytes().saturating_add(bytes) <= pool.limits().bytes
+    }
+
+    /// Which of these are not in this pool.
+    pub(super) fn lacking(&self, entries: &[(u64, TransactionId)]) -> Vec<(u64, TransactionId)> {
+        let pool = self.lock();
+        entries.iter().filter(|(_, id)| !pool.has(*id)).copied().collect()
+    }
+
+    /// The ids of transactions as they enter the pool.
+    pub(in crate::driver) fn arrivals(&self) -> broadcast::Receiver<TransactionId> {
+        self.arrivals.subscribe()
+    }
+
+    /// Sends the ids of the new transactions to the listeners.
+    pub(super) fn announce(&self, inserted: &[Inserted]) {
+        if self.arrivals.receiver_count() == 0 {
+            return;
+        }
+        let added = inserted.iter().flatten().filter(|(_, one)| matches!(one, Insertion::Added { .. }));
+        for (verified, _) in added {
+            // The last listener may have left just before.
+            let _ = self.arrivals.send(verified.id());
+        }
+    }
+
+    pub(super) fn offers(&self) -> MutexGuard<'_, Offers> {
+        self.offers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn head(&self) -> MutexGuard<'_, Head> {
+        self.head.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The tip's accounts, as the pool asks for them.
+struct TipAccounts<'a>(&'a View);
+
+impl AccountView for TipAccounts<'_> {
+    fn account(&self, address: &Address) -> AccountState {
+        let account = self.0.account(address);
+        AccountState { nonce: account.nonce, balance: account.balance }
+    }
+}
+
+/// The base fee of a block made on this state now.
+fn base_fee(rules: &Rules, view: &View, clock: &Clock) -> u128 {
+    fees::base_fee_at(rules, clock.wall(), &view.system())
+}
