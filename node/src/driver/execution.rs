@@ -13,7 +13,8 @@ use crossbeam_channel::{Receiver, Sender, select};
 use synod_consensus::{Input, Protocol};
 use synod_ledger::disk::Disk;
 use synod_ledger::verify::Door as Remembered;
-use synod_ledger::{AccountProof, Executed, Ledger};
+use synod_ledger::{AccountProof, AppendError, Executed, HistoryError, Ledger, RewindError};
+use synod_types::codec::DecodeError;
 use synod_types::{Address, BlockHash, Height, Position, Transaction, TransactionId, VerifiedTransaction};
 
 use super::chain::Chain;
@@ -38,6 +39,32 @@ pub(super) enum Command<T> {
     },
 }
 
+/// Why the ledger's thread cannot carry out a task.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ExecutionError {
+    /// The block log failed.
+    #[error(transparent)]
+    History(#[from] HistoryError),
+    /// A block was not appended.
+    #[error(transparent)]
+    Append(#[from] AppendError<HistoryError>),
+    /// Blocks were not taken back.
+    #[error(transparent)]
+    Rewind(#[from] RewindError<HistoryError>),
+    /// Ordering's block does not decode.
+    #[error("ordering gave an invalid block: {0}")]
+    InvalidBlock(DecodeError),
+    /// Ordering skipped or repeated a position.
+    #[error("ordering appends {position}, but {next} is next: this is a bug")]
+    OutOfOrder { position: Position, next: Position },
+    /// The next epoch needs a newer release.
+    #[error(
+        "the committee chose the ordering {ordering:?} for the time after block {after}, and this version does not \
+         know it: update synod, and start it again"
+    )]
+    UnknownOrdering { ordering: String, after: Height },
+}
+
 /// The part of the ledger's thread that depends on the ordering.
 pub(super) trait Worker<D: Disk>: Send + 'static {
     type Protocol: Protocol;
@@ -51,7 +78,7 @@ pub(super) trait Worker<D: Disk>: Send + 'static {
         &mut self,
         task: Self::Task,
         context: &mut LedgerContext<D, Self::Protocol>,
-    ) -> Result<(), String>;
+    ) -> Result<(), ExecutionError>;
 }
 
 /// The part of the ledger's thread that all orderings share.
@@ -128,8 +155,8 @@ where
     fn run(mut self) {
         while let Some(command) = self.next_command() {
             let carried = self.carry_out(command).and_then(|()| self.drain());
-            if let Err(reason) = carried.and_then(|()| self.context.commit()) {
-                self.stop.fail(reason);
+            if let Err(error) = carried.and_then(|()| self.context.commit()) {
+                self.stop.fail(error.to_string());
                 return;
             }
         }
@@ -143,14 +170,14 @@ where
     }
 
     /// Adds the commands that wait already to the same group.
-    fn drain(&mut self) -> Result<(), String> {
+    fn drain(&mut self) -> Result<(), ExecutionError> {
         while let Ok(command) = self.commands.try_recv() {
             self.carry_out(command)?;
         }
         Ok(())
     }
 
-    fn carry_out(&mut self, command: Command<W::Task>) -> Result<(), String> {
+    fn carry_out(&mut self, command: Command<W::Task>) -> Result<(), ExecutionError> {
         match command {
             Command::Task(task) => self.worker.carry_out(task, &mut self.context),
             Command::Prove { address, reply } => {
@@ -187,11 +214,11 @@ where
     }
 
     /// Makes the group durable, then tells ordering, the pool and subscribers.
-    pub(super) fn commit(&mut self) -> Result<(), String> {
+    pub(super) fn commit(&mut self) -> Result<(), ExecutionError> {
         if !self.group.changed {
             return Ok(());
         }
-        self.ledger.commit().map_err(|error| error.to_string())?;
+        self.ledger.commit()?;
         let group = std::mem::take(&mut self.group);
         self.publish(&group.included, group.reverted, group.written);
         for (position, block_hash) in group.executed {

@@ -20,6 +20,7 @@ use synod_consensus::{Effect, Input, Journal, Protocol, Replica, Status, Time};
 use tokio::sync::watch;
 
 use super::clock::Clock;
+use super::start::NodeError;
 use super::stop::Stop;
 
 /// How many messages from the network may wait.
@@ -74,7 +75,7 @@ impl<P: Protocol, J> Next<P, J> {
 }
 
 /// Starts the next replica. Called once the old journal is closed, because both may use the same log.
-pub(super) type Begin<P, J> = Box<dyn FnOnce() -> Result<Next<P, J>, String> + Send>;
+pub(super) type Begin<P, J> = Box<dyn FnOnce() -> Result<Next<P, J>, NodeError> + Send>;
 
 /// Asked after each step whether another replica takes over. The old one's effects were carried out by then,
 /// and those that found no room are void.
@@ -192,7 +193,7 @@ where
                 self.journal = None;
                 match begin() {
                     Ok(next) => (self.replica, self.journal, self.inbox.network) = next.into_parts(),
-                    Err(reason) => return self.stop.fail(reason),
+                    Err(error) => return self.stop.fail(error.to_string()),
                 }
                 backlog.clear();
                 continue;

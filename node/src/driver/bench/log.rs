@@ -80,15 +80,15 @@ impl Scribe {
     /// Creates a log. There must be none yet.
     ///
     /// # Errors
-    /// The log's error, as a sentence.
+    /// [`LogError`].
     pub(super) fn create(
         disk: NodeDisk,
         salt: Salt,
         calls: Arc<Calls>,
         model: FaultModel,
         answers: Sender<Input<Agreement>>,
-    ) -> Result<Self, String> {
-        let log = create(disk, LogOptions::blocks(salt), 0).map_err(|error| error.to_string())?;
+    ) -> Result<Self, LogError> {
+        let log = create(disk, LogOptions::blocks(salt), 0)?;
         let (head, last) = (B256::ZERO, Slot(0));
         Ok(Self {
             log,

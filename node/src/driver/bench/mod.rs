@@ -123,7 +123,10 @@ impl OpaqueMember {
             model,
             inputs.answers.clone(),
         )
-        .map_err(|error| NodeError::Folder { path: config.folder.join(log::FOLDER), problem: error })?;
+        .map_err(|error| NodeError::Folder {
+            path: config.folder.join(log::FOLDER),
+            problem: error.to_string(),
+        })?;
         let is_fast = genesis.ordering == synod_types::genesis::Ordering::FastPaxos;
         let scribe = if is_fast { scribe.one_by_one() } else { scribe };
         let replica = Replica::recover(

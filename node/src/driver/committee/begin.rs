@@ -128,13 +128,10 @@ impl Beginner {
         certificate: &Certificate,
         now: &Now,
         writer: &Writer,
-    ) -> Result<Next<Agreement, VoteJournal>, String> {
-        self.certificates.secure(certificate).map_err(|error| format!("certificates/: {error}"))?;
-        let begun = self.standing().and_then(|(committee, has_ended)| {
-            let begun = self.begin(&committee, has_ended)?;
-            Ok((committee, begun))
-        });
-        let (committee, Begun { config, replica, journal }) = begun.map_err(|error| error.to_string())?;
+    ) -> Result<Next<Agreement, VoteJournal>, NodeError> {
+        self.certificates.secure(certificate).map_err(NodeError::Certificates)?;
+        let (committee, has_ended) = self.standing()?;
+        let Begun { config, replica, journal } = self.begin(&committee, has_ended)?;
         let (sender, network) = crossbeam_channel::bounded(NETWORK_QUEUE);
         tracing::info!(
             epoch = %committee.epoch(), members = committee.len(), votes = config.signer().is_some(),

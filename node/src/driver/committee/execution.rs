@@ -16,8 +16,8 @@ use synod_types::{
 };
 
 use super::checked::CheckedPayloads;
-use super::payload::{after, payload_of, payload_room, proposal_of};
-use crate::driver::execution::{LedgerContext, Worker};
+use super::payload::{PayloadError, after, payload_of, payload_room, read_decided};
+use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
 use crate::driver::liar::Censor;
 use crate::mempool::BlockRoom;
 
@@ -40,7 +40,7 @@ pub(in crate::driver) enum Task {
         max_transactions: usize,
     },
     /// Append fetched blocks that lead to a certificate. The reply comes once they are durable.
-    Install { blocks: Vec<Block>, reply: Sender<Result<(), String>> },
+    Install { blocks: Vec<Block>, reply: Sender<Result<(), ExecutionError>> },
     /// A fetch ended. The answer is `Installed`.
     FetchEnded,
 }
@@ -68,7 +68,7 @@ where
     type Protocol = Agreement;
     type Task = Task;
 
-    fn carry_out(&mut self, task: Task, context: &mut CommitteeContext<D>) -> Result<(), String> {
+    fn carry_out(&mut self, task: Task, context: &mut CommitteeContext<D>) -> Result<(), ExecutionError> {
         match task {
             Task::Append { position, body, digest } => self.append(position, &body, digest, context),
             Task::Assemble { max_bytes, max_transactions } => {
@@ -120,7 +120,7 @@ impl Executor {
         body: &[u8],
         digest: Option<B256>,
         context: &mut CommitteeContext<D>,
-    ) -> Result<(), String>
+    ) -> Result<(), ExecutionError>
     where
         D: Disk + Send + 'static,
         D::File: Send + Sync,
@@ -132,18 +132,19 @@ impl Executor {
             return Ok(());
         }
         if position != next {
-            return Err(format!("ordering appends {position}, but {next} is next: this is a bug"));
+            return Err(ExecutionError::OutOfOrder { position, next });
         }
         let payload = match self.read(body, digest, head.time(), context) {
             Ok(payload) => payload,
-            Err(reason) => {
+            Err(error) => {
                 context.commit()?;
-                context.answer(Input::Refused { block_hash: BlockHash::default(), reason });
+                context
+                    .answer(Input::Refused { block_hash: BlockHash::default(), reason: error.to_string() });
                 return Ok(());
             }
         };
         self.demand_known_ordering(payload.transactions.iter().map(VerifiedTransaction::body), context)?;
-        let extended = context.ledger.extend(payload).map_err(|error| error.to_string())?;
+        let extended = context.ledger.extend(payload)?;
         for (transaction, reason) in &extended.left_out {
             tracing::debug!(id = %transaction.id(), %reason, "transaction left out of a block");
             if !reason.may_pass_later() {
@@ -163,17 +164,15 @@ impl Executor {
         &self,
         transactions: impl Iterator<Item = Body<'a>>,
         context: &CommitteeContext<D>,
-    ) -> Result<(), String>
+    ) -> Result<(), ExecutionError>
     where
         D: Disk + Send + 'static,
         D::File: Send + Sync,
     {
         match unknown_ordering(context.ledger.rules(), &self.record, transactions) {
-            Some(ordering) => Err(format!(
-                "the committee chose the ordering {ordering:?} for the time after block {}, and this version does not \
-                 know it: update synod, and start it again",
-                context.ledger.head().height()
-            )),
+            Some(ordering) => {
+                Err(ExecutionError::UnknownOrdering { ordering, after: context.ledger.head().height() })
+            }
             None => Ok(()),
         }
     }
@@ -184,14 +183,14 @@ impl Executor {
         digest: Option<B256>,
         parent: UnixMillis,
         context: &CommitteeContext<D>,
-    ) -> Result<Proposal, String>
+    ) -> Result<Proposal, PayloadError>
     where
         D: Disk + Send + 'static,
         D::File: Send + Sync,
     {
         match digest.and_then(|digest| self.checked.take(digest)) {
             Some(content) => Ok(after(parent, content)),
-            None => proposal_of(body, parent, |transactions| context.intake.signatures.verify(transactions)),
+            None => read_decided(body, parent, |transactions| context.intake.signatures.verify(transactions)),
         }
     }
 
@@ -226,7 +225,11 @@ impl Executor {
         Some(payload)
     }
 
-    fn install<D>(&mut self, blocks: &[Block], context: &mut CommitteeContext<D>) -> Result<(), String>
+    fn install<D>(
+        &mut self,
+        blocks: &[Block],
+        context: &mut CommitteeContext<D>,
+    ) -> Result<(), ExecutionError>
     where
         D: Disk + Send + 'static,
         D::File: Send + Sync,
@@ -234,7 +237,7 @@ impl Executor {
         for block in blocks {
             self.demand_known_ordering(block.transactions.iter().map(Transaction::body), context)?;
             let checked = context.checked(block.transactions.clone());
-            let executed = context.ledger.append(block, &checked).map_err(|error| error.to_string())?;
+            let executed = context.ledger.append(block, &checked)?;
             self.extended(&executed, context);
             context.appended(&executed, None);
         }

@@ -370,8 +370,8 @@ where
         let task = Task::Install { blocks, reply };
         self.commands.send(Command::Task(task)).map_err(|_| Ended::Stopping)?;
         let verdict = verdict.recv().map_err(|_| Ended::Stopping)?;
-        verdict.map_err(|reason| {
-            Ended::Diverged(format!("this node's ledger refuses a certified block: {reason}"))
+        verdict.map_err(|error| {
+            Ended::Diverged(format!("this node's ledger refuses a certified block: {error}"))
         })
     }
 

@@ -3,14 +3,32 @@
 
 use synod_consensus::committee::Payload;
 use synod_ledger::execution::Proposal;
-use synod_types::codec::{self, BLOCK_LIMIT};
+use synod_types::codec::{self, BLOCK_LIMIT, DecodeError};
 use synod_types::genesis::Limits;
+use synod_types::transaction::TransactionError;
 use synod_types::{Address, Payload as Decoded, Transaction, UnixMillis, VerifiedTransaction};
 
 use crate::mempool::{BlockRoom, Verdicts};
 
 /// The bytes of a payload without its transactions: a time, two addresses, a count.
 const FRAME: usize = 64;
+
+/// Why a payload is invalid.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PayloadError {
+    #[error("{0} bytes are more than a block has room for")]
+    TooLong(usize),
+    #[error("{0} transactions are more than a block has room for")]
+    TooManyTransactions(usize),
+    /// A proposed payload does not decode.
+    #[error("it does not decode: {0}")]
+    Malformed(DecodeError),
+    /// A decided payload does not decode.
+    #[error(transparent)]
+    Unreadable(DecodeError),
+    #[error("transaction {index}: {error}")]
+    Transaction { index: usize, error: TransactionError },
+}
 
 /// Whether a member may vote for a payload: it decodes, fits into a block, and all signatures are valid.
 /// Returns its content.
@@ -22,15 +40,22 @@ pub fn check_payload(
     limits: &Limits,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
 ) -> Result<Proposal, String> {
+    checked_content(payload, limits, verify).map_err(|error| error.to_string())
+}
+
+fn checked_content(
+    payload: &Payload,
+    limits: &Limits,
+    verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
+) -> Result<Proposal, PayloadError> {
     let bytes = payload.bytes();
     if bytes.len() > limits.block_bytes as usize + 1024 {
-        return Err(format!("{} bytes are more than a block has room for", bytes.len()));
+        return Err(PayloadError::TooLong(bytes.len()));
     }
-    let decoded: Decoded =
-        codec::decode::<_, BLOCK_LIMIT>(bytes).map_err(|error| format!("it does not decode: {error}"))?;
+    let decoded: Decoded = codec::decode::<_, BLOCK_LIMIT>(bytes).map_err(PayloadError::Malformed)?;
     let count = decoded.transactions.len();
     if count > limits.block_transactions as usize {
-        return Err(format!("{count} transactions are more than a block has room for"));
+        return Err(PayloadError::TooManyTransactions(count));
     }
     content_of(decoded, verify)
 }
@@ -38,10 +63,10 @@ pub fn check_payload(
 fn content_of(
     Decoded { time, proposer, fee_recipient, transactions }: Decoded,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
-) -> Result<Proposal, String> {
+) -> Result<Proposal, PayloadError> {
     let verdicts = verify(transactions).into_iter().enumerate();
     let valid =
-        verdicts.map(|(index, verdict)| verdict.map_err(|error| format!("transaction {index}: {error}")));
+        verdicts.map(|(index, verdict)| verdict.map_err(|error| PayloadError::Transaction { index, error }));
     Ok(Proposal { time, proposer, fee_recipient, transactions: valid.collect::<Result<_, _>>()? })
 }
 
@@ -60,12 +85,21 @@ pub fn proposal_of(
     parent: UnixMillis,
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
 ) -> Result<Proposal, String> {
+    read_decided(body, parent, verify).map_err(|error| error.to_string())
+}
+
+/// [`proposal_of`], with the error as a type.
+pub(super) fn read_decided(
+    body: &[u8],
+    parent: UnixMillis,
+    verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
+) -> Result<Proposal, PayloadError> {
     if body.is_empty() {
         let nobody = Address::ZERO;
         let (proposer, fee_recipient) = (nobody, nobody);
         return Ok(Proposal { time: parent, proposer, fee_recipient, transactions: Vec::new() });
     }
-    let payload: Decoded = codec::decode::<_, BLOCK_LIMIT>(body).map_err(|error| error.to_string())?;
+    let payload: Decoded = codec::decode::<_, BLOCK_LIMIT>(body).map_err(PayloadError::Unreadable)?;
     Ok(after(parent, content_of(payload, verify)?))
 }
 

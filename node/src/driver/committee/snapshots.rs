@@ -64,14 +64,14 @@ where
                 continue;
             }
             done = due;
-            if let Err(reason) = self.one(Height(due)) {
-                return self.stop.fail(reason);
+            if let Err(error) = self.one(Height(due)) {
+                return self.stop.fail(format!("snapshots/: {error}"));
             }
         }
     }
 
     /// Makes one snapshot, if everything that it needs is here.
-    fn one(&self, height: Height) -> Result<(), String> {
+    fn one(&self, height: Height) -> Result<(), MakeError> {
         let begun = Instant::now();
         match self.make(height) {
             None => tracing::debug!(%height, "this block gets no snapshot"),
@@ -82,11 +82,10 @@ where
             Some(Err(MakeError::Snapshot(SnapshotError::Disk(error)))) if error.is_no_space() => {
                 tracing::error!(%height, %error, "the disk is full: no snapshot was made");
             }
-            Some(Err(error)) => return Err(format!("snapshots/: {error}")),
+            Some(Err(error)) => return Err(error),
         }
         let base = self.chain.reader().base();
-        let cleared = self.snapshots.keep_newest((base > Height(0)).then_some(base));
-        cleared.map_err(|error| format!("snapshots/: {error}"))
+        Ok(self.snapshots.keep_newest((base > Height(0)).then_some(base))?)
     }
 
     fn make(&self, height: Height) -> Option<Result<Manifest, MakeError>> {

@@ -58,6 +58,23 @@ pub(in crate::driver) struct Opened {
     pub(in crate::driver) signer: Option<Signer>,
 }
 
+/// Why a member must not vote with the journal in its folder.
+#[derive(Debug, thiserror::Error)]
+enum VoidJournal {
+    #[error("this member has lied (`synod testnet attack`), so its votes are void")]
+    Lied,
+    #[error("votes/ is missing, so this member's promises are unknown")]
+    Missing,
+    #[error("votes/ does not name its owner")]
+    NoOwner,
+    #[error(
+        "votes/ belongs to incarnation {found} of this member, and the committee expects incarnation {expected}"
+    )]
+    OtherIncarnation { found: u32, expected: u32 },
+    #[error("votes/ holds promises of epoch {promised}, but the block log has only reached epoch {reached}")]
+    LaterEpoch { promised: Epoch, reached: Epoch },
+}
+
 fn open(folder: &Path, sync: bool) -> Result<(DiskRecords<NodeDisk, Kept>, Vec<Kept>), NodeError> {
     let disk = open_disk(folder, sync)?;
     Ok(DiskRecords::open(disk, LogOptions::votes(Salt(random()?)), newest)?)
@@ -85,7 +102,7 @@ fn owner(records: &[Kept]) -> Option<Owner> {
 pub fn begin_member(folder: &Path, incarnation: u32) -> Result<(), NodeError> {
     let (log, _) = open(&folder.join(VOTES), true)?;
     let mut journal = VoteJournal { log, owner: Owner { incarnation, epoch: None } };
-    journal.begin().map_err(NodeError::Memory)
+    journal.begin()
 }
 
 /// The vote journal in a member's folder.
@@ -140,7 +157,7 @@ impl VoteJournal {
         }
         let (log, _) = open(&folder.join(FOLLOWER), sync)?;
         let mut journal = Self { log, owner: Owner { incarnation: 0, epoch: Some(committee.epoch()) } };
-        journal.begin().map_err(NodeError::Memory)?;
+        journal.begin()?;
         Ok(Opened { journal, records: Vec::new(), signer: None })
     }
 
@@ -150,37 +167,29 @@ impl VoteJournal {
         sync: bool,
         epoch: Epoch,
         incarnation: u32,
-    ) -> Result<Result<(Self, Vec<Record>), String>, NodeError> {
+    ) -> Result<Result<(Self, Vec<Record>), VoidJournal>, NodeError> {
         let path = folder.join(VOTES);
         if liar::has_lied(folder) {
-            return Ok(
-                Err("this member has lied (`synod testnet attack`), so its votes are void".to_owned()),
-            );
+            return Ok(Err(VoidJournal::Lied));
         }
         if !path.is_dir() {
-            return Ok(Err("votes/ is missing, so this member's promises are unknown".to_owned()));
+            return Ok(Err(VoidJournal::Missing));
         }
         let (log, records) = open(&path, sync)?;
         let mut records = newest(records);
-        let Some(found) = owner(&records) else {
-            return Ok(Err("votes/ does not name its owner".to_owned()));
-        };
+        let Some(found) = owner(&records) else { return Ok(Err(VoidJournal::NoOwner)) };
         if found.incarnation != incarnation {
-            return Ok(Err(format!(
-                "votes/ belongs to incarnation {} of this member, and the committee expects incarnation \
-                 {incarnation}",
-                found.incarnation
-            )));
+            return Ok(Err(VoidJournal::OtherIncarnation {
+                found: found.incarnation,
+                expected: incarnation,
+            }));
         }
-        if found.epoch.is_some_and(|known| known > epoch) {
-            return Ok(Err(format!(
-                "votes/ holds promises of epoch {}, but the block log has only reached epoch {epoch}",
-                found.epoch.unwrap_or_default()
-            )));
+        if let Some(promised) = found.epoch.filter(|promised| *promised > epoch) {
+            return Ok(Err(VoidJournal::LaterEpoch { promised, reached: epoch }));
         }
         let mut journal = Self { log, owner: Owner { incarnation, epoch: Some(epoch) } };
         if found.epoch != Some(epoch) {
-            journal.begin().map_err(NodeError::Memory)?;
+            journal.begin()?;
             records.clear();
         }
         let said = |kept| match kept {
@@ -191,9 +200,10 @@ impl VoteJournal {
     }
 
     /// Writes the owner, and removes everything before it.
-    fn begin(&mut self) -> Result<(), String> {
+    fn begin(&mut self) -> Result<(), NodeError> {
         let number = self.log.durable_through().next();
-        self.log.write(&Frame { number, records: vec![Kept::Owner(self.owner)], restates: true })
+        let frame = Frame { number, records: vec![Kept::Owner(self.owner)], restates: true };
+        self.log.write(&frame).map_err(NodeError::Memory)
     }
 }
 

@@ -12,7 +12,7 @@ use synod_types::{Address, Block, BlockHash, Height, Position, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
 use super::templates::{Templates, pays};
-use crate::driver::execution::{LedgerContext, Worker};
+use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
 use crate::driver::storage::history::SharedBlocks;
 use crate::mempool::BlockRoom;
 use crate::rpc::TemplateBase;
@@ -62,7 +62,7 @@ where
     type Protocol = ProofOfWork;
     type Task = Task;
 
-    fn carry_out(&mut self, task: Task, context: &mut MiningContext<D>) -> Result<(), String> {
+    fn carry_out(&mut self, task: Task, context: &mut MiningContext<D>) -> Result<(), ExecutionError> {
         match task {
             Task::Append { position, body } => append(position, &body, context),
             Task::Rewind { to } => rewind(to, context),
@@ -82,13 +82,12 @@ where
     }
 }
 
-fn append<D>(position: Position, body: &[u8], context: &mut MiningContext<D>) -> Result<(), String>
+fn append<D>(position: Position, body: &[u8], context: &mut MiningContext<D>) -> Result<(), ExecutionError>
 where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    let block =
-        Block::from_bytes(body).map_err(|error| format!("ordering gave an invalid block: {error}"))?;
+    let block = Block::from_bytes(body).map_err(ExecutionError::InvalidBlock)?;
     let checked = context.checked(block.transactions.clone());
     match context.ledger.append(&block, &checked) {
         Ok(executed) => {
@@ -105,16 +104,16 @@ where
             context.answer(Input::Refused { block_hash, reason });
             Ok(())
         }
-        Err(error @ AppendError::History(_)) => Err(error.to_string()),
+        Err(error @ AppendError::History(_)) => Err(error.into()),
     }
 }
 
-fn rewind<D>(to: BlockHash, context: &mut MiningContext<D>) -> Result<(), String>
+fn rewind<D>(to: BlockHash, context: &mut MiningContext<D>) -> Result<(), ExecutionError>
 where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    let rewound = context.ledger.rewind(&to).map_err(|error| error.to_string())?;
+    let rewound = context.ledger.rewind(&to)?;
     let height = context.ledger.head().height();
     tracing::info!(%to, %height, blocks = rewound.blocks.len(), replayed = rewound.replayed, "rewound");
     let mut reverted = Vec::new();
@@ -131,8 +130,8 @@ where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    fn load(&self, block_hash: BlockHash, context: &MiningContext<D>) -> Result<(), String> {
-        let block = self.blocks.any_block(block_hash).map_err(|error| error.to_string())?;
+    fn load(&self, block_hash: BlockHash, context: &MiningContext<D>) -> Result<(), ExecutionError> {
+        let block = self.blocks.any_block(block_hash)?;
         let body = block.map(|block| Bytes::from(block.to_bytes()));
         context.answer(Input::Loaded { block_hash, body });
         Ok(())
