@@ -8,7 +8,6 @@ use crossbeam_channel::{Sender, bounded};
 use synod_consensus::Status;
 use synod_consensus::committee::Certificate;
 use synod_ledger::disk::Disk;
-use synod_ledger::snapshot::Snapshots;
 use synod_ledger::state::StateRead;
 use synod_ledger::{AccountProof, HistoryEntry};
 use synod_types::block::HEADER_LENGTH;
@@ -58,22 +57,37 @@ pub(in crate::driver) type Prove = Box<dyn Fn(Address, Sender<AccountProof>) -> 
 pub(in crate::driver) struct NodeBackend<D: Disk> {
     pub(in crate::driver) config: Config,
     pub(in crate::driver) chain: Arc<Chain<D>>,
-    /// State snapshots for nodes that join late. Only under a committee.
-    pub(in crate::driver) snapshots: Option<Arc<Snapshots<D>>>,
     pub(in crate::driver) intake: Intake,
     pub(in crate::driver) network: Network,
     /// The peers' numbers and heights.
     pub(in crate::driver) peers: PeerTable,
     pub(in crate::driver) ordering: watch::Receiver<Status>,
     pub(in crate::driver) prove: Prove,
-    /// Only under proof of work.
-    pub(in crate::driver) mining: Option<MiningSide>,
-    /// Only under a committee.
-    pub(in crate::driver) committee: Option<CommitteeSide<D>>,
-    /// The block that mining templates build on. Always `None` under a committee.
-    pub(in crate::driver) base: watch::Receiver<Option<TemplateBase>>,
+    pub(in crate::driver) side: OrderingSide<D>,
     pub(in crate::driver) clock: Clock,
     pub(in crate::driver) started_at: UnixMillis,
+}
+
+/// The answers that only one kind of ordering has.
+pub(in crate::driver) enum OrderingSide<D: Disk> {
+    Mining(MiningSide),
+    Committee(Box<CommitteeSide<D>>),
+}
+
+impl<D: Disk> OrderingSide<D> {
+    pub(in crate::driver) fn mining(&self) -> Option<&MiningSide> {
+        match self {
+            Self::Mining(side) => Some(side),
+            Self::Committee(_) => None,
+        }
+    }
+
+    pub(super) fn committee(&self) -> Option<&CommitteeSide<D>> {
+        match self {
+            Self::Mining(_) => None,
+            Self::Committee(side) => Some(side),
+        }
+    }
 }
 
 impl<D> Backend for NodeBackend<D>
@@ -110,7 +124,8 @@ where
     }
 
     fn template_base(&self) -> watch::Receiver<Option<TemplateBase>> {
-        self.base.clone()
+        // Committees have no mining template, so the sender is dropped.
+        self.side.mining().map_or_else(|| watch::channel(None).1, MiningSide::template_base)
     }
 
     fn chain(&self) -> transaction::Chain {
@@ -122,21 +137,21 @@ where
     }
 
     fn validators(&self) -> Result<CommitteeView, Refusal> {
-        let side = self.committee.as_ref().ok_or_else(Refusal::no_committee)?;
+        let side = self.committee()?;
         Ok(side.view(&self.peers, &self.chain.reader().head()))
     }
 
     async fn read_index(&self) -> Result<ReadIndexView, Refusal> {
-        let side = self.committee.as_ref().ok_or_else(Refusal::no_committee)?;
+        let side = self.committee()?;
         side.reads().index().await.map(|height| ReadIndexView { height })
     }
 
     async fn readiness(&self) -> Result<ReadinessView, Refusal> {
-        self.committee.as_ref().ok_or_else(Refusal::no_committee)?.readiness().await
+        self.committee()?.readiness().await
     }
 
     fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {
-        let side = self.committee.as_ref().ok_or_else(Refusal::no_committee)?;
+        let side = self.committee()?;
         side.evidence().map_err(|error| {
             tracing::error!(%error, "evidence/ cannot be read");
             Refusal::new(ErrorCode::Internal, "this node's evidence cannot be read: its log says why")
@@ -144,7 +159,7 @@ where
     }
 
     fn certificate(&self, at: Option<BlockReference>) -> Result<CertificateView, Refusal> {
-        let side = self.committee.as_ref().ok_or_else(Refusal::no_committee)?;
+        let side = self.committee()?;
         let tip = self.chain.reader().head().height();
         let height = match at {
             Some(at) => self.reference(at)?.0,
@@ -258,7 +273,7 @@ where
     fn block_receipts(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
         let (height, hash) = (block.height(), block.hash());
         let receipts = self.receipts(height)?.unwrap_or_default();
-        // Asked after they were read: they are of this block if it still stands there.
+        // Checked after the read: the receipts belong to this block only if it is still on the best chain.
         if self.chain.is_best(height, hash) { Ok(receipts) } else { Err(refusals::not_on_best_chain(hash)) }
     }
 
@@ -295,7 +310,7 @@ where
         let (proof, certificate) = self.certified_proof(address)?;
         let is_absent = proof.account.is_empty();
         let epoch = certificate.as_ref().map(|certificate| certificate.statement.position.epoch);
-        let epochs = epoch.and_then(|epoch| self.committee.as_ref()?.successions(epoch)).unwrap_or_default();
+        let epochs = epoch.and_then(|epoch| self.side.committee()?.successions(epoch)).unwrap_or_default();
         Ok(ProofView {
             address,
             account: (!is_absent).then(|| codec::encode(&proof.account).into()),
@@ -466,7 +481,7 @@ where
                 return Err(busy());
             }
             let proof = answer.recv_timeout(PATIENCE).map_err(|_| busy())?;
-            let Some(side) = &self.committee else { return Ok((proof, None)) };
+            let Some(side) = self.side.committee() else { return Ok((proof, None)) };
             let certificate = side.of_block(proof.commitment.height, PATIENCE);
             if certificate.is_some() || begun.elapsed() >= PATIENCE {
                 return Ok((proof, certificate));
@@ -481,8 +496,12 @@ impl<D: Disk> NodeBackend<D> {
         self.chain.reader().rules().genesis
     }
 
+    fn committee(&self) -> Result<&CommitteeSide<D>, Refusal> {
+        self.side.committee().ok_or_else(Refusal::no_committee)
+    }
+
     fn mining(&self) -> Result<&MiningSide, Refusal> {
-        self.mining.as_ref().ok_or_else(|| {
+        self.side.mining().ok_or_else(|| {
             let message = "there is no mining here: a committee orders this network";
             Refusal::new(ErrorCode::Unavailable, message).hint("`synod chain status` shows the ordering")
         })

@@ -16,5 +16,5 @@ mod status;
 mod traces;
 pub(super) mod views;
 
-pub(super) use backend::{NodeBackend, Prove};
+pub(super) use backend::{NodeBackend, OrderingSide, Prove};
 pub(super) use metrics::{MinersFigures, NodeFigures};

@@ -7,6 +7,7 @@ use synod_types::{Height, UnixMillis};
 use super::backend::NodeBackend;
 use super::views;
 use crate::diagnosis::{self, CommitteeFacts};
+use crate::driver::committee::CommitteeSide;
 use crate::driver::pow::MiningSide;
 use crate::driver::storage::space;
 use crate::faults;
@@ -58,17 +59,17 @@ where
             head: views::executed_summary(&head),
             safe_height: self.chain.safe_height(),
             settled_height: self.chain.settled_height(),
-            settled_reversals: self.mining.as_ref().map_or(0, MiningSide::reversals),
+            settled_reversals: self.side.mining().map_or(0, MiningSide::reversals),
             base_height: self.chain.reader().base(),
-            snapshot_height: self.snapshots.as_ref().and_then(|all| all.newest()).map(|one| one.height()),
+            snapshot_height: self.side.committee().and_then(CommitteeSide::snapshot_height),
             base_fee: head.commitment.base_fee,
             work: self.chain.work_at(head.height()).unwrap_or_default(),
             peers: u32::try_from(self.network.peers().len()).unwrap_or(u32::MAX),
             configured_peers: u32::try_from(self.config.p2p.peers.len()).unwrap_or(u32::MAX),
             mempool,
             mining: self
-                .mining
-                .as_ref()
+                .side
+                .mining()
                 .and_then(|side| side.view(self.config.mining.reward_to.unwrap_or_default())),
             ready: reason.is_none(),
             reason,
@@ -87,7 +88,7 @@ where
             let found = status.facts.iter().find(|(name, _)| *name == wanted);
             found.and_then(|(_, text)| text.parse::<i64>().ok())
         };
-        let Some(side) = &self.committee else {
+        let Some(side) = self.side.committee() else {
             let limit = self.chain.reader().genesis().pow.future_limit_seconds;
             let ahead = fact("clock_ahead_seconds");
             return ahead.and_then(|ahead| diagnosis::of_clock(ahead, limit)).into_iter().collect();

@@ -48,13 +48,22 @@ pub(super) struct Beginner {
 }
 
 impl Beginner {
+    /// Opens the epoch that this node was in when it stopped, and tells the chain how far it is certified.
+    pub(super) fn resume(&self) -> Result<Begun, NodeError> {
+        let (committee, has_ended) = self.standing()?;
+        if let Some(certificate) = self.certificates.newest() {
+            self.chain.certified(certificate.statement.height);
+        }
+        self.begin(&committee, has_ended)
+    }
+
     fn committee(&self, record: EpochRecord) -> Result<Committee, NodeError> {
         Ok(Committee::new(self.genesis.hash(), record)?)
     }
 
     /// The committee of this node's current epoch, from what is on disk, and whether the tip is that epoch's
     /// last block.
-    pub(super) fn standing(&self) -> Result<(Committee, bool), NodeError> {
+    fn standing(&self) -> Result<(Committee, bool), NodeError> {
         let none = || NodeError::Ordering(self.genesis.ordering);
         let reader = self.chain.reader();
         let head = reader.head();
@@ -72,7 +81,7 @@ impl Beginner {
     }
 
     /// Opens an epoch's ordering, beginning at the block log's tip.
-    pub(super) fn begin(&self, committee: &Committee, has_ended: bool) -> Result<Begun, NodeError> {
+    fn begin(&self, committee: &Committee, has_ended: bool) -> Result<Begun, NodeError> {
         let Opened { journal, records, signer } =
             VoteJournal::open(&self.folder, self.sync, committee, self.validator.as_ref())?;
         let validity = Payloads {

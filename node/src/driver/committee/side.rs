@@ -1,10 +1,12 @@
 //! Answers the RPC's questions about the committee.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use synod_consensus::committee::{Certificate, MemberIndex, Succession};
 use synod_ledger::Executed;
 use synod_ledger::disk::Disk;
+use synod_ledger::snapshot::Snapshots;
 use synod_types::address::address_of;
 use synod_types::{B256, Epoch, Height};
 
@@ -25,6 +27,7 @@ pub(in crate::driver) struct CommitteeSide<D: Disk> {
     pub(super) network: Network,
     pub(super) epochs: Epochs<D>,
     pub(super) certificates: Certificates<D>,
+    pub(super) snapshots: Arc<Snapshots<D>>,
     pub(super) kept: EvidenceFolder,
     pub(super) reads: Reads<D>,
     pub(super) readiness: Readiness<D>,
@@ -70,12 +73,17 @@ where
         self.epochs.successions(epoch)
     }
 
+    /// The height of the newest snapshot here.
+    pub(in crate::driver) fn snapshot_height(&self) -> Option<Height> {
+        self.snapshots.newest().map(|newest| newest.height())
+    }
+
     /// The members' proven faults.
     pub(in crate::driver) fn evidence(&self) -> std::io::Result<Vec<EvidenceView>> {
         self.kept.all()
     }
 
-    /// From which height on reads miss nothing.
+    /// Finds a height at which a read misses nothing that is final.
     pub(in crate::driver) fn reads(&self) -> &Reads<D> {
         &self.reads
     }

@@ -2,16 +2,20 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crossbeam_channel::{Receiver, bounded};
+use crossbeam_channel::{Receiver, Sender, bounded};
+use synod_consensus::Input;
 use synod_consensus::agreement::Agreement;
 use synod_consensus::committee::{Certificate, Committee, EpochRecord, RecordError, Succession};
+use synod_ledger::Ledger;
 use synod_ledger::log::{LogOptions, Salt};
 use synod_ledger::snapshot::Snapshots;
+use synod_types::address::address_of;
 use synod_types::{Genesis, Height, SecretKey};
 use tokio::sync::watch;
+use tokio::task::AbortHandle;
 
 use super::begin::{Beginner, Begun};
 use super::certificates::Certificates;
@@ -20,22 +24,28 @@ use super::contacts::{Acquainting, Contacts, Own};
 use super::epoch::{Current, Epochs, Now};
 use super::evidence::EvidenceFolder;
 use super::evidence_sync::EvidenceSync;
-use super::execution::Executor;
-use super::fetch::{Fetching, QUESTIONS, Serving};
+use super::execution::{Executor, Task};
+use super::fetch::{Fetching, QUESTIONS, Question, Serving};
 use super::outlet::CommitteeOutlet;
 use super::proof::Proof;
 use super::readiness::Readiness;
 use super::reads::Reads;
 use super::side::CommitteeSide;
 use super::snapshots::Making;
+use super::vote_journal::VoteJournal;
 use super::wire::{Reader, Writer};
 use crate::attack::Attack;
+use crate::config::Config;
+use crate::driver::answers::OrderingSide;
 use crate::driver::chain::Chain;
-use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread, Group, LedgerContext};
+use crate::driver::execution::{COMMAND_QUEUE, Command, ExecutionThread};
+use crate::driver::intake::Intake;
 use crate::driver::liar::{self, Censor};
 use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
-use crate::driver::start::{NodeError, Parts, Running, prove_through, random};
+use crate::driver::start::{NodeError, Parts, Running, Shared, Workers, prove_through, random};
 use crate::driver::storage::disk::{NodeDisk, open_disk};
+use crate::driver::storage::history::SharedBlocks;
+use crate::network::{NetworkEvents, PeerName, Reply};
 
 /// Certificates are small, and only a few a second are written.
 const CERTIFICATES_SEGMENT: u32 = 1 << 20;
@@ -57,181 +67,256 @@ pub(in crate::driver) fn start(
     validator: Option<SecretKey>,
     inputs: Inputs<Agreement>,
     inbox: Inbox<Agreement>,
-) -> Result<Running, NodeError> {
-    let Parts { config: node, genesis, stores, clock, network, chain, intake, .. } = parts;
-    let (certificates, waiting) = open_certificates(&node.folder, node.storage.sync)?;
+) -> Result<(Running, Workers), NodeError> {
+    let Parts { config, genesis, shared, stores, events, .. } = parts;
+    let (certificates, unwritten) = open_certificates(&config.folder, config.storage.sync)?;
     let snapshots = stores.snapshots.ok_or(NodeError::Ordering(genesis.ordering))?;
-    let inherited = inherited(chain, &snapshots, &certificates)?;
-    let epochs = Epochs::new(Arc::clone(chain), certificates.clone(), inherited);
-    let attack = node.p2p.attack;
-    let (folder, twin) = liar::prepare(node, parts.stop)?;
-    let checked = CheckedPayloads::default();
-    let beginner = Beginner {
-        folder,
-        sync: node.storage.sync,
-        validator: validator.clone(),
-        genesis: genesis.clone(),
-        chain: Arc::clone(chain),
-        certificates: certificates.clone(),
-        epochs: epochs.clone(),
-        intake: intake.clone(),
-        checked: checked.clone(),
-        clock,
-    };
-    let (committee, has_ended) = beginner.standing()?;
-    if let Some(certificate) = certificates.newest() {
-        chain.certified(certificate.statement.height);
-    }
-    let Begun { config, replica, journal } = beginner.begin(&committee, has_ended)?;
-    let now = Now::new(Current::new(config, inputs.network.clone()));
-    let (status, status_watch) = watch::channel(replica.status());
+    let wiring = Wiring::new(config, genesis, shared, validator, certificates, snapshots)?;
+
+    let (journal_folder, twin) = liar::prepare(config, &shared.stop)?;
+    let beginner = wiring.beginner(journal_folder);
+    let begun = beginner.resume()?;
+    let now = Now::new(Current::new(begun.config.clone(), inputs.network));
+
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
     let (fetches, goals) = bounded(1);
     let (questions, asked) = bounded(QUESTIONS);
-    let public = validator.as_ref().map(|key| key.public());
-    let proposer = public.as_ref().map(synod_types::address::address_of).unwrap_or_default();
-    let kept = EvidenceFolder::of(&node.folder);
-    let writer = Writer { network: network.clone(), now: now.clone() };
+    let kept = EvidenceFolder::of(&config.folder);
+    let execution = wiring.execution(stores.ledger, inputs.answers, command_queue)?;
+    let outlet = wiring.outlet(&now, &kept, commands.clone(), fetches);
+    let ordering = wiring.ordering(beginner, begun, outlet, inbox);
+    let status = ordering.status.subscribe();
+    let side = wiring.side(now, kept);
 
-    let execution = ExecutionThread {
-        context: LedgerContext {
-            ledger: stores.ledger,
-            chain: Arc::clone(chain),
-            intake: intake.clone(),
-            answers: inputs.answers.clone(),
-            clock,
-            group: Group::default(),
-        },
-        worker: Executor {
-            proposer,
-            fee_recipient: node.mining.reward_to.unwrap_or(proposer),
-            record: record_at_tip(chain)?,
-            checked,
-            censor: (attack == Some(Attack::Censor)).then(Censor::default),
-        },
-        commands: command_queue,
-        stop: parts.stop.clone(),
-    };
-    let ordering = OrderingThread {
-        replica,
-        journal: Some(journal),
-        outlet: CommitteeOutlet {
-            writer: writer.clone(),
-            commands: commands.clone(),
-            fetches,
-            chain: Arc::clone(chain),
-            certificates: certificates.clone(),
-            pool: Arc::clone(&intake.pool),
-            demand: Arc::clone(&intake.demand),
-            kept: kept.clone(),
-            stop: parts.stop.clone(),
-        },
-        inbox,
-        clock,
-        status,
-        stop: parts.stop.clone(),
-        successor: beginner.successor(now.clone(), writer.clone()),
-    };
-    let own = Own::new(validator.as_ref(), &node.p2p, network);
-    // A lying member connects only to the peers in its settings, which are on this machine.
-    let learns = node.p2p.learn && attack.is_none();
-    let contacts = Contacts::open(&node.folder, genesis.hash(), own, learns, committee.record());
-    let acquainting = Acquainting {
-        contacts: contacts.clone(),
-        network: network.clone(),
-        now: now.clone(),
-        clock,
-        stop: parts.stop.clone(),
-    };
-    let acquainting = tokio::spawn(acquainting.run()).abort_handle();
-    let evidence_sync = EvidenceSync {
-        now: now.clone(),
-        epochs: epochs.clone(),
-        kept: kept.clone(),
-        network: network.clone(),
-        stop: parts.stop.clone(),
-    };
-    let evidence_sync = tokio::spawn(evidence_sync.run()).abort_handle();
-    let side = CommitteeSide {
-        contacts: contacts.clone(),
-        network: network.clone(),
-        now: now.clone(),
-        epochs: epochs.clone(),
-        certificates: certificates.clone(),
-        kept: kept.clone(),
-        reads: Reads::new(now.clone(), epochs.clone(), Arc::clone(chain), network.clone()),
-        readiness: Readiness::new(now.clone(), epochs.clone(), kept.clone(), network.clone()),
-    };
-    let reader = Reader {
-        events: parts.events,
-        network: network.clone(),
-        now,
-        epochs: epochs.clone(),
-        shown: BTreeMap::new(),
-        contacts,
-        kept,
-        heights: parts.peers.clone(),
-        transactions: intake.clone(),
-        questions,
-    };
-    let serving = Serving {
-        questions: asked,
-        chain: Arc::clone(chain),
-        snapshots: Arc::clone(&snapshots),
-        falsified: liar::falsified(attack),
-        stop: parts.stop.clone(),
-    };
-    let making = NonZeroU64::new(node.sync.snapshot_every).map(|every| Making {
-        every,
-        snapshots: Arc::clone(&snapshots),
-        chain: Arc::clone(chain),
-        certificates: certificates.clone(),
-        epochs: epochs.clone(),
-        stop: parts.stop.clone(),
-    });
-    let fetching = Fetching {
-        goals,
-        chain: Arc::clone(chain),
-        network: network.clone(),
-        heights: parts.peers.clone(),
-        commands: commands.clone(),
-        snapshots,
-        sync: node.sync.clone(),
-        runtime: tokio::runtime::Handle::current(),
-        stop: parts.stop.clone(),
-    };
-    let saying = tokio::spawn(writer.keep_saying(Arc::clone(chain), parts.stop.clone())).abort_handle();
-    let ordering = match attack {
+    let tasks = wiring.spawn_tasks(&side);
+    let ordering = match config.p2p.attack {
         None => ordering.spawn(),
         Some(attack) => liar::spawn(ordering, attack),
     };
     let mut threads = vec![
         execution.spawn().map_err(NodeError::System)?,
         ordering.map_err(NodeError::System)?,
-        reader.spawn().map_err(NodeError::System)?,
-        serving.spawn().map_err(NodeError::System)?,
-        fetching.spawn().map_err(NodeError::System)?,
-        certificates.spawn(waiting, parts.stop.clone()).map_err(NodeError::System)?,
+        wiring.reader(&side, events, questions).spawn().map_err(NodeError::System)?,
+        wiring.serving(asked).spawn().map_err(NodeError::System)?,
+        wiring.fetching(goals, commands.clone()).spawn().map_err(NodeError::System)?,
+        wiring.certificates.spawn(unwritten, shared.stop.clone()).map_err(NodeError::System)?,
     ];
     threads.extend(twin);
-    if let Some(making) = making {
+    if let Some(making) = wiring.making() {
         threads.push(making.spawn().map_err(NodeError::System)?);
     }
-    // Committees have no mining template, so the sender is dropped.
-    let base = watch::channel(None).1;
-    Ok(Running {
-        status: status_watch,
-        prove: prove_through(commands),
-        mining: None,
-        committee: Some(side),
-        base,
-        threads,
-        tasks: vec![
+    let side = OrderingSide::Committee(Box::new(side));
+    Ok((Running { status, prove: prove_through(commands), side }, Workers { threads, tasks }))
+}
+
+/// Builds the state of each thread and task from the handles that they share.
+struct Wiring<'a> {
+    config: &'a Config,
+    genesis: &'a Genesis,
+    shared: &'a Shared,
+    validator: Option<SecretKey>,
+    certificates: Certificates<NodeDisk>,
+    snapshots: Arc<Snapshots<NodeDisk>>,
+    epochs: Epochs<NodeDisk>,
+    checked: CheckedPayloads,
+}
+
+impl<'a> Wiring<'a> {
+    fn new(
+        config: &'a Config,
+        genesis: &'a Genesis,
+        shared: &'a Shared,
+        validator: Option<SecretKey>,
+        certificates: Certificates<NodeDisk>,
+        snapshots: Arc<Snapshots<NodeDisk>>,
+    ) -> Result<Self, NodeError> {
+        let inherited = inherited(&shared.chain, &snapshots, &certificates)?;
+        let epochs = Epochs::new(Arc::clone(&shared.chain), certificates.clone(), inherited);
+        let checked = CheckedPayloads::default();
+        Ok(Self { config, genesis, shared, validator, certificates, snapshots, epochs, checked })
+    }
+
+    /// `folder` holds the vote journal.
+    fn beginner(&self, folder: PathBuf) -> Beginner {
+        Beginner {
+            folder,
+            sync: self.config.storage.sync,
+            validator: self.validator.clone(),
+            genesis: self.genesis.clone(),
+            chain: Arc::clone(&self.shared.chain),
+            certificates: self.certificates.clone(),
+            epochs: self.epochs.clone(),
+            intake: self.shared.intake.clone(),
+            checked: self.checked.clone(),
+            clock: self.shared.clock,
+        }
+    }
+
+    fn execution(
+        &self,
+        ledger: Ledger<SharedBlocks<NodeDisk>>,
+        answers: Sender<Input<Agreement>>,
+        commands: Receiver<Command<Task>>,
+    ) -> Result<ExecutionThread<NodeDisk, Executor>, NodeError> {
+        let proposer = self.validator.as_ref().map(|key| address_of(&key.public())).unwrap_or_default();
+        Ok(ExecutionThread {
+            context: self.shared.ledger_context(ledger, answers),
+            worker: Executor {
+                proposer,
+                fee_recipient: self.config.mining.reward_to.unwrap_or(proposer),
+                record: record_at_tip(&self.shared.chain)?,
+                checked: self.checked.clone(),
+                censor: (self.config.p2p.attack == Some(Attack::Censor)).then(Censor::default),
+            },
+            commands,
+            stop: self.shared.stop.clone(),
+        })
+    }
+
+    fn outlet(
+        &self,
+        now: &Now,
+        kept: &EvidenceFolder,
+        commands: Sender<Command<Task>>,
+        fetches: Sender<Certificate>,
+    ) -> CommitteeOutlet<NodeDisk> {
+        let Shared { chain, intake, network, stop, .. } = self.shared;
+        CommitteeOutlet {
+            writer: Writer { network: network.clone(), now: now.clone() },
+            commands,
+            fetches,
+            chain: Arc::clone(chain),
+            certificates: self.certificates.clone(),
+            pool: Arc::clone(&intake.pool),
+            demand: Arc::clone(&intake.demand),
+            kept: kept.clone(),
+            stop: stop.clone(),
+        }
+    }
+
+    fn ordering(
+        &self,
+        beginner: Beginner,
+        begun: Begun,
+        outlet: CommitteeOutlet<NodeDisk>,
+        inbox: Inbox<Agreement>,
+    ) -> OrderingThread<Agreement, VoteJournal, CommitteeOutlet<NodeDisk>> {
+        OrderingThread {
+            status: watch::Sender::new(begun.replica.status()),
+            successor: beginner.successor(outlet.writer.now.clone(), outlet.writer.clone()),
+            replica: begun.replica,
+            journal: Some(begun.journal),
+            outlet,
+            inbox,
+            clock: self.shared.clock,
+            stop: self.shared.stop.clone(),
+        }
+    }
+
+    /// Opens the members' contacts, and gathers what the RPC reads.
+    fn side(&self, now: Now, kept: EvidenceFolder) -> CommitteeSide<NodeDisk> {
+        let Shared { chain, network, .. } = self.shared;
+        let Config { folder, p2p, .. } = self.config;
+        let own = Own::new(self.validator.as_ref(), p2p, network);
+        // A lying member connects only to the peers in its settings, which are on this machine.
+        let learns = p2p.learn && p2p.attack.is_none();
+        let contacts =
+            Contacts::open(folder, self.genesis.hash(), own, learns, now.current().committee().record());
+        CommitteeSide {
+            reads: Reads::new(now.clone(), self.epochs.clone(), Arc::clone(chain), network.clone()),
+            readiness: Readiness::new(now.clone(), self.epochs.clone(), kept.clone(), network.clone()),
+            contacts,
+            network: network.clone(),
+            now,
+            epochs: self.epochs.clone(),
+            certificates: self.certificates.clone(),
+            snapshots: Arc::clone(&self.snapshots),
+            kept,
+        }
+    }
+
+    fn spawn_tasks(&self, side: &CommitteeSide<NodeDisk>) -> Vec<(&'static str, AbortHandle)> {
+        let Shared { chain, network, stop, .. } = self.shared;
+        let acquainting = Acquainting {
+            contacts: side.contacts.clone(),
+            network: network.clone(),
+            now: side.now.clone(),
+            clock: self.shared.clock,
+            stop: stop.clone(),
+        };
+        let evidence_sync = EvidenceSync {
+            now: side.now.clone(),
+            epochs: self.epochs.clone(),
+            kept: side.kept.clone(),
+            network: network.clone(),
+            stop: stop.clone(),
+        };
+        let writer = Writer { network: network.clone(), now: side.now.clone() };
+        let acquainting = tokio::spawn(acquainting.run()).abort_handle();
+        let evidence_sync = tokio::spawn(evidence_sync.run()).abort_handle();
+        let saying = tokio::spawn(writer.keep_saying(Arc::clone(chain), stop.clone())).abort_handle();
+        vec![
             ("the task that exchanges the members' addresses", acquainting),
             ("the task that tells peers how far this node is", saying),
             ("the task that asks peers for evidence", evidence_sync),
-        ],
-    })
+        ]
+    }
+
+    fn reader(
+        &self,
+        side: &CommitteeSide<NodeDisk>,
+        events: NetworkEvents,
+        questions: Sender<(PeerName, Question, Reply)>,
+    ) -> Reader<Intake, Epochs<NodeDisk>> {
+        Reader {
+            events,
+            network: self.shared.network.clone(),
+            now: side.now.clone(),
+            epochs: self.epochs.clone(),
+            shown: BTreeMap::new(),
+            contacts: side.contacts.clone(),
+            kept: side.kept.clone(),
+            heights: self.shared.peers.clone(),
+            transactions: self.shared.intake.clone(),
+            questions,
+        }
+    }
+
+    fn serving(&self, questions: Receiver<(PeerName, Question, Reply)>) -> Serving<NodeDisk> {
+        Serving {
+            questions,
+            chain: Arc::clone(&self.shared.chain),
+            snapshots: Arc::clone(&self.snapshots),
+            falsified: liar::falsified(self.config.p2p.attack),
+            stop: self.shared.stop.clone(),
+        }
+    }
+
+    fn fetching(&self, goals: Receiver<Certificate>, commands: Sender<Command<Task>>) -> Fetching<NodeDisk> {
+        Fetching {
+            goals,
+            chain: Arc::clone(&self.shared.chain),
+            network: self.shared.network.clone(),
+            heights: self.shared.peers.clone(),
+            commands,
+            snapshots: Arc::clone(&self.snapshots),
+            sync: self.config.sync.clone(),
+            runtime: tokio::runtime::Handle::current(),
+            stop: self.shared.stop.clone(),
+        }
+    }
+
+    /// `None` if the node makes no snapshots.
+    fn making(&self) -> Option<Making<NodeDisk>> {
+        Some(Making {
+            every: NonZeroU64::new(self.config.sync.snapshot_every)?,
+            snapshots: Arc::clone(&self.snapshots),
+            chain: Arc::clone(&self.shared.chain),
+            certificates: self.certificates.clone(),
+            epochs: self.epochs.clone(),
+            stop: self.shared.stop.clone(),
+        })
+    }
 }
 
 /// Opens the certificates in a node's folder. The receiver is for the thread that writes them.

@@ -105,6 +105,11 @@ impl MiningSide {
         })
     }
 
+    /// Follows the block that templates build on.
+    pub(in crate::driver) fn template_base(&self) -> watch::Receiver<Option<TemplateBase>> {
+        self.base.clone()
+    }
+
     /// How often a block that counted as settled was taken back.
     pub(in crate::driver) fn reversals(&self) -> u64 {
         self.reversals.load(Atomic::Relaxed)

@@ -1,11 +1,12 @@
 //! Starts the ordering of a node under proof of work.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 
-use synod_consensus::pow::{self, History, Limits, ProofOfWork, Rules};
-use synod_consensus::{Durable, Replica};
+use crossbeam_channel::{Sender, bounded};
+use synod_consensus::pow::{self, History, Limits, ProofOfWork, Record, Rules};
+use synod_consensus::{Durable, Input, Replica};
 use synod_ledger::log::{LogOptions, Salt};
+use synod_types::Genesis;
 use tokio::sync::watch;
 
 use super::execution::Mining;
@@ -14,10 +15,12 @@ use super::outlet::PowOutlet;
 use super::side::MiningSide;
 use super::wire::{Reader, TipBits, Writer};
 use crate::config::Config;
-use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread, Group, LedgerContext};
+use crate::driver::answers::OrderingSide;
+use crate::driver::clock::Clock;
+use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread};
 use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
-use crate::driver::start::{NodeError, Parts, Running, prove_through, random};
-use crate::driver::storage::disk::open_disk;
+use crate::driver::start::{NodeError, Parts, Running, Shared, Workers, prove_through, random};
+use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::driver::storage::records::DiskRecords;
 
 /// Starts ordering, the ledger's thread and the miner.
@@ -28,105 +31,108 @@ pub(in crate::driver) fn start(
     parts: Parts<'_>,
     inputs: Inputs<ProofOfWork>,
     inbox: Inbox<ProofOfWork>,
-) -> Result<Running, NodeError> {
-    let Parts { config, genesis, stores, clock, .. } = parts;
-    let undone = stores.blocks.undone()?;
-    let votes_disk = open_disk(&config.folder.join("votes"), config.storage.sync)?;
-    let (journal, records) = DiskRecords::open(votes_disk, LogOptions::votes(Salt(random()?)), |records| {
-        pow::live_records(records, &Limits::default())
-    })?;
-    let block = synod_ledger::execution::genesis_block(genesis);
-    let pow_config = pow::Config {
-        rules: Rules::new(&genesis.pow, &block.header)?,
-        limits: Limits::default(),
-        mines: true,
-    };
-    let replica = Replica::recover(
-        pow_config.clone(),
-        records,
-        History { chain: parts.headers, undone },
-        &Durable::proven_by(&journal),
-        u64::from_be_bytes(random::<8>()?),
-        clock.now(),
-        clock.wall(),
-    );
-    let (status, status_watch) = watch::channel(replica.status());
-    let (commands, command_queue) = crossbeam_channel::bounded(COMMAND_QUEUE);
-    let (base, base_watch) = watch::channel(None);
-    let templates = Arc::default();
-    let reversals = Arc::new(AtomicU64::new(0));
-    let tip_bits = TipBits::default();
-    let miner = own_miner(config, &inputs.answers)?;
+) -> Result<(Running, Workers), NodeError> {
+    let Parts { config, genesis, shared, stores, headers, events } = parts;
+    let history = History { chain: headers, undone: stores.blocks.undone()? };
+    let Recovered { rules, replica, journal } = recover(config, genesis, history, shared.clock)?;
 
+    let (commands, command_queue) = bounded(COMMAND_QUEUE);
+    let (base, base_watch) = watch::channel(None);
+    let side = MiningSide {
+        miner: own_miner(config, &inputs.answers)?,
+        answers: inputs.answers.clone(),
+        commands,
+        base: base_watch,
+        templates: Arc::default(),
+        reversals: Arc::default(),
+    };
+    let reward_to = config.mining.reward_to.filter(|_| config.mining.enabled);
     let execution = ExecutionThread {
-        context: LedgerContext {
-            ledger: stores.ledger,
-            chain: Arc::clone(parts.chain),
-            intake: parts.intake.clone(),
-            answers: inputs.answers.clone(),
-            clock,
-            group: Group::default(),
-        },
-        worker: Mining {
-            blocks: stores.blocks,
-            base,
-            templates: Arc::clone(&templates),
-            reward_to: config.mining.enabled.then_some(config.mining.reward_to).flatten(),
-        },
+        context: shared.ledger_context(stores.ledger, inputs.answers),
+        worker: Mining { blocks: stores.blocks, base, templates: Arc::clone(&side.templates), reward_to },
         commands: command_queue,
-        stop: parts.stop.clone(),
+        stop: shared.stop.clone(),
     };
-    let ordering = OrderingThread {
-        replica,
-        journal: Some(journal),
-        outlet: PowOutlet {
-            writer: Writer { network: parts.network.clone(), peers: parts.peers.clone() },
-            commands: commands.clone(),
-            miner: miner.clone(),
-            tip_bits: tip_bits.clone(),
-            reversals: reversals.clone(),
-        },
-        inbox,
-        clock,
-        status,
-        stop: parts.stop.clone(),
-        successor: Box::new(|_| None),
-    };
+    let ordering = ordering_thread(shared, &side, replica, journal, inbox);
     let reader = Reader {
-        events: parts.events,
-        network: parts.network.clone(),
-        peers: parts.peers.clone(),
-        config: pow_config,
-        tip_bits,
+        events,
+        network: shared.network.clone(),
+        peers: shared.peers.clone(),
+        config: rules,
+        tip_bits: ordering.outlet.tip_bits.clone(),
         ordering: inputs.network,
-        transactions: parts.intake.clone(),
+        transactions: shared.intake.clone(),
     };
+
+    let (status, prove) = (ordering.status.subscribe(), prove_through(side.commands.clone()));
     let threads = vec![
         execution.spawn().map_err(NodeError::System)?,
         ordering.spawn().map_err(NodeError::System)?,
         reader.spawn().map_err(NodeError::System)?,
     ];
-    Ok(Running {
-        status: status_watch,
-        prove: prove_through(commands.clone()),
-        mining: Some(MiningSide {
-            answers: inputs.answers,
-            commands,
-            base: base_watch.clone(),
-            templates,
-            miner,
-            reversals,
-        }),
-        committee: None,
-        base: base_watch,
-        threads,
-        tasks: Vec::new(),
-    })
+    Ok((Running { status, prove, side: OrderingSide::Mining(side) }, Workers { threads, tasks: Vec::new() }))
+}
+
+type Journal = DiskRecords<NodeDisk, Record>;
+
+/// Ordering as it was before the node stopped.
+struct Recovered {
+    rules: pow::Config,
+    replica: Replica<ProofOfWork>,
+    journal: Journal,
+}
+
+/// Opens the journal, and recovers the replica from it and the chain.
+fn recover(
+    config: &Config,
+    genesis: &Genesis,
+    history: History,
+    clock: Clock,
+) -> Result<Recovered, NodeError> {
+    let disk = open_disk(&config.folder.join("votes"), config.storage.sync)?;
+    let (journal, records) = DiskRecords::open(disk, LogOptions::votes(Salt(random()?)), |records| {
+        pow::live_records(records, &Limits::default())
+    })?;
+    let block = synod_ledger::execution::genesis_block(genesis);
+    let rules = pow::Config {
+        rules: Rules::new(&genesis.pow, &block.header)?,
+        limits: Limits::default(),
+        mines: true,
+    };
+    let (durable, seed) = (Durable::proven_by(&journal), u64::from_be_bytes(random()?));
+    let replica =
+        Replica::recover(rules.clone(), records, history, &durable, seed, clock.now(), clock.wall());
+    Ok(Recovered { rules, replica, journal })
+}
+
+fn ordering_thread(
+    shared: &Shared,
+    side: &MiningSide,
+    replica: Replica<ProofOfWork>,
+    journal: Journal,
+    inbox: Inbox<ProofOfWork>,
+) -> OrderingThread<ProofOfWork, Journal, PowOutlet> {
+    OrderingThread {
+        status: watch::Sender::new(replica.status()),
+        replica,
+        journal: Some(journal),
+        outlet: PowOutlet {
+            writer: Writer { network: shared.network.clone(), peers: shared.peers.clone() },
+            commands: side.commands.clone(),
+            miner: side.miner.clone(),
+            tip_bits: TipBits::default(),
+            reversals: Arc::clone(&side.reversals),
+        },
+        inbox,
+        clock: shared.clock,
+        stop: shared.stop.clone(),
+        successor: Box::new(|_| None),
+    }
 }
 
 fn own_miner(
     config: &Config,
-    answers: &crossbeam_channel::Sender<synod_consensus::Input<ProofOfWork>>,
+    answers: &Sender<Input<ProofOfWork>>,
 ) -> Result<Option<Arc<OwnMiner>>, NodeError> {
     if !config.mining.enabled {
         return Ok(None);

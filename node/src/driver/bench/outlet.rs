@@ -1,0 +1,101 @@
+//! Carries out ordering's effects in a member without a ledger.
+
+use std::sync::Arc;
+
+use crossbeam_channel::{Sender, TrySendError};
+use synod_consensus::agreement::Agreement;
+use synod_consensus::committee::{Event, Job, Outcome};
+use synod_consensus::{Effect, Input};
+
+use super::calls::Calls;
+use super::log::Errand;
+use crate::driver::committee::certificates::Certificates;
+use crate::driver::committee::wire::Writer;
+use crate::driver::ordering::Outlet;
+use crate::driver::stop::Stop;
+use crate::driver::storage::disk::NodeDisk;
+
+/// Carries out ordering's effects.
+pub(super) struct BenchOutlet {
+    pub(super) writer: Writer,
+    pub(super) errands: Sender<Errand>,
+    /// An assembled payload that found no room in the queue of answers.
+    pub(super) assembled: Option<Input<Agreement>>,
+    pub(super) answers: Sender<Input<Agreement>>,
+    pub(super) certificates: Certificates<NodeDisk>,
+    pub(super) calls: Arc<Calls>,
+    pub(super) stop: Stop,
+}
+
+impl Outlet<Agreement> for BenchOutlet {
+    fn carry_out(&mut self, effect: Effect<Agreement>) -> Result<(), Box<Effect<Agreement>>> {
+        let errand = match &effect {
+            Effect::Append { position, body, digest, .. } => {
+                Errand::Append { position: *position, body: body.clone(), digest: digest.unwrap_or_default() }
+            }
+            Effect::Start(Job::Assemble { max_bytes, max_transactions }) => {
+                let (max_bytes, most) = (*max_bytes, *max_transactions);
+                return self.assemble(max_bytes, most).map_err(|_| Box::new(effect));
+            }
+            Effect::Start(Job::Fetch { certificate }) => Errand::Skip { certificate: certificate.clone() },
+            _ => {
+                self.say(effect);
+                return Ok(());
+            }
+        };
+        match self.errands.try_send(errand) {
+            Err(TrySendError::Full(_)) => Err(Box::new(effect)),
+            // The thread has ended, so the member is stopping.
+            Ok(()) | Err(TrySendError::Disconnected(_)) => Ok(()),
+        }
+    }
+}
+
+impl BenchOutlet {
+    /// Answers with a payload of what waits. It is made in this thread. The ordering thread must not wait for
+    /// a disk, and waking another thread would take a good part of a single payload's time.
+    ///
+    /// # Errors
+    /// The queue of answers is full.
+    fn assemble(&mut self, max_bytes: usize, most: usize) -> Result<(), ()> {
+        let calls = &self.calls;
+        let made = || Input::Done(Outcome::Assembled(calls.assemble(max_bytes, most)));
+        let answer = self.assembled.take().unwrap_or_else(made);
+        if let Err(TrySendError::Full(answer)) = self.answers.try_send(answer) {
+            self.assembled = Some(answer);
+            return Err(());
+        }
+        // Ordering subtracts this payload from the last demand that it heard, which may be newer.
+        self.calls.report_demand();
+        Ok(())
+    }
+
+    fn say(&self, effect: Effect<Agreement>) {
+        match effect {
+            Effect::Send { to, message } => self.writer.send(to, message),
+            Effect::Broadcast(message) => self.writer.broadcast(message),
+            Effect::Accuse { peer, fault } => self.writer.accuse(peer, &fault),
+            Effect::Tell(Event::Certified(certificate)) => {
+                self.certificates.keep(&certificate);
+                self.calls.settled(certificate.statement.height);
+            }
+            Effect::Tell(Event::Abandoned { digest }) => self.calls.abandoned(digest),
+            Effect::Tell(Event::LeaderChanged { view, leader }) => {
+                tracing::info!(view, leader, "a new view began");
+                self.calls.leads(leader);
+            }
+            // No member knows the payloads of other members' clients.
+            Effect::Tell(Event::Pickup(_)) => {}
+            Effect::Tell(Event::Caught(evidence)) => {
+                tracing::error!(member = %evidence.member, "A MEMBER CONTRADICTED ITSELF");
+            }
+            Effect::Tell(Event::Diverged { position, .. }) => {
+                self.stop.fail(format!("this member and the committee disagree at {position}"));
+            }
+            _ => {
+                self.stop
+                    .fail("ordering asked for something that committees never do: this is a bug".to_owned());
+            }
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Starts the threads of the bench's member: those of a committee's node, with a log in place of the ledger.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use alloy_primitives::Bytes;
+use crossbeam_channel::{Receiver, Sender, bounded};
+use synod_consensus::agreement::{Agreement, Config as Rules, Record};
+use synod_consensus::committee::{
+    Certificate, Committee, FaultModel, History, MemberIndex, Payload, Validity,
+};
+use synod_consensus::{Durable, Input, Replica};
+use synod_ledger::log::{LogOptions, Salt};
+use synod_types::genesis::Ordering;
+use synod_types::{Epoch, Genesis, Height, SecretKey};
+use tokio::sync::watch;
+
+use super::calls::{Calls, Front, PAYLOAD_BYTES};
+use super::log::{self, Scribe};
+use super::outlet::BenchOutlet;
+use crate::config::Config;
+use crate::driver::clock::Clock;
+use crate::driver::committee::certificates::Certificates;
+use crate::driver::committee::contacts::Contacts;
+use crate::driver::committee::epoch::{Current, Known, Now};
+use crate::driver::committee::evidence::EvidenceFolder;
+use crate::driver::committee::fetch::QUESTIONS;
+use crate::driver::committee::vote_journal::{Opened, VoteJournal};
+use crate::driver::committee::wire::{Reader, Writer};
+use crate::driver::intake::TransactionHandler;
+use crate::driver::ordering::{self, DemandBoard, Inbox, OrderingThread};
+use crate::driver::peers::PeerTable;
+use crate::driver::start::{NodeError, random};
+use crate::driver::stop::Stop;
+use crate::driver::storage::disk::{NodeDisk, open_disk};
+use crate::network::{GossipId, Network, NetworkEvents, PeerName, Verdict};
+
+/// How many tasks may wait for the thread that appends.
+const ERRANDS: usize = 256;
+
+/// Builds the state of each thread from the handles that they share.
+pub(super) struct Wiring<'a> {
+    pub(super) config: &'a Config,
+    pub(super) genesis: &'a Genesis,
+    pub(super) network: &'a Network,
+    pub(super) clock: Clock,
+    pub(super) stop: &'a Stop,
+}
+
+impl Wiring<'_> {
+    /// Opens the logs and starts the threads. Returns what the RPC needs, and the threads.
+    ///
+    /// # Errors
+    /// [`NodeError`].
+    pub(super) fn start(
+        &self,
+        committee: Committee,
+        validator: Option<&SecretKey>,
+        events: NetworkEvents,
+    ) -> Result<(Front, Vec<JoinHandle<()>>), NodeError> {
+        let Opened { journal, records, signer } =
+            VoteJournal::open(&self.config.folder, self.config.storage.sync, &committee, validator)?;
+        let (certificates, unwritten) = self.open_certificates()?;
+        let rules = Rules::new(committee, signer, Arc::new(Framed), &self.genesis.limits)?;
+
+        let (inputs, inbox) = ordering::queues::<Agreement>();
+        let (errands, waiting) = bounded(ERRANDS);
+        let now = Now::new(Current::new(rules.clone(), inputs.network));
+        let calls = Arc::new(self.calls(&rules, inputs.demand));
+        let scribe = self.scribe(&rules, Arc::clone(&calls), inputs.answers.clone())?;
+        let outlet = BenchOutlet {
+            writer: Writer { network: self.network.clone(), now: now.clone() },
+            errands,
+            assembled: None,
+            answers: inputs.answers,
+            certificates: certificates.clone(),
+            calls: Arc::clone(&calls),
+            stop: self.stop.clone(),
+        };
+        let ordering = self.ordering(rules, journal, records, outlet, inbox)?;
+        let reader = self.reader(events, now.clone(), certificates.clone());
+
+        let threads = vec![
+            scribe.spawn(waiting, self.stop.clone()).map_err(NodeError::System)?,
+            ordering.spawn().map_err(NodeError::System)?,
+            reader.spawn().map_err(NodeError::System)?,
+            certificates.spawn(unwritten, self.stop.clone()).map_err(NodeError::System)?,
+        ];
+        Ok((Front { calls, network: self.network.clone(), now }, threads))
+    }
+
+    fn open_certificates(&self) -> Result<(Certificates<NodeDisk>, Receiver<Certificate>), NodeError> {
+        let disk = open_disk(&self.config.folder.join("certificates"), self.config.storage.sync)?;
+        Certificates::open(disk, LogOptions::votes(Salt(random()?))).map_err(NodeError::Certificates)
+    }
+
+    fn calls(&self, rules: &Rules, board: DemandBoard) -> Calls {
+        // View 0 belongs to member 0. Where leaders are elected, there is none at first.
+        let first = (rules.committee().record().model == FaultModel::Byzantine).then_some(MemberIndex(0));
+        let calls = Calls::new(board, self.clock, rules.me(), first);
+        if self.genesis.ordering == Ordering::EPaxos { calls.without_leader() } else { calls }
+    }
+
+    fn scribe(
+        &self,
+        rules: &Rules,
+        calls: Arc<Calls>,
+        answers: Sender<Input<Agreement>>,
+    ) -> Result<Scribe, NodeError> {
+        let path = self.config.folder.join(log::FOLDER);
+        let disk = open_disk(&path, self.config.storage.sync)?;
+        let scribe = Scribe::create(disk, Salt(random()?), calls, rules.committee().record().model, answers)
+            .map_err(|error| NodeError::Folder { path, problem: error.to_string() })?;
+        Ok(if self.genesis.ordering == Ordering::FastPaxos { scribe.one_by_one() } else { scribe })
+    }
+
+    fn ordering(
+        &self,
+        rules: Rules,
+        journal: VoteJournal,
+        records: Vec<Record>,
+        outlet: BenchOutlet,
+        inbox: Inbox<Agreement>,
+    ) -> Result<OrderingThread<Agreement, VoteJournal, BenchOutlet>, NodeError> {
+        let (durable, seed, clock) =
+            (Durable::proven_by(&journal), u64::from_be_bytes(random()?), self.clock);
+        let replica =
+            Replica::recover(rules, records, History::default(), &durable, seed, clock.now(), clock.wall());
+        Ok(OrderingThread {
+            status: watch::Sender::new(replica.status()),
+            replica,
+            journal: Some(journal),
+            outlet,
+            inbox,
+            clock,
+            stop: self.stop.clone(),
+            // There is only one epoch.
+            successor: Box::new(|_| None),
+        })
+    }
+
+    fn reader(
+        &self,
+        events: NetworkEvents,
+        now: Now,
+        certificates: Certificates<NodeDisk>,
+    ) -> Reader<NoTransactions, OneEpoch> {
+        let folder = &self.config.folder;
+        // All members are configured, and only the ordering is to be measured.
+        let contacts =
+            Contacts::open(folder, self.genesis.hash(), None, false, now.current().committee().record());
+        Reader {
+            events,
+            network: self.network.clone(),
+            now,
+            epochs: OneEpoch(certificates),
+            shown: BTreeMap::new(),
+            contacts,
+            kept: EvidenceFolder::of(folder),
+            heights: PeerTable::default(),
+            transactions: NoTransactions(self.network.clone()),
+            // No thread serves blocks, so questions about them are refused.
+            questions: bounded(QUESTIONS).0,
+        }
+    }
+}
+
+/// A payload is a time and some items of the fixed length.
+#[derive(Debug)]
+struct Framed;
+
+impl Validity for Framed {
+    fn check(&self, payload: &Payload) -> Result<(), String> {
+        let content = payload.bytes().len().saturating_sub(8);
+        let is_whole = content > 0 && content.is_multiple_of(PAYLOAD_BYTES);
+        if is_whole {
+            Ok(())
+        } else {
+            Err(format!("{content} bytes are not a multiple of the payload length"))
+        }
+    }
+}
+
+/// There are no transactions here.
+struct NoTransactions(Network);
+
+impl TransactionHandler for NoTransactions {
+    fn asked(&self, _: &[u8]) -> Option<Bytes> {
+        None
+    }
+
+    fn pushed(&self, _: PeerName, _: Vec<Bytes>) {}
+
+    fn gossiped(&self, id: GossipId, _from: PeerName, _data: Bytes) {
+        self.0.report(id, Verdict::Ignore);
+    }
+}
+
+/// The only epoch.
+struct OneEpoch(Certificates<NodeDisk>);
+
+impl Known for OneEpoch {
+    fn newest(&self) -> Option<Certificate> {
+        self.0.newest()
+    }
+
+    fn tip(&self) -> Height {
+        self.newest().map_or(Height(0), |newest| newest.statement.height)
+    }
+
+    fn end_of(&self, _: Epoch) -> Option<Certificate> {
+        None
+    }
+
+    fn ordering_of(&self, _: Epoch) -> Option<String> {
+        None
+    }
+}

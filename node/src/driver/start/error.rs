@@ -1,0 +1,127 @@
+//! Why a node does not start.
+
+use std::path::PathBuf;
+
+use synod_consensus::agreement::UnknownOrdering;
+use synod_consensus::committee::RecordError;
+use synod_consensus::pow::RulesError;
+use synod_ledger::OpenError;
+use synod_ledger::history::HistoryError;
+use synod_ledger::log::blocks::BlockLogError;
+use synod_ledger::snapshot::BeginError;
+use synod_types::genesis::Ordering;
+
+use crate::attack::AttackRefused;
+use crate::config::ConfigError;
+use crate::driver::storage::records::RecordsError;
+use crate::getwork::GetworkError;
+use crate::home::HomeError;
+use crate::identity::IdentityError;
+use crate::mempool::journal::JournalError;
+use crate::miner::MinerError;
+use crate::network::{AddressError, NetworkError};
+use crate::rpc::ServerError;
+use crate::web::WebError;
+
+/// Why a node does not start. Each sentence says what to do.
+#[derive(Debug, thiserror::Error)]
+pub enum NodeError {
+    /// node.toml.
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    /// The node's folder.
+    #[error(transparent)]
+    Home(#[from] HomeError),
+    /// The node's key.
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    /// The genesis has no valid rules for proof of work.
+    #[error(transparent)]
+    Rules(#[from] RulesError),
+    /// The genesis names no committee.
+    #[error("genesis.json: members: {0}")]
+    Committee(#[from] RecordError),
+    /// The committee's record names an ordering of another build.
+    #[error(transparent)]
+    UnknownOrdering(#[from] UnknownOrdering),
+    /// This program does not run the ordering.
+    #[error("genesis.json: ordering: this program does not run {0}")]
+    Ordering(Ordering),
+    /// The certificates' log.
+    #[error("certificates/: {0}")]
+    Certificates(synod_ledger::log::LogError),
+    /// A folder cannot be made or locked.
+    #[error("{path}: {problem}")]
+    Folder {
+        /// The folder.
+        path: PathBuf,
+        /// The problem.
+        problem: String,
+    },
+    /// The block log.
+    #[error("blocks/: {0}")]
+    BlockLog(#[from] BlockLogError),
+    /// The block log is damaged in its middle, and cannot be repaired from peers.
+    #[error("blocks/: damaged in its middle, and not repaired: {0}")]
+    Damaged(String),
+    /// The ledger does not start from its log.
+    #[error("blocks/: {0}")]
+    Ledger(#[from] OpenError<HistoryError>),
+    /// The snapshots, or the block log that begins at one.
+    #[error(transparent)]
+    Snapshots(#[from] BeginError),
+    /// A stored block cannot be read.
+    #[error("blocks/: {0}")]
+    History(#[from] HistoryError),
+    /// Ordering's journal.
+    #[error("votes/: {0}")]
+    Records(#[from] RecordsError),
+    /// A member's vote journal cannot be begun.
+    #[error("votes/: {0}")]
+    Memory(String),
+    /// The pool log.
+    #[error(transparent)]
+    Pool(#[from] JournalError),
+    /// The node may not attack.
+    #[error(transparent)]
+    Attack(#[from] AttackRefused),
+    /// A configured peer.
+    #[error("node.toml: p2p.peers: {0}")]
+    Peer(#[from] AddressError),
+    /// The network.
+    #[error(transparent)]
+    Network(#[from] NetworkError),
+    /// The miner.
+    #[error(transparent)]
+    Miner(#[from] MinerError),
+    /// The RPC server.
+    #[error(transparent)]
+    Rpc(#[from] ServerError),
+    /// The endpoint for miners.
+    #[error(transparent)]
+    Getwork(#[from] GetworkError),
+    /// The web server.
+    #[error(transparent)]
+    Web(#[from] WebError),
+    /// The system.
+    #[error("the system has no thread or no randomness left: {0}")]
+    System(std::io::Error),
+}
+
+impl NodeError {
+    /// Whether a full disk can be the cause.
+    pub(crate) fn is_of_a_disk(&self) -> bool {
+        matches!(
+            self,
+            Self::Certificates(_)
+                | Self::Folder { .. }
+                | Self::BlockLog(_)
+                | Self::Ledger(_)
+                | Self::Snapshots(_)
+                | Self::History(_)
+                | Self::Records(_)
+                | Self::Memory(_)
+                | Self::Pool(_)
+        )
+    }
+}

@@ -1,0 +1,109 @@
+//! Opens the block log. A repair may need the network and the RPC first, so their settings are here, too.
+
+use std::sync::Arc;
+
+use synod_ledger::disk::RealFolders;
+use synod_ledger::log::blocks::{BlockLog, OpenedBlocks, finish_replacement, forget_replaced};
+use synod_ledger::log::{LogOptions, Salt};
+use synod_types::{Genesis, Header, SecretKey};
+
+use super::progress::Progress;
+use super::{NodeError, random};
+use crate::config::Config;
+use crate::driver::storage::disk::{NodeDisk, open_disk};
+use crate::driver::storage::history::{BLOCKS, HeaderChain};
+use crate::driver::storage::repair::{Repair, cut};
+use crate::home::Home;
+use crate::network::{NetworkConfig, NetworkKey, NetworkLimits, PeerAddress};
+use crate::rpc::{RpcConfig, RpcLimits};
+use crate::serving::descriptors::Shares;
+use crate::web::WebServer;
+
+/// Everything that is needed to open and repair the block log.
+#[derive(Clone, Copy)]
+pub(in crate::driver) struct Opening<'a> {
+    pub(in crate::driver) config: &'a Config,
+    pub(in crate::driver) home: &'a Home,
+    pub(in crate::driver) genesis: &'a Genesis,
+    pub(in crate::driver) key: &'a SecretKey,
+    /// Tells monitors how far the start is.
+    pub(in crate::driver) web: &'a WebServer,
+    /// How many connections each server may have.
+    pub(in crate::driver) shares: Shares,
+}
+
+impl Opening<'_> {
+    /// The network's settings, for a repair too.
+    pub(in crate::driver) fn network(self) -> Result<NetworkConfig, NodeError> {
+        let limits = NetworkLimits { pending: self.shares.pending, ..NetworkLimits::default() };
+        Ok(NetworkConfig { limits, ..network_config(self.config, self.genesis, self.key)? })
+    }
+
+    /// The RPC's settings, for a repair too.
+    pub(in crate::driver) fn rpc(self) -> RpcConfig {
+        let settings = &self.config.rpc;
+        RpcConfig {
+            cors: settings.cors.clone(),
+            hosts: settings.hosts.clone(),
+            limits: RpcLimits::default().with_connections(self.shares.rpc),
+            ..RpcConfig::new(settings.listen)
+        }
+    }
+
+    /// Opens the block log and reads its chain's headers. A log that is damaged in its middle is first
+    /// repaired from peers or, under a committee, cut before the damage.
+    pub(super) async fn block_log(
+        self,
+        progress: &Progress,
+    ) -> Result<(BlockLog<NodeDisk>, Vec<Header>), NodeError> {
+        let (config, has_committee) = (self.config, self.genesis.ordering.has_committee());
+        let (folders, folder) = (RealFolders(config.folder.clone()), config.folder.join(BLOCKS));
+        finish_replacement(&folders, BLOCKS)?;
+        loop {
+            let options = LogOptions::blocks(Salt(random()?));
+            let (disk, mut headers) = (open_disk(&folder, config.storage.sync)?, HeaderChain::default());
+            let mut reading = progress.reading(&folder);
+            let opened = BlockLog::open_and_show(disk, options, &mut |record| {
+                reading.follow(record);
+                headers.follow(record);
+            })?;
+            match opened {
+                OpenedBlocks::Whole(log, report) => {
+                    tracing::info!(?report, "the block log is whole");
+                    match has_committee {
+                        true => cut::forget_when_as_high(config, &log, options)?,
+                        false => forget_replaced(&folders, BLOCKS)?,
+                    }
+                    return Ok((log, headers.finish()?));
+                }
+                OpenedBlocks::Damaged(damaged) if has_committee => {
+                    cut::cut_before_damage(config, damaged, options)?;
+                }
+                OpenedBlocks::Damaged(damaged) => {
+                    Box::pin(Repair { opening: self, options }.run(damaged)).await?;
+                    self.web.show(Arc::default(), progress.readiness());
+                }
+            }
+        }
+    }
+}
+
+pub(in crate::driver) fn network_config(
+    config: &Config,
+    genesis: &Genesis,
+    key: &SecretKey,
+) -> Result<NetworkConfig, NodeError> {
+    Ok(NetworkConfig {
+        genesis: genesis.hash(),
+        key: NetworkKey::from_bytes(*key.seed()),
+        listen: config.p2p.listen.clone(),
+        peers: peer_addresses(config)?,
+        reserved: Vec::new(),
+        limits: NetworkLimits::default(),
+        testnet: genesis.testnet,
+    })
+}
+
+pub(super) fn peer_addresses(config: &Config) -> Result<Vec<PeerAddress>, NodeError> {
+    config.p2p.peers.iter().map(|text| text.parse().map_err(NodeError::Peer)).collect()
+}

@@ -1,0 +1,72 @@
+//! Opens a started node to clients, outside miners and monitors.
+
+use std::sync::Arc;
+
+use prometheus_client::registry::Registry;
+
+use super::{NodeError, Opening, random};
+use crate::config::Config;
+use crate::driver::answers::{MinersFigures, NodeFigures};
+use crate::getwork::GetworkServer;
+use crate::rpc::{Backend, RpcServer};
+use crate::serving::descriptors::Shares;
+use crate::web::{Readiness, ReadyView};
+
+/// The servers that need a started node. The web server runs from the beginning of the start.
+pub(super) struct Servers {
+    pub(super) rpc: RpcServer,
+    pub(super) getwork: Option<GetworkServer>,
+}
+
+impl Servers {
+    /// Starts the servers, and switches the web server from the start's progress to the node's own state.
+    pub(super) async fn start<B: Backend>(
+        opening: Opening<'_>,
+        backend: Arc<B>,
+        mut registry: Registry,
+    ) -> Result<Self, NodeError> {
+        let rpc = RpcServer::start(opening.rpc(), Arc::clone(&backend)).await?;
+        let getwork = serve_getwork(opening.config, opening.shares, &backend).await?;
+        registry.register_collector(Box::new(NodeFigures(Arc::clone(&backend))));
+        if let Some(getwork) = &getwork {
+            registry.register_collector(Box::new(MinersFigures(getwork.figures())));
+        }
+        opening.web.show(Arc::new(registry), readiness(backend));
+        opening.web.connect_page(rpc.page());
+        Ok(Self { rpc, getwork })
+    }
+
+    pub(super) async fn stop(self) {
+        self.rpc.stop().await;
+        if let Some(getwork) = self.getwork {
+            getwork.stop().await;
+        }
+    }
+}
+
+/// Answers `/ready` from the node's status.
+fn readiness<B: Backend>(backend: Arc<B>) -> Readiness {
+    Arc::new(move || {
+        let status = backend.status();
+        let others = status.concerns.iter().filter(|concern| !concern.stops);
+        let warnings = others.map(|concern| format!("{}; {}", concern.sentence, concern.hint)).collect();
+        ReadyView { reason: status.reason, warnings }
+    })
+}
+
+async fn serve_getwork<B: Backend>(
+    config: &Config,
+    shares: Shares,
+    backend: &Arc<B>,
+) -> Result<Option<GetworkServer>, NodeError> {
+    if !config.getwork.enabled {
+        return Ok(None);
+    }
+    let reward_to = config.getwork.reward_to.or(config.mining.reward_to);
+    let first_extra_nonce = u64::from_be_bytes(random::<8>()?);
+    let (config, connections) = (&config.getwork, shares.getwork);
+    let server =
+        GetworkServer::start(config, reward_to, first_extra_nonce, connections, Arc::clone(backend)).await?;
+    tracing::info!(address = %server.address(), user = %config.user, "getwork: ready for miners");
+    Ok(Some(server))
+}
