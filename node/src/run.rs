@@ -8,7 +8,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
 use crate::config::{Config, ConfigError};
-use crate::driver::{Node, NodeError, OpaqueMember, Reason, is_full, wait_for_room};
+use crate::driver::{BenchMember, Node, NodeError, Reason, is_full, wait_for_room};
 use crate::identity::Password;
 use crate::logging::{self, LoggingError};
 use crate::serving::descriptors;
@@ -160,7 +160,7 @@ pub fn run_opaque(config: Config, log_file: &Path) -> Result<(), RunError> {
     logging::start(&config.log, Some(log_file))?;
     let reason = runtime()?.block_on(async {
         let mut signals = Signals::new()?;
-        let member = Box::pin(OpaqueMember::start(config)).await?;
+        let member = Box::pin(BenchMember::start(config)).await?;
         let stop = member.stopper();
         let waiting = tokio::spawn(async move {
             signals.next().await;

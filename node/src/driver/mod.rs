@@ -43,7 +43,9 @@ mod start;
 mod stop;
 mod storage;
 
-pub use bench::{OpaqueMember, ordered_log};
+#[allow(deprecated)]
+pub use bench::OpaqueMember;
+pub use bench::{BenchMember, ordered_log};
 pub use committee::{
     MemberMemory, begin_member, check_payload, footprint_of, member_memory, payload_of, payload_room,
     proposal_of,

@@ -46,8 +46,12 @@ fn rpc_limits() -> RpcLimits {
     RpcLimits { bodies_bytes: BODIES, loopback_rate: RATE, ..RpcLimits::default() }
 }
 
-/// A running member.
-pub struct OpaqueMember {
+/// The former name of [`BenchMember`].
+#[deprecated(since = "0.3.0", note = "use `BenchMember`")]
+pub type OpaqueMember = BenchMember;
+
+/// A running member that orders bytes and executes nothing.
+pub struct BenchMember {
     stop: Stop,
     home: Home,
     network: Network,
@@ -55,7 +59,7 @@ pub struct OpaqueMember {
     threads: Vec<JoinHandle<()>>,
 }
 
-impl OpaqueMember {
+impl BenchMember {
     /// Starts the member in the current tokio runtime.
     ///
     /// # Errors
