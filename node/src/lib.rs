@@ -35,5 +35,3 @@ pub use synod_miner as miner;
 pub use synod_network as network;
 pub use synod_network::ports;
 pub use synod_pool as mempool;
-
-extern crate synod_consensus_core as synod_consensus;

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use synod_consensus::pow::Target;
+use synod_consensus_core::pow::Target;
 use synod_ledger::execution::genesis_block;
 use synod_types::{Block, BlockHash, Height};
 

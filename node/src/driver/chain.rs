@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering as Atomic};
 use std::sync::{Mutex, PoisonError, RwLock};
 
 use alloy_primitives::U256;
-use synod_consensus::pow::Target;
+use synod_consensus_core::pow::Target;
 use synod_ledger::Reader;
 use synod_ledger::disk::Disk;
 use synod_ledger::history::HistoryError;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use synod_consensus::Time;
+use synod_consensus_core::Time;
 use synod_types::UnixMillis;
 
 use crate::faults;

@@ -10,10 +10,9 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use crossbeam_channel::{Receiver, Sender, select};
-use synod_consensus::{Input, Protocol};
+use synod_consensus_core::{Input, Protocol};
 use synod_ledger::disk::Disk;
-use synod_ledger::verify::Door as Remembered;
-use synod_ledger::{AccountProof, AppendError, Executed, HistoryError, Ledger, RewindError};
+use synod_ledger::{AccountProof, AlreadyVerified, AppendError, Executed, HistoryError, Ledger, RewindError};
 use synod_types::codec::DecodeError;
 use synod_types::{Address, BlockHash, Height, Position, Transaction, TransactionId, VerifiedTransaction};
 
@@ -268,7 +267,7 @@ where
 /// One block's checked transactions, for the ledger, in the block's order.
 pub(super) struct Checked(RefCell<std::vec::IntoIter<Option<VerifiedTransaction>>>);
 
-impl Remembered for Checked {
+impl AlreadyVerified for Checked {
     fn verified(&self, transaction: &Transaction) -> Option<VerifiedTransaction> {
         self.0.borrow_mut().next().flatten().filter(|checked| checked.transaction() == transaction)
     }

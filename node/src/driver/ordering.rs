@@ -15,8 +15,8 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, at, never, select};
-use synod_consensus::journal::Durable;
-use synod_consensus::{Effect, Input, Journal, Protocol, Replica, Status, Time};
+use synod_consensus_core::journal::Durable;
+use synod_consensus_core::{Effect, Input, Journal, Protocol, Replica, Status, Time};
 use tokio::sync::watch;
 
 use super::clock::Clock;
@@ -48,7 +48,7 @@ pub trait RecordJournal<R>: Journal + Send + 'static {
     ///
     /// # Errors
     /// The disk failed, and the node must stop.
-    fn write(&mut self, frame: &synod_consensus::journal::Frame<R>) -> Result<(), String>;
+    fn write(&mut self, frame: &synod_consensus_core::journal::Frame<R>) -> Result<(), String>;
 }
 
 /// The demand for blocks: the transactions that wait in the pool, as reported to ordering.
@@ -284,7 +284,7 @@ where
 mod tests {
 
     use serde::{Deserialize, Serialize};
-    use synod_consensus::{Context, Frame, FrameNumber, Peer, Verified};
+    use synod_consensus_core::{Context, Frame, FrameNumber, Peer, Verified};
     use synod_types::{BlockHash, Height, Position, UnixMillis};
 
     use super::*;

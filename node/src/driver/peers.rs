@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use synod_consensus::Peer;
+use synod_consensus_core::Peer;
 use synod_types::Height;
 
 use crate::network::{Network, PeerInfo, PeerName};

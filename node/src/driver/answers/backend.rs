@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::U256;
 use crossbeam_channel::{Sender, bounded};
-use synod_consensus::Status;
-use synod_consensus::committee::Certificate;
+use synod_consensus_core::Status;
+use synod_consensus_core::committee::Certificate;
 use synod_ledger::disk::Disk;
 use synod_ledger::state::StateRead;
 use synod_ledger::{AccountProof, HistoryEntry};

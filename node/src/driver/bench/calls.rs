@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use alloy_primitives::{B256, Bytes};
-use synod_consensus::Time;
-use synod_consensus::committee::{MemberIndex, Payload};
+use synod_consensus_core::Time;
+use synod_consensus_core::committee::{MemberIndex, Payload};
 use synod_ledger::log::bench::Percentiles;
 use synod_types::Height;
 use tokio::sync::oneshot;

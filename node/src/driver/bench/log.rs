@@ -14,9 +14,9 @@ use std::time::{Duration, Instant};
 
 use alloy_primitives::{B256, Bytes};
 use crossbeam_channel::{Receiver, Sender, select};
-use synod_consensus::Input;
-use synod_consensus::agreement::Agreement;
-use synod_consensus::committee::{Certificate, Outcome};
+use synod_consensus_core::Input;
+use synod_consensus_core::agreement::Agreement;
+use synod_consensus_core::committee::{Certificate, Outcome};
 use synod_ledger::disk::RealDisk;
 use synod_ledger::log::{FrameLog, LogError, LogOptions, Opened, Salt, create, open};
 use synod_types::committee::FaultModel;
@@ -265,7 +265,7 @@ pub fn ordered_log(
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use synod_consensus::committee::MemberIndex;
+    use synod_consensus_core::committee::MemberIndex;
     use synod_types::Epoch;
     use tempfile::TempDir;
     use tokio::sync::oneshot;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use crossbeam_channel::{Sender, TrySendError};
-use synod_consensus::agreement::Agreement;
-use synod_consensus::committee::{Event, Job, Outcome};
-use synod_consensus::{Effect, Input};
+use synod_consensus_core::agreement::Agreement;
+use synod_consensus_core::committee::{Event, Job, Outcome};
+use synod_consensus_core::{Effect, Input};
 
 use super::calls::Calls;
 use super::log::Errand;

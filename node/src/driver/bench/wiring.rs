@@ -6,11 +6,11 @@ use std::thread::JoinHandle;
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded};
-use synod_consensus::agreement::{Agreement, Config as Rules, Record};
-use synod_consensus::committee::{
+use synod_consensus_core::agreement::{Agreement, Config as Rules, Record};
+use synod_consensus_core::committee::{
     Certificate, Committee, FaultModel, History, MemberIndex, Payload, Validity,
 };
-use synod_consensus::{Durable, Input, Replica};
+use synod_consensus_core::{Durable, Input, Replica};
 use synod_ledger::log::{LogOptions, Salt};
 use synod_types::genesis::Ordering;
 use synod_types::{Epoch, Genesis, Height, SecretKey};

@@ -8,9 +8,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use synod_consensus::agreement::{Agreement, Config};
-use synod_consensus::committee::{Certificate, Committee, History, Pickup};
-use synod_consensus::{Durable, Replica};
+use synod_consensus_core::agreement::{Agreement, Config};
+use synod_consensus_core::committee::{Certificate, Committee, History, Pickup};
+use synod_consensus_core::{Durable, Replica};
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, BlockHash, Genesis, Height, SecretKey, Slot};
 

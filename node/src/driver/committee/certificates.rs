@@ -10,7 +10,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded, select};
-use synod_consensus::committee::Certificate;
+use synod_consensus_core::committee::Certificate;
 use synod_ledger::disk::Disk;
 use synod_ledger::log::{FrameLog, FrameNumber, LogError, LogOptions, Opened, create, open};
 use synod_types::{Height, codec};

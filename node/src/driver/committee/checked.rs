@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use synod_consensus::committee::Payload;
+use synod_consensus_core::committee::Payload;
 use synod_ledger::execution::Proposal;
 use synod_types::B256;
 

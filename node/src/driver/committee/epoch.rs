@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use crossbeam_channel::Sender;
-use synod_consensus::Input;
-use synod_consensus::agreement::{Agreement, Config};
-use synod_consensus::committee::{Certificate, Committee, Succession};
+use synod_consensus_core::Input;
+use synod_consensus_core::agreement::{Agreement, Config};
+use synod_consensus_core::committee::{Certificate, Committee, Succession};
 use synod_ledger::disk::Disk;
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, Epoch, Height};

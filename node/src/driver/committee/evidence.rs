@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::committee::{Committee, Evidence};
+use synod_consensus_core::committee::{Committee, Evidence};
 use synod_types::{Epoch, Height, Position, PublicKey, codec};
 
 use crate::rpc::types::{ContradictionView, DivergenceView, EvidenceView};
@@ -196,12 +196,12 @@ fn wall_ms() -> u64 {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use synod_consensus::agreement::proves;
-    use synod_consensus::committee::{Attestation, Attested, EpochRecord, SignedStatement};
-    use synod_consensus::views::View;
-    use synod_consensus::views::evidence::of_votes;
-    use synod_consensus::views::messages::{Choice, Phase, Vote};
-    use synod_consensus::{bpcon, pbft};
+    use synod_consensus_core::agreement::proves;
+    use synod_consensus_core::committee::{Attestation, Attested, EpochRecord, SignedStatement};
+    use synod_consensus_core::views::View;
+    use synod_consensus_core::views::evidence::of_votes;
+    use synod_consensus_core::views::messages::{Choice, Phase, Vote};
+    use synod_consensus_core::{bpcon, pbft};
     use synod_types::{B256, BlockHash, Slot};
 
     use super::*;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use synod_consensus::agreement::proves;
+use synod_consensus_core::agreement::proves;
 use synod_ledger::disk::Disk;
 use synod_types::B256;
 use tokio::task::JoinSet;

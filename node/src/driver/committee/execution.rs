@@ -2,9 +2,9 @@
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::Sender;
-use synod_consensus::Input;
-use synod_consensus::agreement::Agreement;
-use synod_consensus::committee::{Outcome, Payload};
+use synod_consensus_core::Input;
+use synod_consensus_core::agreement::Agreement;
+use synod_consensus_core::committee::{Outcome, Payload};
 use synod_ledger::Executed;
 use synod_ledger::disk::Disk;
 use synod_ledger::execution::Proposal;

@@ -16,7 +16,7 @@ use std::time::Duration;
 use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded, select};
 use serde::{Deserialize, Serialize};
-use synod_consensus::committee::Certificate;
+use synod_consensus_core::committee::Certificate;
 use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::{SnapshotError, Snapshots};
 use synod_types::block::HEADER_LENGTH;

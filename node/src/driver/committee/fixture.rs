@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use synod_consensus::committee::{
+use synod_consensus_core::committee::{
     Attestation, Attested, Certificate, Committee, EpochRecord, FaultModel, Member, Signatures, Signer,
 };
 use synod_types::{B256, BlockHash, Epoch, Genesis, Height, Position, SecretKey, Slot, UnixMillis};

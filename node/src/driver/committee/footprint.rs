@@ -9,7 +9,7 @@
 //! - Any other transaction may touch all accounts: the payload does not say whether the recipient is a
 //!   contract, and a contract may call others.
 
-use synod_consensus::committee::{Footprint, Payload};
+use synod_consensus_core::committee::{Footprint, Payload};
 use synod_ledger::execution::intrinsic_gas;
 use synod_types::Payload as Decoded;
 use synod_types::codec::{self, BLOCK_LIMIT};

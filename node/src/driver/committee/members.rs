@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::committee::{Committee, MemberIndex, Signer};
+use synod_consensus_core::committee::{Committee, MemberIndex, Signer};
 use synod_types::{Epoch, Signature};
 
 use crate::network::PeerName;

@@ -1,4 +1,4 @@
-//! A node that a committee orders: what runs [`synod_consensus::agreement`].
+//! A node that a committee orders: what runs [`synod_consensus_core::agreement`].
 //!
 //! ```text
 //!   network ──► wire ──► ordering ◄──► execution ──► certificates

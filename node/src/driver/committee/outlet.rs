@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use crossbeam_channel::{Sender, TrySendError};
-use synod_consensus::Effect;
-use synod_consensus::agreement::Agreement;
-use synod_consensus::agreement::proves;
-use synod_consensus::committee::{Certificate, Event, Evidence, Job};
+use synod_consensus_core::Effect;
+use synod_consensus_core::agreement::Agreement;
+use synod_consensus_core::agreement::proves;
+use synod_consensus_core::committee::{Certificate, Event, Evidence, Job};
 use synod_ledger::disk::Disk;
 
 use super::certificates::Certificates;

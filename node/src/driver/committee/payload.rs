@@ -1,7 +1,7 @@
 //! Payloads: checks one before a vote, reads a decided one, and makes a new one from waiting transactions.
 //! The whole-node simulation runs the same code.
 
-use synod_consensus::committee::Payload;
+use synod_consensus_core::committee::Payload;
 use synod_ledger::execution::Proposal;
 use synod_types::codec::{self, BLOCK_LIMIT, DecodeError};
 use synod_types::genesis::Limits;

@@ -3,7 +3,7 @@
 //! to the snapshot's.
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::committee::{Certificate, EpochRecord, Succession, succession};
+use synod_consensus_core::committee::{Certificate, EpochRecord, Succession, succession};
 use synod_types::{BlockHash, Genesis, Header, Height, codec};
 
 /// The largest encoding. It has room for thousands of epochs.

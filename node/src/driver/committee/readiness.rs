@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use alloy_primitives::Bytes;
 use serde::{Deserialize, Serialize};
-use synod_consensus::agreement::proves;
-use synod_consensus::committee::{MemberIndex, Stand};
+use synod_consensus_core::agreement::proves;
+use synod_consensus_core::committee::{MemberIndex, Stand};
 use synod_ledger::disk::Disk;
 use synod_types::genesis::Ordering;
 use synod_types::{PublicKey, codec};

@@ -1,5 +1,5 @@
 //! Reads that see everything that was final before them. The node asks every member for its height, and waits
-//! until it has reached that height itself ([`synod_consensus::committee::reads`]).
+//! until it has reached that height itself ([`synod_consensus_core::committee::reads`]).
 //!
 //! One round of questions is in flight at a time. Reads that arrive meanwhile are too late for it, and share
 //! the next one. So however many readers there are, each member gets one question a round.
@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use alloy_primitives::Bytes;
-use synod_consensus::committee::{MemberIndex, ReadRound, Stand};
+use synod_consensus_core::committee::{MemberIndex, ReadRound, Stand};
 use synod_ledger::disk::Disk;
 use synod_types::{Height, codec};
 use tokio::sync::oneshot;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use synod_consensus::committee::{Certificate, MemberIndex, Succession};
+use synod_consensus_core::committee::{Certificate, MemberIndex, Succession};
 use synod_ledger::Executed;
 use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::Snapshots;

@@ -175,7 +175,7 @@ mod tests {
     use std::cell::RefCell;
     use std::collections::BTreeMap;
 
-    use synod_consensus::committee::{
+    use synod_consensus_core::committee::{
         Attestation, Attested, Certificate, Committee, EpochRecord, Signatures, Signer,
     };
     use synod_ledger::disk::SimDisk;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
-use synod_consensus::Input;
-use synod_consensus::agreement::Agreement;
-use synod_consensus::committee::{Certificate, Committee, EpochRecord, RecordError, Succession};
+use synod_consensus_core::Input;
+use synod_consensus_core::agreement::Agreement;
+use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, RecordError, Succession};
 use synod_ledger::Ledger;
 use synod_ledger::log::{LogOptions, Salt};
 use synod_ledger::snapshot::Snapshots;

@@ -9,9 +9,9 @@
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::agreement::Record;
-use synod_consensus::committee::{Committee, Signer};
-use synod_consensus::{Frame, FrameNumber, Journal};
+use synod_consensus_core::agreement::Record;
+use synod_consensus_core::committee::{Committee, Signer};
+use synod_consensus_core::{Frame, FrameNumber, Journal};
 use synod_ledger::disk::DiskError;
 use synod_ledger::log::{LogOptions, Salt};
 use synod_types::{Epoch, SecretKey};
@@ -227,8 +227,8 @@ impl RecordJournal<Record> for VoteJournal {
 mod tests {
     use super::*;
     use crate::driver::committee::fixture::Four;
-    use synod_consensus::committee::Certificate;
-    use synod_consensus::pbft;
+    use synod_consensus_core::committee::Certificate;
+    use synod_consensus_core::pbft;
     use synod_types::{B256, BlockHash};
 
     fn key() -> SecretKey {

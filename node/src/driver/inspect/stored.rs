@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use synod_consensus::committee::{Certificate, Succession};
+use synod_consensus_core::committee::{Certificate, Succession};
 use synod_ledger::disk::RealDisk;
 use synod_ledger::execution::committee::record_in_body;
 use synod_ledger::log::blocks::Record;

@@ -6,8 +6,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use synod_consensus::Time;
-use synod_consensus::committee::Pickup;
+use synod_consensus_core::Time;
+use synod_consensus_core::committee::Pickup;
 use synod_types::{UnixMillis, VerifiedTransaction};
 
 use super::pool::SharedPool;

@@ -29,8 +29,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use alloy_primitives::Bytes;
-use synod_consensus::agreement::{Agreement, Message};
-use synod_consensus::committee::{Limits, MemberIndex};
+use synod_consensus_core::agreement::{Agreement, Message};
+use synod_consensus_core::committee::{Limits, MemberIndex};
 
 pub(super) use self::censor::Censor;
 use self::outlet::LyingOutlet;

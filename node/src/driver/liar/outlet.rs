@@ -2,9 +2,9 @@
 
 use std::time::Instant;
 
-use synod_consensus::agreement::{Agreement, Message};
-use synod_consensus::committee::Event;
-use synod_consensus::{Effect, Peer};
+use synod_consensus_core::agreement::{Agreement, Message};
+use synod_consensus_core::committee::Event;
+use synod_consensus_core::{Effect, Peer};
 use tokio::sync::mpsc;
 
 use super::Liar;

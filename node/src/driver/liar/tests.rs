@@ -5,9 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use synod_consensus::agreement::{Config, proves};
-use synod_consensus::committee::{Committee, Event, History, Job, Outcome, Payload, Signer, Validity};
-use synod_consensus::{Durable, Effect, FrameNumber, Input, Journal, Peer, Protocol as _, Replica, Time};
+use synod_consensus_core::agreement::{Config, proves};
+use synod_consensus_core::committee::{Committee, Event, History, Job, Outcome, Payload, Signer, Validity};
+use synod_consensus_core::{
+    Durable, Effect, FrameNumber, Input, Journal, Peer, Protocol as _, Replica, Time,
+};
 use synod_types::hash::sha256;
 use synod_types::{B256, BlockHash, Epoch, Position, SecretKey, Slot, UnixMillis};
 
@@ -339,15 +341,17 @@ fn gen_3_a_member_that_has_lied_votes_only_after_it_rejoined() {
 #[test]
 fn under_paxos_one_false_proposal_is_valid() {
     let mut record = Four::new(1).committee.record().clone();
-    (record.ordering, record.model) = ("paxos".to_owned(), synod_consensus::committee::FaultModel::Crash);
+    (record.ordering, record.model) =
+        ("paxos".to_owned(), synod_consensus_core::committee::FaultModel::Crash);
     let committee = Committee::new(B256::repeat_byte(1), record).unwrap();
     let key = |seed: u8| SecretKey::from_seed(&[seed; 32]);
     let signer = Signer::new(&committee, key(1)).unwrap();
     let voice = Voice { committee: &committee, signer: &signer };
     let body = Payload::new(vec![1; 30].into()).unwrap();
-    let ballot = synod_consensus::paxos::Ballot { round: 1, member: MemberIndex(0) };
-    let vote = synod_consensus::paxos::messages::Vote { ballot, slot: Slot(1), digest: Some(body.digest()) };
-    let message = Message::Paxos(synod_consensus::paxos::Message::Accept { vote, body: Some(body) });
+    let ballot = synod_consensus_core::paxos::Ballot { round: 1, member: MemberIndex(0) };
+    let vote =
+        synod_consensus_core::paxos::messages::Vote { ballot, slot: Slot(1), digest: Some(body.digest()) };
+    let message = Message::Paxos(synod_consensus_core::paxos::Message::Accept { vote, body: Some(body) });
     let mut liar = Liar::new(Attack::Equivocate);
     let mut said = |to| liar.say(&voice, MemberIndex(to), &message, 0);
     let [one, other] = [said(1), said(2)];

@@ -3,11 +3,11 @@
 //! All of them are signed with the liar's own key, so the others must find the lie in what they say.
 
 use alloy_primitives::B256;
-use synod_consensus::committee::{
+use synod_consensus_core::committee::{
     Attestation, Certificate, Committee, CommitteeMessage, FaultModel, Payload, Signatures, Signer,
 };
-use synod_consensus::views::messages::{Choice, Phase, View, ViewChange, Vote};
-use synod_consensus::{bpcon, epaxos, fast_paxos, paxos, pbft, zab};
+use synod_consensus_core::views::messages::{Choice, Phase, View, ViewChange, Vote};
+use synod_consensus_core::{bpcon, epaxos, fast_paxos, paxos, pbft, zab};
 use synod_types::Signature;
 
 /// Evaluates an expression for the message of any ordering, and makes a shared message of the result.

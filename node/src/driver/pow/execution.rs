@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use alloy_primitives::Bytes;
-use synod_consensus::Input;
-use synod_consensus::pow::{Body, Job, Outcome, ProofOfWork};
+use synod_consensus_core::Input;
+use synod_consensus_core::pow::{Body, Job, Outcome, ProofOfWork};
 use synod_ledger::disk::Disk;
 use synod_ledger::execution::Proposal;
 use synod_ledger::{AppendError, Refused};

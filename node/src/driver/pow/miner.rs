@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use alloy_primitives::U256;
 use crossbeam_channel::Sender;
-use synod_consensus::Input;
-use synod_consensus::pow::{Body, Outcome, ProofOfWork, Target};
+use synod_consensus_core::Input;
+use synod_consensus_core::pow::{Body, Outcome, ProofOfWork, Target};
 use synod_types::{Block, Header, codec, hash::sha256};
 
 use crate::miner::{Job, JobId, Kernel, Miner, MinerError, Report, Settings, Share, Snapshot, Solution};

@@ -1,4 +1,4 @@
-//! A node under proof of work: what runs [`synod_consensus::pow`].
+//! A node under proof of work: what runs [`synod_consensus_core::pow`].
 //!
 //! ```text
 //!   network ──► wire ──► ordering ◄──► execution ──► templates ──► outside miners

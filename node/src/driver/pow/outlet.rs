@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering as Atomic};
 
 use crossbeam_channel::{Sender, TrySendError};
-use synod_consensus::Effect;
-use synod_consensus::pow::{Event, Job, ProofOfWork};
+use synod_consensus_core::Effect;
+use synod_consensus_core::pow::{Event, Job, ProofOfWork};
 use synod_types::Block;
 
 use super::execution::Task;

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crossbeam_channel::Sender;
-use synod_consensus::Input;
-use synod_consensus::pow::{Outcome, ProofOfWork};
+use synod_consensus_core::Input;
+use synod_consensus_core::pow::{Outcome, ProofOfWork};
 use synod_types::{Address, BlockHash, U256, UnixMillis};
 use tokio::sync::{oneshot, watch};
 

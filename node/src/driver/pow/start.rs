@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crossbeam_channel::{Sender, bounded};
-use synod_consensus::pow::{self, History, Limits, ProofOfWork, Record, Rules};
-use synod_consensus::{Durable, Input, Replica};
+use synod_consensus_core::pow::{self, History, Limits, ProofOfWork, Record, Rules};
+use synod_consensus_core::{Durable, Input, Replica};
 use synod_ledger::log::{LogOptions, Salt};
 use synod_types::Genesis;
 use tokio::sync::watch;

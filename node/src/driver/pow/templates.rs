@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use synod_consensus::pow::{Body, Target};
+use synod_consensus_core::pow::{Body, Target};
 use synod_types::{Block, BlockHash, Header, Height, U256, UnixMillis};
 
 use super::miner::OpenTemplate;

@@ -10,8 +10,8 @@ use std::thread::JoinHandle;
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::Sender;
-use synod_consensus::pow::{self, Fault, Message, ProofOfWork, Target};
-use synod_consensus::{Input, Peer, Protocol};
+use synod_consensus_core::pow::{self, Fault, Message, ProofOfWork, Target};
+use synod_consensus_core::{Input, Peer, Protocol};
 
 use crate::driver::intake::TransactionHandler;
 use crate::driver::peers::PeerTable;

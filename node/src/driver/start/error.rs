@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use synod_consensus::agreement::UnknownOrdering;
-use synod_consensus::committee::RecordError;
-use synod_consensus::pow::RulesError;
+use synod_consensus_core::agreement::UnknownOrdering;
+use synod_consensus_core::committee::RecordError;
+use synod_consensus_core::pow::RulesError;
 use synod_ledger::OpenError;
 use synod_ledger::history::HistoryError;
 use synod_ledger::log::blocks::BlockLogError;

@@ -36,7 +36,7 @@ mod stores;
 use std::sync::Arc;
 
 use prometheus_client::registry::Registry;
-use synod_consensus::pow::Rules;
+use synod_consensus_core::pow::Rules;
 use synod_types::genesis::Ordering;
 use synod_types::{Genesis, Header, SecretKey};
 

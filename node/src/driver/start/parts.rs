@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use crossbeam_channel::Sender;
-use synod_consensus::agreement::Agreement;
-use synod_consensus::pow::ProofOfWork;
-use synod_consensus::{Input, Protocol, Status};
+use synod_consensus_core::agreement::Agreement;
+use synod_consensus_core::pow::ProofOfWork;
+use synod_consensus_core::{Input, Protocol, Status};
 use synod_ledger::Ledger;
 use synod_types::genesis::Ordering;
 use synod_types::{Genesis, Header};

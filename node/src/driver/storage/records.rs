@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use synod_consensus::{Frame, FrameNumber, Journal};
+use synod_consensus_core::{Frame, FrameNumber, Journal};
 use synod_ledger::disk::Disk;
 use synod_ledger::log::{FrameLog, LogError, LogOptions, Opened, create, open};
 use synod_types::codec;

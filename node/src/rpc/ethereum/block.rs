@@ -2,7 +2,7 @@
 
 use alloy_primitives::{Address, B64, B256, Bloom, Bytes, U64, U128, U256, b256};
 use serde::Serialize;
-use synod_consensus::pow::Target;
+use synod_consensus_core::pow::Target;
 use synod_ledger::execution::contract::prev_randao;
 use synod_types::hash::list_root;
 use synod_types::transaction::Chain;

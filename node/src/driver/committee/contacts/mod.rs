@@ -21,7 +21,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use synod_consensus::committee::MemberIndex;
+use synod_consensus_core::committee::MemberIndex;
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, SecretKey};
 

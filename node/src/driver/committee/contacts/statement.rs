@@ -1,7 +1,7 @@
 //! A member's contact, signed with its validator key.
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::committee::MemberIndex;
+use synod_consensus_core::committee::MemberIndex;
 use synod_types::signature::{self, Signature};
 use synod_types::{B256, Epoch, PublicKey, SecretKey, codec};
 

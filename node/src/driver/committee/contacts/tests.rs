@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use synod_consensus::committee::MemberIndex;
+use synod_consensus_core::committee::MemberIndex;
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, Epoch, PublicKey, SecretKey};
 

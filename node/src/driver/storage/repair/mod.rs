@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use prometheus_client::registry::Registry;
-use synod_consensus::pow::{Message, Rules};
+use synod_consensus_core::pow::{Message, Rules};
 use synod_ledger::disk::RealFolders;
 use synod_ledger::execution::genesis_block;
 use synod_ledger::log::LogOptions;

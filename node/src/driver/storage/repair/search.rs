@@ -9,9 +9,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use synod_consensus::pow::header::check_work;
-use synod_consensus::pow::messages::HEADERS_LIMIT;
-use synod_consensus::pow::{Body, HashedHeader, Message, Target};
+use synod_consensus_core::pow::header::check_work;
+use synod_consensus_core::pow::messages::HEADERS_LIMIT;
+use synod_consensus_core::pow::{Body, HashedHeader, Message, Target};
 use synod_ledger::log::blocks::{Fetched, FetchedBlocks, Tip};
 use synod_types::{BlockHash, Height};
 

@@ -11,8 +11,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use synod_consensus::pow::messages::HEADERS_LIMIT;
-use synod_consensus::pow::{HashedHeader, Message};
+use synod_consensus_core::pow::messages::HEADERS_LIMIT;
+use synod_consensus_core::pow::{HashedHeader, Message};
 use synod_ledger::log::blocks::Tip;
 use synod_types::BlockHash;
 
