@@ -9,8 +9,8 @@
 //! [`super::evidence_sync`]).
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -176,15 +176,11 @@ impl EvidenceFolder {
 
     fn write(&self, name: &str, view: &EvidenceView) -> io::Result<()> {
         fs::create_dir_all(&self.path)?;
-        let (path, fresh) = (self.path.join(name), self.path.join(format!("{name}.new")));
+        let path = self.path.join(name);
         if path.try_exists()? {
             return Ok(());
         }
-        let mut file = File::create(&fresh)?;
-        file.write_all(&serde_json::to_vec_pretty(view)?)?;
-        file.sync_all()?;
-        fs::rename(&fresh, &path)?;
-        File::open(&self.path)?.sync_all()
+        synod_files::write::replace(&path, &serde_json::to_vec_pretty(view)?)
     }
 }
 

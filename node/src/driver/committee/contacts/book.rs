@@ -5,8 +5,7 @@
 //! from the network.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -246,11 +245,6 @@ fn read(path: &Path) -> Vec<Known> {
     })
 }
 
-/// Writes a new file, then replaces the old one with it.
 fn write(path: &Path, known: &[Known]) -> io::Result<()> {
-    let fresh = path.with_extension("json.new");
-    let mut file = File::create(&fresh)?;
-    file.write_all(&serde_json::to_vec_pretty(known)?)?;
-    file.sync_all()?;
-    fs::rename(&fresh, path)
+    synod_files::write::replace(path, &serde_json::to_vec_pretty(known)?)
 }
