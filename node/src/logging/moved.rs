@@ -15,7 +15,7 @@ const MOVED: [(&str, &str); 17] = [
     ("synod_node::driver::committee::opaque", "synod_node::driver::bench"),
     ("synod_node::driver::committee::spreading", "synod_node::driver::committee::evidence_sync"),
     ("synod_node::driver::committee::take", "synod_node::driver::committee::snapshot_sync"),
-    ("synod_node::driver::door", "synod_node::driver::intake::pool"),
+    ("synod_node::driver::door", "synod_node::driver::intake::shared_pool"),
     ("synod_node::driver::door", "synod_node::driver::intake::submissions"),
     ("synod_node::driver::passing", "synod_node::driver::intake::pool_sync"),
     ("synod_node::driver::refusals", "synod_node::driver::answers::refusals"),

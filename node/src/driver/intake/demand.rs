@@ -10,7 +10,7 @@ use synod_consensus_core::Time;
 use synod_consensus_core::committee::Pickup;
 use synod_types::{UnixMillis, VerifiedTransaction};
 
-use super::pool::SharedPool;
+use super::shared_pool::SharedPool;
 use crate::driver::clock::Clock;
 use crate::driver::ordering::{Demand, DemandBoard};
 use crate::mempool::verify::Verdicts;

@@ -23,8 +23,8 @@
 mod backlog;
 mod batches;
 mod demand;
-mod pool;
 mod pool_sync;
+mod shared_pool;
 mod signatures;
 mod submissions;
 
@@ -42,8 +42,8 @@ use tokio::task::AbortHandle;
 
 use self::backlog::Backlog;
 pub(super) use self::demand::DemandReport;
-pub(super) use self::pool::{Refused, SharedPool};
 use self::pool_sync::PoolSync;
+pub(super) use self::shared_pool::{Refused, SharedPool};
 pub(super) use self::signatures::SignatureCheck;
 use self::submissions::{Submission, Submissions};
 use super::clock::Clock;

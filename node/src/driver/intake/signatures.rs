@@ -9,7 +9,7 @@ use alloy_primitives::Bytes;
 use synod_types::{Transaction, codec};
 
 use super::demand::DemandReport;
-use super::pool::{Inserted, SharedPool};
+use super::shared_pool::{Inserted, SharedPool};
 use crate::mempool::verify::{Busy, Verdicts, Verifier};
 use crate::mempool::{Insertion, Origin};
 use crate::network::{Demerit, GossipId, Network, PeerName, Verdict};

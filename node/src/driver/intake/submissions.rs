@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 use super::Intake;
 use super::backlog::{Backlog, Client};
-use super::pool::{Inserted, Refused};
+use super::shared_pool::{Inserted, Refused};
 use crate::driver::stop::Stop;
 use crate::mempool::journal::{JournalError, PoolLog};
 use crate::mempool::verify::Busy;
