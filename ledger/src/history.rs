@@ -46,7 +46,7 @@ pub trait BlockHistory {
     /// # Errors
     /// The log failed, or the sync did, which stops the log (GEN-4).
     fn finish_commit(&mut self, synced: Result<(), DiskError>) -> Result<Self::Durable, Self::Error> {
-        debug_assert!(synced.is_ok(), "without a pending sync there is no failed one");
+        assert!(synced.is_ok(), "without a pending sync there is no failed one");
         self.commit()
     }
 

@@ -111,16 +111,17 @@ fn every_package_can_be_published() {
 
 #[test]
 fn the_shipped_build_has_neither_mutants_nor_revm() {
+    // `up.sh` selects the workspace, and `cargo install` the command, which has no other features.
+    let (shipped, tested) = (built("--workspace --edges normal,build"), built("--workspace"));
     for word in ["mutants", "revm v"] {
-        let count = |selection| built(selection).iter().filter(|package| package.contains(word)).count();
-        // `up.sh` selects the workspace, and `cargo install` the command.
-        assert_eq!(count("--workspace --edges normal,build"), 0, "{word}");
-        assert_eq!(count("--package synod-cli --edges normal,build"), 0, "{word}");
-        assert!(count("--workspace") > 0, "the tests have {word}");
+        let found = |all: &BTreeSet<String>| all.iter().find(|package| package.contains(word)).cloned();
+        assert_eq!(found(&shipped), None);
+        assert!(found(&tested).is_some(), "the tests have {word}");
     }
 }
 
 #[test]
+#[ignore = "asks cargo about every crate: .ci/run runs it"]
 fn the_tests_of_one_crate_reuse_the_build_of_the_workspace() {
     let all = built("--workspace");
     for (folder, name, _) in PACKAGES {

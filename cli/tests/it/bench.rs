@@ -1,6 +1,9 @@
 //! `synod bench` with small loads on real processes. The results are counted again in the chain, or in the members'
 //! logs.
 
+use serde_json::json;
+use synod_api::client::{self, Patience, Url, http};
+
 use crate::support;
 use crate::support::Home;
 
@@ -58,16 +61,34 @@ fn a_lone_transfer_is_timed_with_syncs_and_without() {
     assert!(result["disk"]["in_place"]["p50"].as_u64() > Some(0), "{result}");
 }
 
-#[test]
-fn opaque_payloads_are_counted_again_in_the_logs_of_a_quorum() {
-    let home = Home::new();
-    let folder = home.folder().join("members");
-    for protocol in ["pbft", "paxos", "zab", "fast-paxos"] {
-        ordered_by(protocol, &home, &folder);
-    }
+/// Tests for four orderings, whose networks can run side by side.
+macro_rules! under_each_ordering {
+    ($test:ident) => {
+        mod $test {
+            #[test]
+            fn pbft() {
+                super::$test("pbft");
+            }
+
+            #[test]
+            fn paxos() {
+                super::$test("paxos");
+            }
+
+            #[test]
+            #[ignore = "long: .ci/long runs it"]
+            fn zab_and_fast_paxos() {
+                ["zab", "fast-paxos"].into_iter().for_each(super::$test);
+            }
+        }
+    };
 }
 
-fn ordered_by(protocol: &str, home: &Home, folder: &std::path::Path) {
+under_each_ordering!(opaque_payloads_are_counted_again_in_the_logs_of_a_quorum);
+
+fn opaque_payloads_are_counted_again_in_the_logs_of_a_quorum(protocol: &str) {
+    let home = Home::new();
+    let folder = home.folder().join("members");
     let load = ["--rate", "500", "--in-flight", "7", "--for", "1", "--no-sync"];
     let line = [&["bench", "ordering", "--json", "--protocol", protocol], &load[..]].concat();
     let result = home.run(&[&line[..], &["--folder", folder.to_str().unwrap()]].concat()).json();
@@ -107,8 +128,9 @@ fn every_ordering_of_a_committee_stands_in_one_table_and_one_picture() {
     assert!(names.iter().all(|name| picture.contains(&format!("{name}, "))), "{picture}");
 }
 
-#[test]
-fn whoever_was_the_leaders_client_waits_for_another_leader_and_what_was_final_stays() {
+under_each_ordering!(the_leaders_clients_wait_for_another_leader_and_what_was_final_stays);
+
+fn the_leaders_clients_wait_for_another_leader_and_what_was_final_stays(protocol: &str) {
     let home = Home::new();
     let load = [
         "bench",
@@ -122,16 +144,15 @@ fn whoever_was_the_leaders_client_waits_for_another_leader_and_what_was_final_st
         "1",
         "--no-sync",
     ];
-    for protocol in ["pbft", "paxos", "zab", "fast-paxos"] {
-        let result = home.run(&[&load[..], &["--json", "--protocol", protocol]].concat()).json();
-        let killed = &result["leader_killed"];
-        assert!(killed["gap_ms"].as_f64().unwrap() > 50.0, "{result}");
-        assert_eq!(killed["lost"], 0, "{result}");
-    }
+    let result = home.run(&[&load[..], &["--json", "--protocol", protocol]].concat()).json();
+    let killed = &result["leader_killed"];
+    assert!(killed["gap_ms"].as_f64().unwrap() > 50.0, "{result}");
+    assert_eq!(killed["lost"], 0, "{result}");
 }
 
 /// A member stands still for hundreds of slots: the others do not keep so many for it, and nothing serves old payloads.
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_member_that_falls_behind_goes_on_after_a_certificate() {
     // A slow machine needs a longer load for so many blocks.
     let result = [10, 30, 55].into_iter().find_map(with_a_member_left_behind).expect("150 blocks in time");
@@ -181,17 +202,12 @@ fn with_a_member_left_behind(seconds: u64) -> Option<serde_json::Value> {
 
 /// Up to where everything is final at a member, if it answers.
 fn height(folder: &std::path::Path) -> Option<u64> {
-    use std::io::{Read, Write};
     let config = std::fs::read_to_string(folder.join("node.toml")).ok()?;
     let rpc = config.split_once("[rpc]")?.1.split_once("listen = \"")?.1;
-    let mut stream = std::net::TcpStream::connect(rpc.split_once('"')?.0).ok()?;
-    let call = r#"{"jsonrpc":"2.0","id":1,"method":"synod_ordered","params":[]}"#;
-    let head = "POST / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Type: application/json";
-    write!(stream, "{head}\r\nContent-Length: {}\r\n\r\n{call}", call.len()).ok()?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).ok()?;
-    let body: serde_json::Value = serde_json::from_str(answer.split_once("\r\n\r\n")?.1).ok()?;
-    body["result"]["height"].as_u64()
+    let (url, call) =
+        (Url::parse(rpc.split_once('"')?.0).ok()?, client::request(1, "synod_ordered", json!([])));
+    let body = http::post(&url, &call, Patience::of(std::time::Duration::from_secs(10))).ok()?;
+    client::answer::<serde_json::Value>(&body).ok()?.ok()?["height"].as_u64()
 }
 
 #[test]

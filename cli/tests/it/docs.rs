@@ -1,9 +1,10 @@
 //! Checks the manual: its links work, its tables match the code, its commands and flags exist, and the commands of the
 //! README and the quick start run.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Mutex;
 
 use synod_api::types::ErrorCode;
 use synod_consensus::sim::Timing;
@@ -92,7 +93,7 @@ fn generated_tables_are_those_of_the_code() {
             assert!(
                 committed == current,
                 "the table \"{name}\" in {page} is not what the code says; this rewrites it:\n\
-                 SYNOD_REWRITE_DOCS=1 cargo test --workspace --test it docs::generated"
+                 SYNOD_REWRITE_DOCS=1 cargo test -p synod-cli --test it docs::generated"
             );
         }
     }
@@ -261,8 +262,12 @@ fn every_command_and_flag_in_the_manual_exists() {
 }
 
 fn help(path: &[&str]) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_synod")).args(path).arg("--help").output().unwrap();
-    String::from_utf8(output.stdout).unwrap()
+    static KNOWN: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
+    let ask = || {
+        let output = Command::new(env!("CARGO_BIN_EXE_synod")).args(path).arg("--help").output().unwrap();
+        String::from_utf8(output.stdout).unwrap()
+    };
+    KNOWN.lock().unwrap().entry(path.join(" ")).or_insert_with(ask).clone()
 }
 
 /// Runs a page's `sh` blocks as a newcomer would, after `up.sh`: one after another, from the repository's folder.

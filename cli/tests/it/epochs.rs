@@ -154,6 +154,7 @@ fn a_change_goes_round_as_a_file_until_a_quorum_approves_it() {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_committee_survives_a_soak() {
     committee().survives_a_soak();
 }

@@ -58,6 +58,7 @@ fn a_payment_whose_member_dies_is_proposed_by_another() {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn members_under_fast_paxos_survive_a_soak() {
     Net::up(&["--ordering", "fast-paxos"]).0.survives_a_soak();
 }

@@ -37,6 +37,7 @@ fn two_of_three_go_on_without_their_leader_in_a_later_epoch() {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn members_under_zab_survive_a_soak() {
     Net::up(&["--ordering", "zab"]).0.survives_a_soak();
 }

@@ -105,11 +105,12 @@ impl Net {
 
     /// Polls until `holds`, because blocks come at random times.
     pub fn until(&self, what: &str, holds: impl Fn() -> bool) {
-        for _ in 0..6_000 {
+        for attempt in 1..1_500 {
             if holds() {
                 return;
             }
-            std::thread::sleep(std::time::Duration::from_millis(50));
+            // Each question starts a process, and many tests ask at once.
+            std::thread::sleep(std::time::Duration::from_millis((25 * attempt).min(200)));
         }
         panic!("{what} did not come about{}", logs(self.0.path()));
     }

@@ -57,14 +57,15 @@ fn check(index: &Index<MemoryPages>, blocks: &[Arc<Executed>]) {
             assert_eq!(index.receipt(place).unwrap(), receipt);
         }
     }
+    let five = account(5);
     let of_five: BTreeSet<_> = blocks[..height.0 as usize]
         .iter()
         .flat_map(|block| block.transactions.iter().enumerate().map(|(at, one)| (block.height(), at, *one)))
-        .filter(|(_, _, one)| one.sender == account(5) || one.recipient == Some(account(5)))
+        .filter(|(_, _, one)| one.sender == five || one.recipient == Some(five))
         .map(|(height, at, _)| HistoryEntry { height, index: at as u32 })
         .collect();
     let last = HistoryEntry { height: Height(u64::MAX), index: u32::MAX };
-    let history = index.history(&account(5), last, usize::MAX).unwrap();
+    let history = index.history(&five, last, usize::MAX).unwrap();
     assert_eq!(history, of_five.into_iter().rev().collect::<Vec<_>>());
 }
 

@@ -107,7 +107,7 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
 
     /// Loads these accounts together, before anything is changed. Single look-ups would each wait for memory.
     pub(crate) fn fetch(&mut self, mut addresses: Vec<Address>) {
-        debug_assert!(self.accounts.is_empty(), "nothing is changed yet");
+        assert!(self.accounts.is_empty(), "nothing is changed yet");
         addresses.sort_unstable();
         addresses.dedup();
         let accounts = self.parent.accounts(&addresses);

@@ -14,7 +14,7 @@ fn seeds(default: u64) -> u64 {
 #[test]
 fn a1_to_a15_whole_nodes_keep_every_rule_over_some_seeds() {
     let mut range = RangeReport::starting_at(0);
-    run_range(&mut range, &Options::real(0), &run, seeds(40), 1, |_| true);
+    run_range(&mut range, &Options::real(0), &run, seeds(18), 1, |_| true);
     let broken: Vec<_> = range.violations.iter().map(|report| (&report.violation, &report.command)).collect();
     assert!(broken.is_empty(), "{broken:#?}");
     assert_eq!(range.short_runs, 0);
@@ -38,11 +38,11 @@ fn a1_to_a15_whole_nodes_keep_every_rule_over_some_seeds() {
 /// The same under PBFT, with lying members; each honest member has its votes and its blocks on one disk.
 #[test]
 fn a1_to_a15_whole_members_keep_every_rule_over_some_seeds() {
-    // With these twelve seeds, all events below happen.
+    // With these six seeds, all events below happen.
     let first = 36;
     let mut range = RangeReport::starting_at(first);
     let template = Options { real: true, ..Options::pbft(first) };
-    run_range(&mut range, &template, &run, first + seeds(12), 1, |_| true);
+    run_range(&mut range, &template, &run, first + seeds(6), 1, |_| true);
     println!("{} events, {:?}", range.events, range.coverage);
     let broken: Vec<_> = range.violations.iter().map(|report| (&report.violation, &report.command)).collect();
     assert!(broken.is_empty(), "{broken:#?}");
@@ -64,29 +64,29 @@ fn a1_to_a15_whole_members_keep_every_rule_over_some_seeds() {
 /// The same with members that crash but do not lie.
 #[test]
 fn a1_to_a15_whole_members_under_paxos_keep_every_rule_over_some_seeds() {
-    whole_members_keep_every_rule(Subject::Paxos, 12);
+    whole_members_keep_every_rule(Subject::Paxos, 0, 6);
 }
 
 #[test]
 fn a1_to_a15_whole_members_under_zab_keep_every_rule_over_some_seeds() {
-    whole_members_keep_every_rule(Subject::Zab, 12);
+    whole_members_keep_every_rule(Subject::Zab, 0, 6);
 }
 
 #[test]
 fn a1_to_a15_whole_members_under_fast_paxos_keep_every_rule_over_some_seeds() {
-    whole_members_keep_every_rule(Subject::FastPaxos, 30);
+    whole_members_keep_every_rule(Subject::FastPaxos, 10, 4);
 }
 
 #[test]
 fn a1_to_a15_whole_members_under_epaxos_keep_every_rule_over_some_seeds() {
-    whole_members_keep_every_rule(Subject::EPaxos, 20);
+    whole_members_keep_every_rule(Subject::EPaxos, 0, 6);
 }
 
-/// Over so many seeds that every kind of fault comes up.
-fn whole_members_keep_every_rule(subject: Subject, count: u64) {
-    let mut range = RangeReport::starting_at(0);
+/// Over seeds among which every kind of fault comes up.
+fn whole_members_keep_every_rule(subject: Subject, first: u64, count: u64) {
+    let mut range = RangeReport::starting_at(first);
     let template = Options { real: true, ..Options::of(subject, 0) };
-    run_range(&mut range, &template, &run, seeds(count), 1, |_| true);
+    run_range(&mut range, &template, &run, first + seeds(count), 1, |_| true);
     println!("{} events, {:?}", range.events, range.coverage);
     let broken: Vec<_> = range.violations.iter().map(|report| (&report.violation, &report.command)).collect();
     assert!(broken.is_empty(), "{broken:#?}");

@@ -150,7 +150,7 @@ impl Journal<'_> {
     /// Sets the code of a contract that is being created.
     pub(crate) fn set_code(&mut self, id: AccountId, code: &[u8]) {
         let entry = self.entry_mut(id);
-        debug_assert!(!entry.current.has_code(), "code is set once");
+        assert!(!entry.current.has_code(), "code is set once");
         entry.current.code_hash = code_hash(code);
         entry.code = Some(Arc::new(Code::new(code)));
         self.tables.undo.push(Undo::Code(id));

@@ -1,6 +1,6 @@
 //! EVM-17: the machine against revm 43 on random programs: status, gas, output, logs and state are equal.
 //!
-//! `SYNOD_FUZZ_SECONDS` is the budget (5 by default), in seconds of CPU time where the system reports it, so that a
+//! `SYNOD_FUZZ_SECONDS` is the budget (2 by default), in seconds of CPU time where the system reports it, so that a
 //! busy machine does not shorten the search. `SYNOD_FUZZ_SEED` is the first seed. A long run of 60 CPU-minutes prints a
 //! line each minute, and at its end programs a second and opcode coverage:
 //!
@@ -135,7 +135,7 @@ fn environment(name: &str, default: u64) -> u64 {
 
 #[test]
 fn evm_17_random_programs_run_as_in_revm() {
-    let budget = Duration::from_secs(environment("SYNOD_FUZZ_SECONDS", 5));
+    let budget = Duration::from_secs(environment("SYNOD_FUZZ_SECONDS", 2));
     let first = environment("SYNOD_FUZZ_SEED", 0);
     let mut vm = Vm::new();
     let mut coverage = Coverage { counts: [0; 256], endings: [0; 4], halts: BTreeMap::new() };

@@ -400,6 +400,7 @@ fn asked_for(name: &str, usual: u8) -> u8 {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn epx_3_three_members_agree_however_two_payloads_go() {
     let bounds = Bounds {
         members: 3,

@@ -173,7 +173,7 @@ impl<L: Ledger> World<'_, L> {
             let offset_ms = self.random.between(0, 1_000) as i64 - 500;
             // This removes the drift so far. From now on the clock is off only by the offset.
             self.nodes[node].clock = Clock { offset_ms, drift_ppm: 0 };
-            debug_assert!(self.wall(node).0.abs_diff(true_ms) <= 500);
+            assert!(self.wall(node).0.abs_diff(true_ms) <= 500);
             self.nodes[node].paused_until = now;
             self.nodes[node].sync_us = self.nodes[node].sync_us.min(20_000);
             self.free_disk(node);

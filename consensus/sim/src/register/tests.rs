@@ -129,6 +129,7 @@ fn on_three_machines<'a>() -> Vec<Algorithm<'a>> {
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn versioned_registers_on_a_majority_of_machines_are_paxos() {
     let algorithms = on_three_machines();
     assert_safe("three machines", &algorithms);

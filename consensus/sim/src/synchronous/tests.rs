@@ -92,25 +92,37 @@ fn search(late: Option<Phase>, iterations: usize, is_enough: usize) -> Found {
     found
 }
 
+fn is_safe_in_time(iterations: usize) {
+    let found = search(None, iterations, 1);
+    println!("all messages in time: {} of 3 members in {iterations} iterations", found.size());
+    assert!(found.broken.is_empty());
+}
+
+/// One late message of this phase breaks exactly these rules. The search ends after `is_enough` of them.
+fn lateness_breaks(late: Phase, rules: &[&str], is_enough: usize) {
+    let found = search(Some(late), 2, is_enough);
+    println!("one late message of {late:?}: {} in 2 iterations", found.size());
+    for (rule, story) in &found.broken {
+        println!("{rule} is broken:\n{story}");
+    }
+    assert!(found.broken.keys().eq(rules), "{late:?}");
+}
+
 #[test]
 fn add_1_safety_stands_on_every_message_being_in_time() {
-    let found = search(None, 3, 1);
-    println!("all messages in time: {} of 3 members in 3 iterations", found.size());
-    assert!(found.broken.is_empty());
-    for (late, rules) in [
-        (Phase::Input, &["validity"][..]),
-        (Phase::Status, &[]),
-        (Phase::Propose, &[]),
-        (Phase::Vote, &["agreement"]),
-        (Phase::Notify, &["agreement"]),
-    ] {
-        let found = search(Some(late), 2, 2);
-        println!("one late message of {late:?}: {} in 2 iterations", found.size());
-        for (rule, story) in &found.broken {
-            println!("{rule} is broken:\n{story}");
-        }
-        assert!(found.broken.keys().eq(rules), "{late:?}");
-    }
+    is_safe_in_time(1);
+    lateness_breaks(Phase::Input, &["validity"], 1);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn add_1_each_late_message_breaks_its_own_rule_and_no_other() {
+    is_safe_in_time(3);
+    lateness_breaks(Phase::Input, &["validity"], 2);
+    lateness_breaks(Phase::Status, &[], 2);
+    lateness_breaks(Phase::Propose, &[], 2);
+    lateness_breaks(Phase::Vote, &["agreement"], 2);
+    lateness_breaks(Phase::Notify, &["agreement"], 2);
 }
 
 #[test]

@@ -119,6 +119,7 @@ where
 }
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn multi_paxos_decides_once_wherever_power_is_cut() {
     explore::<Paxos>(asked_for(bounds(2, 1)));
 }
@@ -130,6 +131,7 @@ fn multi_paxos_decides_once_under_three_timeouts() {
 
 /// Two members compete for two slots. One fills the gap that the other left.
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn multi_paxos_fills_gaps_in_two_slots() {
     explore::<Paxos>(Bounds { slots: 2, candidates: 2, ..bounds(2, 0) });
 }
@@ -160,6 +162,7 @@ fn the_wrong_lines_of_two_slots_are_found() {
 
 /// Two members compete for the vote of a third, in as many epochs as three timeouts allow.
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn zab_commits_once_under_three_timeouts() {
     explore::<Zab>(asked_for(Bounds { candidates: 2, ..bounds(3, 0) }));
 }

@@ -273,7 +273,12 @@ mod tests {
         /// The offer of a peer whose manifest names these chunks.
         fn naming(&self, chunks: &[Bytes]) -> Offer {
             let mut written: Written = codec::decode::<_, ANSWER_LIMIT>(&self.offer.manifest).unwrap();
-            let name = |bytes: &Bytes| ChunkName { hash: sha256(&[bytes]), length: bytes.len() as u32 };
+            // An endless list repeats a few chunks. Each is hashed once.
+            let mut hashes = std::collections::BTreeMap::new();
+            let name = |bytes: &Bytes| {
+                let hash = *hashes.entry(bytes.as_ptr()).or_insert_with(|| sha256(&[bytes]));
+                ChunkName { hash, length: bytes.len() as u32 }
+            };
             written.chunks = chunks.iter().map(name).collect();
             Offer { manifest: codec::encode(&written).into(), ..self.offer.clone() }
         }

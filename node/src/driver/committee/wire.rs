@@ -74,7 +74,7 @@ enum Wire {
         height: Height,
     },
     /// Transactions that were submitted at the sender and wait there. Only members of the first release send
-    /// this and need it. Others ask for them ([`crate::driver::intake::pool_sync`]).
+    /// this and need it. Others ask for them (`intake::pool_sync`).
     Waiting(Vec<Bytes>),
 }
 

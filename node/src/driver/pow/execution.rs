@@ -185,6 +185,6 @@ where
             context.intake.pool.lock().remove(transaction.id());
         }
     }
-    debug_assert_eq!(built.block.height(), Height(base.height.0));
+    assert_eq!(built.block.height(), Height(base.height.0));
     Some((built.block, built.receipts))
 }

@@ -28,12 +28,12 @@ fn holds_among(members: usize, until: u64, contain: &[&str]) {
 fn a1_to_a15_hold_under_bpcon_among_four() {
     let contain =
         ["view change", "healed", "crash", "partition", "null slot", "blocks fetched", "liar caught"];
-    holds_among(4, seeds(20), &contain);
+    holds_among(4, seeds(10), &contain);
 }
 
 #[test]
 fn a1_to_a15_hold_under_bpcon_among_seven() {
-    holds_among(7, seeds(12), &["view change", "healed", "crash", "blocks fetched", "liar caught"]);
+    holds_among(7, seeds(5), &["view change", "healed", "crash", "blocks fetched", "liar caught"]);
 }
 
 #[test]

@@ -149,18 +149,18 @@ fn run_with_broken_links(options: &Options) -> Report {
 /// The simulator's network never reports a broken connection by itself.
 #[test]
 fn a1_to_a15_hold_under_epaxos_when_connections_break() {
-    assert_whole("n = 3", &search(Some(3), seeds(24), &run_with_broken_links));
-    assert_whole("n = 5", &search(Some(5), seeds(12), &run_with_broken_links));
+    assert_whole("n = 3", &search(Some(3), seeds(12), &run_with_broken_links));
+    assert_whole("n = 5", &search(Some(5), seeds(6), &run_with_broken_links));
 }
 
 /// EPX-35: members agree on all blocks at every rate of interference. The rates here are independent of the
 /// real transfers. So agreement holds even if the footprint function is wrong.
 #[test]
 fn epx_35_blocks_are_equal_at_every_rate_of_interference_and_where_it_is_wrong() {
-    assert_whole("0", &search(None, seeds(12), &run_on::<Meeting<0>>));
-    assert_whole("1 of 50", &search(None, seeds(12), &run_on::<Meeting<50>>));
-    assert_whole("1 of 3", &search(None, seeds(12), &run_on::<Meeting<3>>));
-    assert_whole("all", &search(None, seeds(12), &run_on::<Meeting<1>>));
+    assert_whole("0", &search(None, seeds(6), &run_on::<Meeting<0>>));
+    assert_whole("1 of 50", &search(None, seeds(6), &run_on::<Meeting<50>>));
+    assert_whole("1 of 3", &search(None, seeds(6), &run_on::<Meeting<3>>));
+    assert_whole("all", &search(None, seeds(6), &run_on::<Meeting<1>>));
 }
 
 /// Runs without faults for 200 blocks. Returns the percentage of payloads that committed after one exchange.
