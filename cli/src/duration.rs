@@ -3,7 +3,10 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use serde::Serializer;
+
 const WRONG: &str = "write a time such as 500ms, 30s, 2m or 1h";
+const HOUR: Duration = Duration::from_secs(3_600);
 const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
 /// Reads a time as people write it: `500ms`, `30s`, `30`, `1.5 min`, `1h30m`. It is exact to a millisecond.
@@ -22,7 +25,21 @@ pub(crate) fn positive(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// The same, for a flag that counts whole seconds.
+/// The same, from a millisecond to an hour.
+pub(crate) fn of_a_bench(text: &str) -> Result<Duration, String> {
+    Some(positive(text)?).filter(|time| *time <= HOUR).ok_or_else(|| "an hour is the longest time".to_owned())
+}
+
+/// Writes a time as its seconds. Whole seconds stay an integer, as earlier releases wrote them.
+pub(crate) fn as_seconds<S: Serializer>(time: &Duration, to: S) -> Result<S::Ok, S::Error> {
+    if time.subsec_nanos() == 0 {
+        to.serialize_u64(time.as_secs())
+    } else {
+        to.serialize_f64(time.as_secs_f64())
+    }
+}
+
+/// Reads a time for a flag that counts whole seconds.
 pub(crate) fn seconds<T: TryFrom<u64>>(
     range: RangeInclusive<u64>,
 ) -> impl Fn(&str) -> Result<T, String> + Clone + Send + Sync {
@@ -104,6 +121,17 @@ mod tests {
             assert_eq!(any(text), Ok(Duration::from_secs(seconds)), "{text}");
         }
         assert!(["", "m", "+", "-1"].iter().all(|wrong| any(wrong).is_err()));
+    }
+
+    #[test]
+    fn a_bench_reports_the_seconds_that_it_was_given() {
+        let reported =
+            |text| Some(as_seconds(&of_a_bench(text).ok()?, serde_json::value::Serializer).ok()?.to_string());
+        for (text, json) in
+            [("30", Some("30")), ("1h", Some("3600")), ("1500ms", Some("1.5")), ("0", None), ("61m", None)]
+        {
+            assert_eq!(reported(text).as_deref(), json, "{text}");
+        }
     }
 
     #[test]

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use synod_files::write::{Existing, write_public};
 use synod_node::config::Config;
 use synod_node::driver::begin_member;
 use synod_node::network::PeerName;
@@ -414,7 +415,7 @@ pub(crate) fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), Tes
 
 /// Writes a file whole, so that a reader never sees half of it.
 pub(crate) fn write_text(path: &Path, text: &str) -> Result<(), TestnetError> {
-    synod_files::write::replace(path, text.as_bytes()).map_err(|source| file_error(path, source))
+    write_public(path, text.as_bytes(), Existing::Replace).map_err(|source| file_error(path, source))
 }
 
 /// Removes a file or a folder, if it is there.

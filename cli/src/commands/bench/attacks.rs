@@ -45,9 +45,9 @@ pub(crate) struct Attacks {
     /// Number of transfers in flight
     #[arg(long, default_value_t = 1_024, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     in_flight: u32,
-    /// Seconds for each kind
-    #[arg(long = "for", default_value_t = 10, value_name = "SECONDS", value_parser = crate::duration::seconds::<u64>(1..=3_600))]
-    seconds: u64,
+    /// How long each kind runs
+    #[arg(long = "for", default_value = "10", value_name = "TIME", value_parser = crate::duration::of_a_bench)]
+    length: Duration,
     /// Folder for the network's files [default: a temporary one]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
@@ -57,7 +57,8 @@ pub(crate) struct Attacks {
 struct AttacksResult<'a> {
     ordering: &'a str,
     in_flight: u32,
-    seconds: u64,
+    #[serde(serialize_with = "crate::duration::as_seconds")]
+    seconds: Duration,
     runs: Vec<Run>,
 }
 
@@ -97,12 +98,12 @@ impl Attacks {
             lines.join("\n"),
             self.protocol,
             self.in_flight,
-            self.seconds
+            self.length.as_secs_f64()
         );
         let result = AttacksResult {
             ordering: self.protocol.name(),
             in_flight: self.in_flight,
-            seconds: self.seconds,
+            seconds: self.length,
             runs,
         };
         Ok(Figures::new(&result, text))
@@ -123,7 +124,7 @@ impl Attacks {
         // Lies about old blocks need a member that lacks them.
         let absent = nodes.last().filter(|_| attack == Some(Attack::LyingSync));
         let loaded = &urls[..urls.len() - usize::from(absent.is_some())];
-        let (begun, length) = (Instant::now(), Duration::from_secs(self.seconds));
+        let (begun, length) = (Instant::now(), self.length);
         let timed: Vec<Timed> = std::thread::scope(|scope| {
             let (terms, shares) = (&terms, payers.keys.chunks(payers.keys.len().div_ceil(loaded.len())));
             let keep = |(url, share)| scope.spawn(move || window::keep(url, share, terms, begun + length));

@@ -75,9 +75,9 @@ pub(crate) struct OrderingBench {
     /// Run only the steps with a rate
     #[arg(long, conflicts_with = "in_flight")]
     only_rates: bool,
-    /// Seconds to measure each step, after a short warm-up
-    #[arg(long = "for", default_value_t = 30, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=3_600))]
-    seconds: u32,
+    /// How long to measure each step, after a short warm-up
+    #[arg(long = "for", default_value = "30", value_name = "TIME", value_parser = crate::duration::of_a_bench)]
+    length: Duration,
     /// Never sync to disk
     #[arg(long)]
     no_sync: bool,
@@ -100,7 +100,8 @@ struct OrderingResult {
     members: usize,
     payload_bytes: usize,
     synced: bool,
-    seconds: u32,
+    #[serde(serialize_with = "crate::duration::as_seconds")]
+    seconds: Duration,
     #[serde(skip_serializing_if = "Option::is_none")]
     disk: Option<DiskSync>,
     steps: Vec<StepResult>,
@@ -283,7 +284,7 @@ impl OrderingBench {
             members: nodes,
             payload_bytes: PAYLOAD,
             synced: !self.no_sync,
-            seconds: self.seconds,
+            seconds: self.length,
             disk: None,
             best_per_second: steps.iter().map(|step| step.committed_per_second).fold(0.0, f64::max),
             steps,
@@ -291,7 +292,7 @@ impl OrderingBench {
     }
 
     fn step(&self, mut members: Members, load: Load, quorum: usize) -> Outcome<StepResult> {
-        let steady = Duration::from_secs(u64::from(self.seconds));
+        let steady = self.length;
         let begun = Instant::now() + Duration::from_millis(100);
         let from = begun + (steady / 4).min(Duration::from_secs(2));
         let window = Window { begun, from, to: from + steady };

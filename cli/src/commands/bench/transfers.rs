@@ -38,9 +38,9 @@ pub(crate) struct Transfers {
     /// Transfers to send per second; one step per number
     #[arg(long, value_delimiter = ',', default_values_t = [5_000, 10_000, 15_000, 20_000], value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     rate: Vec<u32>,
-    /// Seconds to measure each step, after a short warm-up
-    #[arg(long = "for", default_value_t = 30, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=3_600))]
-    seconds: u32,
+    /// How long to measure each step, after a short warm-up
+    #[arg(long = "for", default_value = "30", value_name = "TIME", value_parser = crate::duration::of_a_bench)]
+    length: Duration,
     /// Number of accounts that pay
     #[arg(long, default_value_t = 4_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     senders: u32,
@@ -59,7 +59,8 @@ struct TransfersResult {
     /// Whether the nodes sync to disk; unknown for a running network.
     synced: Option<bool>,
     senders: u32,
-    seconds: u32,
+    #[serde(serialize_with = "crate::duration::as_seconds")]
+    seconds: Duration,
     disk: DiskSync,
     steps: Vec<StepResult>,
     /// The highest number of final transfers per second.
@@ -96,7 +97,7 @@ impl Transfers {
         let mut steps = Vec::new();
         for rate in self.rate.iter().copied() {
             progress.say(format!("signing transfers for {rate} per second"));
-            let steady = Duration::from_secs(u64::from(self.seconds));
+            let steady = self.length;
             let warm_up = (steady / 4).min(Duration::from_secs(2));
             let [count, lone] =
                 [rate, LONE_RATE].map(|rate| (f64::from(rate) * (warm_up + steady).as_secs_f64()) as u32);
@@ -124,7 +125,7 @@ impl Transfers {
             nodes: network.nodes.len(),
             synced: named.is_empty().then_some(!self.no_sync),
             senders: self.senders,
-            seconds: self.seconds,
+            seconds: self.length,
             disk,
             steps,
             best_per_second: best,

@@ -51,7 +51,7 @@ impl OrderingBench {
             Ordering::ALL.into_iter().partition(|ordering| ordering.has_committee());
         let orderings = committees.into_iter().map(|one| self.measure_one(scratch, one, &loads, progress));
         let orderings = orderings.collect::<Outcome<Vec<OrderingResult>>>()?;
-        let beside = self.beside.measure(&self.in_flight, self.seconds, progress)?;
+        let beside = self.beside.measure(&self.in_flight, self.length, progress)?;
         if let Some(path) = &self.svg {
             let lines: Vec<chart::Series> =
                 series(&orderings).into_iter().chain(beside.iter().map(BesideResult::series)).collect();

@@ -79,7 +79,7 @@ impl Beside {
     pub(super) fn measure(
         &self,
         in_flight: &[u32],
-        seconds: u32,
+        steady: Duration,
         progress: &Progress,
     ) -> Outcome<Vec<BesideResult>> {
         let all: [(_, &[SocketAddr], Drive); 2] = [
@@ -92,7 +92,7 @@ impl Beside {
             let mut steps = Vec::new();
             for number in in_flight {
                 progress.say(format!("{name}: {number} payloads in flight"));
-                steps.push(step(*first, *number, seconds, drive)?);
+                steps.push(step(*first, *number, steady, drive)?);
             }
             results.push(BesideResult { name, members: addresses.len(), steps });
         }
@@ -100,8 +100,7 @@ impl Beside {
     }
 }
 
-fn step(address: SocketAddr, in_flight: u32, seconds: u32, drive: Drive) -> Outcome<BesideStep> {
-    let steady = Duration::from_secs(u64::from(seconds));
+fn step(address: SocketAddr, in_flight: u32, steady: Duration, drive: Drive) -> Outcome<BesideStep> {
     let begun = Instant::now() + Duration::from_millis(100);
     let from = begun + (steady / 4).min(Duration::from_secs(2));
     let window = Window { begun, from, to: from + steady };
