@@ -1,4 +1,4 @@
-//! What an ordering gets when it starts, and what it hands back.
+//! The parts that an ordering starts with, and those that it hands back.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;

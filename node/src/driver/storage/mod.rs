@@ -1,4 +1,4 @@
-//! What a node keeps on disk under every ordering, and what it does when the disk is damaged or full.
+//! The logs that a node keeps under every ordering, their repair, and the wait on a full disk.
 //!
 //! - [`disk`]: a locked folder, with the faults that a test network may switch on.
 //! - [`history`]: the block log, shared by the ledger and its readers.
