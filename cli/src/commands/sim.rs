@@ -19,9 +19,10 @@ use synod_consensus::sim::{self, Fault, Options, RangeReport, Report, Subject, T
 use synod_node::files;
 
 use self::processor::Clock;
-use crate::choice::{one_of, word_of};
+use crate::choice::{Choice, one_of, word_of};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::output::count;
 
 /// The longest report that is read; one of a million findings is shorter.
 const REPORT_LIMIT: usize = 256 << 20;
@@ -33,7 +34,7 @@ const REPORT_LIMIT: usize = 256 << 20;
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 #[command(
-    after_help = "Examples:\n  synod sim --protocol pow --seed 7 --trace\n  synod sim --protocol pbft --nodes 4 --byzantine 1 --seed 7 --trace\n  synod sim --protocol paxos --nodes 3 --seeds 0..1000\n  synod sim --protocol zab --nodes 5 --seed 7 --trace\n  synod sim --protocol pow --seeds 0..1000000 --for 30m --jobs 2 --report report.json"
+    after_help = "Examples:\n  synod sim --protocol pow --seed 7 --trace\n  synod sim --protocol pbft --nodes 4 --byzantine 1 --seed 7 --trace\n  synod sim --protocol paxos --nodes 3 --seeds 0..1000\n  synod sim --protocol paxos --seed 7 --only none --trace\n  synod sim --protocol zab --nodes 5 --seed 7 --trace\n  synod sim --protocol pow --seeds 0..1000000 --for 30m --jobs 2 --report report.json"
 )]
 pub(crate) struct Sim {
     #[command(subcommand)]
@@ -65,18 +66,18 @@ pub(crate) struct Sim {
     /// The timing assumption for a committee's network
     #[arg(long, value_parser = one_of(Timing::ALL.iter().copied(), Timing::name))]
     timing: Option<Timing>,
-    /// The height at which faults end and the network heals
-    #[arg(long, default_value_t = 24)]
-    blocks: u64,
+    /// The height at which faults end; further blocks then show that the network heals [default: 24]
+    #[arg(long)]
+    blocks: Option<u64>,
     /// The storage to simulate: a fast model, or the real ledger and block log on simulated disks
     #[arg(long, default_value = "model", value_parser = word_of(["model", "real"]))]
     ledger: String,
     /// Fault classes to leave out
     #[arg(long, value_delimiter = ',', value_parser = one_of(Fault::ALL.iter().copied(), Fault::name))]
     without: Vec<Fault>,
-    /// Use exactly these fault classes, named as for --without
-    #[arg(long, hide_possible_values = true, value_delimiter = ',', value_parser = one_of(Fault::ALL.iter().copied(), Fault::name))]
-    only: Option<Vec<Fault>>,
+    /// Use exactly these fault classes, named as for --without; `none` is a run without faults
+    #[arg(long, hide_possible_values = true, value_delimiter = ',', value_parser = fault_or_none())]
+    only: Option<Vec<NamedFault>>,
     /// Print every event
     #[arg(long)]
     trace: bool,
@@ -98,6 +99,13 @@ pub(crate) struct Sim {
     /// Print the messages and bytes per decision for several numbers of members (under a committee)
     #[arg(long, conflicts_with_all = ["seed", "seeds", "mutants", "twins"])]
     figures: bool,
+}
+
+/// A class of faults, or `none`.
+type NamedFault = Option<Fault>;
+
+fn fault_or_none() -> Choice<NamedFault> {
+    one_of(Fault::ALL.iter().copied().map(Some).chain([None]), |fault| fault.map_or("none", Fault::name))
 }
 
 /// What can be learnt from the simulator.
@@ -141,6 +149,7 @@ impl Sim {
         if self.protocol == Subject::Switching {
             self.check_switching()?;
         }
+        self.idle_flags().iter().for_each(|idle| context.output.warning(idle));
         if self.mutants {
             return mutant_table(self.protocol, context);
         }
@@ -190,30 +199,63 @@ impl Sim {
         }
     }
 
-    fn options(&self, seed: u64) -> Options {
-        Options {
+    /// One sentence for each flag that this kind of run does not read.
+    fn idle_flags(&self) -> Vec<String> {
+        let fixed = [(self.mutants, "--mutants"), (self.twins, "--twins"), (self.figures, "--figures")];
+        let fixed = fixed.into_iter().find_map(|(given, flag)| given.then_some(flag));
+        let of_runs = [
+            ("--nodes", self.nodes.is_some()),
+            ("--byzantine", self.byzantine.is_some()),
+            ("--timing", self.timing.is_some()),
+            ("--blocks", self.blocks.is_some()),
+            ("--ledger", self.ledger == "real"),
+            ("--without", !self.without.is_empty()),
+            ("--only", self.only.is_some()),
+            ("--trace", self.trace),
+            ("--jobs", self.jobs > 1),
+            ("--mutant", self.mutant.is_some() && !self.twins),
+        ];
+        let idle = of_runs.into_iter().filter(|(_, given)| *given).filter_map(|(flag, _)| {
+            let reason = match (fixed, flag) {
+                (Some(kind), _) => format!("{kind} chooses its own runs"),
+                (None, "--jobs") if self.seed.is_some() => "one seed runs on one thread".to_owned(),
+                (None, "--trace") if self.seed.is_none() => {
+                    "only a single --seed prints its events".to_owned()
+                }
+                _ => return None,
+            };
+            Some(format!("{flag} has no effect: {reason}"))
+        });
+        idle.collect()
+    }
+
+    /// The options that a run can follow, and one sentence for each flag that it cannot.
+    fn options(&self, seed: u64) -> (Options, Vec<String>) {
+        let asked = Options {
             subject: self.protocol,
             seed,
             nodes: self.nodes,
             byzantine: self.byzantine,
             timing: self.timing,
-            blocks: self.blocks,
+            blocks: self.blocks.unwrap_or(Options::BLOCKS),
             without: self.without.clone(),
-            only: self.only.clone(),
+            only: self.only.as_ref().map(|only| only.iter().flatten().copied().collect()),
             trace: self.trace,
             real: self.ledger == "real",
             mutant: self.mutant.clone(),
-        }
+        };
+        asked.fitted()
     }
 
     fn one(&self, seed: u64, context: &Context) -> Outcome<()> {
-        let options = self.options(seed);
+        let (options, mut warnings) = self.options(seed);
         let mut report = with_mutant(self.mutant.as_deref(), || simulate(&options));
         if self.shrink && report.violation.is_some() {
             report = with_mutant(self.mutant.as_deref(), || sim::shrink(&report, &simulate, 200));
         }
         let violation = report.violation.clone();
-        context.output.result(&One(report));
+        warnings.extend(self.blocks.and_then(|_| other_length(&report)));
+        context.output.result(&One { report, warnings });
         match violation {
             Some(violation) => Err(violated(1, &violation.message)),
             None => Ok(()),
@@ -221,6 +263,9 @@ impl Sim {
     }
 
     fn try_twins(&self, run_case: fn(u64) -> Report, context: &Context) -> Outcome<()> {
+        if self.case.is_some_and(|case| case >= twins::CASES) {
+            return Err(Failure::usage("case", format!("the cases are 0 to {}", twins::CASES - 1)));
+        }
         let cases = self.case.map_or(0..twins::CASES, |case| case..case + 1);
         let progress = context.output.progress("splitting twins");
         let mut found = Twins { cases: 0, of: twins::CASES, events: 0, violations: Vec::new() };
@@ -245,6 +290,9 @@ impl Sim {
 
     fn many(&self, from: u64, to: u64, context: &Context) -> Outcome<()> {
         let mut saved = self.resume(from, to)?;
+        let (_, warnings) = self.options(from);
+        // A search may take hours, so its warnings come first, too.
+        warnings.iter().for_each(|warning| context.output.warning(warning));
         let progress = context.output.progress("simulating");
         let before = saved.elapsed_ms;
         let begun = Instant::now();
@@ -259,7 +307,7 @@ impl Sim {
             }
             let runs: u64 = saved.workers.iter().map(|report| report.runs).sum();
             let found: usize = saved.workers.iter().map(|report| report.violations.len()).sum();
-            progress.say(format!("{runs} runs, {found} violations"));
+            progress.say(format!("{}, {}", count(runs, "run"), count(found as u64, "violation")));
         }
         drop(progress);
         let mut whole = RangeReport::starting_at(from);
@@ -277,6 +325,7 @@ impl Sim {
             seconds: saved.elapsed_ms as f64 / 1e3,
             processor_seconds,
             jobs: self.jobs,
+            warnings,
         });
         match violation {
             Some(violation) => Err(violated(found, &violation.message)),
@@ -288,7 +337,7 @@ impl Sim {
     fn work_for(&self, slice: Duration, workers: &mut [RangeReport], to: u64) -> u64 {
         let end = Instant::now() + slice;
         let stride = workers.len() as u64;
-        let template = self.options(0);
+        let (template, _) = self.options(0);
         let work = |report: &mut RangeReport| {
             let clock = Clock::start();
             with_mutant(template.mutant.as_deref(), || {
@@ -306,7 +355,7 @@ impl Sim {
         let fresh = Saved {
             from,
             to,
-            options: self.options(from),
+            options: self.options(from).0,
             elapsed_ms: 0,
             processor_ms: 0,
             workers: (0..u64::from(self.jobs)).map(|job| RangeReport::starting_at(from + job)).collect(),
@@ -381,8 +430,31 @@ fn write_report(path: &Path, saved: &Saved) -> Outcome<()> {
     synod_files::write::replace(path, text.as_bytes()).map_err(|error| Failure::file(path, &error))
 }
 
-fn violated(count: usize, first: &str) -> Failure {
-    Failure::new(Exit::Violation, "violation", format!("{count} violations; the first: {first}"))
+fn violated(found: usize, first: &str) -> Failure {
+    let which = if found == 1 { ":" } else { "; the first:" };
+    Failure::new(Exit::Violation, "violation", format!("{}{which} {first}", count(found as u64, "violation")))
+}
+
+/// A warning if a run is far longer or shorter than `--blocks` suggests.
+fn other_length(report: &Report) -> Option<String> {
+    let (asked, made) = (report.options.blocks, report.blocks);
+    let reached = report.healed_height.unwrap_or(made);
+    if report.violation.is_some() {
+        None
+    } else if reached < asked {
+        Some(format!(
+            "--blocks {asked} was not reached: under its faults the network made {reached} in the time allowed"
+        ))
+    } else {
+        (made > asked.saturating_mul(2)).then(|| {
+            format!("--blocks {asked} only says when the faults may end: checking the recovery took the run to {made}")
+        })
+    }
+}
+
+/// Lists the flags that could not apply, beside the verdict.
+fn warn(formatter: &mut fmt::Formatter<'_>, width: usize, warnings: &[String]) -> fmt::Result {
+    warnings.iter().try_for_each(|warning| writeln!(formatter, "{:width$}{warning}", "WARNING"))
 }
 
 /// Runs one simulation, on the model or on the real ledger.
@@ -413,12 +485,16 @@ fn mutant_table(subject: Subject, context: &Context) -> Outcome<()> {
 }
 
 #[derive(Serialize)]
-#[serde(transparent)]
-struct One(Report);
+struct One {
+    #[serde(flatten)]
+    report: Report,
+    /// How the run differs from the one that was asked for.
+    warnings: Vec<String>,
+}
 
 impl fmt::Display for One {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let report = &self.0;
+        let Self { report, warnings } = self;
         for line in &report.trace {
             writeln!(formatter, "{line}")?;
         }
@@ -426,22 +502,27 @@ impl fmt::Display for One {
         let faults = if faults.is_empty() { "none".to_owned() } else { faults.join(", ") };
         writeln!(
             formatter,
-            "seed      {} with {} nodes, faults: {faults}",
-            report.options.seed, report.nodes
+            "seed      {} with {}, faults: {faults}",
+            report.options.seed,
+            count(report.nodes as u64, "node")
         )?;
+        let healed = report.healed_height.filter(|_| !report.faults.is_empty());
         writeln!(
             formatter,
-            "ran       {} events in {} s of virtual time, {} blocks",
+            "ran       {} events in {} s of virtual time, {}{}",
             report.events,
             report.virtual_ms / 1000,
-            report.blocks
+            count(report.blocks, "block"),
+            healed.map(|height| format!("; the faults ended at block {height}")).unwrap_or_default()
         )?;
         let coverage: Vec<String> =
             report.coverage.iter().map(|(name, count)| format!("{name} {count}")).collect();
         writeln!(formatter, "happened  {}", coverage.join(", "))?;
         writeln!(formatter, "trace     {}", report.trace_hash)?;
+        warn(formatter, 10, warnings)?;
         match &report.violation {
-            None => write!(formatter, "holds     every rule"),
+            None if warnings.is_empty() => write!(formatter, "holds     every rule"),
+            None => write!(formatter, "holds     every rule, in a run that differs from the one asked for"),
             Some(broken) => write!(
                 formatter,
                 "BROKEN    {} at {} ms: {}\nreplay    {}",
@@ -459,6 +540,8 @@ struct Many {
     processor_seconds: f64,
     events_per_second_and_core: f64,
     jobs: u16,
+    /// How the runs differ from those that were asked for.
+    warnings: Vec<String>,
 }
 
 impl fmt::Display for Many {
@@ -476,14 +559,15 @@ impl fmt::Display for Many {
         )?;
         writeln!(
             formatter,
-            "time        {:.1} CPU-minutes in {:.1} minutes on {} threads",
+            "time        {:.1} CPU-minutes in {:.1} minutes on {}",
             self.processor_seconds / 60.0,
             self.seconds / 60.0,
-            self.jobs
+            count(self.jobs, "thread")
         )?;
         for (name, runs) in &report.coverage {
-            writeln!(formatter, "  {name:<24} in {runs} runs")?;
+            writeln!(formatter, "  {name:<24} in {}", count(*runs, "run"))?;
         }
+        warn(formatter, 12, &self.warnings)?;
         write!(formatter, "violations  {}", report.violations.len())?;
         if !report.violations.is_empty() {
             write!(formatter, "; replay with --shrink instead of --trace to search for a shorter run")?;

@@ -33,3 +33,22 @@ fn the_table_of_models_shows_what_breaks_a_cell() {
     assert_eq!(home.run(&["sim", "table", "--only", "raft"]).code, 2);
     assert_eq!(home.run(&["sim", "table", "--only", "paxos", "--seed", "1"]).code, 2);
 }
+
+#[test]
+fn a_flag_that_cannot_apply_stands_beside_the_verdict() {
+    let home = Home::new();
+    let sim = |line: &str| home.run(&line.split(' ').collect::<Vec<_>>());
+    let told = sim("sim --protocol paxos --nodes 3 --seed 1 --only equivocate").stdout;
+    assert!(
+        told.contains("faults: none") && told.contains("\nWARNING   --only equivocate is left out"),
+        "{told}"
+    );
+    assert!(told.ends_with("differs from the one asked for\n"), "{told}");
+    for seeds in ["--seed 1", "--seeds 0..2"] {
+        let run = sim(&format!("sim --protocol pbft --nodes 3 {seeds} --only none --json")).json();
+        assert!(run["warnings"][0].as_str().unwrap().starts_with("--nodes 3 cannot apply"), "{run}");
+    }
+    assert!(sim("sim --seed 1 --blocks 2").stdout.contains("WARNING   --blocks 2 only says when"));
+    assert!(sim("sim --protocol pbft --twins --case 0 --nodes 7").stderr.contains("--nodes has no effect"));
+    assert!(sim("sim --protocol zab --seed 1 --only none").stdout.ends_with("holds     every rule\n"));
+}

@@ -8,6 +8,7 @@
 //!
 //! - [`scheduler`], [`network`], [`journal`], [`ledger`]: simulated time, network and disk.
 //! - [`swarm`]: the faults of a run. [`trace`]: a run's events, as a hash. [`report`]: the results.
+//!   [`Options::fitted`]: the options that cannot apply.
 //! - [`committee`]: networks with a committee. [`pow`]: networks under proof of work.
 //! - [`range`]: runs many seeds. [`mod@shrink`]: shortens a run. `mutants`: the table of deliberate bugs.
 //!
@@ -21,6 +22,7 @@
 
 pub mod choices;
 pub mod committee;
+mod fitting;
 pub mod generals;
 pub mod journal;
 pub mod ledger;

@@ -125,6 +125,9 @@ pub struct Options {
 }
 
 impl Options {
+    /// The height at which the faults of an ordinary run end.
+    pub const BLOCKS: u64 = 24;
+
     /// An ordinary run of a seed under proof of work.
     pub fn seed(seed: u64) -> Self {
         Self {
@@ -133,7 +136,7 @@ impl Options {
             nodes: None,
             byzantine: None,
             timing: None,
-            blocks: 24,
+            blocks: Self::BLOCKS,
             without: Vec::new(),
             only: None,
             trace: false,
@@ -176,7 +179,7 @@ impl Options {
             command += &format!(" --without {}", names(&self.without));
         }
         if let Some(only) = &self.only {
-            command += &format!(" --only {}", names(only));
+            command += &format!(" --only {}", if only.is_empty() { "none".to_owned() } else { names(only) });
         }
         if self.real {
             command += " --ledger real";
@@ -206,7 +209,7 @@ pub struct Report {
     pub options: Options,
     /// How many honest nodes there were.
     pub nodes: usize,
-    /// The classes of faults that the seed drew.
+    /// The classes of faults that could happen in the run.
     pub faults: Vec<Fault>,
     /// SHA-256 over all events.
     pub trace_hash: String,
@@ -216,6 +219,9 @@ pub struct Report {
     pub virtual_ms: u64,
     /// The lowest height at the end.
     pub blocks: u64,
+    /// The height at which the faults ended; `None` if the run ended before.
+    #[serde(default)]
+    pub healed_height: Option<u64>,
     /// How often each named event happened (A15).
     pub coverage: BTreeMap<String, u64>,
     /// The broken rule, if any.

@@ -27,7 +27,7 @@ fn oracle(report: &Report) -> Option<&str> {
 
 /// Options that are one step smaller than the run's, the largest steps first.
 fn candidates(report: &Report) -> Vec<Options> {
-    let now = Options { only: Some(report.faults.clone()), without: Vec::new(), ..report.options.clone() };
+    let now = report.options.clone();
     let mut smaller = Vec::new();
     for blocks in [now.blocks / 2, now.blocks - now.blocks / 4] {
         if blocks >= 1 && blocks < now.blocks {
@@ -35,10 +35,15 @@ fn candidates(report: &Report) -> Vec<Options> {
         }
     }
     for fault in &report.faults {
-        let kept = report.faults.iter().copied().filter(|kept| kept != fault).collect();
-        smaller.push(Options { only: Some(kept), ..now.clone() });
+        // `only` in the place of a drawn subset would also change the run's ending, its timing and its liars.
+        let mut fewer = now.clone();
+        match &mut fewer.only {
+            Some(only) => only.retain(|kept| kept != fault),
+            None => fewer.without.push(*fault),
+        }
+        smaller.push(fewer);
     }
-    if report.nodes > 2 {
+    if report.nodes > 2.max(*now.subject.sizes().start()) {
         smaller.push(Options { nodes: Some(report.nodes - 1), ..now });
     }
     smaller

@@ -124,6 +124,19 @@ impl Fault {
     pub fn is_of_crashes(self) -> bool {
         self.is_of_committees() && self <= Self::Clock
     }
+
+    /// Whether it needs a member of a committee that lies.
+    pub fn is_lie(self) -> bool {
+        self >= Self::Equivocate
+    }
+
+    /// Whether it breaks a bound on message delays.
+    pub fn breaks_synchrony(self) -> bool {
+        matches!(
+            self,
+            Self::Delay | Self::Loss | Self::Partition | Self::OneWay | Self::Clog | Self::Capacity
+        )
+    }
 }
 
 /// The faults of one run.
@@ -147,6 +160,11 @@ impl Swarm {
     /// The same faults without these.
     pub fn without(self, classes: &[Fault]) -> Self {
         Self(self.0.into_iter().filter(|fault| !classes.contains(fault)).collect())
+    }
+
+    /// The faults that `keeps` accepts.
+    pub(crate) fn filter(self, keeps: impl Fn(Fault) -> bool) -> Self {
+        Self(self.0.into_iter().filter(|fault| keeps(*fault)).collect())
     }
 
     /// Whether it includes the class.

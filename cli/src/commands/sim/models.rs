@@ -54,7 +54,7 @@ impl Models {
                 let message = format!("{} cells have names that begin with {begins}", cells.len());
                 return Err(Failure::usage("only", message).hint("--seed needs the name of one cell"));
             };
-            context.output.result(&One(cell.run_seed(seed, true).0));
+            context.output.result(&One { report: cell.run_seed(seed, true).0, warnings: Vec::new() });
             return Ok(());
         }
         let progress = context.output.progress("running the table");

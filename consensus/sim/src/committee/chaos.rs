@@ -16,10 +16,6 @@ const ISOLATED_MS: u64 = 3_000;
 /// The longest message delay when the members do not know the bound: sixteen times a mean of at most 60 ms.
 pub(super) const SLOW_DELTA_MS: u64 = 16 * 60;
 
-/// The classes of faults that break a bound on message delays.
-pub(super) const OF_THE_NETWORK: &[Fault] =
-    &[Fault::Delay, Fault::Loss, Fault::Partition, Fault::OneWay, Fault::Clog, Fault::Capacity];
-
 impl<C: Chain> World<C> {
     pub(super) fn chaos(&mut self) {
         if self.healed_at.is_some() {
@@ -229,7 +225,7 @@ impl<C: Chain> World<C> {
     }
 
     /// Ends the faults for a random quorum of honest voters, or for as many as a trial leaves. The other
-    /// honest members lose power for good. Liars continue.
+    /// honest members lose power for good, if the run may have crashes. Liars continue.
     pub(super) fn heal(&mut self) {
         let now = self.scheduler.now();
         self.trace.line(now, || "healed".to_owned());
@@ -240,9 +236,11 @@ impl<C: Chain> World<C> {
         };
         let mut voters: Vec<usize> = (0..self.committee.len()).filter(may_vote).collect();
         let quorum = if C::Ordering::SWITCHES { self.committee.len() - 1 } else { self.committee.quorum() };
-        let left = self
-            .trial
-            .map_or(quorum, |trial| self.committee.len().saturating_sub(self.liars() + trial.stopped));
+        let left = match self.trial {
+            Some(trial) => self.committee.len().saturating_sub(self.liars() + trial.stopped),
+            None if self.ending.crashes || self.script.is_some() => quorum,
+            None => voters.len(),
+        };
         while voters.len() > left {
             let at = voters.swap_remove(self.random.below(voters.len() as u64) as usize);
             self.processes[at].power_cut(&mut self.random);
@@ -250,6 +248,7 @@ impl<C: Chain> World<C> {
         voters.sort_unstable();
         self.core = voters;
         self.healed_at = Some(now);
+        self.healed_height = Some(self.observer.height());
         self.network.heal();
         if self.timing == Timing::UnknownBound {
             let mean_ms = self.random.between(5, SLOW_DELTA_MS / 16);

@@ -65,6 +65,7 @@ use self::observer::Observer;
 use self::ordering::{Lies, Simulated};
 use self::process::Process;
 use self::twins::Script;
+use super::fitting::{Ending, stretched};
 use super::network::Network;
 use super::report::{Options, Report, Subject, Timing, Violation};
 use super::scheduler::Scheduler;
@@ -184,6 +185,8 @@ struct World<C: Chain> {
     violation: Option<Violation>,
     submitted: BTreeMap<C::Transaction, Time>,
     healed_at: Option<Time>,
+    healed_height: Option<u64>,
+    ending: Ending,
     /// When a process last began a new epoch.
     entered_at: Time,
     /// When the primary's isolation ends.
@@ -290,15 +293,21 @@ impl<C: Chain> World<C> {
         // Any four of five nodes contain a quorum of each committee that `switching` makes.
         let count = if C::Ordering::SWITCHES { 5 } else { options.nodes.unwrap_or(drawn).clamp(least, 32) };
         let timing = *random.pick(Timing::ALL).expect("not empty");
-        let timing = options.timing.unwrap_or(timing);
+        let is_too_good = timing == Timing::Synchronous && options.demands(Fault::breaks_synchrony);
+        let timing = options.timing.unwrap_or(if is_too_good { Timing::UnknownMoment } else { timing });
         let can_happen = if is_lying { Fault::is_of_committees } else { Fault::is_of_crashes };
         let drawn = Swarm::draw(&mut random, &options.without, can_happen);
-        let drawn = options.only.as_ref().map_or(drawn, |only| Swarm::only(only));
-        let swarm = if timing == Timing::Synchronous { drawn.without(chaos::OF_THE_NETWORK) } else { drawn };
+        let swarm =
+            options.swarm(drawn).filter(|fault| timing != Timing::Synchronous || !fault.breaks_synchrony());
         let keys: Vec<_> = known_keys(count).iter().map(SecretKey::public).collect();
         let chain = C::begin(&keys);
         let (committee, signers) = known_committee::<C::Ordering>(chain.genesis(), count, options.seed);
         let liars = random.between(0, committee.faults() as u64) as usize;
+        let liars = match options.only {
+            Some(_) if options.demands(Fault::is_lie) => liars.max(1),
+            Some(_) => 0,
+            None => liars,
+        };
         let liars = options.byzantine.unwrap_or(if is_lying { liars } else { 0 }).min(count);
         let network = Network::new(count + 1, &swarm, &mut random);
         let mut world = Self {
@@ -322,6 +331,8 @@ impl<C: Chain> World<C> {
             violation: None,
             submitted: BTreeMap::new(),
             healed_at: None,
+            healed_height: None,
+            ending: options.ending(),
             entered_at: Time(0),
             isolated_until: Time(0),
             core: Vec::new(),
@@ -396,11 +407,12 @@ impl<C: Chain> World<C> {
     }
 
     fn run(&mut self) {
+        let most = stretched(EVENTS, self.target_blocks);
         while !self.is_finished()
             && let Some(event) = self.scheduler.take()
         {
-            if self.trace.events() > EVENTS {
-                return self.violate("A6", || format!("{EVENTS} events and no end"));
+            if self.trace.events() > most {
+                return self.violate("A6", || format!("{most} events and no end"));
             }
             self.handle(event);
         }
@@ -485,15 +497,17 @@ impl<C: Chain> World<C> {
         let blocks = heights.max().unwrap_or(0);
         let events = self.trace.events();
         let virtual_ms = self.scheduler.now().0 / 1000;
+        let has_liars = self.liars() > 0;
         let (trace_hash, trace) = self.trace.finish();
         Report {
             options: options.clone(),
             nodes: self.committee.len(),
-            faults: self.swarm.faults().to_vec(),
+            faults: self.swarm.filter(|fault| has_liars || !fault.is_lie()).faults().to_vec(),
             trace_hash,
             events,
             virtual_ms,
             blocks,
+            healed_height: self.healed_height,
             coverage: self.coverage.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
             violation: self.violation,
             command: options.command(),

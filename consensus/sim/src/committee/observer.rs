@@ -16,6 +16,7 @@ use synod_types::{BlockHash, Height};
 use super::application::{Chain, Node};
 use super::ordering::{Broken, Judge, Simulated};
 use super::{AFTER_MS, AUDIT_MS, DELTA_MS, Event, MessageOf, SAFETY_MS, TIMEOUT_CAP_MS, World};
+use crate::fitting::stretched;
 use crate::ledger::Complaint;
 use crate::report::Timing;
 use synod_consensus_core::committee::{
@@ -26,6 +27,9 @@ use synod_consensus_core::random::Random;
 use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
 
+/// An ordinary run makes at least this many blocks.
+const ENOUGH_BLOCKS: u64 = 20;
+
 /// The chain as the observer has seen it.
 #[derive(Default)]
 pub(super) struct Observer {
@@ -34,6 +38,13 @@ pub(super) struct Observer {
     certified: BTreeMap<u64, BlockHash>,
     /// When all submitted transactions were first seen as executed, and the highest block then.
     done_since: Option<(Time, u64)>,
+}
+
+impl Observer {
+    /// The height of the longest honest chain.
+    pub(super) fn height(&self) -> u64 {
+        self.chain.len() as u64
+    }
 }
 
 impl<C: Chain> World<C> {
@@ -186,7 +197,11 @@ impl<C: Chain> World<C> {
             return;
         }
         // A cell of the table of models keeps to its timing: in a synchronous network, no member is cut off.
-        let is_strict = self.trial.is_some() && self.timing == Timing::Synchronous;
+        // Other runs keep to the faults that were asked for.
+        let is_strict = match self.trial {
+            Some(_) => self.timing == Timing::Synchronous,
+            None => !self.ending.cuts && self.script.is_none(),
+        };
         // If there are more liars than the committee tolerates, they get more time to break something.
         let patience = if self.is_beyond_budget() { 4 } else { 1 };
         let height = self.observer.chain.len() as u64 / patience;
@@ -197,7 +212,8 @@ impl<C: Chain> World<C> {
         // A slow asynchronous run continues until it has enough blocks. If it never gets them, it is healed.
         let is_slow =
             self.timing == Timing::Asynchronous && (self.observer.chain.len() as u64) < self.least_blocks();
-        let is_long = now.0 / 1000 >= if is_slow { 8 * SAFETY_MS } else { SAFETY_MS };
+        let is_long =
+            now.0 / 1000 >= stretched(if is_slow { 8 * SAFETY_MS } else { SAFETY_MS }, self.target_blocks);
         let has_changed = is_strict || self.coverage.contains_key("view change");
         if height >= self.target_blocks && !has_changed && !is_long {
             return self.isolate_primary();
@@ -213,9 +229,9 @@ impl<C: Chain> World<C> {
     }
 
     /// The number of blocks below which a run is too short to test much. The table of models has many short
-    /// runs.
+    /// runs, and a user may ask for one.
     fn least_blocks(&self) -> u64 {
-        if self.trial.is_some() { self.target_blocks } else { 20 }
+        if self.trial.is_some() { self.target_blocks } else { self.target_blocks.min(ENOUGH_BLOCKS) }
     }
 
     /// Whether clients still submit.
@@ -225,7 +241,9 @@ impl<C: Chain> World<C> {
             return self.healed_at.is_none();
         }
         let is_short = (self.observer.chain.len() as u64) < self.least_blocks();
-        self.healed_at.is_none_or(|healed| is_short || now < healed.plus_ms(AFTER_MS))
+        let after_ms =
+            if self.trial.is_some() { AFTER_MS } else { AFTER_MS * self.least_blocks() / ENOUGH_BLOCKS };
+        self.healed_at.is_none_or(|healed| is_short || now < healed.plus_ms(after_ms))
     }
 
     /// A6: (f+1)·T_cap + 8Δ. If the bound on delays is unknown, the timeout doubles until it is long enough.

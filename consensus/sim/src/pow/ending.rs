@@ -8,11 +8,14 @@
 //!    must contain enough blocks and a reorganisation.
 //! 4. Finally one more block is found, its announcement is lost for all nodes, and mining stops. The other
 //!    nodes get the block only if they ask again for lost messages (GEN-8).
+//!
+//! The split and the loss are left out if the options exclude partitions and lost messages.
 
 use synod_types::BlockHash;
 
 use super::facts::target;
 use super::{GENESIS_BITS, World};
+use crate::fitting::stretched;
 use crate::ledger::Ledger;
 use synod_consensus_core::time::Time;
 
@@ -85,18 +88,24 @@ impl<L: Ledger> World<'_, L> {
     }
 
     fn is_enough(&self) -> bool {
-        let is_long = self.scheduler.now().0 / 1000 >= SAFETY_MS;
+        let is_long = self.scheduler.now().0 / 1000 >= stretched(SAFETY_MS, self.target_blocks);
         is_long || self.facts.height(self.public_tip()) >= self.target_blocks
     }
 
     fn end_faults(&mut self) {
         let since = self.scheduler.now();
         self.heal();
-        if self.nodes.len() < 2 || self.coverage.contains_key("reorg") {
+        self.healed_height = Some(self.facts.height(self.public_tip()));
+        if !self.lacks_reorganisation() {
             self.stage = Stage::Healed { since };
             return;
         }
         self.part_for_a_reorganisation();
+    }
+
+    /// Whether the run has had no reorganisation, and a split could cause one.
+    fn lacks_reorganisation(&self) -> bool {
+        self.ending.cuts && self.nodes.len() > 1 && !self.coverage.contains_key("reorg")
     }
 
     fn part_for_a_reorganisation(&mut self) {
@@ -170,7 +179,7 @@ impl<L: Ledger> World<'_, L> {
         }
         let is_higher = self.facts.height(self.public_tip()) > height;
         let decided = self.lowest();
-        let has_reorg = self.nodes.len() < 2 || self.coverage.contains_key("reorg");
+        let has_reorg = !self.lacks_reorganisation();
         if is_higher && decided >= DECIDED.min(self.target_blocks) && has_reorg {
             // The nodes must still agree if the difficulty is ordinary. But a secret branch that is heavier
             // may be released at this very moment. Then the nodes get the same time to converge as after
@@ -212,7 +221,9 @@ impl<L: Ledger> World<'_, L> {
     pub(super) fn block_was_found(&mut self) {
         if self.stage == Stage::LastBlock {
             let now = self.scheduler.now();
-            self.network.hush(now.plus_ms(HUSH_MS));
+            if self.ending.loses {
+                self.network.hush(now.plus_ms(HUSH_MS));
+            }
             self.stage = Stage::LastWords { since: now };
         }
     }

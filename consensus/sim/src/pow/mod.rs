@@ -30,6 +30,7 @@ use self::facts::Facts;
 use self::node::{Node, NodeInput};
 pub use self::setting::{Setting, genesis, parameters};
 use self::trial::Trial;
+use super::fitting::{Ending, stretched};
 use super::ledger::Ledger;
 use super::network::Network;
 use super::report::{Options, Report, Violation};
@@ -92,6 +93,8 @@ struct World<'a, L> {
     /// Each node's side while the network is split in two.
     sides: Vec<bool>,
     target_blocks: u64,
+    healed_height: Option<u64>,
+    ending: Ending,
     /// The cell of the table of models that this run is for.
     trial: Option<Trial>,
     setting: &'a Setting<'a, L>,
@@ -112,7 +115,7 @@ impl<'a, L: Ledger> World<'a, L> {
         let can_happen: fn(Fault) -> bool =
             if L::ROTS { Fault::is_of_miners } else { |fault| fault.is_of_miners() && fault != Fault::Rot };
         let drawn = Swarm::draw(&mut random, &options.without, can_happen);
-        let swarm = options.only.as_ref().map_or(drawn, |only| Swarm::only(only));
+        let swarm = options.swarm(drawn);
         let mut config = setting::config(setting);
         // In networks of the first release, block times may go back. Every other seed runs such a network.
         config.rules.monotonic_time = options.seed % 2 == 1;
@@ -137,6 +140,8 @@ impl<'a, L: Ledger> World<'a, L> {
             stage: Stage::Faults,
             sides: Vec::new(),
             target_blocks: options.blocks.max(1),
+            healed_height: None,
+            ending: options.ending(),
             trial,
             setting,
             random,
@@ -184,11 +189,12 @@ impl<'a, L: Ledger> World<'a, L> {
     }
 
     fn run(&mut self) {
+        let most = stretched(EVENTS, self.target_blocks);
         while self.violation.is_none()
             && let Some(event) = self.scheduler.take()
         {
-            if self.trace.events() > EVENTS {
-                return self.violate("A6", || format!("{EVENTS} events and no end"));
+            if self.trace.events() > most {
+                return self.violate("A6", || format!("{most} events and no end"));
             }
             if self.stage == Stage::Over {
                 return;
@@ -266,6 +272,7 @@ impl<'a, L: Ledger> World<'a, L> {
             events,
             virtual_ms,
             blocks,
+            healed_height: self.healed_height,
             coverage: self.coverage.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
             violation: self.violation,
             command: options.command(),
