@@ -76,7 +76,18 @@ impl Home {
     pub fn open(folder: &Path) -> Result<Self, HomeError> {
         let genesis = read_genesis(folder)?;
         let lock = take_lock(folder)?;
-        Ok(Self { folder: folder.to_owned(), genesis, _lock: lock })
+        let home = Self { folder: folder.to_owned(), genesis, _lock: lock };
+        // While the lock is held, others trust the pid file. An earlier node's id may belong to any process by now.
+        if !home.has_own_pid() {
+            home.remove_pid();
+        }
+        Ok(home)
+    }
+
+    /// Whether the file with the process id names this process.
+    pub(crate) fn has_own_pid(&self) -> bool {
+        let text = std::fs::read_to_string(self.folder.join(PID_FILE));
+        text.is_ok_and(|text| text.trim().parse() == Ok(std::process::id()))
     }
 
     /// The folder.
@@ -101,7 +112,7 @@ impl Home {
 
     /// Removes the file with the process id at a normal end.
     pub fn remove_pid(&self) {
-        // A stale file is harmless: readers check that the process exists.
+        // A stale file is harmless: readers check that the process is this folder's node.
         let _ = std::fs::remove_file(self.folder.join(PID_FILE));
     }
 }
@@ -169,6 +180,16 @@ mod tests {
         std::fs::write(folder.path().join(GENESIS_FILE), synod_ledger::testing::genesis().to_json())
             .expect("written");
         folder
+    }
+
+    #[test]
+    fn the_holder_of_the_lock_leaves_no_pid_file_but_its_own() {
+        let folder = folder_with_genesis();
+        for (pid, stays) in [(std::process::id(), true), (std::process::id() + 1, false)] {
+            std::fs::write(folder.path().join(PID_FILE), format!("{pid}\n")).expect("written");
+            let _home = Home::open(folder.path()).expect("free");
+            assert_eq!(folder.path().join(PID_FILE).exists(), stays);
+        }
     }
 
     #[test]

@@ -12,7 +12,7 @@ pub use rustix::process::Signal;
 use rustix::process::{Pid, WaitOptions, kill_process, test_kill_process, waitpid};
 use synod_api::client::{self, HttpError, Patience, Url, http};
 use synod_api::types::StatusView;
-use synod_node::home::{GENESIS_FILE, PID_FILE};
+use synod_node::home::{GENESIS_FILE, PID_FILE, is_locked};
 
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, file_error};
@@ -110,15 +110,23 @@ pub fn state(endpoint: &Endpoint) -> State {
 pub fn running_pid(endpoint: &Endpoint) -> Option<i32> {
     let text = std::fs::read_to_string(endpoint.folder.join(PID_FILE)).ok()?;
     let pid: i32 = text.trim().parse().ok()?;
-    (exists(pid) && runs_on(pid, &endpoint.folder)).then_some(pid)
+    (exists(pid) && runs_on(Path::new("/proc"), pid, &endpoint.folder)).then_some(pid)
 }
 
-/// Whether a process was started on `folder`. This needs a check: the system reuses process ids, and a copied folder
+/// Whether a process is the node of `folder`. This needs a check: the system reuses process ids, and a copied folder
 /// contains the pid file of the original node.
-fn runs_on(pid: i32, folder: &Path) -> bool {
-    let Ok(line) = std::fs::read(format!("/proc/{pid}/cmdline")) else { return true };
+///
+/// `processes` is `/proc`. Where that cannot be read, the folder's lock must be held. A node removes a stale pid file when
+/// it takes the lock, so the file then names the holder.
+fn runs_on(processes: &Path, pid: i32, folder: &Path) -> bool {
+    let process = processes.join(pid.to_string());
+    let Ok(line) = std::fs::read(process.join("cmdline")) else { return is_locked(folder) };
+    // An editor or a pager may have a file of the folder among its arguments, too.
+    if !line.split(|byte| *byte == 0).skip(1).any(|argument| argument == b"node") {
+        return false;
+    }
     let Ok(folder) = folder.canonicalize() else { return false };
-    let here = std::fs::read_link(format!("/proc/{pid}/cwd")).unwrap_or_default();
+    let here = std::fs::read_link(process.join("cwd")).unwrap_or_default();
     let arguments = line.split(|byte| *byte == 0).filter(|argument| !argument.is_empty()).skip(1);
     let mut paths = arguments.map(|argument| {
         let path = argument.rsplit(|byte| *byte == b'=').next().unwrap_or(argument);
@@ -164,14 +172,19 @@ pub fn signal(pid: i32, signal: Signal) {
 /// [`TestnetError::Slow`].
 pub fn wait_gone(endpoint: &Endpoint, pid: i32) -> Result<(), TestnetError> {
     let begun = Instant::now();
-    while (exists(pid) && !is_zombie(pid)) || synod_node::home::is_locked(&endpoint.folder) {
+    // A soak starts and kills hundreds of nodes. Without this, each would leave an entry in the process table. And where
+    // there is no `/proc` to tell a zombie by, a child would seem to run for ever.
+    let reap = || {
+        let _ = Pid::from_raw(pid).map(|pid| waitpid(Some(pid), WaitOptions::NOHANG));
+    };
+    while (exists(pid) && !is_zombie(pid)) || is_locked(&endpoint.folder) {
         if begun.elapsed() > PATIENCE {
             return Err(slow(endpoint, "stop"));
         }
         std::thread::sleep(POLL);
+        reap();
     }
-    // A soak starts and kills hundreds of nodes. Without this, each would leave an entry in the process table.
-    let _ = Pid::from_raw(pid).map(|pid| waitpid(Some(pid), WaitOptions::NOHANG));
+    reap();
     Ok(())
 }
 
@@ -306,5 +319,22 @@ mod tests {
         let pid = i32::try_from(child.id()).unwrap();
         wait_gone(&endpoint, pid).unwrap();
         assert!(!exists(pid));
+    }
+
+    #[test]
+    fn a_stale_pid_file_never_names_a_stranger_as_the_node() {
+        let (folder, processes) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (folder, processes) = (folder.path(), processes.path());
+        assert!(!runs_on(processes, 7, folder), "nothing is known of the process, and the lock is free");
+        let lock = std::fs::File::create(folder.join("lock")).unwrap();
+        lock.lock().unwrap();
+        assert!(runs_on(processes, 7, folder));
+
+        std::fs::create_dir(processes.join("7")).unwrap();
+        for (command, is_node) in [("synod\0node\0--config", true), ("tail\0-f", false)] {
+            let line = format!("{command}\0{}\0", folder.join("lock").display());
+            std::fs::write(processes.join("7/cmdline"), line).unwrap();
+            assert_eq!(runs_on(processes, 7, folder), is_node, "{command}");
+        }
     }
 }

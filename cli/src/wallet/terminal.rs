@@ -3,6 +3,8 @@
 //! A paste of several lines arrives like fast typing. If a program reads one line and ends, the shell runs the other
 //! lines and keeps them in its history. So this module reads until the terminal is quiet, and discards any remaining
 //! input at the end, even after an error.
+//!
+//! The terminal's own timer (`VTIME`) measures the quiet, because `poll` does not work on `/dev/tty` under macOS.
 
 use std::fs::File;
 use std::io::{self, IsTerminal, Read, Write};
@@ -10,15 +12,13 @@ use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::io::Errno;
 use rustix::termios::{
     LocalModes, OptionalActions, QueueSelector, SpecialCodeIndex, Termios, tcflush, tcgetattr, tcsetattr,
 };
 use zeroize::Zeroizing;
 
-/// A paste has ended when nothing arrives for this long. The gaps on a slow connection are shorter.
-const QUIET: Timespec = Timespec { tv_sec: 0, tv_nsec: 250_000_000 };
+/// A paste has ended when nothing arrives for this many tenths of a second. The gaps on a slow connection are shorter.
+const QUIET_TENTHS: u8 = 3;
 /// How long the remaining input is discarded at most.
 const LONGEST_REST: Duration = Duration::from_secs(10);
 /// The longest input that is read; every secret is shorter.
@@ -44,6 +44,8 @@ pub(crate) enum Typed {
 pub(crate) struct Unseen {
     terminal: File,
     before: Termios,
+    /// A character that has arrived and is not used yet.
+    next: Option<u8>,
 }
 
 impl Unseen {
@@ -63,10 +65,8 @@ impl Unseen {
         unseen
             .local_modes
             .remove(LocalModes::ECHO | LocalModes::ECHONL | LocalModes::ICANON | LocalModes::ISIG);
-        unseen.special_codes[SpecialCodeIndex::VMIN] = 1;
-        unseen.special_codes[SpecialCodeIndex::VTIME] = 0;
         tcsetattr(&terminal, OptionalActions::Now, &unseen)?;
-        Ok(Self { terminal, before })
+        Ok(Self { terminal, before, next: None })
     }
 
     /// Asks `question`, and reads until the terminal is quiet after a line end and `next` says that the input is
@@ -117,17 +117,27 @@ impl Unseen {
         self.terminal.write_all(text.as_bytes())
     }
 
-    /// Whether more input arrives within [`QUIET`].
-    fn has_more(&self) -> io::Result<bool> {
-        loop {
-            match poll(&mut [PollFd::new(&self.terminal, PollFlags::IN)], Some(&QUIET)) {
-                Err(Errno::INTR) => {}
-                ready => return Ok(ready? > 0),
-            }
+    /// Whether more input arrives within [`QUIET_TENTHS`].
+    fn has_more(&mut self) -> io::Result<bool> {
+        if self.next.is_none() {
+            self.next = self.read_within(QUIET_TENTHS)?;
         }
+        Ok(self.next.is_some())
     }
 
     fn character(&mut self) -> io::Result<Option<u8>> {
+        match self.next.take() {
+            None => self.read_within(0),
+            next => Ok(next),
+        }
+    }
+
+    /// The next character, unless the input ends or `tenths` of a second pass. With 0 there is no time limit.
+    fn read_within(&mut self, tenths: u8) -> io::Result<Option<u8>> {
+        let mut settings = tcgetattr(&self.terminal)?;
+        settings.special_codes[SpecialCodeIndex::VMIN] = u8::from(tenths == 0);
+        settings.special_codes[SpecialCodeIndex::VTIME] = tenths;
+        tcsetattr(&self.terminal, OptionalActions::Now, &settings)?;
         let mut byte = [0];
         loop {
             match self.terminal.read(&mut byte) {
@@ -143,6 +153,7 @@ impl Drop for Unseen {
     fn drop(&mut self) {
         let start = Instant::now();
         while start.elapsed() < LONGEST_REST {
+            self.next = None;
             let flushed = tcflush(&self.terminal, QueueSelector::IFlush);
             if flushed.is_err() || !self.has_more().unwrap_or(false) {
                 break;

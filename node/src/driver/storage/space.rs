@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use super::repair::RepairBackend;
 use crate::config::Config;
 use crate::driver::start::{NodeError, Opening, random};
-use crate::home::{Home, PID_FILE};
+use crate::home::Home;
 use crate::identity::{self, Password};
 use crate::network::PeerName;
 use crate::rpc::RpcServer;
@@ -40,11 +40,6 @@ pub(crate) fn is_full(folder: &Path) -> bool {
     free(folder).is_some_and(|free| free < NEEDED)
 }
 
-fn has_own_pid(folder: &Path) -> bool {
-    let text = std::fs::read_to_string(folder.join(PID_FILE));
-    text.is_ok_and(|text| text.trim().parse() == Ok(std::process::id()))
-}
-
 /// Returns once the disk has room. `reason` is the failure that ended the node.
 ///
 /// # Errors
@@ -57,7 +52,7 @@ pub(crate) async fn wait_for_room(
     let home = Home::open(&config.folder)?;
     let genesis = home.genesis();
     // Without this file nobody could find the process and end it. A node that has run left it for this.
-    if !has_own_pid(&config.folder) {
+    if !home.has_own_pid() {
         home.write_pid()?;
     }
     let key: SecretKey = identity::open(&config.folder, genesis.testnet, &random()?, password)?;
