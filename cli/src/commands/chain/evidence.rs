@@ -13,12 +13,12 @@ use synod_types::codec;
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::output::shown;
+use crate::output::{count, shown};
 
 /// How many fields of two statements are shown. View changes can have hundreds.
 const ROWS: usize = 12;
 /// The width of a statement's column.
-const COLUMN: usize = 28;
+const COLUMN: usize = 27;
 
 /// Show the members that this node saw contradict themselves
 ///
@@ -114,7 +114,7 @@ fn contradiction(
     formatter: &mut fmt::Formatter<'_>,
 ) -> fmt::Result {
     let ContradictionView { id, epoch, member, name, proves, height, .. } = view;
-    writeln!(formatter, "✗ member {member} ({}) of epoch {epoch} {proves}", shown(name))?;
+    writeln!(formatter, "✗ member {member} ({}) of epoch {epoch} {}", shown(name), shown(proves))?;
     if let [first, second] = statements {
         side_by_side(first, second, formatter)?;
     }
@@ -122,42 +122,71 @@ fn contradiction(
     write!(formatter, "  id           {id}")
 }
 
-/// A row for each field that one of the two has. Of many fields, only the different ones are shown.
+/// A row for each field that one of the two has, and one that names the different fields. Of many fields, only the
+/// different ones are shown.
 fn side_by_side(first: &Statement, second: &Statement, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-    let value = |statement: &Statement, name: &str| {
-        let found = statement.fields.iter().find(|(known, _)| known == name);
-        found.map(|(_, value)| shortened(value)).unwrap_or_default()
-    };
     let mut names: Vec<&str> = first.fields.iter().map(|(name, _)| name.as_str()).collect();
     for (name, _) in &second.fields {
         if !names.contains(&name.as_str()) {
             names.push(name);
         }
     }
+    let differs = |name: &&str| first.value(name) != second.value(name);
     if names.len() > ROWS {
-        names.retain(|name| value(first, name) != value(second, name));
+        names.retain(differs);
     }
     let mut row = |name: &str, one: &str, other: &str| {
-        writeln!(formatter, "{}", format!("  {name:<12} {one:<COLUMN$} {other}").trim_end())
+        let (one, other) = (shortened(one, other), shortened(other, one));
+        writeln!(formatter, "{}", format!("  {name:<12} {one:<COLUMN$}  {other}").trim_end())
     };
     row("signed", &first.kind, &second.kind)?;
     for name in names.iter().take(ROWS) {
-        row(name, &value(first, name), &value(second, name))?;
+        row(name, first.value(name), second.value(name))?;
     }
     if names.len() > ROWS {
-        row("", &format!("and {} more differences", names.len() - ROWS), "")?;
+        row("", &format!("and {}", count((names.len() - ROWS) as u64, "more difference")), "")?;
     }
-    row("signature", &shortened(&first.signature), &shortened(&second.signature))
+    row("signature", &first.signature, &second.signature)?;
+    let different: Vec<&str> = names.into_iter().filter(differs).take(ROWS).collect();
+    match &different[..] {
+        _ if first.kind != second.kind => Ok(()),
+        [] => row("differ in", "parts that only --json shows, in `evidence`", ""),
+        different => row("differ in", &different.join(", "), ""),
+    }
 }
 
-/// The value with shortened hashes and signatures. Both statements' values then fit beside each other.
-fn shortened(value: &str) -> String {
+impl Statement {
+    /// The value of a field; empty if the statement has no such field.
+    fn value(&self, name: &str) -> &str {
+        self.fields.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value)
+    }
+}
+
+/// The value with shortened hashes and signatures, so that it fits beside the `other` statement's value. If two hashes
+/// begin alike, the digits around their first difference are kept, too.
+fn shortened(value: &str, other: &str) -> String {
     const DIGITS: usize = 2 + 64;
-    let short = |word: &str| match word.get(..14).filter(|_| word.len() >= DIGITS && word.starts_with("0x")) {
-        Some(start) => format!("{start}…"),
-        None => word.to_owned(),
+    const START: usize = 14;
+    const PIECE: usize = 8;
+    let short = |(word, other): (&str, &str)| {
+        if word.len() < DIGITS || !word.starts_with("0x") || !word.is_ascii() {
+            return word.to_owned();
+        }
+        match word.bytes().zip(other.bytes()).position(|(one, other)| one != other) {
+            Some(at) if at >= START => {
+                let end = (at + PIECE / 2).min(word.len());
+                let more = if end < word.len() { "…" } else { "" };
+                format!("{}…{}{more}", &word[..PIECE], &word[end - PIECE..end])
+            }
+            _ => format!("{}…", &word[..START]),
+        }
     };
-    value.split(' ').map(short).collect::<Vec<_>>().join(" ")
+    value
+        .split(' ')
+        .zip(other.split(' ').chain(std::iter::repeat("")))
+        .map(short)
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 fn divergence(view: &DivergenceView, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -225,7 +254,20 @@ mod tests {
             assert_eq!(lines[1], format!("  signed       {kind:<28} {kind}"));
             assert_eq!(lines[2], format!("  {view:<12} 3                            3"));
             assert_eq!(lines[4], "  payload      0xaaaaaaaaaaaa…              0xbbbbbbbbbbbb…");
-            assert!(lines[5].starts_with("  signature    0x") && lines.len() == 8, "{told}");
+            assert!(lines[5].starts_with("  signature    0x") && lines.len() == 9, "{told}");
+            assert_eq!(lines[6], "  differ in    payload");
+        }
+    }
+
+    #[test]
+    fn hashes_that_begin_alike_are_shown_where_they_differ() {
+        let hash = B256::repeat_byte(0xaa);
+        for at in 0..32 {
+            let mut other = hash;
+            other.0[at] ^= 1;
+            let (one, other) = (format!("{hash} of view 3"), format!("{other} of view 3"));
+            let (one, other) = (shortened(&one, &other), shortened(&other, &one));
+            assert!(one != other && other.contains("ab") && other.chars().count() <= 28, "{one} {other}");
         }
     }
 }

@@ -86,12 +86,19 @@ impl AttackCommand {
         let witness = Witness::new(testnet, &liar)?;
         let progress = context.output.progress(format!("restarting {}", liar.name));
         begin(testnet, &liar, kind)?;
-        let mut lied = Lied { node: liar.name.clone(), kind: kind.name(), does: kind.does(), seen: None };
+        let mut lied = Lied {
+            node: liar.name.clone(),
+            kind: kind.name(),
+            does: kind.does(),
+            seen: None,
+            no_chance: None,
+        };
         if let Some(length) = self.length {
             progress.say(format!("{} {}", liar.name, kind.does()));
             // After Ctrl-C the attack ends early, and its result is the same.
             let _ = client(&liar)?.pause(length);
             lied.seen = Some(witness.seen());
+            lied.no_chance = lied.seen.as_ref().and_then(|seen| seen.no_chance(kind));
             end(testnet, &liar)?;
         }
         drop(progress);
@@ -105,7 +112,7 @@ pub(super) fn remind(testnet: &Testnet, context: &Context) {
     let nodes = read_endpoints(testnet.root()).map(|endpoints| endpoints.nodes).unwrap_or_default();
     for Endpoint { name, .. } in nodes.iter().filter(|node| has_lied(&node.folder)) {
         context.output.warning(format_args!(
-            "{name} has lied to the others (`synod testnet attack`), so it follows without a vote; give it a new one \
+            "{name} was made to lie (`synod testnet attack`), so it follows without a vote; give it a new one \
              with `synod validator rejoin {name}`"
         ));
     }
@@ -157,13 +164,20 @@ struct Lied {
     /// The others' findings, once it is over.
     #[serde(skip_serializing_if = "Option::is_none")]
     seen: Option<Seen>,
+    /// Why it had no chance to lie.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    no_chance: Option<&'static str>,
 }
 
 impl fmt::Display for Lied {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, does, seen, .. } = self;
         let Some(seen) = seen else {
-            writeln!(formatter, "{node} lies now: it {does}")?;
+            writeln!(formatter, "{node} lies from now on: it {does}")?;
+            writeln!(
+                formatter,
+                "  it needs     payments to lie about: synod wallet send --from dev0 --to dev1 1"
+            )?;
             writeln!(formatter, "  see it       synod chain evidence; synod chain status")?;
             writeln!(formatter, "  end it       synod testnet stop {node} && synod testnet start {node}")?;
             return write!(
@@ -171,8 +185,17 @@ impl fmt::Display for Lied {
                 "  its vote     is void from now on; afterwards: synod validator rejoin {node}"
             );
         };
-        writeln!(formatter, "{node} has lied: it {does}")?;
-        writeln!(formatter, "  the others   {seen}")?;
+        if let Some(reason) = self.no_chance {
+            writeln!(formatter, "{node} had no chance to lie: {reason}")?;
+            let command = format!("synod testnet attack --all --only {}", self.kind);
+            writeln!(
+                formatter,
+                "  see it       after it has rejoined, with payments and as the leader: {command}"
+            )?;
+        } else {
+            writeln!(formatter, "{node} has lied: it {does}")?;
+            writeln!(formatter, "  the others   {seen}")?;
+        }
         write!(formatter, "  its vote     is void: it follows until `synod validator rejoin {node}`")
     }
 }

@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::Serialize;
 use synod_api::types::EvidenceView;
+use synod_node::attack::Attack;
 use synod_testnet::folder::{Endpoint, read_endpoints};
 use synod_testnet::network::Testnet;
 use synod_testnet::process::{http_get, log_file};
@@ -12,6 +13,7 @@ use synod_testnet::soak::leads;
 use synod_types::B256;
 
 use super::{client, failure};
+use crate::client::Node;
 use crate::failure::Outcome;
 use crate::output::count;
 
@@ -23,6 +25,7 @@ const TWINS: &str = "TWO PEERS CLAIM TO BE ONE MEMBER";
 
 /// The other members, and what they had seen before the attack.
 pub(super) struct Witness {
+    liar: String,
     others: Vec<Endpoint>,
     before: Glance,
 }
@@ -38,6 +41,12 @@ struct Glance {
     refused: u64,
     /// How often a member introduced itself a second time.
     twins: usize,
+    /// The highest block.
+    height: u64,
+    /// Whether a transaction waits for a block.
+    has_waiting: bool,
+    /// Whether the liar may be the one who proposes.
+    liar_leads: bool,
 }
 
 /// What the others saw since then.
@@ -51,6 +60,13 @@ pub(super) struct Seen {
     leader_changes: u64,
     /// Whether two nodes had its key at the same time.
     twins: bool,
+    /// How many blocks they made.
+    blocks: u64,
+    #[serde(skip)]
+    has_waiting: bool,
+    /// Whether the liar led at the beginning.
+    #[serde(skip)]
+    liar_led: bool,
 }
 
 impl Witness {
@@ -61,24 +77,43 @@ impl Witness {
     pub(super) fn new(testnet: &Testnet, liar: &Endpoint) -> Outcome<Self> {
         let nodes = read_endpoints(testnet.root()).map_err(failure)?.nodes;
         let others: Vec<Endpoint> = nodes.into_iter().filter(|node| node.name != liar.name).collect();
-        Ok(Self { before: Glance::at(&others), others })
+        Ok(Self { before: Glance::at(&others, &liar.name), liar: liar.name.clone(), others })
     }
 
     /// What the others saw so far.
     pub(super) fn seen(&self) -> Seen {
-        let now = Glance::at(&self.others);
+        let now = Glance::at(&self.others, &self.liar);
         let fresh = now.evidence.into_iter().filter(|(id, _)| !self.before.evidence.contains_key(id));
         Seen {
             evidence: fresh.map(|(_, proves)| proves).collect(),
             refused_messages: now.refused.saturating_sub(self.before.refused),
             leader_changes: now.term.saturating_sub(self.before.term),
             twins: now.twins > self.before.twins,
+            blocks: now.height.saturating_sub(self.before.height),
+            has_waiting: now.has_waiting,
+            liar_led: self.before.liar_leads,
+        }
+    }
+}
+
+impl Seen {
+    /// Why the liar had no chance to lie in this way, if that is certain.
+    pub(super) fn no_chance(&self, kind: Attack) -> Option<&'static str> {
+        let needs_lead = matches!(kind, Attack::Slow | Attack::Censor | Attack::Withhold);
+        if !self.evidence.is_empty() || self.refused_messages > 0 || self.twins {
+            None
+        } else if self.blocks == 0 && !self.has_waiting {
+            Some("no payment came, and an idle committee has nothing to lie about")
+        } else if needs_lead && !self.liar_led && self.leader_changes == 0 {
+            Some("only a leader can lie in this way, and another member led")
+        } else {
+            None
         }
     }
 }
 
 impl Glance {
-    fn at(nodes: &[Endpoint]) -> Self {
+    fn at(nodes: &[Endpoint], liar: &str) -> Self {
         let mut glance = Self::default();
         for node in nodes {
             let Ok(client) = client(node) else { continue };
@@ -87,14 +122,27 @@ impl Glance {
                     glance.evidence.insert(found.id, format!("{} {}", found.name, found.proves));
                 }
             }
-            let term = client.status().ok().and_then(|status| leads(&status.facts)).map(|(term, _)| term);
-            glance.term = glance.term.max(term.unwrap_or(0));
+            if let Ok(status) = client.status() {
+                glance.height = glance.height.max(status.head.height.0);
+                glance.has_waiting |= status.mempool.transactions > 0;
+                let lead = leads(&status.facts);
+                glance.term = glance.term.max(lead.map_or(0, |(term, _)| term));
+                // Under Fast Paxos and EPaxos every member proposes.
+                glance.liar_leads |= status.ordering == "fast-paxos"
+                    || lead.is_none_or(|(_, leader)| is_member(&client, leader, liar));
+            }
             glance.refused += refused(node).unwrap_or(0);
             let log = std::fs::read(log_file(node)).unwrap_or_default();
             glance.twins += String::from_utf8_lossy(&log).matches(TWINS).count();
         }
         glance
     }
+}
+
+/// Whether the member with this index may be the one called `name`.
+fn is_member(client: &Node, index: u64, name: &str) -> bool {
+    let members = client.validators().map(|view| view.members).unwrap_or_default();
+    members.iter().find(|member| u64::from(member.index) == index).is_none_or(|member| member.name == name)
 }
 
 fn refused(node: &Endpoint) -> Option<u64> {
@@ -124,6 +172,35 @@ impl fmt::Display for Seen {
         match &seen[..] {
             [] => formatter.write_str("noticed nothing wrong"),
             seen => formatter.write_str(&seen.join("; ")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_has_lied_only_if_it_had_a_chance() {
+        let idle = Seen {
+            evidence: BTreeSet::new(),
+            refused_messages: 0,
+            leader_changes: 0,
+            twins: false,
+            blocks: 0,
+            has_waiting: false,
+            liar_led: false,
+        };
+        let busy = Seen { blocks: 3, ..idle.clone() };
+        for (seen, kind, had_chance) in [
+            (idle.clone(), Attack::Equivocate, false),
+            (Seen { twins: true, ..idle.clone() }, Attack::Twins, true),
+            (Seen { has_waiting: true, ..idle }, Attack::Silent, true),
+            (busy.clone(), Attack::Silent, true),
+            (busy.clone(), Attack::Censor, false),
+            (Seen { liar_led: true, ..busy }, Attack::Censor, true),
+        ] {
+            assert_eq!(seen.no_chance(kind).is_none(), had_chance, "{kind}: {seen:?}");
         }
     }
 }
