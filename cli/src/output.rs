@@ -8,7 +8,8 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 
 use serde::Serialize;
-use synod_node::files::is_invisible;
+pub(crate) use synod_files::escape::{in_quotes, shown};
+use synod_files::escape::{shown_json, shown_lines};
 
 use crate::failure::Failure;
 use crate::progress::Progress;
@@ -97,6 +98,14 @@ impl Output {
     }
 }
 
+/// As `writeln!`, for a line with texts from a node or a file: they cannot add another line.
+macro_rules! row {
+    ($formatter:expr, $($text:tt)*) => {
+        writeln!($formatter, "{}", $crate::output::shown(&format!($($text)*)))
+    };
+}
+pub(crate) use row;
+
 /// A number with its noun: `1 node`, `4 nodes`.
 pub(crate) fn count(number: impl Into<u64>, thing: &str) -> String {
     match number.into() {
@@ -105,16 +114,8 @@ pub(crate) fn count(number: impl Into<u64>, thing: &str) -> String {
     }
 }
 
-/// Makes a name or a label from a file, a node or a contract safe to show in a line of text.
-///
-/// Control characters, escape codes, direction marks and invisible characters are escaped (`\u{202e}`): they could
-/// reverse, hide or forge the text beside them. Letters of every script stay as they are.
-pub(crate) fn shown(text: &str) -> Cow<'_, str> {
-    escape(text, |character| character.is_control())
-}
-
-/// The same, cut to a length that fits into one line of a terminal: a name with many spaces could otherwise fill that
-/// line and forge the next one.
+/// A name as [`shown`], cut to a length that fits into one line of a terminal: a name with many spaces could otherwise
+/// fill that line and forge the next one.
 pub(crate) fn briefly(text: &str) -> Cow<'_, str> {
     let shown = shown(text);
     match shown.char_indices().nth(BRIEF) {
@@ -126,61 +127,7 @@ pub(crate) fn briefly(text: &str) -> Cow<'_, str> {
 /// The same for a name in a list: quoted if it has spaces or commas, which could make two names of it.
 pub(crate) fn quoted(name: &str) -> String {
     let is_one_word = name.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter));
-    if is_one_word { name.to_owned() } else { shown(&format!("{name:?}")).into_owned() }
-}
-
-/// The same for a whole message that contains such names: line breaks and tabs stay.
-fn shown_lines(text: &str) -> Cow<'_, str> {
-    escape(text, |character| character.is_control() && !matches!(character, '\n' | '\t'))
-}
-
-/// The same for a JSON document, with JSON's own escapes. Hidden characters can only occur inside its strings.
-fn shown_json(text: &str) -> Cow<'_, str> {
-    if !text.contains(is_hidden) {
-        return Cow::Borrowed(text);
-    }
-    let (mut shown, mut units) = (String::with_capacity(text.len() + 8), [0; 2]);
-    for character in text.chars() {
-        if is_hidden(character) {
-            shown.extend(character.encode_utf16(&mut units).iter().map(|unit| format!("\\u{unit:04x}")));
-        } else {
-            shown.push(character);
-        }
-    }
-    Cow::Owned(shown)
-}
-
-fn escape(text: &str, is_refused: impl Fn(char) -> bool) -> Cow<'_, str> {
-    let is_plain = |character| !is_refused(character) && !is_hidden(character);
-    if text.chars().all(is_plain) {
-        return Cow::Borrowed(text);
-    }
-    let (mut escaped, mut before) = (String::with_capacity(text.len() + 8), ' ');
-    let mut rest = text.chars();
-    while let Some(character) = rest.next() {
-        let after = rest.clone().next().unwrap_or(' ');
-        if is_plain(character) || is_joiner(character) && joins(before) && joins(after) {
-            escaped.push(character);
-        } else {
-            escaped.extend(character.escape_default());
-        }
-        before = character;
-    }
-    Cow::Owned(escaped)
-}
-
-fn is_hidden(character: char) -> bool {
-    is_invisible(character) || matches!(character, '\u{2028}' | '\u{2029}')
-}
-
-/// Persian, the scripts of India and many emoji need these characters between others.
-fn is_joiner(character: char) -> bool {
-    matches!(character, '\u{200C}' | '\u{200D}')
-}
-
-fn joins(character: char) -> bool {
-    matches!(character, '\u{620}'..='\u{1AFF}' | '\u{2190}'..='\u{2BFF}' | '\u{FE0F}' | '\u{1F000}'..='\u{1FAFF}')
-        && !is_hidden(character)
+    if is_one_word { name.to_owned() } else { in_quotes(name) }
 }
 
 /// Writes a result and ends its last line. If the reader has gone away (`| head`), the command ends without an error.
@@ -212,20 +159,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_could_forge_a_line_is_written_out() {
-        for (text, told) in [
-            ("rent \u{202e}0001 syn", "rent \\u{202e}0001 syn"),
-            ("a\nto  mallory", "a\\nto  mallory"),
-            ("\u{1b}[2J\r\u{7}", "\\u{1b}[2J\\r\\u{7}"),
-            ("pay\u{200b}pal\u{feff}\u{ad}", "pay\\u{200b}pal\\u{feff}\\u{ad}"),
-            ("a\u{200d}b \u{2066}x\u{2028}", "a\\u{200d}b \\u{2066}x\\u{2028}"),
-        ] {
-            assert_eq!(shown(text), told);
-        }
-        assert_eq!(shown_lines("one\n\u{1b}two"), "one\n\\u{1b}two");
-    }
-
-    #[test]
     fn a_name_forges_neither_the_next_line_nor_a_second_name() {
         let forged = format!("Box{}amount   0 SYN", " ".repeat(60));
         assert_eq!(briefly(&forged), format!("Box{}…", " ".repeat(47)));
@@ -233,25 +166,11 @@ mod tests {
         for (name, told) in [
             ("node-1.paris", "node-1.paris"),
             ("Zürich", "Zürich"),
+            ("नई दिल्ली", "\"नई दिल्ली\""),
             ("a, remove b", "\"a, remove b\""),
             ("a\" \u{202e}", "\"a\\\" \\u{202e}\""),
         ] {
             assert_eq!(quoted(name), told);
-        }
-    }
-
-    #[test]
-    fn the_letters_of_every_script_stay() {
-        for text in [
-            "Zürich, Straße 5",
-            "家賃",
-            "квартира",
-            "می\u{200c}خواهم",
-            "क\u{94d}\u{200d}ष",
-            "👩\u{200d}🚀",
-            "❤\u{fe0f}",
-        ] {
-            assert_eq!(shown(text), text);
         }
     }
 }

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
+use crate::output::shown;
+
 /// A running spinner; it disappears when dropped.
 #[derive(Debug)]
 pub(crate) struct Progress(ProgressBar);
@@ -14,7 +16,7 @@ impl Progress {
         bar.set_draw_target(if live { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() });
         let template = if color { "{spinner:.cyan} {msg}" } else { "{spinner} {msg}" };
         bar.set_style(ProgressStyle::with_template(template).expect("the template is constant"));
-        bar.set_message(message);
+        bar.set_message(shown(&message).into_owned());
         if live {
             bar.enable_steady_tick(Duration::from_millis(100));
         }
@@ -23,7 +25,7 @@ impl Progress {
 
     /// Replaces the message beside the spinner.
     pub(crate) fn say(&self, message: impl Into<String>) {
-        self.0.set_message(message.into());
+        self.0.set_message(shown(&message.into()).into_owned());
     }
 
     /// Hides the spinner while `write` prints.

@@ -1,8 +1,9 @@
 //! The node's log: standard error, or a file. A file is rotated at 10 MiB, and five are kept.
 //!
 //! Logging never stops the node: [`lines`] queues the lines for a thread that writes them. [`level`] reads
-//! the log level, and [`moved`] knows the earlier names of modules.
+//! the log level, and [`moved`] knows the earlier names of modules. [`escaped`] keeps others' texts from forging lines.
 
+mod escaped;
 mod file;
 mod level;
 mod lines;
@@ -54,13 +55,16 @@ pub enum LoggingError {
 /// [`LoggingError`].
 pub fn start(config: &LogConfig, file: Option<&Path>) -> Result<(), LoggingError> {
     let filter = filter(&config.level)?;
-    let lines = match file {
-        Some(path) => {
-            let file = RotatingFile::open(path)
-                .map_err(|source| LoggingError::File { path: path.to_owned(), source })?;
-            Lines::start(file)
-        }
-        None => Lines::start(io::stderr()),
+    let target: Box<dyn io::Write + Send> = match file {
+        Some(path) => Box::new(
+            RotatingFile::open(path)
+                .map_err(|source| LoggingError::File { path: path.to_owned(), source })?,
+        ),
+        None => Box::new(io::stderr()),
+    };
+    let lines = match config.format {
+        LogFormat::Text => Lines::start(target),
+        LogFormat::Json => Lines::start(escaped::Json(target)),
     };
     let lines = lines.map_err(LoggingError::Thread)?;
     let colour = file.is_none()
@@ -73,7 +77,7 @@ pub fn start(config: &LogConfig, file: Option<&Path>) -> Result<(), LoggingError
         .log_internal_errors(false)
         .with_writer(lines.clone());
     let started = match config.format {
-        LogFormat::Text => builder.with_ansi(colour).try_init(),
+        LogFormat::Text => builder.with_ansi(colour).fmt_fields(escaped::Fields).try_init(),
         LogFormat::Json => builder.json().try_init(),
     };
     started.map_err(|_| LoggingError::Twice)?;

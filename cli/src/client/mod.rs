@@ -27,6 +27,7 @@ use synod_types::{Address, Bytes, TransactionId};
 
 use self::locate::Located;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::output::shown;
 
 /// How long an ordinary call may take.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -291,9 +292,9 @@ impl From<CallError> for Failure {
 /// Turns a node's refusal into a command's failure with the same code, message and hint.
 pub(crate) fn refused(refusal: &Refusal) -> Failure {
     let exit = if is_ledgers(refusal.code) { Exit::Refused } else { Exit::Failed };
-    let mut failure = Failure::new(exit, refusal.code.as_str(), &refusal.message);
+    let mut failure = Failure::new(exit, refusal.code.as_str(), shown(&refusal.message));
     if let Some(hint) = &refusal.hint {
-        failure = failure.hint(hint);
+        failure = failure.hint(shown(hint));
     }
     match &refusal.details {
         Some(details) => failure.details(details.clone()),

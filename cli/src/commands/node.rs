@@ -20,7 +20,7 @@ use super::settings::SettingsOptions;
 use super::testnet::kinds;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::count;
+use crate::output::{count, shown};
 use crate::wallet::password::PasswordSource;
 
 /// Run a node
@@ -111,7 +111,7 @@ impl NodeCommand {
         let sealed = identity::needs_password(&config.folder)
             .map_err(|error| failure(&NodeError::from(error).into()))?;
         let password =
-            sealed.then(|| self.password.ask(&format!("{}'s node.key", config.name))).transpose()?;
+            sealed.then(|| self.password.ask(&format!("{}'s node.key", shown(&config.name)))).transpose()?;
         run::run(config, password, self.log_file.as_deref()).map_err(|error| failure(&error))
     }
 }
@@ -182,6 +182,6 @@ impl fmt::Display for Checked {
         writeln!(formatter, "  chain {}  genesis {}", self.chain_id, self.genesis_hash)?;
         let mining = if self.mining { "mines" } else { "does not mine" };
         let peers = count(self.peers as u64, "peer");
-        write!(formatter, "  {} answers at {}, {mining} and dials {peers}", self.name, self.rpc)
+        write!(formatter, "  {} answers at {}, {mining} and dials {peers}", shown(&self.name), self.rpc)
     }
 }

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::show::{self, Titles};
-use crate::output::shown;
+use crate::output::{in_quotes, shown};
 
 /// `Error(string)`
 const ERROR: [u8; 4] = [0x08, 0xc3, 0x79, 0xa0];
@@ -72,7 +72,7 @@ fn built_in(output: &[u8]) -> Option<Reason> {
         ERROR => {
             let DynSolValue::String(text) = DynSolType::String.abi_decode(data).ok()? else { return None };
             let arguments = json!([text]);
-            Some(Reason { name: Some("Error".to_owned()), arguments, text: format!("{text:?}") })
+            Some(Reason { name: Some("Error".to_owned()), arguments, text: in_quotes(&text) })
         }
         PANIC => {
             let (code, _) = DynSolType::Uint(256).abi_decode(data).ok()?.as_uint()?;

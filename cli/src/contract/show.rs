@@ -10,6 +10,7 @@ use serde_json::{Map, Value};
 use synod_types::address::format_address;
 
 use super::number;
+use crate::output::in_quotes;
 
 /// Looks up the names of addresses.
 pub(crate) trait Titles {
@@ -25,7 +26,7 @@ pub(crate) fn text(value: &DynSolValue, titles: &dyn Titles) -> String {
             None => number.to_string(),
         },
         DynSolValue::Address(address) => address_text(*address, titles),
-        DynSolValue::String(text) => format!("{text:?}"),
+        DynSolValue::String(text) => in_quotes(text),
         DynSolValue::Array(items) | DynSolValue::FixedArray(items) => {
             format!("[{}]", texts(items, titles).join(", "))
         }
@@ -130,6 +131,7 @@ mod tests {
             (DynSolValue::Address(Address::ZERO), format_address(&Address::ZERO)),
             (DynSolValue::Bytes(vec![1, 2]), "0x0102".to_owned()),
             (DynSolValue::FixedBytes(B256::repeat_byte(7), 2), "0x0707".to_owned()),
+            (DynSolValue::String("हिन्दी น้ำ".to_owned()), "\"हिन्दी น้ำ\"".to_owned()),
             (DynSolValue::String("a\"\x1b[31m".to_owned()), "\"a\\\"\\u{1b}[31m\"".to_owned()),
             (
                 DynSolValue::Tuple(vec![uint(1), DynSolValue::Array(vec![uint(2), uint(3)])]),

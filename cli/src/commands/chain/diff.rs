@@ -18,6 +18,7 @@ use crate::client::locate::locate_named;
 use crate::client::{Node, Settle};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::output::{count, row};
 use crate::wallet::draft::Wei;
 
 /// How many blocks on each side to take accounts from.
@@ -264,23 +265,29 @@ impl Difference {
 
 impl fmt::Display for Difference {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(formatter, "last common block {}  {}", self.common.height, self.common.hash)?;
+        row!(formatter, "last common block {}  {}", self.common.height, self.common.hash)?;
         for tip in [&self.left, &self.right] {
             let own = tip.height.0.saturating_sub(self.common.height.0);
             match &tip.first_own_block {
                 Some(first) => {
-                    writeln!(formatter, "{} has {own} more blocks of its own, from {first} on", tip.node)?;
+                    row!(
+                        formatter,
+                        "{} has {} of its own, from {first} on",
+                        tip.node,
+                        count(own, "more block")
+                    )?;
                 }
-                None => writeln!(formatter, "{} has no blocks of its own", tip.node)?,
+                None => row!(formatter, "{} has no blocks of its own", tip.node)?,
             }
         }
         if !self.first_different_fields.is_empty() {
-            writeln!(formatter, "the first of them differ in {}", self.first_different_fields.join(", "))?;
+            row!(formatter, "the first of them differ in {}", self.first_different_fields.join(", "))?;
         }
         for account in &self.accounts {
-            writeln!(formatter, "{}: {}", account.address, account.differences().join(", "))?;
+            row!(formatter, "{}: {}", account.address, account.differences().join(", "))?;
         }
         let (differ, compared) = (self.accounts.len(), self.accounts_compared);
-        write!(formatter, "{differ} of the {compared} accounts in the last blocks differ")
+        let verb = if differ == 1 { "differs" } else { "differ" };
+        write!(formatter, "{differ} of the {} in the last blocks {verb}", count(compared as u64, "account"))
     }
 }

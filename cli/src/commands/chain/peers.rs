@@ -15,7 +15,7 @@ use synod_api::types::{CommitteeView, MemberView, PeerView};
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::output::shown;
+use crate::output::{count, shown};
 
 /// The pause before members that seem apart are looked at again.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -121,7 +121,7 @@ impl Shown {
 
 impl fmt::Display for Shown {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "epoch {}: {} members", self.epoch, self.members.len())?;
+        write!(formatter, "epoch {}: {}", self.epoch, count(self.members.len() as u64, "member"))?;
         for member in &self.members {
             let state = match member.state {
                 State::ThisNode => "this node",
@@ -142,7 +142,7 @@ impl fmt::Display for Shown {
             write!(formatter, "\n  {:<3} {name:<10} {state:<9}  {version:<13}  {others}", member.index)?;
         }
         for sentence in &self.apart {
-            write!(formatter, "\n✗ {sentence}")?;
+            write!(formatter, "\n✗ {}", shown(sentence))?;
         }
         if self.apart.is_empty() {
             write!(

@@ -13,7 +13,7 @@ use synod_types::{U256, UnixMillis};
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::output::count;
+use crate::output::{count, row, shown};
 use crate::wallet::network::Network;
 
 /// Show the node's chain, peers, pool and miner
@@ -47,31 +47,31 @@ impl fmt::Display for Shown {
             (None, false) if !status.concerns.is_empty() => "not ready".to_owned(),
             (None, false) => status.reason.clone().unwrap_or_else(|| "starting".to_owned()),
         };
-        writeln!(formatter, "{} on {}, {}", status.name, Network::from(status).title(), ready)?;
-        writeln!(formatter, "  head     block {}, {}", head.height, ago(head.time))?;
-        writeln!(formatter, "           {}", head.hash)?;
+        row!(formatter, "{} on {}, {}", status.name, Network::from(status).title(), ready)?;
+        row!(formatter, "  head     block {}, {}", head.height, ago(head.time))?;
+        row!(formatter, "           {}", head.hash)?;
         if status.ordering == "pow" {
             let (safe, settled) = (status.safe_height, status.settled_height);
-            writeln!(formatter, "  depth    safe at {safe}, settled at {settled}")?;
+            row!(formatter, "  depth    safe at {safe}, settled at {settled}")?;
         } else {
             committee(formatter, status)?;
         }
         if status.base_height.0 > 0 {
             let first = status.base_height.0.saturating_add(1);
-            writeln!(formatter, "  blocks   from {first} on; this node has pruned the earlier ones")?;
+            row!(formatter, "  blocks   from {first} on; this node has pruned the earlier ones")?;
         }
         if let Some(height) = status.snapshot_height {
-            writeln!(formatter, "  snapshot of block {height}, for nodes that join")?;
+            row!(formatter, "  snapshot of block {height}, for nodes that join")?;
         }
-        writeln!(formatter, "  fees     base fee {} gwei", format_gwei(U256::from(status.base_fee)))?;
-        writeln!(formatter, "  peers    {}", status.peers)?;
+        row!(formatter, "  fees     base fee {} gwei", format_gwei(U256::from(status.base_fee)))?;
+        row!(formatter, "  peers    {}", status.peers)?;
         let pool = &status.mempool;
         let transactions = count(pool.transactions, "transaction");
-        writeln!(formatter, "  pool     {transactions}, {} bytes", pool.bytes)?;
+        row!(formatter, "  pool     {transactions}, {} bytes", pool.bytes)?;
         match &status.mining {
             Some(mining) if mining.enabled => {
                 let (rate, found) = (hash_rate(mining.hash_rate), mining.blocks_found);
-                writeln!(
+                row!(
                     formatter,
                     "  mining   {rate} on {} ({}), {} found",
                     count(mining.threads as u64, "thread"),
@@ -80,23 +80,23 @@ impl fmt::Display for Shown {
                 )?;
                 if mining.hash_rates.len() > 1 {
                     let each: Vec<String> = mining.hash_rates.iter().copied().map(hash_rate).collect();
-                    writeln!(formatter, "           {}", each.join(", "))?;
+                    row!(formatter, "           {}", each.join(", "))?;
                 }
             }
-            _ if status.ordering == "pow" => writeln!(formatter, "  mining   off")?,
+            _ if status.ordering == "pow" => row!(formatter, "  mining   off")?,
             _ => {}
         }
         if status.settled_reversals > 0 {
-            writeln!(
+            row!(
                 formatter,
-                "  WARNING  settled blocks were reversed {} times since the node started",
-                status.settled_reversals
+                "  WARNING  settled blocks were reversed {} since the node started",
+                count(status.settled_reversals, "time")
             )?;
         }
         for concern in &status.concerns {
-            writeln!(formatter, "  WARNING  {}", concern.sentence)?;
+            row!(formatter, "  WARNING  {}", concern.sentence)?;
         }
-        write!(formatter, "  version  {}", status.full_version())
+        write!(formatter, "  version  {}", shown(&status.full_version()))
     }
 }
 
@@ -105,8 +105,8 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
     let fact = |name: &str| status.facts.get(name).map_or("?", String::as_str);
     let behind = status.head.height.0.saturating_sub(status.settled_height.0);
     match behind {
-        0 => writeln!(formatter, "  final    all blocks")?,
-        _ => writeln!(formatter, "  final    up to block {}", status.settled_height)?,
+        0 => row!(formatter, "  final    all blocks")?,
+        _ => row!(formatter, "  final    up to block {}", status.settled_height)?,
     }
     let own = |is: &str| if fact(is) == "true" { ", which is this node" } else { "" };
     let order = match status.ordering.as_str() {
@@ -123,6 +123,7 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
         }
         "epaxos" => match fact("uncut") {
             "0" => "no leader".to_owned(),
+            "1" => format!("no leader; 1 open payload, for {} ms", fact("oldest_uncut_ms")),
             open => format!("no leader; {open} open payloads, the oldest for {} ms", fact("oldest_uncut_ms")),
         },
         "bpcon" => {
@@ -139,9 +140,9 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
             format!("view {}{began}, primary member {}{}", fact("view"), fact("primary"), own("is_primary"))
         }
     };
-    writeln!(formatter, "  order    {}: {order}", status.ordering)?;
+    row!(formatter, "  order    {}: {order}", status.ordering)?;
     if status.ordering == "fast-paxos" {
-        writeln!(
+        row!(
             formatter,
             "           {} decided in one exchange of messages; this node began a second one for {}, for {} after a collision",
             fact("fast_decisions"),
@@ -150,16 +151,16 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
         )?;
     }
     if status.ordering == "epaxos" {
-        writeln!(formatter, "           {}", exchanges(&status.facts))?;
+        row!(formatter, "           {}", exchanges(&status.facts))?;
     }
     let votes = if fact("votes") == "true" { "" } else { "; this node only follows and does not vote" };
-    writeln!(
+    row!(
         formatter,
-        "           {} members, {} needed for a decision{votes}",
-        fact("members"),
+        "           {}, {} needed for a decision{votes}",
+        fact("members").parse::<u64>().map_or_else(|_| "? members".to_owned(), |all| count(all, "member")),
         fact("quorum")
     )?;
-    writeln!(formatter, "  waits    for {}", status.waits_for)
+    row!(formatter, "  waits    for {}", status.waits_for)
 }
 
 /// How a node's own payloads fared under EPaxos: how many were decided at once, and how many touched the accounts of

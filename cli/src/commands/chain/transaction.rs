@@ -14,6 +14,7 @@ use crate::client::{Node, Settle};
 use crate::commands::wallet::payment::{finality_words, parse_id};
 use crate::context::{Context, has_committee};
 use crate::failure::{Failure, Outcome};
+use crate::output::row;
 use crate::wallet::network::Network;
 use crate::wallet::outbox::Outbox;
 
@@ -111,22 +112,22 @@ impl fmt::Display for Shown {
         match (view.status, view.height, view.depth) {
             (TransactionStatus::Included, Some(height), Some(depth)) => {
                 let how_deep = finality_words(depth, view.settled, *has_committee);
-                writeln!(formatter, "in block {height}, {how_deep}")?;
+                row!(formatter, "in block {height}, {how_deep}")?;
             }
-            _ => writeln!(formatter, "pending: {}", view.reason.as_deref().unwrap_or("in the pool"))?,
+            _ => row!(formatter, "pending: {}", view.reason.as_deref().unwrap_or("in the pool"))?,
         }
         if let Some(transaction) = &view.transaction {
             let to = transaction.to.map_or_else(|| "a new contract".to_owned(), |to| format_address(&to));
-            writeln!(formatter, "  amount   {} SYN", format_syn(transaction.value))?;
-            writeln!(formatter, "  from     {}", format_address(&transaction.sender))?;
-            writeln!(formatter, "  to       {to}")?;
-            writeln!(formatter, "  nonce    {}", transaction.nonce)?;
+            row!(formatter, "  amount   {} SYN", format_syn(transaction.value))?;
+            row!(formatter, "  from     {}", format_address(&transaction.sender))?;
+            row!(formatter, "  to       {to}")?;
+            row!(formatter, "  nonce    {}", transaction.nonce)?;
         }
         if let Some(receipt) = &view.receipt {
             let outcome = if receipt.succeeded { "succeeded" } else { "FAILED; the fee was still paid" };
             let each = format_gwei(U256::from(receipt.effective_fee));
-            writeln!(formatter, "  outcome  {outcome}")?;
-            writeln!(
+            row!(formatter, "  outcome  {outcome}")?;
+            row!(
                 formatter,
                 "  fee      {} SYN ({} gas at {each} gwei)",
                 format_syn(receipt.fee),
@@ -134,7 +135,7 @@ impl fmt::Display for Shown {
             )?;
         }
         if let Some(hash) = &view.block_hash {
-            writeln!(formatter, "  block    {hash}")?;
+            row!(formatter, "  block    {hash}")?;
         }
         write!(formatter, "  id       {}", view.id)
     }

@@ -12,7 +12,7 @@ use synod_types::genesis::Ordering;
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
-use crate::output::shown;
+use crate::output::{count, shown};
 
 /// Show the committee that orders this network's transactions
 #[derive(Debug, Args)]
@@ -41,10 +41,10 @@ impl fmt::Display for Shown {
         let view = &self.0;
         write!(
             formatter,
-            "epoch {}, ordered by {}: {} members, {} needed for a decision; {} may {}",
+            "epoch {}, ordered by {}: {}, {} needed for a decision; {} may {}",
             view.epoch,
-            view.ordering,
-            view.members.len(),
+            shown(&view.ordering),
+            count(view.members.len() as u64, "member"),
             view.quorum,
             view.faults,
             match assumption(&view.ordering) {

@@ -86,7 +86,7 @@ impl Doctor {
                 Ok(())
             }
             Err(illness) => {
-                warnings.iter().for_each(|warning| context.output.warning(warning));
+                warnings.iter().for_each(|warning| context.output.warning(shown(warning)));
                 Err(illness)
             }
         }
@@ -165,11 +165,11 @@ fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
 }
 
 fn ill_of(concern: &Concern) -> Failure {
-    Failure::new(Exit::Failed, concern.code.clone(), &concern.sentence).hint(&concern.hint)
+    Failure::new(Exit::Failed, concern.code.clone(), shown(&concern.sentence)).hint(shown(&concern.hint))
 }
 
 fn ill(code: &'static str, sentence: String) -> Failure {
-    Failure::failed(code, sentence)
+    Failure::failed(code, shown(&sentence))
 }
 
 impl fmt::Display for Healthy {

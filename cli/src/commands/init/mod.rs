@@ -245,7 +245,7 @@ impl fmt::Display for Made {
             _ => writeln!(formatter, "  money    {supply} SYN in {accounts} accounts")?,
         }
         for node in &self.nodes {
-            writeln!(formatter, "  node     {} in {}", node.name, node.folder)?;
+            writeln!(formatter, "  node     {} in {}", shown(&node.name), node.folder)?;
             writeln!(formatter, "           {}", node.shown_address())?;
         }
         self.next_steps(formatter)
@@ -291,7 +291,7 @@ impl Made {
         write!(
             formatter,
             "\n  the node has no vote yet; a member can add it to the committee:\n  synod validator add {} --key {key} --out change.json --member FOLDER",
-            node.name
+            shown(&node.name)
         )
     }
 }

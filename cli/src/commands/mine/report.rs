@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::commands::chain::hash_rate;
 use crate::context::Context;
-use crate::output::count;
+use crate::output::{count, shown};
 use crate::progress::Progress;
 use crate::wallet::draft::Wei;
 
@@ -107,7 +107,7 @@ impl Display for Started {
 impl Display for NodeChanged {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
         if let Some(reason) = &self.reason {
-            write!(formatter, "{reason}; ")?;
+            write!(formatter, "{}; ", shown(reason))?;
         }
         match &self.node {
             Some(node) => write!(formatter, "mining for {node}"),
@@ -124,7 +124,7 @@ impl Display for Found {
 
 impl Display for Stale {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        write!(formatter, "✗ a solution was not accepted: {}", self.reason)
+        write!(formatter, "✗ a solution was not accepted: {}", shown(&self.reason))
     }
 }
 

@@ -14,7 +14,7 @@ use synod_types::{B256, Epoch, PublicKey, SecretKey};
 use crate::client::Settle;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::shown;
+use crate::output::{in_quotes, quoted, shown};
 use crate::wallet::password::PasswordSource;
 
 /// How long an epoch may take to begin.
@@ -159,8 +159,8 @@ fn find(members: &[Member], name: &str) -> Outcome<usize> {
             .hint("give the member's name; `synod chain validators` shows all names"));
     }
     meant.ok_or_else(|| {
-        let known: Vec<&str> = members.iter().map(|member| member.name.as_str()).collect();
-        Failure::usage("no_such_member", format!("there is no member {name:?}"))
+        let known: Vec<String> = members.iter().map(|member| quoted(&member.name)).collect();
+        Failure::usage("no_such_member", format!("there is no member {}", in_quotes(name)))
             .hint(format!("the members are {}", known.join(", ")))
     })
 }

@@ -8,6 +8,7 @@ use synod_types::address::format_address;
 
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::output::in_quotes;
 use crate::wallet::keystore::{StoredKey, random_secret};
 use crate::wallet::labels::Labels;
 use crate::wallet::mnemonic::{Kind, Words};
@@ -74,7 +75,7 @@ impl New {
 /// When it is not a valid name, or belongs to a `devN` account.
 pub(super) fn new_name(text: &str) -> Outcome<Name> {
     let name: Name = text.parse().map_err(|error: NameError| {
-        Failure::usage("bad_name", format!("{text:?} is not a valid name: {error}"))
+        Failure::usage("bad_name", format!("{} is not a valid name: {error}", in_quotes(text)))
             .hint("for example: alice, cold-storage-2")
     })?;
     if name.dev_index().is_some() {

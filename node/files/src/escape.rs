@@ -1,0 +1,128 @@
+//! Makes texts from files, nodes and contracts safe to show, at a terminal and in the log.
+//!
+//! Control characters, escape codes, direction marks and invisible characters are escaped (`\u{202e}`): they could
+//! reverse, hide or forge the text beside them. The writing of every script stays as it is, with its combining marks
+//! and joiners. Rust's `{:?}` does not do that: it escapes the vowel signs of Hindi and Thai.
+
+use std::borrow::Cow;
+
+use crate::read::is_invisible;
+
+/// The flags of England, Scotland and Wales. No other emoji is written with invisible tags.
+const FLAGS: [&str; 3] = [
+    "🏴\u{e0067}\u{e0062}\u{e0065}\u{e006e}\u{e0067}\u{e007f}",
+    "🏴\u{e0067}\u{e0062}\u{e0073}\u{e0063}\u{e0074}\u{e007f}",
+    "🏴\u{e0067}\u{e0062}\u{e0077}\u{e006c}\u{e0073}\u{e007f}",
+];
+
+/// A text for one line.
+pub fn shown(text: &str) -> Cow<'_, str> {
+    escape(text, char::is_control)
+}
+
+/// A text in double quotes. Quotes and backslashes inside it are escaped, too.
+pub fn in_quotes(text: &str) -> String {
+    format!("\"{}\"", escape(text, |character| character.is_control() || matches!(character, '"' | '\\')))
+}
+
+/// A whole message that contains such texts: line breaks and tabs stay.
+pub fn shown_lines(text: &str) -> Cow<'_, str> {
+    escape(text, |character| character.is_control() && !matches!(character, '\n' | '\t'))
+}
+
+/// A JSON document, with JSON's own escapes. The characters that JSON permits and a terminal must not get can only
+/// occur inside its strings.
+pub fn shown_json(text: &str) -> Cow<'_, str> {
+    let is_escaped = |character| is_hidden(character) || matches!(character, '\u{7f}'..='\u{9f}');
+    if !text.contains(is_escaped) {
+        return Cow::Borrowed(text);
+    }
+    let (mut shown, mut units) = (String::with_capacity(text.len() + 8), [0; 2]);
+    for character in text.chars() {
+        if is_escaped(character) {
+            shown.extend(character.encode_utf16(&mut units).iter().map(|unit| format!("\\u{unit:04x}")));
+        } else {
+            shown.push(character);
+        }
+    }
+    Cow::Owned(shown)
+}
+
+fn escape(text: &str, is_refused: impl Fn(char) -> bool) -> Cow<'_, str> {
+    let is_plain = |character| !is_refused(character) && !is_hidden(character);
+    if text.chars().all(is_plain) {
+        return Cow::Borrowed(text);
+    }
+    let (mut escaped, mut before) = (String::with_capacity(text.len() + 8), ' ');
+    let mut rest = text;
+    while let Some(character) = rest.chars().next() {
+        let flag = FLAGS.into_iter().find(|flag| rest.starts_with(flag));
+        let (piece, after) = rest.split_at(flag.map_or(character.len_utf8(), str::len));
+        if is_plain(character) || is_joining(before, character, after.chars().next().unwrap_or(' ')) {
+            escaped.push_str(piece);
+        } else {
+            escaped.extend(character.escape_default());
+        }
+        (before, rest) = (character, after);
+    }
+    Cow::Owned(escaped)
+}
+
+fn is_hidden(character: char) -> bool {
+    is_invisible(character) || matches!(character, '\u{2028}' | '\u{2029}')
+}
+
+/// Whether a character is a joiner at a place where it is part of the writing. Persian, the scripts of India and many
+/// emoji have joiners between other characters. In India a word may also end with a virama and a joiner.
+fn is_joining(before: char, character: char, after: char) -> bool {
+    let is_virama = matches!(before, '\u{900}'..='\u{D7F}' if u32::from(before) % 0x80 == 0x4D);
+    matches!(character, '\u{200C}' | '\u{200D}') && (is_virama || joins(before) && joins(after))
+}
+
+fn joins(character: char) -> bool {
+    matches!(character, '\u{620}'..='\u{1AFF}' | '\u{2190}'..='\u{2BFF}' | '\u{FE0F}' | '\u{1F000}'..='\u{1FAFF}')
+        && !is_hidden(character)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_could_forge_a_line_is_written_out() {
+        for (text, told) in [
+            ("rent \u{202e}0001 syn", "rent \\u{202e}0001 syn"),
+            ("a\nto  mallory", "a\\nto  mallory"),
+            ("\u{1b}[2J\r\u{7}", "\\u{1b}[2J\\r\\u{7}"),
+            ("pay\u{200b}pal\u{feff}\u{ad}", "pay\\u{200b}pal\\u{feff}\\u{ad}"),
+            ("a\u{200d}b \u{2066}x\u{2028}", "a\\u{200d}b \\u{2066}x\\u{2028}"),
+            ("🏴\u{e0061}\u{e007f}", "🏴\\u{e0061}\\u{e007f}"),
+        ] {
+            assert_eq!(shown(text), told);
+        }
+        assert_eq!(shown_lines("one\n\u{1b}two"), "one\n\\u{1b}two");
+        assert_eq!(in_quotes("a\" \\n\n"), r#""a\" \\n\n""#);
+        assert_eq!(shown_json("\"\u{9b}\u{202e}ä\""), r#""\u009b\u202eä""#);
+    }
+
+    #[test]
+    fn the_letters_of_every_script_stay() {
+        for text in [
+            "Zürich, Straße 5",
+            "家賃",
+            "हिन्दी मुद्रा",
+            "น้ำดื่ม",
+            "Vie\u{323}\u{302}t",
+            "അവന\u{d4d}\u{200d}",
+            FLAGS[1],
+            "квартира",
+            "می\u{200c}خواهم",
+            "क\u{94d}\u{200d}ष",
+            "👩\u{200d}🚀",
+            "❤\u{fe0f}",
+        ] {
+            assert_eq!(shown(text), text);
+            assert_eq!(in_quotes(text), format!("\"{text}\""));
+        }
+    }
+}
