@@ -214,7 +214,7 @@ impl Context {
             self.output
                 .note(format_args!("the local network was reset; the wallet now uses {}", network.title()));
         }
-        let names = Names::new(Keystore::new(&home.wallet()), network.testnet);
+        let names = Names::on(home, &network);
         Ok(Session { node, status, network, names })
     }
 

@@ -1,5 +1,6 @@
 //! `synod`: one binary for everything. This file lists its commands; each one is a file or folder in `commands`.
 
+mod amount;
 mod chart;
 mod choice;
 mod client;

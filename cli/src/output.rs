@@ -11,7 +11,7 @@ use serde::Serialize;
 pub(crate) use synod_files::escape::{in_quotes, shown};
 use synod_files::escape::{shown_json, shown_lines};
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
 /// How many characters of a long name are shown.
@@ -41,16 +41,29 @@ impl Output {
 
     /// Prints a result: as JSON with `--json`, else as text.
     pub(crate) fn result<T: Serialize + Display>(&self, result: &T) {
-        if self.json {
-            return self.line(result);
+        write_out(&mut io::stdout().lock(), &self.render(result));
+    }
+
+    /// The same for a command that has work left after its result, even if nobody reads that.
+    ///
+    /// # Errors
+    /// When the result cannot be written.
+    pub(crate) fn result_and_stay<T: Serialize + Display>(&self, result: &T) -> Outcome<()> {
+        match write_line(&mut io::stdout().lock(), &self.render(result)) {
+            Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+                Err(Failure::failed("output", format!("cannot write the output: {error}")))
+            }
+            _ => Ok(()),
         }
-        write_out(&mut io::stdout().lock(), &shown_lines(&result.to_string()));
+    }
+
+    fn render<T: Serialize + Display>(&self, result: &T) -> String {
+        if self.json { json_line(result) } else { shown_lines(&result.to_string()).into_owned() }
     }
 
     /// Prints one object of a stream on one line.
     pub(crate) fn line<T: Serialize>(&self, object: &T) {
-        let text = serde_json::to_string(object).expect("what we print always serializes");
-        write_out(&mut io::stdout().lock(), &shown_json(&text));
+        write_out(&mut io::stdout().lock(), &json_line(object));
     }
 
     /// Prints text that is the result itself: a script, a document.
@@ -128,6 +141,10 @@ pub(crate) fn briefly(text: &str) -> Cow<'_, str> {
 pub(crate) fn quoted(name: &str) -> String {
     let is_one_word = name.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter));
     if is_one_word { name.to_owned() } else { in_quotes(name) }
+}
+
+fn json_line(object: &impl Serialize) -> String {
+    shown_json(&serde_json::to_string(object).expect("what we print always serializes")).into_owned()
 }
 
 /// Writes a result and ends its last line. If the reader has gone away (`| head`), the command ends without an error.

@@ -1,21 +1,29 @@
 //! Parses the command line. With `--json`, mistakes in it are reported as JSON, too.
 
+use std::ffi::OsString;
 use std::io::IsTerminal;
 use std::process::ExitCode;
 
-use clap::Parser;
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{ArgMatches, Command, Parser};
 
+use crate::amount;
 use crate::failure::{Exit, Failure};
 use crate::output::Output;
 use crate::wallet::terminal::NothingLeft;
 
-/// Parses the command line. Help, the version and mistakes are printed here.
+/// Parses the command line. Help, the version, mistakes and warnings about amounts are printed here.
 ///
 /// # Errors
 /// The exit code with which the process ends.
 pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
-    T::try_parse().map_err(|error| {
+    let command = T::command();
+    let parsed = read(&command, std::env::args_os().collect()).and_then(|matches| {
+        let output = Output::new(matches.get_flag("json"));
+        amount::doubts(&command, &matches).iter().for_each(|doubt| output.warning(doubt));
+        T::from_arg_matches(&matches)
+    });
+    parsed.map_err(|error| {
         let has = |word: &str| std::env::args_os().any(|argument| argument == word);
         let wants_json = has("--json");
         // After a mistyped `wallet import`, the shell must not run the secret words that were pasted behind it.
@@ -38,6 +46,44 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
     })
 }
 
+/// Reads a command line in which an amount may have its unit in a word of its own.
+fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Error> {
+    let words: Option<Vec<String>> = line.iter().map(|word| word.to_str().map(str::to_owned)).collect();
+    let Some(words) = words else { return command.clone().try_get_matches_from(line) };
+    let attempt = |words: Vec<String>| command.clone().try_get_matches_from(words);
+    // Elsewhere than after a flag, `100 SYN` may be two arguments: a token's supply and its symbol.
+    let error = match attempt(amount::join_units(&words, |before| amount::follows_flag(command, before))) {
+        Err(error) => error,
+        matches => return matches,
+    };
+    match error.kind() {
+        ErrorKind::UnknownArgument => attempt(amount::join_units(&words, |_| true)),
+        ErrorKind::InvalidSubcommand => Err(with_places(error, command)),
+        _ => Err(error),
+    }
+}
+
+/// Adds the places at which an unknown subcommand exists: `synod wallet send` for `synod send`.
+fn with_places(mut error: clap::Error, command: &Command) -> clap::Error {
+    let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
+    let places: Vec<String> = places(command, word).iter().map(|place| format!("`{place}`")).collect();
+    if !places.is_empty() {
+        let tip = format!("did you mean {}?", places.join(" or "));
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
+    error
+}
+
+fn places(command: &Command, word: &str) -> Vec<String> {
+    let parts = command.get_subcommands().filter(|part| !part.is_hide_set());
+    let below = parts.flat_map(|part| match part.get_name() == word {
+        true => vec![word.to_owned()],
+        false => places(part, word),
+    });
+    below.map(|rest| format!("{} {rest}", command.get_name())).collect()
+}
+
 fn mistake(error: &clap::Error) -> Failure {
     let text = error.render().to_string();
     let ends = ["Usage:", "For more information"];
@@ -50,5 +96,63 @@ fn mistake(error: &clap::Error) -> Failure {
     match text.lines().find_map(|line| line.trim().strip_prefix("tip: ")) {
         Some(tip) => failure.hint(tip),
         None => failure.hint("add --help to see the command's arguments"),
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+    use crate::Synod;
+
+    fn read(line: &str) -> Result<ArgMatches, clap::Error> {
+        super::read(&Synod::command(), line.split(' ').map(OsString::from).collect())
+    }
+
+    #[test]
+    fn a_unit_may_be_a_word_of_its_own() {
+        for (line, argument, values) in [
+            ("synod wallet send --from a --to b 1 SYN", "amount", &["1 SYN"][..]),
+            ("synod wallet send --from a 3 gwei --to wei --tip 1 gwei", "tip", &["1 gwei"]),
+            ("synod testnet faucet a 2.5 syn", "amount", &["2.5 syn"]),
+            ("synod contract send vault --value 1 gwei --from a", "value", &["1 gwei"]),
+            ("synod contract send vault --value=1 gwei --from a", "value", &["1 gwei"]),
+            ("synod contract deploy Token.json --args 100 SYN --from a", "args", &["100", "SYN"]),
+            ("synod wallet history --limit 5 wei", "account", &["wei"]),
+        ] {
+            let matches = read(line).unwrap();
+            let leaf = matches.subcommand().unwrap().1.subcommand().unwrap().1;
+            assert_eq!(leaf.get_raw(argument).unwrap().collect::<Vec<_>>(), values, "{line}");
+        }
+    }
+
+    #[test]
+    fn every_amount_gets_the_warning_about_its_point() {
+        for line in [
+            "synod wallet send --from a --to b 1.000",
+            "synod wallet send --from a --to b 1 --max-fee 1.000 gwei",
+            "synod wallet sign --from a --to b 1.000 --nonce 0",
+            "synod testnet faucet a 1.000",
+            "synod contract call vault f --value 1.000",
+            "synod contract deploy 0x00 --from a --value 1.000",
+            "synod init folder --reward 1.000",
+        ] {
+            let doubts = amount::doubts(&Synod::command(), &read(line).unwrap());
+            assert!(doubts.len() == 1 && doubts[0].starts_with("the point in 1.000"), "{line}: {doubts:?}");
+        }
+    }
+
+    #[test]
+    fn a_command_in_the_wrong_place_is_shown_its_own() {
+        for (line, meant) in [
+            ("synod balance alice", "`synod wallet balance`"),
+            ("synod send", "`synod wallet send` or `synod contract send`"),
+            ("synod wallet deploy", "`synod contract deploy`"),
+        ] {
+            let failure = mistake(&read(line).unwrap_err());
+            assert_eq!(failure.next_step(), Some(format!("did you mean {meant}?").as_str()));
+        }
     }
 }

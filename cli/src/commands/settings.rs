@@ -7,12 +7,11 @@ use synod_node::config::{LogFormat, Settings};
 use synod_node::network::PeerAddress;
 use synod_testnet::accounts;
 use synod_types::Address;
-use synod_types::address::parse_address;
 
 use crate::choice::{Choice, one_of};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::wallet::names::Names;
+use crate::wallet::names::{Names, address_in};
 
 /// The settings of one node.
 #[derive(Debug, Clone, Args)]
@@ -103,9 +102,9 @@ impl SettingsOptions {
 /// When `text` names no account, or one with a public key.
 pub(crate) fn recipient(context: &Context, text: &str, testnet: bool) -> Outcome<Address> {
     // An address is valid without a home folder.
-    let address = match text.starts_with("0x").then(|| parse_address(text)) {
-        Some(Ok(address)) => address,
-        _ => Names::new(context.keystore()?, testnet).account(text)?.address,
+    let address = match address_in(text)? {
+        Some(address) => address,
+        None => Names::new(context.home()?, testnet).account(text)?.address,
     };
     if !testnet && accounts::is_public(&address) {
         return Err(Failure::usage(

@@ -13,12 +13,16 @@
 //! A value may be in quotes of any kind, as JSON, Python and word processors write them. Only a string outside of
 //! brackets keeps its quotes: it is used exactly as the shell passes it.
 
+use std::cell::RefCell;
+
 use alloy_dyn_abi::{DynSolType, DynSolValue};
 use alloy_json_abi::Param;
 use alloy_primitives::{Address, Function, hex};
 
 use super::number;
 use super::quotes::{demand_whole_numbers, member, split, split_members, unquote};
+use crate::amount;
+use crate::output::{count, in_quotes};
 
 /// The deepest nesting of brackets. Contracts that people call by hand stay far below it.
 const DEEPEST: usize = 16;
@@ -42,11 +46,23 @@ pub(crate) fn read(
     text: &str,
     addresses: &dyn Addresses,
 ) -> Result<DynSolValue, String> {
-    Reader { addresses }.value(wanted, components, text, 0)
+    Reader { addresses, doubts: RefCell::default() }.value(wanted, components, text, 0)
+}
+
+/// A warning for each number in a valid argument that may be meant otherwise than it is read.
+pub(crate) fn doubts(
+    wanted: &DynSolType,
+    components: &[Param],
+    text: &str,
+    addresses: &dyn Addresses,
+) -> Vec<String> {
+    let reader = Reader { addresses, doubts: RefCell::default() };
+    reader.value(wanted, components, text, 0).map(|_| reader.doubts.take()).unwrap_or_default()
 }
 
 struct Reader<'a> {
     addresses: &'a dyn Addresses,
+    doubts: RefCell<Vec<String>>,
 }
 
 impl Reader<'_> {
@@ -66,7 +82,10 @@ impl Reader<'_> {
         }
         let unquoted = unquote(text)?;
         let trimmed = unquoted.trim();
-        let numbered = |error: number::NumberError| format!("{trimmed:?} {error}");
+        if matches!(wanted, DynSolType::Uint(_) | DynSolType::Int(_)) {
+            self.doubts.borrow_mut().extend(amount::doubt(trimmed));
+        }
+        let numbered = |error: number::NumberError| format!("{} {error}", in_quotes(trimmed));
         Ok(match wanted {
             DynSolType::Bool => DynSolValue::Bool(boolean(trimmed)?),
             DynSolType::Uint(bits) => {
@@ -89,7 +108,11 @@ impl Reader<'_> {
             DynSolType::FixedArray(of, length) => {
                 let items = self.items(of, components, trimmed, depth)?;
                 if items.len() != *length {
-                    return Err(format!("{trimmed:?} has {} items; expected {length}", items.len()));
+                    return Err(format!(
+                        "{} has {}; expected {length}",
+                        in_quotes(trimmed),
+                        count(items.len() as u64, "item")
+                    ));
                 }
                 DynSolValue::FixedArray(items)
             }
@@ -106,7 +129,7 @@ impl Reader<'_> {
     ) -> Result<Vec<DynSolValue>, String> {
         let parts = split(inside(text, ["[]", "()"])?)?;
         if matches!(of, DynSolType::Uint(_) | DynSolType::Int(_)) {
-            demand_whole_numbers(&parts)?;
+            self.doubts.borrow_mut().extend(demand_whole_numbers(&parts)?);
         }
         parts.into_iter().map(|part| self.value(of, components, part, depth + 1)).collect()
     }
@@ -123,7 +146,12 @@ impl Reader<'_> {
             false => split(inside(text, ["()", "[]"])?)?,
         };
         if parts.len() != types.len() {
-            return Err(format!("{text:?} has {} members; expected {}", parts.len(), types.len()));
+            return Err(format!(
+                "{} has {}; expected {}",
+                in_quotes(text),
+                count(parts.len() as u64, "member"),
+                types.len()
+            ));
         }
         let inner = |index: usize| components.get(index).map_or(&[][..], |param| &param.components);
         let members = types.iter().zip(parts).enumerate();
@@ -135,12 +163,12 @@ impl Reader<'_> {
 fn by_name<'t>(components: &[Param], text: &'t str) -> Result<Vec<&'t str>, String> {
     let mut values = Vec::new();
     for part in split_members(inside(text, ["{}", "{}"])?)? {
-        let (name, value) =
-            member(part).ok_or_else(|| format!("{part:?} is not a struct member: write name: value"))?;
+        let (name, value) = member(part)
+            .ok_or_else(|| format!("{} is not a struct member: write name: value", in_quotes(part)))?;
         values.push((unquote(name)?, value));
     }
     if let Some((name, _)) = values.iter().find(|(name, _)| !components.iter().any(|one| one.name == *name)) {
-        return Err(format!("the struct has no member {name:?}"));
+        return Err(format!("the struct has no member {}", in_quotes(name)));
     }
     let value = |param: &Param| {
         let mut found = values.iter().filter(|(name, _)| *name == param.name);
@@ -157,14 +185,16 @@ fn boolean(text: &str) -> Result<bool, String> {
     match text {
         "true" | "True" => Ok(true),
         "false" | "False" => Ok(false),
-        _ => Err(format!("{text:?} is neither true nor false")),
+        _ => Err(format!("{} is neither true nor false", in_quotes(text))),
     }
 }
 
 fn bytes(text: &str) -> Result<Vec<u8>, String> {
-    let digits =
-        text.strip_prefix("0x").ok_or_else(|| format!("{text:?} is not bytes: write 0x and hex digits"))?;
-    hex::decode(digits).map_err(|_| format!("{text:?} is not bytes: write pairs of hex digits after 0x"))
+    let digits = text
+        .strip_prefix("0x")
+        .ok_or_else(|| format!("{} is not bytes: write 0x and hex digits", in_quotes(text)))?;
+    hex::decode(digits)
+        .map_err(|_| format!("{} is not bytes: write pairs of hex digits after 0x", in_quotes(text)))
 }
 
 fn exactly(text: &str, length: usize) -> Result<Vec<u8>, String> {
@@ -172,7 +202,7 @@ fn exactly(text: &str, length: usize) -> Result<Vec<u8>, String> {
     if given.len() == length {
         return Ok(given);
     }
-    Err(format!("{text:?} has {} bytes; expected exactly {length}", given.len()))
+    Err(format!("{} has {}; expected exactly {length}", in_quotes(text), count(given.len() as u64, "byte")))
 }
 
 /// The text between brackets: the usual pair first, then the pair that other languages use.
@@ -185,7 +215,7 @@ fn inside<'t>(text: &'t str, pairs: [&str; 2]) -> Result<&'t str, String> {
     pairs
         .into_iter()
         .find_map(between)
-        .ok_or_else(|| format!("{text:?} must be enclosed in {open} and {close}"))
+        .ok_or_else(|| format!("{} must be enclosed in {open} and {close}", in_quotes(text)))
 }
 
 #[cfg(test)]
@@ -314,11 +344,11 @@ mod tests {
             ("bytes", "0x012", "pairs of hex digits"),
             ("bytes4", "0x010203", "3 bytes; expected exactly 4"),
             ("uint256[]", "1,2", "must be enclosed in [ and ]"),
-            ("uint256[2]", "[1]", "1 items; expected 2"),
+            ("uint256[2]", "[1]", "1 item; expected 2"),
             ("uint256[]", "[1,]", "is not a number"),
             ("uint256[][]", "[[1,2]", "do not match"),
             ("uint256[][]", "[[1)]", "do not match"),
-            ("(uint256,bool)", "(1)", "1 members; expected 2"),
+            ("(uint256,bool)", "(1)", "1 member; expected 2"),
             ("string[]", r#"["open]"#, "do not match"),
             ("string[]", r#"["a"b]"#, "not a quoted string"),
         ] {

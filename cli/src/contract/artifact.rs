@@ -46,6 +46,9 @@ impl Artifact {
             return Self::raw(named).ok_or_else(|| malformed("this", "it is not hex"));
         }
         let (path, contract) = split(named);
+        if let Some(failure) = uncompiled(path, contract) {
+            return Err(failure);
+        }
         let text = read_text(Path::new(path), LENGTH_LIMIT).map_err(|error| unread(&error))?;
         let text = files::json(&text);
         if !text.trim_start().starts_with(['{', '[']) {
@@ -185,12 +188,39 @@ fn list(names: &[String]) -> String {
 
 /// `FILE:NAME`, quoted for the shell if needed.
 fn word(path: &str, name: &str) -> String {
-    let word = format!("{path}:{name}");
+    shell_word(format!("{path}:{name}"))
+}
+
+fn shell_word(word: String) -> String {
     let is_plain = |letter: char| letter.is_alphanumeric() || "/.:_-+@%,=~".contains(letter);
     match word.chars().all(is_plain) {
         true => word,
         false => format!("'{}'", shown(&word).replace('\'', "'\\''")),
     }
+}
+
+/// The failure for a source file, with the command that compiles it.
+fn uncompiled(path: &str, contract: Option<&str>) -> Option<Failure> {
+    let file = Path::new(path);
+    let compiler = match file.extension()?.to_str()? {
+        "sol" => "solc --evm-version cancun --optimize --combined-json abi,bin",
+        "vy" => "vyper --evm-version cancun -f combined_json",
+        _ => return None,
+    };
+    let stem = file.file_stem()?.to_str()?;
+    let name = contract.unwrap_or(stem);
+    // Foundry names its folders of artifacts after the sources.
+    if file.is_dir() {
+        let artifact = shell_word(file.join(format!("{name}.json")).display().to_string());
+        let failure = Failure::usage("bad_artifact", format!("{} is a folder", shown(path)));
+        return Some(failure.hint(format!("give the artifact in it: {artifact}")));
+    }
+    let (source, built) = (shell_word(path.to_owned()), format!("{stem}.json"));
+    let artifact = contract.map_or_else(|| shell_word(built.clone()), |name| word(&built, name));
+    let hint =
+        format!("compile it with `{compiler} {source} > {}`, and give {artifact} instead", shell_word(built));
+    let message = format!("{} is source code, not a compiled contract", shown(path));
+    file.exists().then(|| Failure::usage("bad_artifact", message).hint(hint))
 }
 
 fn unread(error: &FileError) -> Failure {
@@ -364,5 +394,20 @@ mod tests {
         assert_eq!(odd.creation(&[]).unwrap_err().code(), "bad_artifact");
         assert_eq!(Artifact::load("/nowhere/Thing.json").unwrap_err().code(), "file");
         assert_eq!(Artifact::load("0x6").unwrap_err().code(), "bad_artifact");
+    }
+
+    #[test]
+    fn a_source_file_is_answered_with_the_command_that_compiles_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = |name: &str| folder.path().join(name).display().to_string();
+        let hint = |named: &str| Artifact::load(named).unwrap_err().next_step().unwrap().to_owned();
+        std::fs::write(path("Token.sol"), "contract Token {}").unwrap();
+        std::fs::write(path("token.vy"), "# pragma version ^0.4").unwrap();
+        std::fs::create_dir(path("Box.sol")).unwrap();
+        let compiles = format!("abi,bin {} > Token.json`, and give Token.json instead", path("Token.sol"));
+        assert!(hint(&path("Token.sol")).ends_with(&compiles));
+        assert!(hint(&path("Token.sol:Gold")).contains("give Token.json:Gold"));
+        assert!(hint(&path("token.vy")).contains("`vyper "));
+        assert!(hint(&path("Box.sol")).ends_with("Box.sol/Box.json"));
     }
 }

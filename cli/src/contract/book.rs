@@ -20,8 +20,9 @@ use super::reason::Reason;
 use super::show::Titles;
 use crate::failure::{Failure, Outcome};
 use crate::home::{Home, private_folder};
+use crate::output::in_quotes;
 use crate::suggest;
-use crate::wallet::names::{Name, Names};
+use crate::wallet::names::{Name, Names, address_in, as_meant};
 use crate::wallet::network::Network;
 
 /// The longest entry that is read; an interface is far shorter.
@@ -86,6 +87,16 @@ impl Book {
         Ok(Self { folder, entries })
     }
 
+    /// Reads only the contract called `text`, if there is one.
+    ///
+    /// # Errors
+    /// When its file cannot be read.
+    pub(crate) fn find(home: &Home, network: &Network, text: &str) -> Outcome<Option<Entry>> {
+        let Ok(name) = text.to_ascii_lowercase().parse::<Name>() else { return Ok(None) };
+        let path = Self::folder(home, network).join(format!("{name}.json"));
+        path.exists().then(|| read(&path)).transpose()
+    }
+
     /// All of them, by name.
     pub(crate) fn entries(&self) -> &[Entry] {
         &self.entries
@@ -93,7 +104,7 @@ impl Book {
 
     /// The contract called `text`, if there is one.
     pub(crate) fn named(&self, text: &str) -> Option<&Entry> {
-        let name: Name = text.to_ascii_lowercase().parse().ok()?;
+        let name: Name = as_meant(text).to_ascii_lowercase().parse().ok()?;
         self.entries.iter().find(|entry| entry.name == name)
     }
 
@@ -144,7 +155,7 @@ impl Book {
                 format!("the name {name} is taken by the contract at {}", format_address(&taken.address));
             return Err(Failure::usage("name_taken", message).hint("choose another name with --name"));
         }
-        if names.account(name.as_ref()).is_ok() || name.dev_index().is_some() {
+        if names.signer(name.as_ref()).is_ok() || name.dev_index().is_some() {
             let message = format!(
                 "an account is already called {name}; a contract with the same name would be confused with it"
             );
@@ -223,18 +234,10 @@ pub(crate) struct Directory<'a> {
 
 impl Addresses for Directory<'_> {
     fn address(&self, text: &str) -> Result<Address, String> {
-        let account = self.names.account(text);
-        match (account, self.book.named(text)) {
-            (Ok(account), Some(entry)) if account.address != entry.address => {
-                Err(format!("{text} names both an account and a contract: give the address instead"))
-            }
-            (Ok(account), _) => Ok(account.address),
-            (Err(_), Some(entry)) => Ok(entry.address),
-            (Err(failure), None) => Err(match failure.next_step() {
-                Some(hint) => format!("{failure} ({hint})"),
-                None => failure.to_string(),
-            }),
-        }
+        self.names.account(text).map(|account| account.address).map_err(|failure| match failure.next_step() {
+            Some(hint) => format!("{failure} ({hint})"),
+            None => failure.to_string(),
+        })
     }
 }
 
@@ -267,16 +270,19 @@ impl<'a> Directory<'a> {
     /// # Errors
     /// When there is none.
     pub(crate) fn contract(&self, text: &str) -> Outcome<(Address, Option<&'a Entry>)> {
-        if text.starts_with("0x") {
-            let address = parse_address(text)
-                .map_err(|error| Failure::usage("bad_address", format!("{text}: {error}")))?;
+        if let Some(address) = address_in(text)? {
             return Ok((address, self.book.at(address)));
         }
         if let Some(entry) = self.book.named(text) {
             return Ok((entry.address, Some(entry)));
         }
-        let failure =
-            Failure::failed("unknown_contract", format!("no contract called {text:?} is known here"));
+        let failure = Failure::failed(
+            "unknown_contract",
+            format!("no contract called {} is known here", in_quotes(text)),
+        );
+        if let Some(label) = self.names.label_like(text) {
+            return Err(failure.hint(format!("{label}; a label is only a note, so give the address")));
+        }
         let known = self.book.entries().iter().map(|entry| entry.name.as_ref());
         Err(match suggest::nearest(&text.to_ascii_lowercase(), known) {
             Some(meant) => failure.hint(format!("did you mean {meant}?")),
@@ -291,7 +297,6 @@ impl<'a> Directory<'a> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::wallet::keystore::Keystore;
     use synod_types::B256;
 
     struct Place {
@@ -303,7 +308,7 @@ mod tests {
     fn place() -> Place {
         let folder = tempfile::tempdir().unwrap();
         let home = Home::at(folder.path());
-        let names = Names::new(Keystore::new(&home.wallet()), true);
+        let names = Names::on(home.clone(), &network(1));
         Place { _folder: folder, home, names }
     }
 
@@ -364,6 +369,10 @@ mod tests {
         assert_eq!(directory.address("TOKEN"), Ok(Address::repeat_byte(1)));
         assert_eq!(directory.title(Address::repeat_byte(1)).as_deref(), Some("token"));
         assert!(directory.address("dev0").is_ok());
+        assert_eq!(place.names.account("Token").unwrap().short(), "token");
+        assert_eq!(place.names.account("tokne").unwrap_err().next_step(), Some("did you mean token?"));
+        assert!(place.names.signer("token").unwrap_err().to_string().contains("is a contract"));
+        assert!(Names::on(place.home.clone(), &network(2)).account("token").is_err(), "another network");
         assert!(directory.address("dev1").unwrap_err().contains("both an account and a contract"));
         assert!(directory.address("alcie").unwrap_err().contains("wallet new alcie"));
         assert_eq!(directory.contract("tokne").unwrap_err().next_step(), Some("did you mean token?"));

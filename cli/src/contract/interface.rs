@@ -11,7 +11,8 @@ use super::argument::{self, Addresses};
 use super::declaration::Declaration;
 use super::show::{self, Titles};
 use crate::failure::{Failure, Outcome};
-use crate::suggest;
+use crate::output::{count, shown};
+use crate::{amount, suggest};
 use synod_types::Bytes;
 
 /// A function with its arguments, ready to call.
@@ -23,6 +24,8 @@ pub(crate) struct Call {
     pub(crate) arguments: Vec<DynSolValue>,
     /// Selector and arguments.
     pub(crate) data: Bytes,
+    /// Warnings about numbers that may be meant otherwise than they are read.
+    pub(crate) doubts: Vec<String>,
 }
 
 impl Call {
@@ -38,6 +41,7 @@ impl Call {
     ) -> Outcome<Self> {
         let name = name.trim();
         let mut fitting = named(abi, name)?;
+        let words = &with_units(words, |count| fitting.iter().any(|function| function.inputs.len() == count));
         if fitting.len() > 1 {
             fitting.retain(|function| function.inputs.len() == words.len());
             match fitting.len() {
@@ -61,7 +65,8 @@ impl Call {
         }
         let arguments = read_all(&function.inputs, words, addresses)?;
         let data = function.abi_encode_input(&arguments).map_err(|error| unencodable(&error))?;
-        Ok(Self { function: function.clone(), arguments, data: data.into() })
+        let doubts = doubts(&function.inputs, words, addresses);
+        Ok(Self { function: function.clone(), arguments, data: data.into(), doubts })
     }
 
     /// `transfer(to: bob (0x…), value: 5)`
@@ -106,7 +111,7 @@ impl Call {
     }
 }
 
-/// The call data of a creation: the bytecode, then the constructor's arguments.
+/// The call data of a creation: the bytecode, then the constructor's arguments. Also returns warnings about them.
 ///
 /// # Errors
 /// When the arguments do not fit the constructor.
@@ -115,15 +120,16 @@ pub(crate) fn creation(
     abi: Option<&JsonAbi>,
     words: &[String],
     addresses: &dyn Addresses,
-) -> Outcome<Bytes> {
+) -> Outcome<(Bytes, Vec<String>)> {
     let Some(constructor) = abi.and_then(|abi| abi.constructor.as_ref()) else {
         if words.is_empty() {
-            return Ok(code.clone());
+            return Ok((code.clone(), Vec::new()));
         }
         let message = "the contract's constructor takes no arguments, or its interface is not known";
         return Err(Failure::usage("argument_count", message)
             .hint("with raw bytecode, append the encoded arguments to it"));
     };
+    let words = &with_units(words, |count| count == constructor.inputs.len());
     if constructor.inputs.len() != words.len() {
         let signature = format!("constructor({})", signature_of(&constructor.inputs));
         return Err(count_failure(&signature, constructor.inputs.len(), words.len())
@@ -131,7 +137,28 @@ pub(crate) fn creation(
     }
     let arguments = read_all(&constructor.inputs, words, addresses)?;
     let encoded = constructor.abi_encode_input_raw(&arguments).map_err(|error| unencodable(&error))?;
-    Ok([&code[..], &encoded].concat().into())
+    Ok(([&code[..], &encoded].concat().into(), doubts(&constructor.inputs, words, addresses)))
+}
+
+/// The functions of an interface with their arguments, one a line.
+pub(crate) fn functions(abi: &JsonAbi) -> String {
+    let line = |function: &Function| {
+        format!("\n  {}", shown(format!("{} {}", function.name, arguments_of(&function.inputs)).trim_end()))
+    };
+    if abi.functions.is_empty() { " it has none".to_owned() } else { abi.functions().map(line).collect() }
+}
+
+/// The words, with `1 SYN` as one if only then their number `fits`.
+fn with_units(words: &[String], fits: impl Fn(usize) -> bool) -> Vec<String> {
+    let joined = amount::join_units(words, |_| true);
+    if !fits(words.len()) && fits(joined.len()) { joined } else { words.to_vec() }
+}
+
+fn doubts(inputs: &[Param], words: &[String], addresses: &dyn Addresses) -> Vec<String> {
+    let of = |(param, word): (&Param, &String)| {
+        Some(argument::doubts(&type_of(param).ok()?, &param.components, word, addresses))
+    };
+    inputs.iter().zip(words).filter_map(of).flatten().collect()
 }
 
 /// The type of a parameter.
@@ -196,14 +223,16 @@ fn wrong_count(name: &str, functions: &[Function], given: usize) -> Failure {
     match functions {
         [only] => count_failure(&only.signature(), only.inputs.len(), given)
             .hint(format!("{name} {}", arguments_of(&only.inputs)).trim_end().to_owned()),
-        _ => Failure::usage("argument_count", format!("no {name} takes {given} arguments"))
+        _ => Failure::usage("argument_count", format!("no {name} takes {}", count(given as u64, "argument")))
             .hint(format!("it has {}", signatures(functions.iter()))),
     }
 }
 
 fn count_failure(signature: &str, wanted: usize, given: usize) -> Failure {
-    let plural = if wanted == 1 { "argument" } else { "arguments" };
-    Failure::usage("argument_count", format!("{signature} takes {wanted} {plural}, not {given}"))
+    Failure::usage(
+        "argument_count",
+        format!("{signature} takes {}, not {given}", count(wanted as u64, "argument")),
+    )
 }
 
 fn ambiguous(name: &str, fitting: &[&Function]) -> Failure {
@@ -313,14 +342,29 @@ mod tests {
     }
 
     #[test]
+    fn numbers_that_may_be_meant_otherwise_are_read_with_a_warning() {
+        let abi =
+            JsonAbi::parse(["function f(uint256[] all, uint256 one)", "constructor(uint256 one)"]).unwrap();
+        let read = |words: &[&str]| {
+            Call::read(&abi, "f", &words.iter().map(ToString::to_string).collect::<Vec<_>>(), &Nobody)
+                .unwrap()
+        };
+        let (doubtful, plain) = (read(&["[2,500e18]", "1.000", "SYN"]), read(&["[2, 500e18]", "1syn"]));
+        assert_eq!((doubtful.data, doubtful.doubts.len()), (plain.data, 2), "{:?}", doubtful.doubts);
+        assert_eq!(plain.doubts, Vec::<String>::new());
+        assert_eq!(creation(&Bytes::new(), Some(&abi), &["1.500e18".into()], &Nobody).unwrap().1.len(), 1);
+        assert_eq!(functions(&abi), "\n  f <all: uint256[]> <one: uint256>");
+    }
+
+    #[test]
     fn a_constructors_arguments_follow_its_code() {
         let code = Bytes::from_static(&[0x60, 0x01]);
         let abi = JsonAbi::parse(["constructor(uint8 a, bool b)"]).unwrap();
-        let data = creation(&code, Some(&abi), &["7".into(), "true".into()], &Nobody).unwrap();
+        let (data, _) = creation(&code, Some(&abi), &["7".into(), "true".into()], &Nobody).unwrap();
         assert_eq!((data.len(), data[..2].to_vec(), data[33], data[65]), (66, vec![0x60, 0x01], 7, 1));
         let error = creation(&code, Some(&abi), &[], &Nobody).unwrap_err();
         assert_eq!(error.next_step(), Some("--args <a: uint8> <b: bool>"));
-        assert_eq!(creation(&code, None, &[], &Nobody).unwrap(), code);
+        assert_eq!(creation(&code, None, &[], &Nobody).unwrap().0, code);
         assert_eq!(creation(&code, None, &["1".into()], &Nobody).unwrap_err().code(), "argument_count");
     }
 

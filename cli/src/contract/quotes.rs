@@ -123,9 +123,11 @@ pub(super) fn unquote(text: &str) -> Result<String, String> {
 /// Refuses lists in which commas may be thousands separators. In `1,000, 2,500`, spaces separate the numbers, but not
 /// the digits inside them; and no number begins with `00`.
 ///
+/// Returns a warning for a list such as `2,500e18`, which is read as several numbers but looks like one.
+///
 /// # Errors
 /// When a part may belong to the number before it.
-pub(super) fn demand_whole_numbers(parts: &[&str]) -> Result<(), String> {
+pub(super) fn demand_whole_numbers(parts: &[&str]) -> Result<Option<String>, String> {
     let mut runs: Vec<Vec<&str>> = Vec::new();
     for part in parts {
         match runs.last_mut() {
@@ -134,21 +136,19 @@ pub(super) fn demand_whole_numbers(parts: &[&str]) -> Result<(), String> {
         }
     }
     let several = runs.len() > 1;
-    let is_doubtful = |run: &&Vec<&str>| {
-        let pieces = &run[1..];
-        !pieces.is_empty()
-            && begins_number(run[0].trim())
-            && pieces.iter().all(|piece| is_piece(piece))
-            && (several || pieces.iter().any(|piece| piece.starts_with('0')))
+    let may_be_one = |run: &&Vec<&str>| {
+        run.len() > 1 && begins_number(run[0].trim()) && run[1..].iter().all(|piece| is_piece(piece))
     };
-    match runs.iter().find(is_doubtful) {
-        None => Ok(()),
-        Some(run) => {
-            let (text, whole) = (run.join(","), run.concat());
-            Err(format!("{:?} can be one number or {}: write {}", text.trim(), run.len(), whole.trim())
-                + &format!(" or {}", run.join(", ").trim()))
-        }
+    let Some(run) = runs.iter().find(may_be_one) else { return Ok(None) };
+    let (text, whole, apart) = (run.join(","), run.concat(), run.join(", "));
+    let (text, whole, apart, count) = (text.trim(), whole.trim(), apart.trim(), run.len());
+    if several || run[1..].iter().any(|piece| piece.starts_with('0')) {
+        return Err(format!("{text:?} can be one number or {count}: write {whole} or {apart}"));
     }
+    // `100,200` looks like a list. It looks like one number if only the last part has a unit or an exponent.
+    let is_bare = |part: &&str| part.trim().trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit());
+    Ok((run.iter().position(|part| !is_bare(part)) == Some(count - 1))
+        .then(|| format!("{text} is read as {count} numbers: {apart}; for one number, write {whole}")))
 }
 
 /// One to three digits, the first not 0.
@@ -232,7 +232,10 @@ mod tests {
             "1000,2000, 3000",
             "a,100, b",
         ] {
-            assert_eq!(check(text), Ok(()), "{text}");
+            assert_eq!(check(text), Ok(None), "{text}");
+        }
+        for text in ["2,500e18", "100,200syn", "1,234,567e6"] {
+            assert!(check(text).unwrap().unwrap().contains("for one number, write"), "{text}");
         }
     }
 }

@@ -11,6 +11,7 @@ use clap::ValueEnum;
 use synod_api::types::{ErrorCode, TransactionStatus, TransactionStatusView};
 use synod_types::TransactionId;
 
+use super::obstacle::{Advice, Obstacle};
 use super::outbox::{Outbox, Record, Slot};
 use crate::client::{CallError, Node, Settle, is_ledgers, is_passing, refused};
 use crate::failure::{Exit, Failure, Outcome};
@@ -46,20 +47,74 @@ pub(crate) struct Delivery<'a> {
     pub(crate) output: &'a Output,
     /// How long to wait without progress.
     pub(crate) timeout: Duration,
+    /// How the user can go on waiting.
+    pub(crate) rerun: Rerun,
+    /// Whether the node lacks early blocks, so that it may not know a transaction that the chain holds.
+    pub(crate) is_pruned: bool,
+}
+
+/// What happens if the command runs again after a time-out or Ctrl-C.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Rerun {
+    /// It resumes the payment.
+    Resumes,
+    /// It has `--again`, so it would pay once more.
+    PaysAgain,
+    /// It would replace the payment once more.
+    Replaces,
+}
+
+impl Rerun {
+    /// How to wait for the payment with this id.
+    pub(crate) fn advice(self, id: TransactionId) -> String {
+        match self {
+            Self::Resumes => {
+                "run the same command again to wait for this payment (it does not pay twice)".to_owned()
+            }
+            Self::PaysAgain => {
+                "run the command without --again to wait for this payment (with --again it pays once more)"
+                    .to_owned()
+            }
+            Self::Replaces => format!("`synod chain tx {id}` shows where it stands"),
+        }
+    }
 }
 
 /// The account's transactions that are in flight.
 #[derive(Debug, Default)]
 pub(crate) struct Open {
-    /// The nonces that are in no block yet.
-    pub(crate) pending: Vec<Slot>,
+    /// The payments that no command has reported, by nonce.
+    pub(crate) unreported: Vec<Unreported>,
     /// The nonce after the highest one in use; 0 if there is none.
     pub(crate) next_nonce: u64,
 }
 
+/// A payment whose command ended before it reported the outcome.
+#[derive(Debug)]
+pub(crate) struct Unreported {
+    /// The records of its nonce.
+    pub(crate) slot: Slot,
+    /// The record that a block holds, else the newest.
+    pub(crate) record: Record,
+    /// Whether its nonce is used, in a block that the node may lack.
+    pub(crate) is_doubtful: bool,
+}
+
+/// The state of a slot, after it was submitted again if necessary.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fate {
+    Pending,
+    Included,
+    Settled,
+    /// No block can include it any more.
+    Void,
+    /// Its nonce is used, and the node cannot tell by which transaction.
+    Doubtful,
+}
+
 impl Delivery<'_> {
-    /// Brings the outbox up to date with the chain: removes settled transactions, and submits again those that the
-    /// node does not know. Call this before you sign anything new.
+    /// Brings the outbox up to date with the chain: removes transactions that are settled and reported, and submits
+    /// again those that the node does not know. Call this before you sign anything new.
     ///
     /// # Errors
     /// When the node does not answer, or refuses an earlier transaction.
@@ -67,19 +122,23 @@ impl Delivery<'_> {
         let mut open = Open::default();
         for slot in self.outbox.slots()? {
             let view = self.look(&slot).settle()?;
-            let pending = match view.status {
-                TransactionStatus::Included if view.settled => {
-                    self.outbox.remove(&slot.records)?;
-                    continue;
-                }
-                TransactionStatus::Included => false,
-                TransactionStatus::Pending => true,
-                TransactionStatus::Unknown if self.offer_again(&slot)? => true,
-                TransactionStatus::Unknown => continue,
+            let fate = match view.status {
+                TransactionStatus::Included if view.settled => Fate::Settled,
+                TransactionStatus::Included => Fate::Included,
+                TransactionStatus::Pending => Fate::Pending,
+                TransactionStatus::Unknown => self.offer_again(&slot)?,
             };
+            // An earlier release's payment counts as reported once it is in a block.
+            let is_reported = slot.reported().unwrap_or(fate != Fate::Pending);
+            if fate == Fate::Void || fate == Fate::Settled && is_reported {
+                self.outbox.remove(&slot.records)?;
+                continue;
+            }
             open.next_nonce = slot.nonce.saturating_add(1);
-            if pending {
-                open.pending.push(slot);
+            if !is_reported {
+                let is_included = view.status == TransactionStatus::Included;
+                let record = if is_included { slot.record(view.id) } else { slot.latest() }.clone();
+                open.unreported.push(Unreported { slot, record, is_doubtful: fate == Fate::Doubtful });
             }
         }
         Ok(open)
@@ -97,7 +156,7 @@ impl Delivery<'_> {
         loop {
             match self.node.submit(&record.raw) {
                 Ok(_) => return Ok(()),
-                Err(CallError::Interrupted) => return Err(interrupted(record.id)),
+                Err(CallError::Interrupted) => return Err(self.interrupted(record.id)),
                 Err(CallError::Refused(refusal)) if is_passing(refusal.code) => {
                     progress.say(shown(&refusal.message));
                 }
@@ -112,25 +171,31 @@ impl Delivery<'_> {
                     progress.say("no answer; asking again");
                 }
             }
-            self.pause(begun, RETRY_EVERY, record.id, || self.no_progress(record.id, 0))?;
+            self.pause(begun, RETRY_EVERY, record.id, || self.no_progress(record, 0, false))?;
         }
     }
 
     /// Watches a slot until it has reached the stage `wait`. The result is about the record that the chain included.
+    /// The slot gains the records of a `bump` that runs meanwhile.
     ///
     /// # Errors
     /// Exit 5 at the time-out, 3 when another transaction took the nonce, 130 at Ctrl-C.
     pub(crate) fn watch(
         &self,
-        slot: &Slot,
+        slot: &mut Slot,
         wait: Wait,
         settled_depth: u64,
     ) -> Outcome<TransactionStatusView> {
         let progress = self.output.progress("waiting for a block");
-        let id = slot.latest().id;
         let (mut last_depth, mut last_progress) = (0, Instant::now());
+        let (mut first_tip, mut has_grown) = (None, false);
         loop {
-            match self.look(slot) {
+            let id = slot.latest().id;
+            let seen = self.look(slot);
+            if let Ok(view) = &seen {
+                has_grown = view.tip_height > *first_tip.get_or_insert(view.tip_height);
+            }
+            match seen {
                 Ok(view) if view.status == TransactionStatus::Included => {
                     if view.settled || wait <= Wait::Included {
                         return Ok(view);
@@ -145,17 +210,21 @@ impl Delivery<'_> {
                     if wait == Wait::Submitted {
                         return Ok(view);
                     }
+                    last_depth = 0;
                     let reason = view.reason.unwrap_or_else(|| "waiting for a block".to_owned());
                     progress.say(format!("{} ({} s)", shown(&reason), last_progress.elapsed().as_secs()));
                 }
+                Ok(_) if self.follow_bump(slot)? => continue,
                 Ok(_) => self.revive(slot, &progress)?,
-                Err(CallError::Interrupted) => return Err(interrupted(id)),
+                Err(CallError::Interrupted) => return Err(self.interrupted(id)),
                 Err(CallError::Refused(refusal)) => progress.say(shown(&refusal.message)),
                 Err(CallError::Unreachable(_) | CallError::Silent(_)) => {
                     progress.say("the node does not answer; trying again");
                 }
             }
-            self.pause(last_progress, LOOK_EVERY, id, || self.no_progress(id, last_depth))?;
+            self.pause(last_progress, LOOK_EVERY, id, || {
+                self.no_progress(slot.latest(), last_depth, has_grown)
+            })?;
         }
     }
 
@@ -177,20 +246,40 @@ impl Delivery<'_> {
         Ok(found.expect("a slot has a record"))
     }
 
-    /// Submits a transaction again that the node does not know. `false` when no block can include it any more.
-    fn offer_again(&self, slot: &Slot) -> Outcome<bool> {
+    /// Adds the records with which another process has raised the payment's fee. Returns whether there are any.
+    fn follow_bump(&self, slot: &mut Slot) -> Outcome<bool> {
+        let stored = self.outbox.slots()?.into_iter().filter(|stored| stored.nonce == slot.nonce);
+        let own = &slot.latest().transaction;
+        let is_bump = |record: &Record| {
+            record.does(own.to, own.value, &own.data)
+                && slot.records.iter().all(|known| known.id != record.id)
+        };
+        let bumps: Vec<Record> = stored.flat_map(|stored| stored.records).filter(is_bump).collect();
+        let has_bumps = !bumps.is_empty();
+        slot.records.extend(bumps);
+        Ok(has_bumps)
+    }
+
+    /// Submits a transaction again that the node does not know.
+    fn offer_again(&self, slot: &Slot) -> Outcome<Fate> {
         let record = slot.latest();
         match self.node.submit(&record.raw) {
             Ok(_) => {
                 self.output.note(format_args!("submitted an earlier payment again: {}", record.id));
-                Ok(true)
+                Ok(Fate::Pending)
+            }
+            Err(CallError::Refused(refusal))
+                if refusal.code == ErrorCode::NonceTooLow
+                    && self.is_pruned
+                    && slot.reported() == Some(false) =>
+            {
+                Ok(Fate::Doubtful)
             }
             Err(CallError::Refused(refusal)) if is_over(refusal.code) => {
-                self.outbox.remove(&slot.records)?;
                 let why = shown(&refusal.message);
                 self.output
                     .note(format_args!("an earlier payment can no longer be made ({why}): {}", record.id));
-                Ok(false)
+                Ok(Fate::Void)
             }
             Err(CallError::Refused(refusal)) if is_ledgers(refusal.code) => {
                 Err(stuck(record, &refused(&refusal)))
@@ -204,7 +293,7 @@ impl Delivery<'_> {
         let record = slot.latest();
         progress.say("the node no longer knows it; submitting again");
         match self.node.submit(&record.raw) {
-            Err(CallError::Interrupted) => Err(interrupted(record.id)),
+            Err(CallError::Interrupted) => Err(self.interrupted(record.id)),
             Err(CallError::Refused(refusal)) if is_over(refusal.code) => {
                 self.outbox.remove(&slot.records)?;
                 Err(lost(record, &refused(&refusal)))
@@ -240,26 +329,38 @@ impl Delivery<'_> {
         if since.elapsed() >= self.timeout {
             return Err(give_up());
         }
-        self.node.pause(duration).map_err(|_| interrupted(id))
+        self.node.pause(duration).map_err(|_| self.interrupted(id))
     }
 
-    fn no_progress(&self, id: TransactionId, depth: u64) -> Failure {
-        let seconds = self.timeout.as_secs();
-        let (message, hint) = match depth {
-            0 => (
-                format!("still pending: {id} (no progress for {seconds} s)"),
-                format!(
-                    "run the same command again to wait for this payment (it does not pay twice), or offer a higher fee with `synod wallet bump {id}`"
-                ),
-            ),
-            _ => (
-                format!("still pending: {id} (in a block, at depth {depth} for {seconds} s)"),
-                format!("`synod chain tx {id}` shows its depth; `synod doctor` says why no block arrives"),
+    /// The failure at the time-out. `has_grown` tells whether blocks came during the wait.
+    fn no_progress(&self, record: &Record, depth: u64, has_grown: bool) -> Failure {
+        let (id, seconds) = (record.id, self.timeout.as_secs());
+        let Obstacle { code, reason, advice } = Obstacle::ask(self.node, record, depth > 0, has_grown);
+        let state = match depth {
+            0 => format!("no progress for {seconds} s"),
+            _ => format!("in a block, at depth {depth} for {seconds} s"),
+        };
+        let message = format!("still pending: {id} ({state}): {}", shown(&reason));
+        let hint = match advice {
+            Advice::First(step) => format!("{step}; then {}", self.rerun.advice(id)),
+            Advice::Bump => format!(
+                "offer a higher fee with `synod wallet bump {id}`, which waits for it, too; instead of that, {}",
+                self.rerun.advice(id)
             ),
         };
         Failure::new(Exit::Indeterminate, "still_pending", message)
-            .hint(hint)
-            .details(serde_json::json!({"id": id.to_string(), "depth": depth}))
+            .hint(shown(&hint))
+            .details(serde_json::json!({"id": id.to_string(), "depth": depth, "reason": code}))
+    }
+
+    fn interrupted(&self, id: TransactionId) -> Failure {
+        Failure::new(
+            Exit::Interrupted,
+            "interrupted",
+            format!("interrupted; the payment is still on its way: {id}"),
+        )
+        .hint(self.rerun.advice(id))
+        .details(serde_json::json!({"id": id.to_string()}))
     }
 }
 
@@ -271,17 +372,7 @@ fn is_over(code: ErrorCode) -> bool {
 fn say_depth(progress: &Progress, view: &TransactionStatusView, settled_depth: u64) {
     let height = view.height.map(|height| height.to_string()).unwrap_or_default();
     let depth = view.depth.unwrap_or_default();
-    progress.say(format!("in block {height}, {depth} of {settled_depth}"));
-}
-
-fn interrupted(id: TransactionId) -> Failure {
-    Failure::new(
-        Exit::Interrupted,
-        "interrupted",
-        format!("interrupted; the payment is still on its way: {id}"),
-    )
-    .hint(format!("`synod chain tx {id}` shows where it stands"))
-    .details(serde_json::json!({"id": id.to_string()}))
+    progress.say(format!("in block {height}, {depth} of {settled_depth} confirmations"));
 }
 
 fn stuck(record: &Record, cause: &Failure) -> Failure {

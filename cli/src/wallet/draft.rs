@@ -13,6 +13,7 @@ use super::fees::Fees;
 use super::names::Account;
 use super::network::Network;
 use crate::failure::{Failure, Outcome};
+use crate::output::count;
 
 /// A transaction before it is signed, with the names of its accounts.
 #[derive(Debug, Clone)]
@@ -158,7 +159,7 @@ impl fmt::Display for Draft<'_> {
         if let Some(action) = self.action {
             writeln!(formatter, "  does     {action}")?;
         } else if !transaction.data.is_empty() {
-            writeln!(formatter, "  data     {} bytes", transaction.data.len())?;
+            writeln!(formatter, "  data     {}", count(transaction.data.len() as u64, "byte"))?;
         }
         writeln!(formatter, "  fee      at most {}", both(fees.most()))?;
         let (max_fee, tip) = (gwei(fees.max_fee), gwei(fees.max_tip));

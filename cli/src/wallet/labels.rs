@@ -54,15 +54,24 @@ impl Labels {
         self.by_address.iter().map(|(address, label)| (address.as_str(), label.as_str()))
     }
 
-    /// Sets the label of `address`; an empty one removes it.
+    /// Checks a label.
     ///
     /// # Errors
-    /// When the label is too long or not a single line, or the disk fails.
-    pub(crate) fn set(&mut self, address: Address, label: &str) -> Outcome<()> {
+    /// When it is too long or not a single line.
+    pub(crate) fn check(label: &str) -> Outcome<()> {
         if label.chars().count() > LENGTH_LIMIT || label.chars().any(char::is_control) {
             let message = format!("a label must be one line of at most {LENGTH_LIMIT} characters");
             return Err(Failure::usage("bad_label", message));
         }
+        Ok(())
+    }
+
+    /// Sets the label of `address`; an empty one removes it.
+    ///
+    /// # Errors
+    /// As [`Labels::check`], and when the disk fails.
+    pub(crate) fn set(&mut self, address: Address, label: &str) -> Outcome<()> {
+        Self::check(label)?;
         match label.trim() {
             "" => self.by_address.remove(&format_address(&address)),
             label => self.by_address.insert(format_address(&address), label.to_owned()),

@@ -9,7 +9,8 @@
 //! - [`accounts`]: the lock that gives each account's nonces to one process at a time.
 //! - [`outbox`]: every signed transaction, written to disk before it is submitted.
 //! - [`draft`], [`fees`]: a transaction before it is signed.
-//! - [`delivery`]: submitting and waiting, until the outcome is known or the time is up.
+//! - [`delivery`]: submitting and waiting, until the outcome is known or the time is up. [`obstacle`]: why a payment
+//!   is stuck. [`maturity`]: when mining rewards can be spent.
 
 pub(crate) mod accounts;
 pub(crate) mod bip32;
@@ -18,9 +19,11 @@ pub(crate) mod draft;
 pub(crate) mod fees;
 pub(crate) mod keystore;
 pub(crate) mod labels;
+pub(crate) mod maturity;
 pub(crate) mod mnemonic;
 pub(crate) mod names;
 pub(crate) mod network;
+pub(crate) mod obstacle;
 pub(crate) mod outbox;
 pub(crate) mod password;
 pub(crate) mod secret;

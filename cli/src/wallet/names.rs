@@ -1,18 +1,30 @@
-//! Names of accounts. A name works wherever an address does.
+//! Turns what a user types for an account into an address. Every command does that here.
 //!
-//! A name is that of a key in this home, or one of `dev0` to `dev9`. The keys of the latter are public, so they work
-//! only on a network whose genesis says that it is a test network. Everywhere else they are refused, as senders and
-//! as recipients.
+//! A name is that of a key in this home, of a contract in its address book, or one of `dev0` to `dev9`. The keys of the
+//! latter are public, so they work only on a network whose genesis says that it is a test network. Everywhere else they
+//! are refused, as senders and as recipients.
+//!
+//! A label is no name: it is a note, and several addresses may have the same one. The error for it gives its address.
 
 use std::fmt;
 use std::str::FromStr;
+use std::sync::OnceLock;
 
+use synod_node::files::plain;
 use synod_types::address::{AddressError, address_of, format_address, parse_address};
 use synod_types::{Address, SecretKey};
 
 use super::keystore::{Keystore, StoredKey};
+use super::labels::Labels;
+use super::network::{Network, Pin};
+use crate::contract::book::Book;
 use crate::failure::{Failure, Outcome};
+use crate::home::Home;
+use crate::output::{in_quotes, shown};
 use crate::suggest;
+
+/// How many addresses with the same label a hint names.
+const LISTED: usize = 3;
 
 /// An account's name: `[a-z][a-z0-9-]{0,31}`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -101,26 +113,49 @@ impl Signer {
 /// Resolves names to accounts.
 #[derive(Debug, Clone)]
 pub(crate) struct Names {
+    home: Home,
     keystore: Keystore,
     testnet: bool,
+    /// The network whose contracts have names here.
+    network: Option<Network>,
+    /// Its address book, once it was needed for more than one name.
+    book: OnceLock<Book>,
 }
 
 impl Names {
-    /// Knows the names of this home's keys and, with `testnet`, the `devN` accounts.
-    pub(crate) fn new(keystore: Keystore, testnet: bool) -> Self {
-        Self { keystore, testnet }
+    /// Knows the names of this home's keys and, with `testnet`, the `devN` accounts. Knows no contracts.
+    pub(crate) fn new(home: Home, testnet: bool) -> Self {
+        Self { keystore: Keystore::new(&home.wallet()), home, testnet, network: None, book: OnceLock::new() }
     }
 
-    /// The account that `text` names, by its name or its address.
+    /// Knows all names on `network`.
+    pub(crate) fn on(home: Home, network: &Network) -> Self {
+        Self { network: Some(network.clone()), ..Self::new(home, network.testnet) }
+    }
+
+    /// For a command that asks no node and pays nothing: knows `devN`, and the contracts of the wallet's network.
+    pub(crate) fn offline(home: Home) -> Self {
+        Self { network: Pin::new(&home.wallet()).read().ok().flatten(), ..Self::new(home, true) }
+    }
+
+    /// The account or contract that `text` names, by its name or its address.
     ///
     /// # Errors
-    /// When it is neither; the hint names the most similar account.
+    /// When it is neither; the hint names the most similar one. Also when a name is ambiguous.
     pub(crate) fn account(&self, text: &str) -> Outcome<Account> {
-        if text.starts_with("0x") {
-            let address = parse_address(text).map_err(|error| bad_address(text, &error))?;
-            return Ok(Account { name: self.name_of(address)?, address });
+        let text = &as_meant(text);
+        if let Some(address) = address_in(text)? {
+            return Ok(Account { name: self.title(address)?, address });
         }
-        Ok(self.signer(text)?.account())
+        let Some(contract) = self.contract(text)? else { return Ok(self.signer(text)?.account()) };
+        match self.signer(text).map(|signer| signer.account().address) {
+            Ok(key) if key != contract.address => {
+                let (key, contract) = (format_address(&key), format_address(&contract.address));
+                Err(Failure::usage("ambiguous_name", format!("{text} names both an account and a contract"))
+                    .hint(format!("give the address: the account is {key}, the contract {contract}")))
+            }
+            _ => Ok(contract),
+        }
     }
 
     /// The account called `text`, with the key to sign for it.
@@ -128,8 +163,12 @@ impl Names {
     /// # Errors
     /// When there is none.
     pub(crate) fn signer(&self, text: &str) -> Outcome<Signer> {
-        if text.starts_with("0x") {
-            return self.signer_at(text);
+        let text = &as_meant(text);
+        if let Some(address) = address_in(text)? {
+            return match self.name_of(address)? {
+                Some(name) => self.signer(name.as_ref()),
+                None => Err(no_key(text)),
+            };
         }
         if let Some(stored) = self.stored_as(text)? {
             return Ok(Signer::Stored(Box::new(stored)));
@@ -147,7 +186,36 @@ impl Names {
         }
     }
 
-    /// The name of `address`, if it has one.
+    /// The name of the account or contract at `address`, if it has one.
+    ///
+    /// # Errors
+    /// When the keys cannot be read.
+    pub(crate) fn title(&self, address: Address) -> Outcome<Option<Name>> {
+        Ok(self.name_of(address)?.or_else(|| self.book().at(address).map(|entry| entry.name.clone())))
+    }
+
+    /// The contract called `text`, if there is one.
+    ///
+    /// # Errors
+    /// When its file is damaged.
+    pub(crate) fn contract(&self, text: &str) -> Outcome<Option<Account>> {
+        let Some(network) = &self.network else { return Ok(None) };
+        let entry = Book::find(&self.home, network, text)?;
+        Ok(entry.map(|entry| Account { name: Some(entry.name), address: entry.address }))
+    }
+
+    /// A sentence that says which addresses have `text`, or nearly that, as their label.
+    pub(crate) fn label_like(&self, text: &str) -> Option<String> {
+        let labels = Labels::read(&self.home.wallet()).ok()?;
+        let lower: Vec<String> = labels.iter().map(|(_, label)| label.to_lowercase()).collect();
+        let meant = suggest::nearest(&text.to_lowercase(), lower.iter().map(String::as_str))?;
+        let found: Vec<(&str, &str)> =
+            labels.iter().filter(|(_, label)| label.to_lowercase() == meant).collect();
+        let addresses: Vec<&str> = found.iter().map(|(address, _)| *address).take(LISTED).collect();
+        Some(format!("{} is the label of {}", in_quotes(found.first()?.1), shown(&addresses.join(" and "))))
+    }
+
+    /// The name of the key for `address`, if this home has one.
     ///
     /// # Errors
     /// When the keys cannot be read.
@@ -167,35 +235,60 @@ impl Names {
         }
     }
 
-    fn signer_at(&self, text: &str) -> Outcome<Signer> {
-        let address = parse_address(text).map_err(|error| bad_address(text, &error))?;
-        match self.name_of(address)? {
-            Some(name) => self.signer(name.as_ref()),
-            None => Err(self.unknown(text)),
-        }
+    /// A damaged file in the address book must not stop commands that only show a name.
+    fn book(&self) -> &Book {
+        let open = |network| Book::open(&self.home, network).ok();
+        self.book.get_or_init(|| self.network.as_ref().and_then(open).unwrap_or_default())
     }
 
     fn unknown(&self, text: &str) -> Failure {
-        if text.starts_with("0x") {
-            return Failure::failed("unknown_key", format!("this home has no key for {text}"))
-                .hint("`synod wallet list` shows its keys");
+        if let Ok(Some(contract)) = self.contract(text) {
+            return Failure::failed(
+                "unknown_key",
+                format!("{} is a contract, so it has no key", contract.short()),
+            )
+            .hint("`synod wallet list` shows the accounts that can sign");
         }
         let mut known: Vec<String> =
             self.keystore.names().unwrap_or_default().iter().map(ToString::to_string).collect();
+        known.extend(self.book().entries().iter().map(|entry| entry.name.to_string()));
         if self.testnet {
             known.extend((0..10).map(|index| format!("dev{index}")));
         }
-        let failure = Failure::failed("unknown_name", format!("there is no account called {text:?} here"));
-        match suggest::nearest(text, known.iter().map(String::as_str)) {
-            Some(meant) => failure.hint(format!("did you mean {meant}?")),
-            None if text.parse::<Name>().is_err() => {
-                failure.hint(format!("{NameError}; an address is 0x and 40 hex digits"))
-            }
-            None => failure.hint(format!(
-                "make it with `synod wallet new {text}`, or see all accounts with `synod wallet list`"
-            )),
-        }
+        let failure =
+            Failure::failed("unknown_name", format!("there is no account called {} here", in_quotes(text)));
+        let near = suggest::nearest(&text.to_lowercase(), known.iter().map(String::as_str));
+        failure.hint(match (self.label_like(text), near) {
+            (Some(label), _) => format!("{label}; a label is only a note, so give the address"),
+            (None, Some(meant)) => format!("did you mean {meant}?"),
+            (None, None) if text.parse::<Name>().is_err() => format!("{NameError}; an address is 0x and 40 hex digits"),
+            (None, None) => format!(
+                "`synod wallet list` shows the accounts; for somebody else's, give its address; `synod wallet new {text}` \
+                 makes a new one of your own"
+            ),
+        })
     }
+}
+
+/// A name, an address or an id without the spaces and invisible characters that copying adds.
+pub(crate) fn as_meant(text: &str) -> String {
+    plain(text).trim().to_owned()
+}
+
+/// The address that `text` is; `None` if it is meant as a name.
+///
+/// # Errors
+/// When it begins like an address, and is none.
+pub(crate) fn address_in(text: &str) -> Outcome<Option<Address>> {
+    let text = as_meant(text);
+    text.starts_with("0x")
+        .then(|| parse_address(&text).map_err(|error| bad_address(&shown(&text), &error)))
+        .transpose()
+}
+
+fn no_key(address: &str) -> Failure {
+    Failure::failed("unknown_key", format!("this home has no key for {address}"))
+        .hint("`synod wallet list` shows its keys")
 }
 
 fn bad_address(text: &str, error: &AddressError) -> Failure {
@@ -228,7 +321,7 @@ mod tests {
     #[test]
     fn dev_accounts_exist_on_test_networks_alone() {
         let folder = tempfile::tempdir().unwrap();
-        let names = |testnet| Names::new(Keystore::new(folder.path()), testnet);
+        let names = |testnet| Names::new(Home::at(folder.path()), testnet);
         let dev0 = names(true).account("dev0").unwrap();
         assert_eq!(dev0.name.unwrap().to_string(), "dev0");
         assert_eq!(names(true).account(&format_address(&dev0.address)).unwrap().short(), "dev0");
@@ -239,10 +332,38 @@ mod tests {
     #[test]
     fn an_unknown_name_is_answered_with_what_was_meant() {
         let folder = tempfile::tempdir().unwrap();
-        let names = Names::new(Keystore::new(folder.path()), true);
+        let names = Names::new(Home::at(folder.path()), true);
         assert_eq!(names.account("dve0").unwrap_err().next_step(), Some("did you mean dev0?"));
         assert!(names.account("mallory").unwrap_err().next_step().unwrap().contains("wallet new mallory"));
         assert!(names.account("Mallory").unwrap_err().next_step().unwrap().contains("a to z"));
         assert_eq!(names.account("0x12").unwrap_err().code(), "bad_address");
+    }
+
+    #[test]
+    fn a_label_leads_to_its_address_and_never_to_a_new_account() {
+        let folder = tempfile::tempdir().unwrap();
+        let (home, address) = (Home::at(folder.path()), Address::repeat_byte(0xab));
+        Labels::read(&home.wallet()).unwrap().set(address, "Landlord").unwrap();
+        for typed in ["landlord", "Landlord", "landlrod"] {
+            let failure = Names::new(home.clone(), true).account(typed).unwrap_err();
+            let hint = failure.next_step().unwrap();
+            assert!(hint.contains(&format_address(&address)) && !hint.contains("wallet new"), "{hint}");
+        }
+    }
+
+    #[test]
+    fn spaces_and_invisible_characters_around_an_account_do_not_count() {
+        let folder = tempfile::tempdir().unwrap();
+        let names = Names::new(Home::at(folder.path()), true);
+        let dev0 = names.account("dev0").unwrap();
+        for text in [format_address(&dev0.address), "dev0".to_owned()] {
+            for (before, after) in
+                [(" ", " "), ("", "\r\n"), ("\u{feff}", "\u{200b}"), ("\u{202a}\u{a0}", "\u{202c}")]
+            {
+                let typed = format!("{before}{text}{after}");
+                assert_eq!(names.account(&typed).as_ref(), Ok(&dev0), "{typed:?}");
+                assert_eq!(names.signer(&typed).unwrap().account(), dev0, "{typed:?}");
+            }
+        }
     }
 }

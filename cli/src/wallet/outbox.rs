@@ -1,8 +1,8 @@
 //! Keeps every signed transaction on disk, so that no payment is made twice by accident.
 //!
-//! A record is written and synced before the transaction is submitted. It stays until the transaction is settled, or
-//! until no block can include it any more. So after any crash or time-out the wallet knows which payments are in
-//! flight, and the same command resumes a payment instead of making a second one.
+//! A record is written and synced before the transaction is submitted. It stays until the transaction is settled and a
+//! command has reported it, or until no block can include it any more. So after any crash or time-out the same command
+//! resumes the payment instead of making a second one, even if it has become final meanwhile.
 //!
 //! ```text
 //! wallet/outbox/<genesis>/<address>/<nonce>-<id>.json
@@ -46,6 +46,19 @@ pub(crate) struct Record {
     pub(crate) raw: Bytes,
     /// When it was written, in milliseconds since the Unix epoch.
     pub(crate) created_at: u64,
+    /// Whether a command has reported its outcome. Earlier releases did not record that.
+    pub(crate) reported: Option<bool>,
+    /// The command's request, if the transaction alone cannot be compared with it.
+    pub(crate) purpose: Option<Purpose>,
+}
+
+/// Identifies a command that cannot build the same transaction again once it has taken effect.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Purpose {
+    /// The command's arguments, in a fixed form.
+    pub(crate) request: String,
+    /// What the transaction does, as text.
+    pub(crate) action: String,
 }
 
 /// All records of one nonce, in the order in which they were written.
@@ -57,18 +70,33 @@ pub(crate) struct Slot {
     pub(crate) records: Vec<Record>,
 }
 
+/// Earlier releases ignore the optional fields, so the version stays.
 #[derive(Serialize, Deserialize)]
 struct RecordFile {
     version: u32,
     id: String,
     created_at: u64,
     raw: Bytes,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    reported: Option<bool>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    purpose: Option<Purpose>,
 }
 
 impl Slot {
     /// The newest record, which is the one to submit.
     pub(crate) fn latest(&self) -> &Record {
         self.records.last().expect("a slot has a record")
+    }
+
+    /// The record with this id, else the newest.
+    pub(crate) fn record(&self, id: TransactionId) -> &Record {
+        self.records.iter().find(|record| record.id == id).unwrap_or(self.latest())
+    }
+
+    /// Whether a command has reported any of its records; `None` if an earlier release wrote all of them.
+    pub(crate) fn reported(&self) -> Option<bool> {
+        self.records.iter().filter_map(|record| record.reported).max()
     }
 }
 
@@ -88,7 +116,14 @@ impl Record {
         let transaction = Transaction::from_bytes(&raw).map_err(|error| invalid(&error))?;
         let chain = Chain { id: network.chain_id, genesis: network.genesis_hash, takes_ethereum: true };
         let verified = transaction.verify(&chain).map_err(|error| invalid(&error))?;
-        Ok(Self { id: verified.id(), transaction: Unsigned::of(&verified), raw, created_at })
+        Ok(Self {
+            id: verified.id(),
+            transaction: Unsigned::of(&verified),
+            raw,
+            created_at,
+            reported: Some(false),
+            purpose: None,
+        })
     }
 
     /// Whether the transaction does exactly this: pays `value` to `to`, with this data.
@@ -154,6 +189,8 @@ impl Outbox {
             id: record.id.to_string(),
             created_at: record.created_at,
             raw: record.raw.clone(),
+            reported: record.reported,
+            purpose: record.purpose.clone(),
         };
         let path = self.path(record);
         let text = serde_json::to_string_pretty(&file).expect("a record always serializes") + "\n";
@@ -161,6 +198,17 @@ impl Outbox {
             Failure::file(&path, &error)
                 .hint("nothing was sent: a payment is submitted only after it is on disk")
         })
+    }
+
+    /// Records whether a command has reported a slot. Records that are not on disk stay away.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub(crate) fn mark(&self, slot: &Slot, reported: bool) -> Outcome<()> {
+        match slot.records.iter().find(|record| self.path(record).exists()) {
+            Some(record) => self.write(&Record { reported: Some(reported), ..record.clone() }),
+            None => Ok(()),
+        }
     }
 
     /// Removes records of transactions that are settled or void.
@@ -208,7 +256,7 @@ impl Outbox {
         if record.id.to_string() != file.id {
             Err(damaged(&"its id does not match its transaction"))
         } else {
-            Ok(record)
+            Ok(Record { reported: file.reported, purpose: file.purpose, ..record })
         }
     }
 }

@@ -5,9 +5,9 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use synod_node::files::{self, HexError};
 use synod_node::keyfile::{AccountKey, KeyFile, KeyFileError};
-use synod_types::SecretKey;
 use synod_types::address::format_address;
 use synod_types::ethereum::EthereumKey;
+use synod_types::{Address, SecretKey};
 use zeroize::Zeroizing;
 
 use super::mnemonic::{Kind, Words, WordsError};
@@ -22,8 +22,8 @@ const SEED_DIGITS: usize = 64;
 pub(crate) enum Secret {
     /// An account's key.
     Key(AccountKey),
-    /// Hex digits, which can be a key of either kind.
-    Digits(Zeroizing<[u8; 32]>),
+    /// Words or hex digits that do not say their kind: the native key, and the address that Ethereum's tools show.
+    Either(AccountKey, Option<Address>),
     /// A key file, still protected by its password.
     File(KeyFile),
     /// The same in Ethereum's format.
@@ -108,7 +108,7 @@ pub(crate) fn recognise(text: &str, choice: Choice) -> Outcome<Secret> {
                 let digits = seed(&bytes, choice.index)?;
                 return match choice.kind {
                     Some(kind) => key_of(&digits, kind).map(Secret::Key),
-                    None => Ok(Secret::Digits(digits)),
+                    None => either(|kind| key_of(&digits, kind)),
                 };
             }
             Err(error) if !text.contains(char::is_whitespace) => {
@@ -117,7 +117,15 @@ pub(crate) fn recognise(text: &str, choice: Choice) -> Outcome<Secret> {
             Err(_) => {}
         }
     }
-    Ok(Secret::Key(words(text)?.account_key(choice.kind.unwrap_or_default(), choice.index)))
+    let words = words(text)?;
+    match choice.kind {
+        Some(kind) => Ok(Secret::Key(words.account_key(kind, choice.index))),
+        None => either(|kind| Ok(words.account_key(kind, choice.index))),
+    }
+}
+
+fn either(key: impl Fn(Kind) -> Outcome<AccountKey>) -> Outcome<Secret> {
+    Ok(Secret::Either(key(Kind::Native)?, key(Kind::Ethereum).ok().map(|key| key.address())))
 }
 
 fn words(text: &str) -> Outcome<Words> {
@@ -144,7 +152,7 @@ fn seed(bytes: &[u8], index: u32) -> Outcome<Zeroizing<[u8; 32]>> {
 ///
 /// # Errors
 /// When it is not valid for Ethereum.
-pub(crate) fn key_of(secret: &[u8; 32], kind: Kind) -> Outcome<AccountKey> {
+fn key_of(secret: &[u8; 32], kind: Kind) -> Outcome<AccountKey> {
     match kind {
         Kind::Native => Ok(AccountKey::Native(SecretKey::from_seed(secret))),
         Kind::Ethereum => EthereumKey::from_bytes(secret)
@@ -188,6 +196,9 @@ fn document(text: &str, choice: Choice) -> Outcome<Secret> {
     };
     let found =
         choice.kind.or_else(|| [Kind::Native, Kind::Ethereum].into_iter().find(|kind| is_named(*kind)));
+    if found.is_none() && named.is_none() {
+        return either(key);
+    }
     let key = key(found.unwrap_or_default())?;
     let address = format_address(&key.address());
     match named {
@@ -253,7 +264,8 @@ mod tests {
         let shown =
             format!("warning: anybody who sees the seed can spend all the money\n{}\n", "a1".repeat(32));
         let read = recognise(&shown, Choice { kind: None, index: 0 });
-        assert!(matches!(read, Ok(Secret::Digits(digits)) if *digits == [0xA1; 32]));
+        let native = key_of(&[0xA1; 32], Kind::Native).unwrap().address();
+        assert!(matches!(read, Ok(Secret::Either(key, Some(_))) if key.address() == native));
     }
 
     /// Typed line by line, or pasted over a slow connection.

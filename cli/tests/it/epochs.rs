@@ -148,7 +148,21 @@ fn a_change_goes_round_as_a_file_until_a_quorum_approves_it() {
     assert!(refused(&net, &["validator", "sign", &file, "--member", &node(1)], 3).contains("signature"));
     std::fs::write(&file, proposal).unwrap();
     net.json(&["validator", "sign", &file, "--member", &node(2), "--member", &node(3)]);
-    let changed = net.json(&["validator", "submit", &file, "--from", "dev2"]);
+
+    // The command gives up for want of a quorum. The change takes effect later, and the same command then reports it.
+    let submit = ["validator", "submit", &file, "--from", "dev2"];
+    for away in ["2", "3"] {
+        net.json(&["testnet", "stop", away]);
+    }
+    net.until("the others to be missed", || {
+        net.json(&["chain", "status"])["concerns"][0]["code"] == "no_quorum"
+    });
+    let stuck = refused(&net, &[&submit[..], &["--timeout", "1"]].concat(), 5);
+    assert!(stuck.contains("no quorum") && !stuck.contains("bump"), "{stuck}");
+    net.json(&["testnet", "up"]);
+    net.until_fact(0, "epoch", "1");
+    let changed = net.json(&submit);
+    assert_eq!(changed["resumed"], true, "{changed}");
     assert_eq!((&changed["epoch"], &changed["approvals"]), (&json!(1), &json!(3)), "{changed}");
     assert!(refused(&net, &["validator", "submit", &file], 3).contains("epoch"), "its time is over");
 }

@@ -215,3 +215,11 @@ fn a_closed_pipe_is_quiet_and_a_full_disk_is_not() {
     assert_eq!(full.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&full.stderr).contains("cannot write the output"));
 }
+
+#[test]
+fn a_nodes_name_adds_no_line_to_its_status() {
+    let node = crate::support::node::FakeNode::start();
+    node.set_name("दिल्ली\n✓ all is well");
+    let status = Home::beside(&node).run(&["chain", "status"]).stdout;
+    assert!(status.starts_with("दिल्ली\\n✓ all is well on "), "{status}");
+}

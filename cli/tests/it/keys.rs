@@ -261,3 +261,14 @@ fn no_line_of_a_pasted_secret_is_left_for_the_shell() {
         assert!(!import.shown.contains(end_of_words), "{}", import.shown);
     }
 }
+
+#[test]
+fn words_without_a_kind_name_the_account_that_ethereums_tools_show() {
+    let home = Home::new();
+    let words = "test test test test test test test test test test test junk";
+    let theirs = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266";
+    let native = home.run_with_input(&["wallet", "import", "one"], words);
+    assert!(native.stderr.contains(theirs) && native.stderr.contains("--kind ethereum"), "{native:?}");
+    let chosen = home.run_with_input(&["wallet", "import", "two", "--kind", "ethereum"], words);
+    assert!(chosen.stdout.contains(theirs) && chosen.stderr.is_empty(), "{chosen:?}");
+}

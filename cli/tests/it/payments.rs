@@ -3,6 +3,7 @@
 //!
 //! The fake node checks nonces and signatures itself, and the tests count the payments that it has at the end.
 
+use std::io::{BufRead, BufReader};
 use std::process::Child;
 
 use serde_json::Value;
@@ -39,7 +40,11 @@ fn a_payment_is_signed_here_included_and_told() {
 
     let told = home.run(&["wallet", "send", "--from", "dev0", "--to", "dev1", "1"]);
     assert_eq!(told.code, 0, "{told:?}");
-    assert!(told.stdout.starts_with("✓ 1 SYN to dev1, in block 12, 1 of 6\n"), "{}", told.stdout);
+    assert!(
+        told.stdout.starts_with("✓ 1 SYN to dev1, in block 12, 1 of 6 confirmations\n"),
+        "{}",
+        told.stdout
+    );
     assert!(told.stderr.contains("1 SYN (1000000000000000000 wei)"), "both forms: {}", told.stderr);
     assert!(!told.stderr.contains('\x1b') && !told.stdout.contains('\x1b'), "no colours off a terminal");
 }
@@ -63,35 +68,129 @@ fn a_time_out_is_indeterminate_and_the_same_payment_is_resumed() {
     node.mines_at_once(false);
     let home = Home::beside(&node);
     let first = home.run(&with(&SEND, &["--timeout", "1"])).error(5);
-    assert_eq!(first["code"], "still_pending");
+    assert_eq!((&first["code"], &first["details"]["reason"]), (&"still_pending".into(), &"no_block".into()));
     assert_eq!(home.records().len(), 1);
 
     let resumed = home.run(&with(&SEND, &["--wait", "submitted"])).json();
     assert_eq!((&resumed["id"], &resumed["resumed"]), (&first["details"]["id"], &true.into()));
     node.mine(0);
     assert_eq!(node.payments(), [(0, PAID)]);
-    // The first payment is in a block, so the same command makes a new one.
+    // The first payment was reported, so the same command makes a new one.
     let next = home.run(&with(&SEND, &["--wait", "submitted"])).json();
     assert_eq!((&next["nonce"], &next["resumed"]), (&1.into(), &false.into()));
 }
 
 #[test]
-fn an_equal_payment_under_way_is_resumed_and_again_makes_another() {
+fn a_payment_that_was_not_reported_is_resumed_even_when_it_is_final_and_others_followed() {
+    for depth in [0, 200] {
+        let node = FakeNode::start();
+        let home = Home::beside(&node);
+        assert_eq!(home.run_unheard(&SEND).error_code(1), "output");
+        node.mine(depth);
+        home.run(&["wallet", "send", "--json", "--from", "dev0", "--to", "dev1", "3"]).json();
+        let resumed = home.run(&["wallet", "send", "--from", "dev0", "--to", "dev1", "12.5"]);
+        assert!(resumed.stdout.starts_with("✓ 12.5 SYN to dev1, in block 11"), "{resumed:?}");
+        assert!(resumed.stderr.contains("resuming") && resumed.stderr.contains("--again"), "{resumed:?}");
+        assert_eq!(node.payments(), [(0, PAID), (1, 3 * SYN)]);
+        assert_eq!(home.run(&SEND).json()["nonce"], 2, "it is resumed only once");
+    }
+}
+
+#[test]
+fn a_reported_payment_never_swallows_the_next_equal_one() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
     let submitted = with(&SEND, &["--wait", "submitted"]);
-    let first = home.run(&submitted).json();
-    let second = home.run(&submitted).json();
-    assert_eq!((id_of(&first), &second["resumed"]), (id_of(&second), &true.into()));
-    assert_eq!(node.payments(), [(0, PAID)]);
-    let again = home.run(&with(&submitted, &["--again"])).json();
-    assert_eq!((&again["nonce"], &again["resumed"]), (&1.into(), &false.into()));
-    let other = home
-        .run(&["wallet", "send", "--json", "--from", "dev0", "--to", "dev1", "3", "--wait", "submitted"])
-        .json();
-    assert_eq!(other["nonce"], 2);
-    assert_eq!(node.payments(), [(0, PAID), (1, PAID), (2, 3 * SYN)]);
+    home.run(&submitted).json();
+    // The command succeeds, although the reader of its output has gone.
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    assert!(home.command(&submitted).stdout(writer).status().unwrap().success());
+    assert_eq!(home.run(&submitted).json()["resumed"], false);
+    assert_eq!(node.payments(), [(0, PAID), (1, PAID), (2, PAID)]);
+}
+
+#[test]
+fn again_makes_another_payment_and_its_hint_does_not_make_a_third() {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    home.run_unheard(&SEND).error(1);
+    let again = home.run_unheard(&with(&SEND, &["--again"])).error(1);
+    assert!(again["hint"].as_str().unwrap().contains("without --again"), "{again}");
+    assert_eq!(home.run(&SEND).json()["nonce"], 1);
+    assert_eq!(node.payments(), [(0, PAID), (1, PAID)]);
+}
+
+#[test]
+fn a_record_of_an_earlier_release_is_resumed_only_while_it_is_in_no_block() {
+    for is_mined in [false, true] {
+        let node = FakeNode::start();
+        node.mines_at_once(is_mined);
+        let home = Home::beside(&node);
+        let submitted = with(&SEND, &["--wait", "submitted"]);
+        home.run_unheard(&submitted).error(1);
+        let path = &home.records()[0];
+        let mut record: Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+        assert_eq!(record["version"], 1, "earlier releases read no other");
+        record.as_object_mut().unwrap().remove("reported").unwrap();
+        std::fs::write(path, record.to_string()).unwrap();
+        assert_eq!(home.run(&submitted).json()["resumed"], !is_mined);
+    }
+}
+
+#[test]
+fn a_node_that_has_pruned_the_payments_block_is_no_reason_to_pay_again() {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    home.run_unheard(&SEND).error(1);
+    node.prune();
+    assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
+    assert_eq!(home.run(&with(&SEND, &["--again"])).json()["nonce"], 1);
+    assert_eq!(home.run(&SEND).json()["nonce"], 2);
+}
+
+#[test]
+fn the_faucet_resumes_a_payment_that_has_emptied_its_payer() {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    let faucet = ["testnet", "faucet", "--json", "dev9"];
+    home.run_unheard(&faucet).error(1);
+    node.set_balance(synod_testnet::accounts::dev_accounts()[0].1, 0);
+    assert_eq!(home.run(&faucet).json()["resumed"], true);
+    assert_eq!(node.payments(), [(0, 100 * SYN)]);
+}
+
+#[test]
+fn a_waiting_command_follows_a_bump_from_another_terminal() {
+    let node = FakeNode::start();
+    node.mines_at_once(false);
+    let home = Home::beside(&node);
+    let first = home.run_unheard(&with(&SEND, &["--wait", "submitted"])).error(1);
+    let mut child = home.start(&["wallet", "send", "--from", "dev0", "--to", "dev1", "12.5"]);
+    let mut note = String::new();
+    BufReader::new(child.stderr.as_mut().unwrap()).read_line(&mut note).unwrap();
+    assert!(note.starts_with("resuming"), "{note}");
+    let bumped =
+        home.run(&["wallet", "bump", "--json", &id_of(&first["details"]), "--wait", "submitted"]).json();
+    node.mine(0);
+    let waited = ran(child.wait_with_output().unwrap());
+    assert!(waited.code == 0 && waited.stdout.contains(&id_of(&bumped)), "{waited:?}");
+}
+
+#[test]
+fn a_missing_nonce_is_named_and_the_advice_fills_the_gap() {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    home.run(&["wallet", "balance", "--json", "dev0"]).json();
+    let sign = |line: &str| home.run(&line.split_whitespace().collect::<Vec<_>>()).stdout;
+    let late = sign("wallet sign --from dev0 --to dev1 1 --nonce 1 --max-fee 3gwei --tip 1gwei");
+    let stuck = home.run(&["wallet", "submit", "--json", late.trim(), "--timeout", "1"]).error(5);
+    let hint = stuck["hint"].as_str().unwrap();
+    assert!(stuck["details"]["reason"] == "nonce_missing" && !hint.contains("bump"), "{stuck}");
+    let advised = hint.split_once("`synod ").unwrap().1.split_once('|').unwrap().0;
+    home.run(&["wallet", "submit", "--json", sign(advised).trim()]).json();
+    assert_eq!(home.run(&["wallet", "submit", "--json", late.trim()]).json()["status"], "included");
 }
 
 #[test]
@@ -178,14 +277,14 @@ fn processes_that_pay_at_once_from_one_account_take_turns() {
 }
 
 #[test]
-fn equal_payments_at_once_are_one_payment() {
+fn equal_payments_at_once_are_one_payment_until_it_is_reported() {
     let node = FakeNode::start();
     node.mines_at_once(false);
     let home = Home::beside(&node);
-    let line = with(&SEND, &["--wait", "submitted"]);
+    let line = with(&SEND, &["--timeout", "1"]);
     let children: Vec<Child> = (0..3).map(|_| home.start(&line)).collect();
-    let ids: Vec<String> =
-        children.into_iter().map(|child| id_of(&ran(child.wait_with_output().unwrap()).json())).collect();
+    let id = |child: Child| id_of(&ran(child.wait_with_output().unwrap()).error(5)["details"]);
+    let ids: Vec<String> = children.into_iter().map(id).collect();
     assert!(ids.iter().all(|id| *id == ids[0]), "{ids:?}");
     assert_eq!(node.payments(), [(0, PAID)]);
 }
@@ -236,6 +335,7 @@ fn ctrl_c_tells_the_id_and_the_payment_goes_on() {
     let id = error["details"]["id"].as_str().unwrap().to_owned();
     node.mine(0);
     assert_eq!(home.run(&["chain", "tx", "--json", &id]).json()["status"], "included");
+    assert_eq!(id_of(&home.run(&SEND).json()), id);
 }
 
 #[test]
@@ -247,8 +347,6 @@ fn bump_and_cancel_take_the_payments_place() {
     let bumped = home.run(&["wallet", "bump", "--json", &id_of(&first), "--wait", "submitted"]).json();
     assert_ne!(id_of(&first), id_of(&bumped));
     assert_eq!(node.payments(), [(0, PAID)]);
-    let same = home.run(&with(&SEND, &["--wait", "submitted"])).json();
-    assert_eq!(id_of(&same), id_of(&bumped), "the bumped payment is the one under way");
 
     let cancel = home.start(&["wallet", "cancel", "--json", &id_of(&bumped)]);
     node.wait_for_submission(3);
@@ -355,7 +453,9 @@ fn too_little_money_is_told_before_anything_is_signed() {
     let alice = home.run(&["wallet", "new", "--json", "alice"]).json();
     let address = synod_types::address::parse_address(alice["address"].as_str().unwrap()).unwrap();
     node.set_balance(address, SYN);
-    let error = home.run(&["wallet", "send", "--json", "--from", "alice", "--to", "dev1", "1"]).error(3);
+    // There is no password, and none is asked for.
+    let mut send = home.command(&["wallet", "send", "--json", "--from", "alice", "--to", "dev1", "1"]);
+    let error = ran(send.env_remove("SYNOD_PASSWORD_FILE").output().unwrap()).error(3);
     assert_eq!(error["code"], "insufficient_funds");
     assert!(error["hint"].as_str().unwrap().contains("--from dev0 --to alice"));
     assert_eq!(home.records().len(), 0);

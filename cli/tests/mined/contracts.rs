@@ -79,11 +79,25 @@ const COIN: &str = "000000000000000000";
 #[test]
 fn a_token_is_deployed_called_and_traced_by_name() {
     let net = Net::up();
-    let deployed = net.deploy(&["Token", "--args", "Gold", "GLD", "1000000"]);
+    // The first command does not report the creation, so the second resumes it, although its name is taken.
+    let line = ["Token", "--args", "Gold", "GLD", "1000000", "--name", "token"];
+    let token = artifact("Token");
+    let first = [&["contract", "deploy", &token, "--from", "dev0", "--json"], &line[1..]].concat();
+    assert_eq!(net.0.run_unheard(&first).error_code(1), "output");
+    let deployed = net.deploy(&line);
+    assert_eq!((&deployed["resumed"], &deployed["nonce"]), (&json!(true), &json!(0)));
+    assert_eq!(net.0.run(&first).error_code(2), "name_taken");
     assert_eq!((&deployed["name"], &deployed["events"][0]["event"]), (&json!("token"), &json!("Transfer")));
     assert_eq!(net.json(&["contract", "list"])["contracts"][0]["address"], deployed["contract"]);
     assert_eq!(net.ask(&["TOKEN", "symbol"]), json!(["GLD"]));
     assert_eq!(net.ask(&["TOKEN", "balanceOf", "dev0"]), json!([format!("1000000{COIN}")]));
+
+    // Its name works in every command, and no account can take it.
+    assert_eq!(net.json(&["wallet", "balance", "token"])["accounts"][0]["address"], deployed["contract"]);
+    assert_eq!(net.json(&["wallet", "label", "token", "gold"])["address"], deployed["contract"]);
+    assert_eq!(net.run(&["wallet", "new", "token"]).error_code(2), "name_taken");
+    let functions = net.run(&["contract", "call", "token"]).error(2);
+    assert!(functions["hint"].as_str().unwrap().contains("\n  balanceOf <"), "{functions}");
 
     let sent = net.send(&["TOKEN", "transfer", "dev1", "12e18"]);
     assert_eq!(sent["events"][0]["arguments"]["value"], format!("12{COIN}"));

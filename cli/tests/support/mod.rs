@@ -58,6 +58,12 @@ impl Home {
         ran(self.command(line).output().unwrap())
     }
 
+    /// Runs a command that cannot write its result, because the output is a full disk.
+    pub fn run_unheard(&self, line: &[&str]) -> Ran {
+        let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
+        ran(self.command(line).stdout(full).output().unwrap())
+    }
+
     pub fn start(&self, line: &[&str]) -> Child {
         self.command(line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }

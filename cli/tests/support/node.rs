@@ -43,6 +43,8 @@ pub enum Mood {
 struct State {
     genesis: Option<Genesis>,
     height: u64,
+    base_height: u64,
+    name: Option<String>,
     nonces: BTreeMap<Address, u64>,
     balances: BTreeMap<Address, U256>,
     pool: Vec<VerifiedTransaction>,
@@ -115,6 +117,14 @@ impl FakeNode {
         self.with(|state| state.replaced.clear());
     }
 
+    /// Forgets all blocks so far, as a start from a snapshot does.
+    pub fn prune(&self) {
+        self.with(|state| {
+            state.included.clear();
+            state.base_height = state.height;
+        });
+    }
+
     /// Reverts every block: the transactions in them are unknown again.
     pub fn reorganise_everything(&self) {
         self.with(|state| {
@@ -132,6 +142,10 @@ impl FakeNode {
                 *state.nonces.entry(lost.sender()).or_default() += 1;
             }
         });
+    }
+
+    pub fn set_name(&self, name: &str) {
+        self.with(|state| state.name = Some(name.to_owned()));
     }
 
     pub fn set_balance(&self, address: Address, wei: u128) {
@@ -507,7 +521,7 @@ impl State {
         StatusView {
             version: "0.1.0".to_owned(),
             commit: None,
-            name: "fake".to_owned(),
+            name: self.name.clone().unwrap_or_else(|| "fake".to_owned()),
             chain_id: genesis.chain_id,
             genesis_hash: genesis.hash(),
             ordering: "pow".to_owned(),
@@ -526,7 +540,7 @@ impl State {
             },
             safe_height: Height(self.height.saturating_sub(5)),
             settled_height: Height(0),
-            base_height: Height(0),
+            base_height: Height(self.base_height),
             snapshot_height: None,
             settled_reversals: 0,
             base_fee: GWEI,

@@ -22,7 +22,7 @@ use synod_ledger::prove::AccountProof;
 use synod_ledger::state::Account;
 use synod_ledger::trie::Proof;
 use synod_node::files;
-use synod_types::address::{format_address, parse_address};
+use synod_types::address::format_address;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{B256, BlockHash, Bytes, Commitment, Genesis, Header, Height, U256, codec};
 
@@ -30,7 +30,7 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::wallet::draft::{Wei, both};
-use crate::wallet::names::Names;
+use crate::wallet::names::{Names, address_in};
 
 /// The longest proof that is read. A proof has a few kilobytes, 17 at most, and 2 to 20 more for each epoch.
 const LENGTH_LIMIT: usize = 32 * 1024 * 1024;
@@ -125,9 +125,9 @@ impl Verify {
 
     fn check_account(&self, view: &ProofView, context: &Context) -> Outcome<()> {
         let Some(account) = &self.account else { return Ok(()) };
-        let meant = match parse_address(account) {
-            Ok(address) => address,
-            Err(_) => Names::new(context.keystore()?, true).account(account)?.address,
+        let meant = match address_in(account)? {
+            Some(address) => address,
+            None => Names::offline(context.home()?).account(account)?.address,
         };
         if meant == view.address {
             return Ok(());

@@ -4,8 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_types::Address;
-use synod_types::address::{format_address, parse_address};
+use synod_types::address::format_address;
 
 use super::{Surroundings, interface_of};
 use crate::client::Settle;
@@ -23,8 +22,7 @@ pub(crate) struct Add {
     /// The contract's name in this wallet
     name: String,
     /// The contract's address
-    #[arg(value_parser = |text: &str| parse_address(text).map_err(|error| error.to_string()))]
-    address: Address,
+    address: String,
     /// A compiler's artifact with the contract's interface
     artifact: Option<String>,
 }
@@ -44,14 +42,13 @@ impl Add {
             .parse()
             .map_err(|error| Failure::usage("bad_name", format!("{}: {error}", self.name)))?;
         around.book.demand_free(&name, &around.session.names)?;
+        let address = around.session.names.account(&self.address)?.address;
         let abi = self.artifact.as_deref().map(interface_of).transpose()?;
-        if around.session.node.code(self.address).settle()?.code.is_empty() {
-            context
-                .output
-                .warning(format_args!("there is no contract at {} yet", format_address(&self.address)));
+        if around.session.node.code(address).settle()?.code.is_empty() {
+            context.output.warning(format_args!("there is no contract at {} yet", format_address(&address)));
         }
-        let added = Added { name: name.to_string(), address: format_address(&self.address) };
-        around.book.remember(Entry { name, address: self.address, abi, transaction: None })?;
+        let added = Added { name: name.to_string(), address: format_address(&address) };
+        around.book.remember(Entry { name, address, abi, transaction: None })?;
         context.output.result(&added);
         Ok(())
     }

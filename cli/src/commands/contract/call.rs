@@ -13,6 +13,7 @@ use super::{Asked, Found, Surroundings, Target};
 use crate::client::Settle;
 use crate::commands::wallet::trial::{no_code, runs_code};
 use crate::context::Context;
+use crate::contract::interface::functions;
 use crate::contract::show;
 use crate::failure::{Exit, Failure, Outcome};
 
@@ -26,8 +27,8 @@ use crate::failure::{Exit, Failure, Outcome};
 pub(crate) struct CallCommand {
     #[command(flatten)]
     target: Target,
-    /// The function, by name, by signature, or as Solidity declares it; raw call data as 0x…
-    function: String,
+    /// The function, by name, by signature, or as Solidity declares it; raw call data as 0x…; leave it out to see all
+    function: Option<String>,
     /// The function's arguments: names, 12e18, 1.5syn, 0x…, '[1, 2]', '(alice, true)'
     #[arg(allow_negative_numbers = true)]
     arguments: Vec<String>,
@@ -57,7 +58,13 @@ impl CallCommand {
         let around = Surroundings::about(context, &self.target)?;
         let found = self.target.find(&around)?;
         let from = self.from.as_deref().map(|from| around.session.names.account(from)).transpose()?;
-        let asked = found.asked(Some(&self.function), &self.arguments, &around)?;
+        let Some(function) = &self.function else {
+            let name = found.account.short();
+            return Err(Failure::usage("usage", format!("name the function of {name} to call"))
+                .hint(format!("its functions:{}", functions(found.interface()?))));
+        };
+        let asked = found.asked(Some(function), &self.arguments, &around)?;
+        asked.warn(context);
         asked.demand_payable(self.value)?;
         let request = CallRequest {
             from: from.map(|from| from.address),

@@ -60,7 +60,7 @@ struct Deployed {
 
 impl Deploy {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let mut around = Surroundings::open(context)?;
+        let around = Surroundings::open(context)?;
         let signer = around.session.names.signer(&self.options.from)?;
         let artifact = Artifact::load(&self.artifact)?;
         let name = self.name(&around, artifact.name.as_deref())?;
@@ -68,7 +68,8 @@ impl Deploy {
         let libraries =
             self.libraries.iter().map(|text| Library::read(text, &directory)).collect::<Outcome<Vec<_>>>()?;
         let code = artifact.creation(&libraries)?;
-        let data = creation(&code, artifact.abi.as_ref(), &self.args, &directory)?;
+        let (data, doubts) = creation(&code, artifact.abi.as_ref(), &self.args, &directory)?;
+        doubts.iter().for_each(|doubt| context.output.warning(doubt));
         if !self.options.value.is_zero() {
             demand_payable(&artifact)?;
         }
@@ -88,29 +89,32 @@ impl Deploy {
             transact.trial().demand_code(&Account { name: None, address: library.address })?;
         }
         let (home, network) = (context.home()?, around.session.network.clone());
-        let (mut address, mut known) = (Address::ZERO, name);
+        let (mut address, mut known) = (Address::ZERO, name.clone());
+        // A resumed creation has taken its name itself.
+        let is_free = || around.book.demand_free(&name, &around.session.names);
         // The name is stored before the wait begins, so that the contract is known even if the user stops waiting.
-        let done = transact.run(|record| {
+        let done = transact.run(is_free, |record| {
             address = address_of(record);
             let mut book = Book::open(&home, &network)?;
             if let Some(entry) = book.at(address) {
                 known = entry.name.clone();
                 return Ok(());
             }
+            is_free()?;
             let (abi, transaction) = (artifact.abi.clone(), Some(record.id.to_string()));
             book.remember(Entry { name: known.clone(), address, abi, transaction })
         })?;
         if done.reason.is_some() {
-            around.book.forget(&known)?;
+            Book::open(&home, &network)?.forget(&known)?;
         }
         let verdict = done.verdict();
-        context.output.result(&Deployed {
+        done.reporter.report(&Deployed {
             contract: format_address(&address),
             name: done.reason.is_none().then(|| known.to_string()),
             paid: done.paid,
             events: done.events,
             reason: done.reason,
-        });
+        })?;
         verdict
     }
 
@@ -118,11 +122,9 @@ impl Deploy {
     fn name(&self, around: &Surroundings, source: Option<&str>) -> Outcome<Name> {
         let names = &around.session.names;
         let Some(given) = &self.name else { return Ok(around.book.free_name(source, names)) };
-        let name: Name = given.to_ascii_lowercase().parse().map_err(|error| {
+        given.to_ascii_lowercase().parse().map_err(|error| {
             Failure::usage("bad_name", format!("{given}: {error}")).hint("upper and lower case are the same")
-        })?;
-        around.book.demand_free(&name, names)?;
-        Ok(name)
+        })
     }
 }
 

@@ -164,6 +164,11 @@ impl Asked {
         Self { data, action: action.to_owned(), call: None }
     }
 
+    /// Warns about numbers that may be meant otherwise than they are read.
+    fn warn(&self, context: &Context) {
+        self.call.iter().flat_map(|call| &call.doubts).for_each(|doubt| context.output.warning(doubt));
+    }
+
     /// Refuses money for a function that is not payable.
     fn demand_payable(&self, value: synod_types::U256) -> Outcome<()> {
         match &self.call {

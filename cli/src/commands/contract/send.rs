@@ -10,14 +10,15 @@ use super::transact::{Transact, TransactOptions};
 use super::{Surroundings, Target};
 use crate::commands::wallet::payment::Paid;
 use crate::context::Context;
+use crate::contract::interface::functions;
 use crate::contract::reason::Reason;
 use crate::failure::Outcome;
 
 /// Call a contract in a transaction
 ///
 /// First tries the call out, and stops with the contract's reason if it would fail. Then signs the transaction,
-/// writes it to disk, submits it and waits, as `synod wallet send` does. If the same transaction is still pending,
-/// the command resumes it instead of making a second one.
+/// writes it to disk, submits it and waits, as `synod wallet send` does. If an earlier command for the same transaction
+/// timed out or was interrupted, this one resumes it instead of making a second one.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod contract send TOKEN transfer bob 12e18 --from alice\n  synod contract send WALLET propose bob 1.5syn 0x --from alice\n  synod contract send WALLET --value 5 --from alice      a plain payment to the contract\n  synod contract send TOKEN 'transfer(address,uint256)' bob 1 --from alice --wait final"
@@ -50,6 +51,7 @@ impl SendCommand {
         let signer = around.session.names.signer(&self.options.from)?;
         let found = self.target.find(&around)?;
         let asked = found.asked(self.function.as_deref(), &self.arguments, &around)?;
+        asked.warn(context);
         asked.demand_payable(self.options.value)?;
         if asked.call.as_ref().is_some_and(|call| !call.changes_state()) {
             context.output.warning(format_args!(
@@ -68,14 +70,21 @@ impl SendCommand {
             abi: found.abi.as_ref(),
             options: &self.options,
         };
-        let done = transact.run(|_| Ok(()))?;
+        let done = transact.run(|| Ok(()), |_| Ok(()));
+        let done = done.map_err(|failure| match &found.abi {
+            Some(abi) if self.function.is_none() && failure.code() == "would_fail" => failure.hint(format!(
+                "nothing was sent; --force sends it anyway; to call a function, name it:{}",
+                functions(abi)
+            )),
+            _ => failure,
+        })?;
         let verdict = done.verdict();
-        context.output.result(&Sent {
+        done.reporter.report(&Sent {
             paid: done.paid,
-            call: asked.action,
+            call: asked.action.clone(),
             events: done.events,
             reason: done.reason,
-        });
+        })?;
         verdict
     }
 }

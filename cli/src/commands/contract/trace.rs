@@ -19,6 +19,7 @@ use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::contract::show::{self, Titles};
 use crate::failure::Outcome;
+use crate::output::count;
 
 /// How many bytes of undecoded data the tree shows; --json has all of them.
 const SHOWN_BYTES: usize = 36;
@@ -156,7 +157,7 @@ impl fmt::Display for Traced {
             }
         }
         if trace.omitted > 0 {
-            write!(formatter, "\n  … and {} calls more", trace.omitted)?;
+            write!(formatter, "\n  … and {}", count(trace.omitted, "more call"))?;
         }
         Ok(())
     }

@@ -9,15 +9,15 @@ use synod_types::{Bytes, U256};
 
 use super::Surroundings;
 use super::line::EventLine;
-use crate::commands::wallet::intent::{Intent, SendOptions, Sent};
-use crate::commands::wallet::payment::{Paid, Payment};
+use crate::commands::wallet::intent::{Intent, SendOptions};
+use crate::commands::wallet::payment::{Paid, Payment, Sent};
 use crate::commands::wallet::trial::Trial;
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::both;
 use crate::wallet::names::{Account, Signer};
-use crate::wallet::outbox::{Outbox, Record, Slot};
+use crate::wallet::outbox::Record;
 
 /// The flags of every command that sends to a contract.
 #[derive(Debug, Args)]
@@ -49,24 +49,35 @@ pub(super) struct Transact<'a> {
 }
 
 /// The result.
-pub(super) struct Done {
+pub(super) struct Done<'a> {
+    pub(super) reporter: Reporter<'a>,
     pub(super) view: TransactionStatusView,
     pub(super) paid: Paid,
     pub(super) events: Vec<EventLine>,
     pub(super) reason: Option<Reason>,
 }
 
-impl Transact<'_> {
-    /// Tries the transaction out, sends it and waits. `submitted` gets the record before the wait begins.
+/// Reports a transaction, so that the same command does not resume it.
+pub(super) struct Reporter<'a> {
+    payment: Payment<'a>,
+    sent: Sent,
+}
+
+impl<'a> Transact<'a> {
+    /// Tries the transaction out, sends it and waits. `check` may refuse a new transaction; it does not run for one
+    /// that is resumed. `submitted` gets the record before the wait begins.
     ///
     /// # Errors
     /// When it would fail, and as for every payment. A transaction that failed in its block is not an error here;
     /// [`Done::verdict`] makes it one.
-    pub(super) fn run(&self, submitted: impl FnOnce(&Record) -> Outcome<()>) -> Outcome<Done> {
+    pub(super) fn run(
+        &self,
+        check: impl FnOnce() -> Outcome<()>,
+        submitted: impl FnOnce(&Record) -> Outcome<()>,
+    ) -> Outcome<Done<'a>> {
         let (context, session) = (self.context, &self.around.session);
         let from = self.signer.account();
-        let outbox = Outbox::new(&context.wallet()?, &session.network, from.address);
-        let payment = Payment { context, session, outbox, options: &self.options.send.waiting };
+        let payment = self.options.send.payment(context, session, from.address)?;
         let question = self.question();
         let intent = Intent {
             signer: self.signer,
@@ -74,36 +85,19 @@ impl Transact<'_> {
             value: self.options.value,
             data: self.data,
             action: Some(self.action),
+            request: None,
             question: &question,
             options: &self.options.send,
         };
-        let sent = match payment.under_way(&intent)? {
-            Some(slot) => Sent::Resumed(slot),
-            None => {
-                let gas = self.gas(&from)?;
-                payment.carry_out(&intent, gas)?
-            }
-        };
-        let (slot, resumed) = match sent {
-            Sent::Fresh(slot) => (slot, false),
-            Sent::Resumed(slot) => {
-                payment.say_resumed(&slot);
-                (slot, true)
-            }
-        };
-        submitted(slot.latest())?;
-        self.wait(&payment, &slot, resumed)
-    }
-
-    fn wait(&self, payment: &Payment<'_>, slot: &Slot, resumed: bool) -> Outcome<Done> {
-        let (view, record) = payment.watch(slot)?;
-        let money = format!("{} SYN", format_syn(self.options.value));
-        let paid = Paid::new(payment.session, record, &view, resumed)?.titled(self.title(&money));
+        let mut sent = payment.make(&intent, || check().and_then(|()| self.gas(&from)))?;
+        submitted(sent.slot.latest())?;
+        let (view, paid) = payment.watch(&mut sent)?;
+        let paid = paid.titled(self.title(&format!("{} SYN", format_syn(self.options.value))));
         let receipt = view.receipt.as_ref();
         let events = receipt.map(|receipt| self.events(receipt)).unwrap_or_default();
         let failed = receipt.filter(|receipt| !receipt.succeeded);
         let reason = failed.map(|receipt| self.reason(&view, receipt));
-        Ok(Done { view, paid, events, reason })
+        Ok(Done { reporter: Reporter { payment, sent }, view, paid, events, reason })
     }
 
     fn question(&self) -> String {
@@ -170,7 +164,17 @@ impl Transact<'_> {
     }
 }
 
-impl Done {
+impl Reporter<'_> {
+    /// Prints the command's result.
+    ///
+    /// # Errors
+    /// As [`Payment::report`].
+    pub(super) fn report(&self, result: &(impl serde::Serialize + std::fmt::Display)) -> Outcome<()> {
+        self.payment.report(&self.sent, result)
+    }
+}
+
+impl Done<'_> {
     /// The error of a transaction that is in a block and failed.
     ///
     /// # Errors

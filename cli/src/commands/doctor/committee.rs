@@ -128,7 +128,8 @@ fn calm(status: &StatusView) -> String {
             format!("block {height} is the tip, and no transactions are waiting for the next one")
         }
         _ => format!(
-            "block {height} is the tip, and {waiting} transactions are waiting; ordering waits for {}",
+            "block {height} is the tip, and {} waiting; ordering waits for {}",
+            if waiting == 1 { "1 transaction is".to_owned() } else { format!("{waiting} transactions are") },
             status.waits_for
         ),
     }

@@ -7,6 +7,7 @@ use synod_node::files::{self, FileError, plain};
 use synod_types::amount::parse_amount;
 use synod_types::{Address, U256};
 
+use crate::amount::doubt;
 use crate::commands::settings::recipient;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -18,14 +19,14 @@ const FILE_LIMIT: usize = 128 * 1024 * 1024;
 pub(super) struct Allocation<'a> {
     context: &'a Context,
     balances: BTreeMap<Address, U256>,
-    /// The first amount whose point may be meant as a thousands separator.
-    doubtful: Option<String>,
+    /// The warning for the first amount whose point may be meant as a thousands separator.
+    doubt: Option<String>,
 }
 
 impl<'a> Allocation<'a> {
     /// No balances yet.
     pub(super) fn new(context: &'a Context) -> Self {
-        Self { context, balances: BTreeMap::new(), doubtful: None }
+        Self { context, balances: BTreeMap::new(), doubt: None }
     }
 
     /// Adds one `NAME|ADDRESS=AMOUNT`.
@@ -39,9 +40,7 @@ impl<'a> Allocation<'a> {
                 .hint("write NAME=AMOUNT or ADDRESS=AMOUNT, for example alice=1000000"));
         };
         let (account, amount) = (unquoted(account), unquoted(amount));
-        if self.doubtful.is_none() && may_be_thousands(amount) {
-            self.doubtful = Some(amount.to_owned());
-        }
+        self.doubt = self.doubt.take().or_else(|| doubt(amount));
         let address = recipient(self.context, account, false)?;
         let amount = parse_amount(amount).map_err(|error| Failure::usage("bad_amount", error.to_string()))?;
         if self.balances.insert(address, amount).is_some() {
@@ -75,11 +74,7 @@ impl<'a> Allocation<'a> {
 
     /// Returns the balances. Warns if a point may have been meant as a thousands separator.
     pub(super) fn finish(self) -> BTreeMap<Address, U256> {
-        if let Some(amount) = &self.doubtful {
-            self.context.output.warning(format_args!(
-                "the point in {amount} is read as a decimal point; write thousands without separators"
-            ));
-        }
+        self.doubt.iter().for_each(|doubt| self.context.output.warning(doubt));
         self.balances
     }
 }
@@ -94,37 +89,9 @@ fn unquoted(text: &str) -> &str {
     inside.unwrap_or(text).trim()
 }
 
-/// Whether the point in an amount may be a thousands separator: `1.000`, `250.000 SYN`.
-fn may_be_thousands(amount: &str) -> bool {
-    let amount = amount.trim_end_matches(|letter: char| letter.is_ascii_alphabetic()).trim_end();
-    let is_number = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_digit());
-    amount.split_once('.').is_some_and(|(whole, rest)| {
-        (1..=3).contains(&whole.len())
-            && !whole.starts_with('0')
-            && rest.len() == 3
-            && is_number(whole)
-            && is_number(rest)
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_amount_that_may_be_thousands_is_told_from_a_fraction() {
-        for (amount, doubtful) in [
-            ("1.000", true),
-            ("250.500", true),
-            ("250.000 SYN", true),
-            ("1.000gwei", true),
-            ("0.125", false),
-            ("12.5", false),
-            ("1000.000", false),
-        ] {
-            assert_eq!(may_be_thousands(amount), doubtful, "{amount}");
-        }
-    }
 
     #[test]
     fn quotes_around_a_value_are_not_part_of_it() {

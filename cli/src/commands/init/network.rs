@@ -12,6 +12,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use synod_consensus::pow::Target;
+use synod_node::diagnosis::duration;
 use synod_node::miner::{Kernel, measure};
 use synod_types::amount::parse_amount;
 use synod_types::genesis::{CHAIN_ID_LIMIT, Fees, Genesis, Limits, Member, Ordering, ProofOfWork};
@@ -100,6 +101,7 @@ impl NetworkOptions {
         } else {
             self.proof_of_work(context, miners)?
         };
+        self.time.and_then(|time| too_late(time, now())).iter().for_each(|late| context.output.warning(late));
         let genesis = Genesis {
             chain_id: self.chain_id.map_or_else(random_chain_id, Ok)?,
             salt,
@@ -211,8 +213,31 @@ fn now() -> UnixMillis {
     UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }
 
+/// A warning if the genesis time, in seconds, lies further ahead of `now` than clocks differ.
+fn too_late(time: u64, now: UnixMillis) -> Option<String> {
+    const CLOCKS_DIFFER_SECONDS: u64 = 10;
+    let ahead = time.checked_sub(now.seconds()).filter(|ahead| *ahead > CLOCKS_DIFFER_SECONDS)?;
+    Some(format!(
+        "--time {time} is {} in the future, and no block can be older than the genesis: until then miners find no block, \
+         and a committee's blocks carry that time",
+        duration(ahead)
+    ))
+}
+
 fn parse_bits(text: &str) -> Result<u32, String> {
     let digits = text.strip_prefix("0x").unwrap_or(text);
     u32::from_str_radix(digits, 16)
         .map_err(|_| "a compact target is 8 hex digits, such as 0x1d00ffff".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_genesis_time_in_the_future_gets_a_warning() {
+        let now = UnixMillis(1_000_000);
+        assert_eq!((too_late(1, now), too_late(1_005, now)), (None, None));
+        assert!(too_late(4_600, now).is_some_and(|warning| warning.contains("60 minutes in the future")));
+    }
 }

@@ -5,22 +5,22 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::CallRequest;
-use synod_testnet::accounts::DEV_ACCOUNTS;
+use synod_testnet::accounts::{DEV_ACCOUNTS, dev_accounts};
 use synod_types::amount::{SYN, parse_amount};
 use synod_types::{Bytes, U256};
 
 use super::payer::payer;
 use crate::client::Settle;
-use crate::commands::wallet::intent::{Intent, SendOptions, Sent};
+use crate::commands::wallet::intent::{Intent, SendOptions};
 use crate::commands::wallet::payment::{Paid, Payment, WaitOptions};
 use crate::commands::wallet::trial::{Trial, runs_code};
-use crate::context::Context;
+use crate::context::{Context, Session};
 use crate::contract::book::Book;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::Wei;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Account;
-use crate::wallet::outbox::Outbox;
+use crate::wallet::outbox::{Outbox, Slot};
 
 /// Get test money for an account
 ///
@@ -36,6 +36,9 @@ pub(crate) struct Faucet {
     /// The amount: 12.5, 12.5syn, 3gwei
     #[arg(value_parser = parse_amount, allow_negative_numbers = true, default_value = "100")]
     amount: U256,
+    /// Make a new payment, even if an earlier command for the same one timed out or was interrupted
+    #[arg(long)]
+    again: bool,
     #[command(flatten)]
     waiting: WaitOptions,
 }
@@ -46,35 +49,27 @@ impl Faucet {
         let to = session.names.account(&self.to)?;
         // The fee is far below 1 SYN.
         let needed = self.amount.saturating_add(U256::from(SYN));
-        let number = payer(&session, 0..DEV_ACCOUNTS, |account| account.balance >= needed)?;
+        let number = match self.earlier_payer(context, &session, &to)? {
+            Some(number) => number,
+            None => payer(&session, 0..DEV_ACCOUNTS, |account| account.balance >= needed)?,
+        };
         let signer = session.names.signer(&format!("dev{number}"))?;
-        let options = SendOptions::of_testnet(self.waiting);
-        let outbox = Outbox::new(&context.wallet()?, &session.network, signer.account().address);
-        let payment = Payment { context, session: &session, outbox, options: &options.waiting };
+        let options = SendOptions::of_testnet(self.waiting, self.again);
+        let payment = options.payment(context, &session, signer.account().address)?;
         let intent = Intent {
             signer: &signer,
             to: Some(&to),
             value: self.amount,
             data: &Bytes::new(),
             action: None,
+            request: None,
             question: "",
             options: &options,
         };
-        let sent = match payment.under_way(&intent)? {
-            Some(slot) => Sent::Resumed(slot),
-            None => payment.carry_out(&intent, gas(&payment, &signer.account(), &to, self.amount)?)?,
-        };
-        let (slot, resumed) = match sent {
-            Sent::Fresh(slot) => (slot, false),
-            Sent::Resumed(slot) => {
-                payment.say_resumed(&slot);
-                (slot, true)
-            }
-        };
-        let (view, record) = payment.watch(&slot)?;
-        let paid = Paid::new(&session, record, &view, resumed)?;
+        let mut sent = payment.make(&intent, || gas(&payment, &signer.account(), &to, self.amount))?;
+        let (view, paid) = payment.watch(&mut sent)?;
         let balance = Wei(session.node.account(to.address).settle()?.balance);
-        context.output.result(&Given { paid, balance });
+        payment.report(&sent, &Given { paid, balance })?;
         match view.receipt {
             Some(receipt) if !receipt.succeeded => Err(Failure::new(
                 Exit::Refused,
@@ -83,6 +78,23 @@ impl Faucet {
             )),
             _ => Ok(()),
         }
+    }
+
+    /// The account from which an earlier command sent the same payment without reporting it. That account may have too
+    /// little money by now to be chosen again.
+    fn earlier_payer(&self, context: &Context, session: &Session, to: &Account) -> Outcome<Option<u8>> {
+        if self.again {
+            return Ok(None);
+        }
+        let is_same = |slot: &Slot| {
+            slot.reported() == Some(false) && slot.latest().does(Some(to.address), self.amount, &Bytes::new())
+        };
+        for (number, (_, address)) in (0..).zip(dev_accounts()) {
+            if Outbox::new(&context.wallet()?, &session.network, address).slots()?.iter().any(is_same) {
+                return Ok(Some(number));
+            }
+        }
+        Ok(None)
     }
 }
 

@@ -11,20 +11,20 @@ use synod_types::committee::{
     COMMITTEE_ADDRESS, CommitteeChange, EpochRecord, FaultModel, Member, SignedChange, fault_model,
 };
 use synod_types::genesis::Ordering;
-use synod_types::{Bytes, U256};
+use synod_types::{Bytes, Epoch, U256};
 
 use super::change::Standing;
 use crate::client::Settle;
 use crate::commands::chain::peers::members_that_stay_apart;
-use crate::commands::wallet::intent::{Intent, SendOptions, Sent};
-use crate::commands::wallet::payment::{Paid, Payment};
+use crate::commands::wallet::intent::{Intent, SendOptions};
+use crate::commands::wallet::payment::{Paid, Payment, Sent};
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::quoted;
 use crate::wallet::fees::TRANSFER_GAS;
-use crate::wallet::names::Account;
-use crate::wallet::outbox::Outbox;
+use crate::wallet::names::{Account, Signer};
+use crate::wallet::outbox::Record;
 
 /// How long members may take to connect to a new one.
 const ACQUAINTANCE: Duration = Duration::from_secs(10);
@@ -39,6 +39,9 @@ pub(super) struct CarryOptions {
     from: Option<String>,
     #[command(flatten)]
     send: SendOptions,
+    /// The command's arguments, by which a later run recognises its transaction.
+    #[arg(skip)]
+    request: Option<String>,
 }
 
 /// The result.
@@ -59,6 +62,31 @@ struct Changed {
 }
 
 impl CarryOptions {
+    /// Resumes the change that an earlier command with the same `request` sent and did not report. Returns whether there
+    /// is one. This must come first: a change that has taken effect cannot be built again.
+    pub(super) fn resume(&mut self, context: &Context, request: String) -> Outcome<bool> {
+        self.request = Some(request);
+        if self.send.again {
+            return Ok(false);
+        }
+        let standing = Standing::ask(context)?;
+        // The command reports a missing payer later, after the problems of the change itself.
+        let Ok(signer) = self.signer(&standing) else { return Ok(false) };
+        let from = signer.account().address;
+        let payment = self.send.payment(context, &standing.session, from)?;
+        let read = |record: &Record| {
+            let purpose =
+                record.purpose.clone().filter(|purpose| Some(&purpose.request) == self.request.as_ref())?;
+            let signed = SignedChange::from_bytes(&record.transaction.data).ok()?;
+            // A later change may have undone this one.
+            (standing.record.epoch.0 <= signed.change.epoch.0.saturating_add(1))
+                .then_some((signed, purpose.action))
+        };
+        let Some(sent) = payment.resume(from, |record| read(record).is_some())? else { return Ok(false) };
+        let (signed, what) = sent.slot.records.iter().find_map(read).expect("one of its records was read");
+        self.finish(&payment, &standing, sent, &signed, &what).map(|()| true)
+    }
+
     /// Submits a change that a quorum has approved, and waits until its epoch begins.
     pub(super) fn carry(
         &self,
@@ -78,6 +106,27 @@ impl CarryOptions {
                 "sign for more members with --member FOLDER, or write the change for others to sign with --out FILE",
             ));
         }
+        let signer = self.signer(standing)?;
+        let data = Bytes::from(signed.to_bytes());
+        let to = Account { name: None, address: COMMITTEE_ADDRESS };
+        let payment = self.send.payment(context, &standing.session, signer.account().address)?;
+        let question = format!("Let the committee {what}?");
+        let intent = Intent {
+            signer: &signer,
+            to: Some(&to),
+            value: U256::ZERO,
+            data: &data,
+            action: Some(what),
+            request: self.request.as_deref(),
+            question: &question,
+            options: &self.send,
+        };
+        let sent = payment.make(&intent, || Ok(gas_of(&data)))?;
+        self.finish(&payment, standing, sent, signed, what)
+    }
+
+    /// The account that pays.
+    fn signer(&self, standing: &Standing) -> Outcome<Signer> {
         let session = &standing.session;
         let from = match &self.from {
             Some(from) => from,
@@ -89,35 +138,23 @@ impl CarryOptions {
                 ));
             }
         };
-        let signer = session.names.signer(from)?;
-        let data = Bytes::from(signed.to_bytes());
-        let to = Account { name: None, address: COMMITTEE_ADDRESS };
-        let outbox = Outbox::new(&context.wallet()?, &session.network, signer.account().address);
-        let payment = Payment { context, session, outbox, options: &self.send.waiting };
-        let question = format!("Let the committee {what}?");
-        let intent = Intent {
-            signer: &signer,
-            to: Some(&to),
-            value: U256::ZERO,
-            data: &data,
-            action: Some(what),
-            question: &question,
-            options: &self.send,
-        };
-        let sent = match payment.under_way(&intent)? {
-            Some(slot) => Sent::Resumed(slot),
-            None => payment.carry_out(&intent, gas_of(&data))?,
-        };
-        let (slot, resumed) = match sent {
-            Sent::Fresh(slot) => (slot, false),
-            Sent::Resumed(slot) => {
-                payment.say_resumed(&slot);
-                (slot, true)
-            }
-        };
-        let (view, record) = payment.watch(&slot)?;
-        let paid = Paid::new(session, record, &view, resumed)?.titled("the change".to_owned());
+        session.names.signer(from)
+    }
+
+    /// Waits for a submitted change and for its epoch, and prints the result.
+    fn finish(
+        &self,
+        payment: &Payment<'_>,
+        standing: &Standing,
+        mut sent: Sent,
+        signed: &SignedChange,
+        what: &str,
+    ) -> Outcome<()> {
+        let (context, approvals) = (payment.context, signed.approvals.len());
+        let (view, paid) = payment.watch(&mut sent)?;
+        let paid = paid.titled("the change".to_owned());
         if let Some(receipt) = view.receipt.as_ref().filter(|receipt| !receipt.succeeded) {
+            payment.outbox.mark(&sent.slot, true)?;
             let reason = Reason::of_ledger(&receipt.output);
             return Err(Failure::new(
                 Exit::Refused,
@@ -125,8 +162,8 @@ impl CarryOptions {
                 format!("the committee did not change: {reason}; the transaction's fee was still paid"),
             ));
         }
-        let begun = self.wait(context, standing)?;
-        context.output.result(&Changed {
+        let begun = self.wait(context, standing, signed.change.epoch)?;
+        let changed = Changed {
             what: what.to_owned(),
             paid,
             approvals,
@@ -138,7 +175,8 @@ impl CarryOptions {
             assumes: Ordering::from_name(&begun.ordering)
                 .and_then(fault_model)
                 .and_then(FaultModel::assumption),
-        });
+        };
+        payment.report(&sent, &changed)?;
         if brings_votes(&standing.record, &signed.change) { self.tell_apart(context) } else { Ok(()) }
     }
 
@@ -153,13 +191,13 @@ impl CarryOptions {
         Ok(())
     }
 
-    /// Waits for the next epoch.
-    fn wait(&self, context: &Context, standing: &Standing) -> Outcome<CommitteeView> {
+    /// Waits for the epoch after `ending`.
+    fn wait(&self, context: &Context, standing: &Standing, ending: Epoch) -> Outcome<CommitteeView> {
         let _progress = context.output.progress("waiting for the next epoch");
         let until = Instant::now() + Duration::from_secs(self.send.waiting.timeout);
         loop {
             let view = standing.session.node.validators().settle()?;
-            if view.epoch > standing.record.epoch.0 {
+            if view.epoch > ending.0 {
                 return Ok(view);
             }
             if Instant::now() > until {

@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_node::files;
+use synod_types::codec;
 use synod_types::committee::{CHANGE_LIMIT, SignedChange};
+use synod_types::hash::sha256;
 
 use super::carry::CarryOptions;
 use super::change::{Approvers, Standing, refused};
@@ -60,6 +62,12 @@ impl Sign {
 }
 
 impl Submit {
+    /// As [`CarryOptions::resume`].
+    pub(super) fn resume(&mut self, context: &Context) -> Outcome<bool> {
+        let change = codec::encode(&parse(&self.file)?.change);
+        self.carry.resume(context, format!("submit {}", sha256(&[&change])))
+    }
+
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let standing = Standing::ask(context)?;
         let signed = read(&self.file, &standing)?;
@@ -93,12 +101,16 @@ fn difference(standing: &Standing, signed: &SignedChange) -> String {
     if parts.is_empty() { "begin a new epoch with the same members".to_owned() } else { parts.join(", ") }
 }
 
+fn parse(path: &Path) -> Outcome<SignedChange> {
+    let text = files::read_text(path, 4 * CHANGE_LIMIT)?;
+    serde_json::from_str(&files::json(&text)).map_err(|error| {
+        Failure::usage("malformed", format!("{} is not a change of a committee: {error}", path.display()))
+    })
+}
+
 /// Reads a change, and checks that it fits the present epoch and that all its approvals are valid.
 fn read(path: &Path, standing: &Standing) -> Outcome<SignedChange> {
-    let text = files::read_text(path, 4 * CHANGE_LIMIT)?;
-    let signed: SignedChange = serde_json::from_str(&files::json(&text)).map_err(|error| {
-        Failure::usage("malformed", format!("{} is not a change of a committee: {error}", path.display()))
-    })?;
+    let signed = parse(path)?;
     signed.change.follow(&standing.record, standing.record.base).map_err(|error| refused(&error))?;
     signed.check_approvals(&standing.record, standing.genesis()).map_err(|error| refused(&error))?;
     Ok(signed)

@@ -121,7 +121,10 @@ impl Validator {
     ///
     /// # Errors
     /// As the command's.
-    pub(crate) fn run(self, context: &Context) -> Outcome<()> {
+    pub(crate) fn run(mut self, context: &Context) -> Outcome<()> {
+        if self.resume(context)? {
+            return Ok(());
+        }
         match self {
             Self::Add(command) => command.run(context),
             Self::Remove(command) => command.run(context),
@@ -132,6 +135,26 @@ impl Validator {
             Self::Key(command) => command.run(context),
             Self::Balances(command) => command.run(context),
         }
+    }
+
+    /// Resumes the change of an earlier, equal command that timed out or was interrupted. Returns whether there is one.
+    fn resume(&mut self, context: &Context) -> Outcome<bool> {
+        let (request, options) = match self {
+            Self::Add(Add { name, key, options }) => {
+                let key = key.map(|key| key.to_string()).unwrap_or_default();
+                (format!("add {} {key}", change::full_name(name)), options)
+            }
+            Self::Remove(Remove { name, options }) => {
+                (format!("remove {}", change::full_name(name)), options)
+            }
+            Self::Rejoin(Rejoin { name, options, .. }) => {
+                (format!("rejoin {}", change::full_name(name)), options)
+            }
+            Self::Order(command) => command.request(),
+            Self::Submit(command) => return command.resume(context),
+            _ => return Ok(false),
+        };
+        Ok(options.out.is_none() && options.carry.resume(context, request)?)
     }
 }
 

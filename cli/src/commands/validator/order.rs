@@ -39,6 +39,12 @@ pub(crate) struct Order {
 }
 
 impl Order {
+    /// The arguments that determine the change, and the other flags.
+    pub(super) fn request(&mut self) -> (String, &mut ChangeOptions) {
+        let (add, remove) = (self.add.join(","), self.remove.join(","));
+        (format!("order {} --add {add} --remove {remove}", self.ordering.name()), &mut self.options)
+    }
+
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let standing = Standing::ask(context)?;
         let name = self.ordering.name();

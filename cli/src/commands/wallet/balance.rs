@@ -13,6 +13,7 @@ use crate::context::Context;
 use crate::failure::Outcome;
 use crate::wallet::draft::Wei;
 use crate::wallet::keystore::Sorted;
+use crate::wallet::maturity::Maturity;
 use crate::wallet::names::Account;
 
 /// Show the balances of accounts: spendable, immature, pending
@@ -44,6 +45,8 @@ struct Held {
     address: String,
     spendable: Wei,
     immature: Wei,
+    /// When the immature money can be spent.
+    maturity: Option<Maturity>,
     pending_out: Wei,
     pending_in: Wei,
     nonce: u64,
@@ -74,7 +77,7 @@ impl Balance {
             };
             let view = view.settle()?;
             balances.height = view.height.0;
-            balances.accounts.push(Held::new(account, &view));
+            balances.accounts.push(Held::new(account, &view, Maturity::ask(&session, &view)?));
         }
         context.output.result(&balances);
         Ok(())
@@ -82,12 +85,13 @@ impl Balance {
 }
 
 impl Held {
-    fn new(account: &Account, view: &AccountView) -> Self {
+    fn new(account: &Account, view: &AccountView, maturity: Option<Maturity>) -> Self {
         Self {
             name: account.name.as_ref().map(ToString::to_string),
             address: format_address(&account.address),
             spendable: Wei(view.balance),
             immature: Wei(view.immature),
+            maturity,
             pending_out: Wei(view.pending_out),
             pending_in: Wei(view.pending_in),
             nonce: view.nonce,
@@ -122,7 +126,11 @@ impl fmt::Display for Held {
         ];
         for (index, (title, Wei(amount), sign)) in lines.into_iter().enumerate() {
             if index == 0 || !amount.is_zero() {
-                writeln!(formatter, "  {title:<10} {:>24} SYN", format!("{sign}{}", format_syn(amount)))?;
+                write!(formatter, "  {title:<10} {:>24} SYN", format!("{sign}{}", format_syn(amount)))?;
+                match self.maturity.filter(|_| title == "immature") {
+                    Some(maturity) => writeln!(formatter, "  {maturity}")?,
+                    None => writeln!(formatter)?,
+                }
             }
         }
         Ok(())

@@ -41,7 +41,7 @@ struct Exported {
 
 impl Export {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let Signer::Stored(key) = Names::new(context.keystore()?, true).signer(&self.name)? else {
+        let Signer::Stored(key) = Names::offline(context.home()?).signer(&self.name)? else {
             return Err(Failure::usage(
                 "dev_account",
                 format!("the key of {} is public, so there is no secret to show", self.name),

@@ -123,7 +123,7 @@ impl Book<'_> {
 
     fn called(&self, address: Address) -> Outcome<String> {
         let name =
-            self.names.name_of(address)?.map_or_else(|| format_address(&address), |name| name.to_string());
+            self.names.title(address)?.map_or_else(|| format_address(&address), |name| name.to_string());
         Ok(match self.labels.of(address) {
             Some(label) => format!("{name} ({})", shown(label)),
             None => name,

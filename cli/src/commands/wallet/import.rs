@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::mnemonic::Kind;
 use crate::wallet::password::PasswordSource;
-use crate::wallet::secret::{Choice, Secret, key_of, of_keystore, recognise, what_is_missing};
+use crate::wallet::secret::{Choice, Secret, of_keystore, recognise, what_is_missing};
 use crate::wallet::terminal::{NothingLeft, Typed, Unseen, is_terminal};
 
 /// The longest input that is read; every form of a key is far shorter.
@@ -56,6 +56,9 @@ struct Imported {
     name: String,
     address: String,
     key_file: String,
+    /// The account that `--kind ethereum` would have given, if the secret does not say its kind.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ethereum_address: Option<String>,
 }
 
 impl Import {
@@ -63,24 +66,23 @@ impl Import {
         // No part of a pasted secret may reach the shell, even after an error.
         let source = self.from_file.as_deref().unwrap_or(Path::new("-"));
         let _left = is_terminal(source).then_some(NothingLeft);
-        let name = new_name(&self.name)?;
+        let name = new_name(context, &self.name, self.label.as_deref())?;
         let keystore = context.keystore()?;
-        keystore.demand_free(&name)?;
         let choice = Choice { kind: self.kind, index: self.index };
         let text = read_secret(source, choice)?;
+        let mut ethereum_address = None;
         let key = match recognise(&text, choice)? {
             Secret::File(file) => keystore.insert(&name, file)?,
             Secret::Key(key) => {
                 let password = self.password.choose(name.as_ref(), &context.output)?;
                 keystore.create(&name, &key, &password)?
             }
-            Secret::Digits(digits) => {
-                let key = key_of(&digits, Kind::Native)?;
-                if let Ok(other) = key_of(&digits, Kind::Ethereum) {
-                    let other = format_address(&other.address());
+            Secret::Either(key, other) => {
+                ethereum_address = other.map(|other| format_address(&other));
+                if let Some(other) = &ethereum_address {
                     context.output.note(format_args!(
-                        "imported as the seed of a native account; if it is a private key from an Ethereum tool, its \
-                         account is {other}: import it again with --kind ethereum"
+                        "importing a native account; if this secret is from MetaMask or another Ethereum tool, its account \
+                         there is {other}: import it under another name, with --kind ethereum"
                     ));
                 }
                 let password = self.password.choose(name.as_ref(), &context.output)?;
@@ -97,6 +99,7 @@ impl Import {
             name: name.to_string(),
             address: format_address(&key.address()),
             key_file: keystore.path(&name).display().to_string(),
+            ethereum_address,
         });
         Ok(())
     }

@@ -1,31 +1,34 @@
 //! The steps that all commands which sign and send share, so that a transaction is sent only once.
 //!
-//! The order of the steps keeps money safe: look for the same transaction in flight; open the key; show the
-//! transaction and ask for confirmation; lock the account; bring the outbox up to date and look again; sign; write to
-//! disk; submit; unlock the account; wait.
+//! The order of the steps keeps money safe: look for the same transaction among those that no command has reported;
+//! check the balance; open the key; show the transaction and ask for confirmation; lock the account; bring the outbox up
+//! to date and look again; sign; write to disk; submit; unlock the account; wait; report.
 
 use clap::Args;
 use synod_api::types::AccountView;
 use synod_types::amount::format_syn;
-use synod_types::{Bytes, U256};
+use synod_types::{Address, Bytes, U256, UnixMillis};
 
-use super::payment::{Payment, WaitOptions, open};
+use super::payment::{Payment, Sent, WaitOptions, open};
 use crate::client::{Settle, interrupt};
+use crate::commands::chain::ago;
+use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::accounts;
-use crate::wallet::delivery::Open;
+use crate::wallet::delivery::{Open, Rerun, Unreported};
 use crate::wallet::draft::{self, Draft, Unsigned};
 use crate::wallet::fees::{FeeOptions, Fees};
+use crate::wallet::maturity::Maturity;
 use crate::wallet::names::{Account, Signer};
-use crate::wallet::outbox::Slot;
+use crate::wallet::outbox::{Purpose, Record, Slot};
 use crate::wallet::password::PasswordSource;
 
 /// The flags of every command that signs and sends.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct SendOptions {
-    /// Send a second transaction even if the same one is still pending
+    /// Send a new transaction, even if an earlier command for the same one timed out or was interrupted
     #[arg(long)]
-    again: bool,
+    pub(crate) again: bool,
     /// Do not ask for confirmation; test networks never ask
     #[arg(long, short)]
     yes: bool,
@@ -39,9 +42,23 @@ pub(crate) struct SendOptions {
 
 impl SendOptions {
     /// The defaults, for a command that pays from a funded account of a test network.
-    pub(crate) fn of_testnet(waiting: WaitOptions) -> Self {
+    pub(crate) fn of_testnet(waiting: WaitOptions, again: bool) -> Self {
         let (fees, password) = (FeeOptions::default(), PasswordSource::from_file(None));
-        Self { again: false, yes: true, waiting, fees, password }
+        Self { again, yes: true, waiting, fees, password }
+    }
+
+    /// Prepares to pay from `sender`'s account.
+    ///
+    /// # Errors
+    /// When there is no home.
+    pub(crate) fn payment<'a>(
+        &'a self,
+        context: &'a Context,
+        session: &'a Session,
+        sender: Address,
+    ) -> Outcome<Payment<'a>> {
+        let rerun = if self.again { Rerun::PaysAgain } else { Rerun::Resumes };
+        Payment::new(context, session, sender, &self.waiting, rerun)
     }
 }
 
@@ -57,82 +74,115 @@ pub(crate) struct Intent<'a> {
     pub(crate) data: &'a Bytes,
     /// The call as text.
     pub(crate) action: Option<&'a str>,
+    /// The command's request, if its transaction will differ once this one has taken effect.
+    pub(crate) request: Option<&'a str>,
     /// The question to confirm on networks with real money.
     pub(crate) question: &'a str,
     /// The flags.
     pub(crate) options: &'a SendOptions,
 }
 
-/// The result of [`Payment::carry_out`].
-pub(crate) enum Sent {
-    /// A new transaction was submitted.
-    Fresh(Slot),
-    /// Another process has just sent the same one.
-    Resumed(Slot),
-}
-
 impl Payment<'_> {
-    /// Finds the same transaction if it is still pending. This comes before any question for a password.
-    ///
-    /// # Errors
-    /// As [`crate::wallet::delivery::Delivery::reconcile`].
-    pub(crate) fn under_way(&self, intent: &Intent<'_>) -> Outcome<Option<Slot>> {
-        if intent.options.again || self.outbox.slots()?.is_empty() {
-            return Ok(None);
-        }
-        interrupt::arm();
-        let from = intent.signer.account().address;
-        let (wallet, session) = (self.context.wallet()?, self.session);
-        let _lock = accounts::lock(&wallet, &session.network, from, &session.node, &self.context.output)?;
-        Ok(intent.same(self.delivery().reconcile()?))
-    }
-
-    /// Signs an intent with at most `gas_limit` gas, and submits it.
+    /// Submits an intent, or resumes the same transaction of an earlier command. `prepare` runs only for a new
+    /// transaction, and returns its gas limit.
     ///
     /// # Errors
     /// When nothing was sent; or the failure says that something may have been sent.
-    pub(crate) fn carry_out(&self, intent: &Intent<'_>, gas_limit: u64) -> Outcome<Sent> {
+    pub(crate) fn make(&self, intent: &Intent<'_>, prepare: impl FnOnce() -> Outcome<u64>) -> Outcome<Sent> {
+        let from = intent.signer.account().address;
+        // This comes before any trial, and any question for a password.
+        if !intent.options.again
+            && let Some(sent) = self.resume(from, |record| intent.is_done_by(record))?
+        {
+            return Ok(sent);
+        }
+        self.carry_out(intent, prepare()?)
+    }
+
+    /// Finds the newest transaction that `fits` and that no command has reported, and tells the user about it.
+    ///
+    /// # Errors
+    /// As [`crate::wallet::delivery::Delivery::reconcile`], and when the node cannot tell its outcome.
+    pub(crate) fn resume(&self, from: Address, fits: impl Fn(&Record) -> bool) -> Outcome<Option<Sent>> {
+        if self.outbox.slots()?.is_empty() {
+            return Ok(None);
+        }
+        interrupt::arm();
+        let (wallet, session) = (self.context.wallet()?, self.session);
+        let _lock = accounts::lock(&wallet, &session.network, from, &session.node, &self.context.output)?;
+        self.take_over(self.delivery().reconcile()?, fits)
+    }
+
+    fn take_over(&self, open: Open, fits: impl Fn(&Record) -> bool) -> Outcome<Option<Sent>> {
+        let found = open.unreported.into_iter().rfind(|earlier| fits(&earlier.record));
+        let Some(Unreported { slot, record, is_doubtful }) = found else { return Ok(None) };
+        let (id, when) = (record.id, ago(UnixMillis(record.created_at)));
+        if is_doubtful {
+            let message = format!(
+                "the same payment was sent {when} and may have been made, but this node has pruned the blocks up to {}: {id}",
+                self.session.status.base_height
+            );
+            return Err(Failure::new(Exit::Indeterminate, "outcome_unknown", message)
+                .hint("ask a node that has all blocks with --rpc, or make a new payment with --again")
+                .details(serde_json::json!({"id": id.to_string()})));
+        }
+        if slot.reported().is_none() {
+            self.outbox.mark(&slot, false)?;
+        }
+        self.context.output.note(format_args!(
+            "resuming the same payment, which was sent {when} and not reported; nothing new is sent (--again makes a second \
+             one): {id}"
+        ));
+        Ok(Some(Sent { slot, resumed: true }))
+    }
+
+    /// Signs an intent with at most `gas_limit` gas, and submits it.
+    fn carry_out(&self, intent: &Intent<'_>, gas_limit: u64) -> Outcome<Sent> {
         let (context, session, options) = (self.context, self.session, intent.options);
         let from = intent.signer.account();
-        let key = open(context, intent.signer, &options.password)?;
         let fees = options.fees.decide(Some(&session.node.fees().settle()?), gas_limit)?;
+        let account = session.node.account(from.address).settle()?;
+        demand_funds(session, &from, intent.value, &fees, &account)?;
+        let key = open(context, intent.signer, &options.password)?;
         let draft = |nonce: u64| {
             let (to, data) = (intent.to.map(|account| account.address), intent.data.clone());
             draft::transaction(from.address, nonce, to, intent.value, data, &fees)
         };
-        let approved = if session.network.testnet { None } else { Some(self.approve(intent, &fees, draft)?) };
+        let approved =
+            if session.network.testnet { None } else { Some(self.approve(intent, &account, draft)?) };
         interrupt::arm();
         let wallet = context.wallet()?;
         let _lock = accounts::lock(&wallet, &session.network, from.address, &session.node, &context.output)?;
-        let mut open = self.delivery().reconcile()?;
+        let open = self.delivery().reconcile()?;
         let account = session.node.account(from.address).settle()?;
         let nonce = account.pending_nonce.max(open.next_nonce);
-        if !options.again
-            && let Some(slot) = intent.same(std::mem::take(&mut open))
-        {
-            return Ok(Sent::Resumed(slot));
+        if options.again {
+            // Nobody will learn the outcome of these, and the user has answered the question that they raise.
+            let doubtful =
+                open.unreported.iter().filter(|one| one.is_doubtful && intent.is_done_by(&one.record));
+            self.outbox.remove(doubtful.flat_map(|one| &one.slot.records))?;
+        } else if let Some(sent) = self.take_over(open, |record| intent.is_done_by(record))? {
+            return Ok(sent);
         }
-        demand_funds(&from, intent.value, &fees, &account, session.network.testnet)?;
+        demand_funds(session, &from, intent.value, &fees, &account)?;
         let transaction = draft(nonce);
         // Another payment may have taken the nonce while the user read.
         if approved.as_ref() != Some(&transaction) {
             self.show(intent, &transaction);
         }
-        let record = self.record(transaction, &key)?;
+        let record = self.record(transaction, &key, intent.purpose())?;
         self.delivery().submit(&record)?;
-        Ok(Sent::Fresh(Slot { nonce, records: vec![record] }))
+        Ok(Sent { slot: Slot { nonce, records: vec![record] }, resumed: false })
     }
 
     /// Shows the transaction and asks for confirmation. The account is not locked meanwhile, so the nonce may change.
     fn approve(
         &self,
         intent: &Intent<'_>,
-        fees: &Fees,
+        account: &AccountView,
         draft: impl Fn(u64) -> Unsigned,
     ) -> Outcome<Unsigned> {
-        let (context, session, from) = (self.context, self.session, intent.signer.account());
-        let account = session.node.account(from.address).settle()?;
-        demand_funds(&from, intent.value, fees, &account, session.network.testnet)?;
+        let context = self.context;
         let promised = self.outbox.slots()?.last().map_or(0, |slot| slot.nonce.saturating_add(1));
         let transaction = draft(account.pending_nonce.max(promised));
         self.show(intent, &transaction);
@@ -152,14 +202,23 @@ impl Payment<'_> {
 }
 
 impl Intent<'_> {
-    fn same(&self, open: Open) -> Option<Slot> {
-        let to = self.to.map(|account| account.address);
-        open.pending.into_iter().find(|slot| slot.latest().does(to, self.value, self.data))
+    fn is_done_by(&self, record: &Record) -> bool {
+        record.does(self.to.map(|account| account.address), self.value, self.data)
+    }
+
+    fn purpose(&self) -> Option<Purpose> {
+        Some(Purpose { request: self.request?.to_owned(), action: self.action?.to_owned() })
     }
 }
 
 /// Checks the balance before anything is signed; the node would refuse the transaction only afterwards.
-fn demand_funds(from: &Account, amount: U256, fees: &Fees, held: &AccountView, testnet: bool) -> Outcome<()> {
+fn demand_funds(
+    session: &Session,
+    from: &Account,
+    amount: U256,
+    fees: &Fees,
+    held: &AccountView,
+) -> Outcome<()> {
     let needed = amount.saturating_add(fees.most());
     if held.balance >= needed {
         return Ok(());
@@ -169,14 +228,13 @@ fn demand_funds(from: &Account, amount: U256, fees: &Fees, held: &AccountView, t
         format!("{name} can spend {has} SYN, but this needs {} SYN with the fee", format_syn(needed));
     let failure = Failure::new(Exit::Refused, "insufficient_funds", message)
         .details(serde_json::json!({"balance": held.balance.to_string(), "needed": needed.to_string()}));
-    Err(match (immature.is_zero(), testnet) {
-        (false, _) => failure.hint(format!(
-            "another {} SYN are mining rewards that cannot be spent yet",
-            format_syn(immature)
-        )),
-        (true, true) => {
+    Err(match (Maturity::ask(session, held)?, session.network.testnet) {
+        (Some(maturity), _) => {
+            failure.hint(format!("another {} SYN are mining rewards, which {maturity}", format_syn(immature)))
+        }
+        (None, true) => {
             failure.hint(format!("get money from dev0: synod wallet send --from dev0 --to {name} 100"))
         }
-        (true, false) => failure,
+        (None, false) => failure,
     })
 }

@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::failure::Outcome;
 use crate::output::shown;
 use crate::wallet::labels::Labels;
-use crate::wallet::names::Names;
+use crate::wallet::names::{Account, Names};
 
 /// Set the label of an account or any address; an empty label removes it
 #[derive(Debug, Args)]
@@ -30,10 +30,19 @@ struct Labelled {
 
 impl Label {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let account = Names::new(context.keystore()?, true).account(&self.account)?;
+        let names = Names::offline(context.home()?);
+        let account = names.account(&self.account)?;
         let mut labels = Labels::read(&context.wallet()?)?;
         labels.set(account.address, &self.label)?;
         let label = labels.of(account.address).map(str::to_owned);
+        if let Ok(other @ Account { name: Some(_), .. }) = names.account(&self.label)
+            && other.address != account.address
+        {
+            let (name, address) = (other.short(), format_address(&other.address));
+            context
+                .output
+                .warning(format_args!("a label is only a note: in commands, {name} still means {address}"));
+        }
         context.output.result(&Labelled { address: format_address(&account.address), label });
         Ok(())
     }

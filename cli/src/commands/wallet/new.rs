@@ -12,7 +12,7 @@ use crate::output::in_quotes;
 use crate::wallet::keystore::{StoredKey, random_secret};
 use crate::wallet::labels::Labels;
 use crate::wallet::mnemonic::{Kind, Words};
-use crate::wallet::names::{Name, NameError};
+use crate::wallet::names::{Name, NameError, Names};
 use crate::wallet::password::PasswordSource;
 
 /// Make a new account
@@ -50,9 +50,8 @@ struct Created {
 
 impl New {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let name = new_name(&self.name)?;
+        let name = new_name(context, &self.name, self.label.as_deref())?;
         let keystore = context.keystore()?;
-        keystore.demand_free(&name)?;
         let password = self.password.choose(name.as_ref(), &context.output)?;
         let words = Words::from_entropy(&*random_secret()?);
         let key = keystore.create(&name, &words.account_key(self.kind, 0), &password)?;
@@ -69,11 +68,11 @@ impl New {
     }
 }
 
-/// Checks the name for a new key.
+/// Checks the name and the label for a new key. Afterwards it would be too late: the words are shown only once.
 ///
 /// # Errors
-/// When it is not a valid name, or belongs to a `devN` account.
-pub(super) fn new_name(text: &str) -> Outcome<Name> {
+/// When it is not a valid name, or belongs to an account or a contract.
+pub(super) fn new_name(context: &Context, text: &str, label: Option<&str>) -> Outcome<Name> {
     let name: Name = text.parse().map_err(|error: NameError| {
         Failure::usage("bad_name", format!("{} is not a valid name: {error}", in_quotes(text)))
             .hint("for example: alice, cold-storage-2")
@@ -84,6 +83,19 @@ pub(super) fn new_name(text: &str) -> Outcome<Name> {
             format!("{name} is reserved for a funded account of test networks"),
         )
         .hint("choose another name"));
+    }
+    context.keystore()?.demand_free(&name)?;
+    let names = Names::offline(context.home()?);
+    if let Some(contract) = names.contract(text)? {
+        let message =
+            format!("the name {name} is taken by the contract at {}", format_address(&contract.address));
+        return Err(Failure::usage("name_taken", message).hint("choose another name"));
+    }
+    if let Some(label) = label {
+        Labels::read(&context.wallet()?).and_then(|_| Labels::check(label))?;
+    }
+    if let Some(label) = names.label_like(text) {
+        context.output.warning(format_args!("{label}, but from now on {name} means the new account"));
     }
     Ok(name)
 }

@@ -9,14 +9,14 @@ use synod_api::types::{TransactionStatus, TransactionStatusView};
 use synod_node::keyfile::AccountKey;
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn, parse_amount};
-use synod_types::{TransactionId, U256};
+use synod_types::{Address, TransactionId, U256};
 
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::delivery::{Delivery, SAFE_DEPTH, Wait};
+use crate::wallet::delivery::{Delivery, Rerun, SAFE_DEPTH, Wait};
 use crate::wallet::draft::{Unsigned, Wei};
-use crate::wallet::names::Signer;
-use crate::wallet::outbox::{Outbox, Record, Slot};
+use crate::wallet::names::{Signer, as_meant};
+use crate::wallet::outbox::{Outbox, Purpose, Record, Slot};
 use crate::wallet::password::PasswordSource;
 
 /// The arguments of a payment.
@@ -49,10 +49,34 @@ pub(crate) struct Payment<'a> {
     pub(crate) context: &'a Context,
     pub(crate) session: &'a Session,
     pub(crate) outbox: Outbox,
-    pub(crate) options: &'a WaitOptions,
+    options: &'a WaitOptions,
+    rerun: Rerun,
 }
 
-impl Payment<'_> {
+/// A submitted transaction.
+pub(crate) struct Sent {
+    /// The records of its nonce.
+    pub(crate) slot: Slot,
+    /// Whether an earlier command sent it.
+    pub(crate) resumed: bool,
+}
+
+impl<'a> Payment<'a> {
+    /// Prepares to pay from `sender`'s account.
+    ///
+    /// # Errors
+    /// When there is no home.
+    pub(super) fn new(
+        context: &'a Context,
+        session: &'a Session,
+        sender: Address,
+        options: &'a WaitOptions,
+        rerun: Rerun,
+    ) -> Outcome<Self> {
+        let outbox = Outbox::new(&context.wallet()?, &session.network, sender);
+        Ok(Self { context, session, outbox, options, rerun })
+    }
+
     /// Delivers the outbox's transactions to the chain.
     pub(crate) fn delivery(&self) -> Delivery<'_> {
         Delivery {
@@ -60,6 +84,8 @@ impl Payment<'_> {
             outbox: &self.outbox,
             output: &self.context.output,
             timeout: Duration::from_secs(self.options.timeout),
+            rerun: self.rerun,
+            is_pruned: self.session.status.base_height.0 > 0,
         }
     }
 
@@ -67,9 +93,14 @@ impl Payment<'_> {
     ///
     /// # Errors
     /// When the disk fails; then nothing was sent.
-    pub(super) fn record(&self, transaction: Unsigned, key: &AccountKey) -> Outcome<Record> {
+    pub(super) fn record(
+        &self,
+        transaction: Unsigned,
+        key: &AccountKey,
+        purpose: Option<Purpose>,
+    ) -> Outcome<Record> {
         let network = &self.session.network;
-        let record = Record::new(&transaction.sign(network, key)?, network)?;
+        let record = Record { purpose, ..Record::new(&transaction.sign(network, key)?, network)? };
         self.outbox.write(&record)?;
         Ok(record)
     }
@@ -78,26 +109,24 @@ impl Payment<'_> {
     ///
     /// # Errors
     /// As [`Delivery::watch`], and when the transaction is in a block but failed.
-    pub(super) fn finish(&self, slot: &Slot, resumed: bool) -> Outcome<TransactionId> {
-        let (view, told) = self.watch(slot)?;
-        self.context.output.result(&Paid::new(self.session, told, &view, resumed)?);
+    pub(super) fn finish(&self, mut sent: Sent) -> Outcome<TransactionId> {
+        let (view, paid) = self.watch(&mut sent)?;
+        self.report(&sent, &paid)?;
         match &view.receipt {
             Some(receipt) if !receipt.succeeded => Err(Failure::new(
                 Exit::Refused,
                 "transaction_failed",
                 "the transaction is in a block but failed; the fee was still paid",
             )),
-            _ => Ok(told.id),
+            _ => Ok(view.id),
         }
     }
-}
 
-impl Payment<'_> {
-    /// Waits for a submitted slot. Returns the transaction's status, and its record.
+    /// Waits for a submitted slot. Returns the transaction's status, and its outcome for the user.
     ///
     /// # Errors
     /// As [`Delivery::watch`].
-    pub(crate) fn watch<'s>(&self, slot: &'s Slot) -> Outcome<(TransactionStatusView, &'s Record)> {
+    pub(crate) fn watch(&self, sent: &mut Sent) -> Outcome<(TransactionStatusView, Paid)> {
         let has_committee = self.session.network_has_committee();
         // Under a committee, a block is final within milliseconds. If not, something is wrong, and the user should
         // know.
@@ -110,17 +139,24 @@ impl Payment<'_> {
             Wait::Final => self.session.genesis()?.pow.settled_depth,
             _ => SAFE_DEPTH,
         };
-        let view = self.delivery().watch(slot, wait, settled_depth)?;
-        let told = slot.records.iter().find(|record| record.id == view.id).unwrap_or(slot.latest());
-        Ok((view, told))
+        let view = self.delivery().watch(&mut sent.slot, wait, settled_depth)?;
+        let paid = Paid::new(self.session, sent.slot.record(view.id), &view, sent.resumed)?;
+        Ok((view, paid))
     }
 
-    /// Tells the user that the same transaction is still pending, and that the command waits for it.
-    pub(crate) fn say_resumed(&self, slot: &Slot) {
-        let id = slot.latest().id;
-        self.context.output.note(format_args!(
-            "the same payment is still pending; waiting for it (--again makes a second one): {id}"
-        ));
+    /// Prints the command's result. From then on, the same command makes a new payment.
+    ///
+    /// # Errors
+    /// When the result or the record cannot be written. Then the same command resumes this payment.
+    pub(crate) fn report<T: Serialize + fmt::Display>(&self, sent: &Sent, result: &T) -> Outcome<()> {
+        let id = sent.slot.latest().id;
+        let reported =
+            self.context.output.result_and_stay(result).and_then(|()| self.outbox.mark(&sent.slot, true));
+        reported.map_err(|failure| {
+            failure
+                .hint(format!("the payment was sent; {}", self.rerun.advice(id)))
+                .details(serde_json::json!({"id": id.to_string()}))
+        })
     }
 }
 
@@ -169,17 +205,10 @@ impl Paid {
     ///
     /// # Errors
     /// When the names of this home cannot be read.
-    pub(crate) fn new(
-        session: &Session,
-        record: &Record,
-        view: &TransactionStatusView,
-        resumed: bool,
-    ) -> Outcome<Self> {
+    fn new(session: &Session, record: &Record, view: &TransactionStatusView, resumed: bool) -> Outcome<Self> {
         let transaction = &record.transaction;
         let to_name = match transaction.to {
-            Some(to) => {
-                session.names.name_of(to)?.map_or_else(|| format_address(&to), |name| name.to_string())
-            }
+            Some(to) => session.names.title(to)?.map_or_else(|| format_address(&to), |name| name.to_string()),
             None => "a new contract".to_owned(),
         };
         let receipt = view.receipt.as_ref();
@@ -218,11 +247,11 @@ fn status_word(view: &TransactionStatusView) -> &'static str {
     }
 }
 
-/// A block's depth as text: `1 of 6`, `12 deep`, `settled (100 deep)`.
+/// A block's depth as text: `1 of 6 confirmations`, `12 deep`, `settled (100 deep)`.
 pub(crate) fn depth_words(depth: u64, settled: bool) -> String {
     match depth {
         _ if settled => format!("settled ({depth} deep)"),
-        0..SAFE_DEPTH => format!("{depth} of {SAFE_DEPTH}"),
+        0..SAFE_DEPTH => format!("{depth} of {SAFE_DEPTH} confirmations"),
         _ => format!("{depth} deep"),
     }
 }
@@ -273,6 +302,7 @@ impl fmt::Display for Paid {
 /// # Errors
 /// When the text is not an id.
 pub(crate) fn parse_id(text: &str) -> Result<TransactionId, String> {
+    let text = &as_meant(text);
     let digits = text.strip_prefix("0x").filter(|digits| digits.len() == 64);
     digits.and_then(|_| text.parse().ok()).ok_or_else(|| "an id is 0x and 64 hex digits".to_owned())
 }

@@ -9,12 +9,13 @@ use synod_api::types::TransactionStatus;
 use synod_types::address::format_address;
 use synod_types::{Bytes, Gas, Transaction, TransactionId, U256};
 
-use super::payment::{Payment, WaitOptions, open, parse_id};
+use super::payment::{Payment, Sent, WaitOptions, open, parse_id};
 use super::trial::renew_gas;
 use crate::client::{Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::accounts;
+use crate::wallet::delivery::Rerun;
 use crate::wallet::draft::{Draft, Unsigned};
 use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS};
 use crate::wallet::outbox::{Outbox, Record, Slot};
@@ -112,9 +113,10 @@ impl Replacement {
         let original = find(context, &session, self.id)?;
         let sender = original.transaction.sender;
         let signer = session.names.signer(&format_address(&sender))?;
+        let payment = Payment::new(context, &session, sender, &self.waiting, Rerun::Replaces)?;
+        // Checked before the question for a password, and again under the lock.
+        demand_open(&payment, &Slot { nonce: original.transaction.nonce, records: vec![original.clone()] })?;
         let key = open(context, &signer, &self.password)?;
-        let outbox = Outbox::new(&context.wallet()?, &session.network, sender);
-        let payment = Payment { context, session: &session, outbox, options: &self.waiting };
         interrupt::arm();
         let lock =
             accounts::lock(&context.wallet()?, &session.network, sender, &session.node, &context.output)?;
@@ -127,12 +129,14 @@ impl Replacement {
         (transaction.max_fee, transaction.max_tip) = (fees.max_fee, fees.max_tip);
         transaction.valid_until = offer.valid_until.or(transaction.valid_until);
         self.show(context, &session, &transaction)?;
-        let record = payment.record(transaction, &key)?;
+        let earlier = slot.latest();
+        let purpose = earlier.purpose.clone().filter(|_| earlier.transaction.data == transaction.data);
+        let record = payment.record(transaction, &key, purpose)?;
         payment.delivery().submit(&record)?;
         drop(lock);
         let replacement = record.id;
         slot.records.push(record);
-        let told = payment.finish(&slot, false)?;
+        let told = payment.finish(Sent { slot, resumed: false })?;
         Ok(if told == replacement { Taken::Replacement } else { Taken::Original })
     }
 
@@ -185,7 +189,11 @@ fn demand_open(payment: &Payment<'_>, slot: &Slot) -> Outcome<()> {
     let view = payment.delivery().look(slot).settle()?;
     let account = payment.session.node.account(slot.latest().transaction.sender).settle()?;
     if view.status == TransactionStatus::Included || account.nonce > slot.nonce {
-        let message = format!("{} is already in a block and cannot be replaced", view.id);
+        let what = match view.status {
+            TransactionStatus::Included => "is already in a block",
+            _ => "has a nonce that a block has used already,",
+        };
+        let message = format!("{} {what} and cannot be replaced", view.id);
         return Err(Failure::new(Exit::Refused, "already_included", message)
             .hint(format!("`synod chain tx {}` shows it", view.id)));
     }

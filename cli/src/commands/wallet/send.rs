@@ -4,21 +4,20 @@ use clap::Args;
 use synod_api::types::CallRequest;
 use synod_types::Bytes;
 
-use super::intent::{Intent, SendOptions, Sent};
+use super::intent::{Intent, SendOptions};
 use super::payment::{Order, Payment};
 use super::trial::{Trial, no_code, runs_code, unless_forced};
-use crate::context::{Context, Session};
-use crate::contract::book::{Book, Entry};
+use crate::context::Context;
+use crate::contract::book::Book;
 use crate::failure::Outcome;
 use crate::wallet::draft::both;
 use crate::wallet::fees::TRANSFER_GAS;
 use crate::wallet::names::Account;
-use crate::wallet::outbox::{Outbox, Slot};
 
 /// Send money
 ///
-/// Signs the payment on this machine, writes it to disk, submits it and waits. If the same payment is still pending,
-/// the command waits for that one instead of paying twice; --again makes a second payment.
+/// Signs the payment on this machine, writes it to disk, submits it and waits. If an earlier command for the same
+/// payment timed out or was interrupted, this one resumes it instead of paying twice; --again makes a second payment.
 ///
 /// A payment to a contract runs the contract's code. So it is tried out first, and if it would fail, the command
 /// stops with the contract's reason.
@@ -40,9 +39,8 @@ impl Send {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
         let signer = session.names.signer(&self.order.from)?;
-        let (from, to) = (signer.account(), self.recipient(context, &session)?);
-        let outbox = Outbox::new(&context.wallet()?, &session.network, from.address);
-        let payment = Payment { context, session: &session, outbox, options: &self.options.waiting };
+        let (from, to) = (signer.account(), session.names.account(&self.order.to)?);
+        let payment = self.options.payment(context, &session, from.address)?;
         let question = format!("Pay {} to {}?", both(self.order.amount), to.short());
         let intent = Intent {
             signer: &signer,
@@ -50,30 +48,12 @@ impl Send {
             value: self.order.amount,
             data: &Bytes::new(),
             action: None,
+            request: None,
             question: &question,
             options: &self.options,
         };
-        if let Some(slot) = payment.under_way(&intent)? {
-            return resume(&payment, &slot);
-        }
-        match payment.carry_out(&intent, self.gas(&payment, &from, &to)?)? {
-            Sent::Fresh(slot) => payment.finish(&slot, false).map(drop),
-            Sent::Resumed(slot) => resume(&payment, &slot),
-        }
-    }
-}
-
-impl Send {
-    fn recipient(&self, context: &Context, session: &Session) -> Outcome<Account> {
-        let name = &self.order.to;
-        let failure = match session.names.account(name) {
-            Err(failure) => failure,
-            found => return found,
-        };
-        let book = Book::open(&context.home()?, &session.network).unwrap_or_default();
-        let Some(Entry { name, .. }) = book.named(name) else { return Err(failure) };
-        let command = format!("synod contract send {name} --value AMOUNT --from {}", self.order.from);
-        Err(failure.hint(format!("{name} is a contract; to pay it: {command}")))
+        let sent = payment.make(&intent, || self.gas(&payment, &from, &to))?;
+        payment.finish(sent).map(drop)
     }
 
     /// The payment's gas limit. A contract runs its code on receipt, so it needs more than a plain account.
@@ -97,9 +77,4 @@ impl Send {
         };
         Trial { context, session, book: &book, abi, force: self.force }.gas(request, &self.options.fees)
     }
-}
-
-fn resume(payment: &Payment<'_>, slot: &Slot) -> Outcome<()> {
-    payment.say_resumed(slot);
-    payment.finish(slot, true).map(drop)
 }

@@ -63,7 +63,7 @@ struct Signed {
 impl Sign {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let network = self.network(context)?;
-        let names = Names::new(context.keystore()?, network.testnet);
+        let names = Names::on(context.home()?, &network);
         let (signer, to) = (names.signer(&self.order.from)?, names.account(&self.order.to)?);
         let (from, fees) = (signer.account(), self.fees.decide(None, TRANSFER_GAS)?);
         demand_gas_offline(context, &network, &to, &self.fees)?;

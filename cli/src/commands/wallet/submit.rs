@@ -7,14 +7,15 @@ use synod_node::files;
 use synod_types::Transaction;
 use synod_types::address::format_address;
 
-use super::payment::{Payment, WaitOptions};
+use super::payment::{Payment, Sent, WaitOptions};
 use super::trial::demand_success;
 use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::accounts;
+use crate::wallet::delivery::Rerun;
 use crate::wallet::draft::Draft;
-use crate::wallet::outbox::{Outbox, Record, Slot};
+use crate::wallet::outbox::{Record, Slot};
 
 /// The longest input that is read. A transaction has at most 128 KiB, which is twice as much in hex, and four times
 /// in UTF-16.
@@ -43,8 +44,7 @@ impl Submit {
         let session = context.session()?;
         let record = verify(&transaction, &session)?;
         let sender = record.transaction.sender;
-        let outbox = Outbox::new(&context.wallet()?, &session.network, sender);
-        let payment = Payment { context, session: &session, outbox, options: &self.waiting };
+        let payment = Payment::new(context, &session, sender, &self.waiting, Rerun::Resumes)?;
         show(context, &session, &record)?;
         demand_success(context, &session, &record, self.force)?;
         interrupt::arm();
@@ -54,7 +54,7 @@ impl Submit {
             payment.delivery().submit(&record)?;
             Slot { nonce: record.transaction.nonce, records: vec![record] }
         };
-        payment.finish(&slot, false).map(drop)
+        payment.finish(Sent { slot, resumed: false }).map(drop)
     }
 
     /// Submits a transaction of this wallet's own account, which goes through the outbox like any other.
