@@ -75,7 +75,7 @@ impl Rerun {
                 "run the command without --again to wait for this payment (with --again it pays once more)"
                     .to_owned()
             }
-            Self::Replaces => format!("`synod chain tx {id}` shows where it stands"),
+            Self::Replaces => format!("see where it stands with `synod chain tx {id}`"),
         }
     }
 }
@@ -344,7 +344,7 @@ impl Delivery<'_> {
         let hint = match advice {
             Advice::First(step) => format!("{step}; then {}", self.rerun.advice(id)),
             Advice::Bump => format!(
-                "offer a higher fee with `synod wallet bump {id}`, which waits for it, too; instead of that, {}",
+                "either offer a higher fee with `synod wallet bump {id}`, or {}",
                 self.rerun.advice(id)
             ),
         };

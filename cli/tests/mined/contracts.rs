@@ -99,6 +99,10 @@ fn a_token_is_deployed_called_and_traced_by_name() {
     let functions = net.run(&["contract", "call", "token"]).error(2);
     assert!(functions["hint"].as_str().unwrap().contains("\n  balanceOf <"), "{functions}");
 
+    net.json(&["contract", "deploy", "0x5f5ff3", "--name", "empty", "--from", "dev2"]);
+    let paid = net.0.run(&["wallet", "send", "--from", "dev2", "--to", "empty", "1", "--wait", "submitted"]);
+    assert!(paid.stdout.contains("1 SYN to empty") && paid.stderr.contains("left no code"), "{paid:?}");
+
     let sent = net.send(&["TOKEN", "transfer", "dev1", "12e18"]);
     assert_eq!(sent["events"][0]["arguments"]["value"], format!("12{COIN}"));
     assert_eq!(net.ask(&["token", "balanceOf", "dev1"]), json!([format!("12{COIN}")]));
@@ -290,16 +294,14 @@ fn money_goes_to_contracts_that_take_it_and_stays_where_none_is() {
         let asked = net.run(&[&["contract", "call", nobody, data], words].concat());
         assert_eq!(asked.error_code(1), "no_code", "{data}");
     }
-    // For a contract's name, the hint names the command that pays the contract, and does not offer a new account.
-    let by_name = pay("till", &[]).error(1);
-    assert!(by_name["hint"].as_str().unwrap().contains("synod contract send till --value"), "{by_name}");
+    assert_eq!(pay("till", &[]).json()["to"], till, "a contract is paid by its name, too");
 
     // Payments to a contract are refused while its creation is in no block.
     let list = net.0.folder().join("contracts");
     let book = std::fs::read_dir(list).unwrap().next().unwrap().unwrap().path();
-    let entry = std::fs::read_to_string(book.join("till.json")).unwrap();
-    std::fs::write(book.join("soon.json"), entry.replace(&till, nobody).replace("\"till\"", "\"soon\""))
-        .unwrap();
+    let creation = format!("0x{}", "11".repeat(32));
+    let entry = json!({"version": 1, "name": "soon", "address": nobody, "transaction": creation});
+    std::fs::write(book.join("soon.json"), entry.to_string()).unwrap();
     for refused in [net.run(&["contract", "send", "soon", "--from", "dev0"]), pay(nobody, &[])] {
         let error = refused.error(1);
         assert_eq!(error["code"], "no_code");

@@ -29,6 +29,7 @@ use synod_types::{B256, BlockHash, Bytes, Commitment, Genesis, Header, Height, U
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::genesis::read_genesis;
+use crate::output::count;
 use crate::wallet::draft::{Wei, both};
 use crate::wallet::names::{Names, address_in};
 
@@ -289,7 +290,9 @@ impl fmt::Display for Verified {
             Ground::Certificate { signers, members, quorum, epoch, genesis, assumes, weakest } => {
                 write!(
                     formatter,
-                    "  which is final: {signers} of the {members} members of epoch {epoch} of genesis {genesis} signed it; {quorum} are needed"
+                    "  which is final: {signers} of the {} of epoch {epoch} of genesis {genesis} signed it; {quorum} {} needed",
+                    count(*members as u64, "member"),
+                    if *quorum == 1 { "is" } else { "are" }
                 )?;
                 assumes.map_or(Ok(()), |assumes| write!(formatter, "\n  safe if {assumes}"))?;
                 match weakest.as_ref().filter(|weakest| weakest.epoch != *epoch) {

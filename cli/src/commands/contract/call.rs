@@ -101,7 +101,7 @@ fn undone(view: &CallView, found: &Found, around: &Surroundings) -> Failure {
 fn demand_code(found: &Found, around: &Surroundings) -> Outcome<()> {
     match runs_code(&around.session, found.account.address)? {
         true => Ok(()),
-        false => Err(no_code(&found.account, &around.book)),
+        false => Err(no_code(&around.session, &found.account, &around.book)),
     }
 }
 

@@ -51,8 +51,8 @@ pub(super) fn examine(status: &StatusView, now: u64, spacing: u64) -> Outcome<He
         _ => ill(
             "nobody_mines",
             format!(
-                "{stuck}: this node does not mine, and none of its {} peers has found a block",
-                status.peers
+                "{stuck}: this node does not mine, and no block came from its {}",
+                count(status.peers, "peer")
             ),
         )
         .hint("mine with `synod mine --to NAME`, or set mining.enabled in node.toml"),

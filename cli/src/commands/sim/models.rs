@@ -10,6 +10,7 @@ use synod_consensus::sim::committee::models::{Cell, ENTRIES, Found, Verdict, cel
 use super::{One, violated};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::output::count;
 
 /// Show which protocol is safe and live, by what is known of message delays and by how many members fail
 ///
@@ -99,12 +100,12 @@ impl fmt::Display for Table {
             }
         }
         let runs: u64 = self.found.iter().map(|found| found.runs).sum();
-        write!(formatter, "\n\n{runs} runs")?;
+        write!(formatter, "\n\n{}", count(runs, "run"))?;
         if let Some(found) = self.found.iter().find(|found| found.verdict == Verdict::Unsafe) {
             write!(formatter, "; this shows one that breaks: {}", found.shown_by)?;
         }
         for found in self.found.iter().filter(|found| !found.holds()) {
-            let shown = format!("{} in {} runs", found.verdict, found.runs);
+            let shown = format!("{} in {}", found.verdict, count(found.runs, "run"));
             write!(
                 formatter,
                 "\nWRONG  {}: theory says {}, but the simulator shows: {}\n  replay: {}",

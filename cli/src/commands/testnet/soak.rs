@@ -11,6 +11,7 @@ use synod_testnet::soak::{CommitteeReport, SoakOptions, SoakReport, soak};
 use super::failure;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::output::count;
 
 /// Kill nodes under load, and check that nothing is lost
 ///
@@ -113,11 +114,11 @@ fn write_committee(found: &CommitteeReport, formatter: &mut fmt::Formatter<'_>) 
     let ms = |value: Option<u64>| value.map_or("-".to_owned(), |value| format!("{value} ms"));
     writeln!(
         formatter,
-        "gap              median {}, p90 {}, longest {} after {} kills of one member",
+        "gap              median {}, p90 {}, longest {} after {} of one member",
         ms(found.gap_ms(50)),
         ms(found.gap_ms(90)),
         ms(found.gap_ms(100)),
-        found.gaps_ms.len()
+        count(found.gaps_ms.len() as u64, "kill")
     )?;
     writeln!(formatter, "reads            {} linearizable reads answered and checked", found.reads)?;
     writeln!(formatter, "all killed       next block after {}", ms(found.after_all_ms))?;

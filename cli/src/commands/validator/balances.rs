@@ -159,8 +159,10 @@ impl fmt::Display for Written {
         writeln!(formatter, "✓ {file}: {accounts} with {} SYN in all", format_syn(self.total.0))?;
         writeln!(
             formatter,
-            "  after      block {} of network {}, which {} members signed",
-            self.height, self.chain_id, self.signers
+            "  after      block {} of network {}, which {} signed",
+            self.height,
+            self.chain_id,
+            count(self.signers as u64, "member")
         )?;
         if self.uncertified_blocks > 0 {
             let blocks = count(self.uncertified_blocks, "block");

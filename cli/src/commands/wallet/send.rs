@@ -6,7 +6,7 @@ use synod_types::Bytes;
 
 use super::intent::{Intent, SendOptions};
 use super::payment::{Order, Payment};
-use super::trial::{Trial, no_code, runs_code, unless_forced};
+use super::trial::{Trial, creation, no_code, runs_code, unless_forced};
 use crate::context::Context;
 use crate::contract::book::Book;
 use crate::failure::Outcome;
@@ -63,10 +63,15 @@ impl Send {
         // A damaged file in the contracts' address book must not stop payments.
         let book = Book::open(&context.home()?, &session.network).unwrap_or_default();
         if !is_contract {
-            return match book.at(to.address) {
-                Some(_) if !self.force => Err(unless_forced(no_code(to, &book))),
-                _ => Ok(TRANSFER_GAS),
-            };
+            if book.at(to.address).is_some() {
+                // Nobody can get the money back. Only test money may go there, once it is certain that no code will come.
+                let is_created = creation(session, to, &book).is_some_and(|(_, is_included)| is_included);
+                match self.force || is_created && session.network.testnet {
+                    true => context.output.warning(no_code(session, to, &book)),
+                    false => return Err(unless_forced(no_code(session, to, &book))),
+                }
+            }
+            return Ok(TRANSFER_GAS);
         }
         let abi = book.at(to.address).and_then(|entry| entry.abi.as_ref());
         let request = CallRequest {

@@ -97,8 +97,8 @@ impl Trial<'_> {
             return Ok(());
         }
         match self.force {
-            true => self.context.output.warning(no_code(to, self.book)),
-            false => return Err(unless_forced(no_code(to, self.book))),
+            true => self.context.output.warning(no_code(self.session, to, self.book)),
+            false => return Err(unless_forced(no_code(self.session, to, self.book))),
         }
         Ok(())
     }
@@ -222,11 +222,13 @@ pub(crate) fn runs_code(session: &Session, address: Address) -> Outcome<bool> {
 }
 
 /// The failure for an address without code.
-pub(crate) fn no_code(to: &Account, book: &Book) -> Failure {
-    let creation = book.at(to.address).and_then(|entry| entry.transaction.as_deref());
-    let creation = creation.filter(|id| id.parse::<TransactionId>().is_ok());
-    let (message, hint) = match creation {
-        Some(id) => (
+pub(crate) fn no_code(session: &Session, to: &Account, book: &Book) -> Failure {
+    let (message, hint) = match creation(session, to, book) {
+        Some((id, true)) => (
+            format!("there is no contract at {}: its creation is in a block, but left no code", to.short()),
+            format!("`synod contract trace {id}` shows what the creation did"),
+        ),
+        Some((id, false)) => (
             format!("there is no contract at {} yet: its creation is in no block", to.short()),
             format!("`synod chain tx {id}` shows where the creation stands"),
         ),
@@ -236,6 +238,12 @@ pub(crate) fn no_code(to: &Account, book: &Book) -> Failure {
         ),
     };
     Failure::failed("no_code", message).hint(hint)
+}
+
+/// The transaction with which this wallet created a contract, and whether a block holds it.
+pub(crate) fn creation(session: &Session, contract: &Account, book: &Book) -> Option<(TransactionId, bool)> {
+    let id = book.at(contract.address)?.transaction.as_ref()?.parse().ok()?;
+    Some((id, session.node.transaction(id).is_ok_and(|view| view.status == TransactionStatus::Included)))
 }
 
 /// The same refusal from a command that has --force.

@@ -57,7 +57,7 @@ fn untolerated(committee: &CommitteeView, others: &[Endpoint]) -> Option<String>
     };
     let faulty: Vec<&str> = others.iter().filter(is_faulty).map(|node| node.name.as_str()).collect();
     (faulty.len() >= *faults as usize).then(|| match &faulty[..] {
-        [] => format!("{} members tolerate no liar", members.len()),
+        [] => format!("a committee of {} tolerates no liar", members.len()),
         faulty => format!(
             "{} already lies, is stopped or has no vote, and {} members tolerate {faults}",
             faulty.join(" and "),
