@@ -4,7 +4,7 @@
 //! matches. A page ends after [`PAGE_BLOCKS`] blocks, after [`PAGE_READS`] blocks that had to be read, or after the
 //! requested number of events. It names the place where the next one begins (RPC-3).
 
-use alloy_primitives::{Bloom, BloomInput};
+use alloy_primitives::{Bloom, keccak256};
 use synod_types::{Address, B256, BlockHash, Height, Log, Receipt, TransactionId, UnixMillis};
 
 use crate::history::BlockHistory;
@@ -33,11 +33,7 @@ pub struct LogFilter {
 impl LogFilter {
     /// Whether a block with this bloom filter may have a matching event.
     pub fn may_match(&self, bloom: &Bloom) -> bool {
-        let has = |bytes: &[u8]| bloom.contains_input(BloomInput::Raw(bytes));
-        let any = |wanted: &[B256]| wanted.is_empty() || wanted.iter().any(|topic| has(topic.as_slice()));
-        !bloom.is_zero()
-            && (self.addresses.is_empty() || self.addresses.iter().any(|address| has(address.as_slice())))
-            && self.topics.iter().all(|wanted| any(wanted))
+        !bloom.is_zero() && BloomQuery::of(self).may_match(bloom)
     }
 
     /// Whether an event matches.
@@ -48,6 +44,28 @@ impl LogFilter {
         let topics = log.topics.iter().map(Some).chain(std::iter::repeat(None));
         (self.addresses.is_empty() || self.addresses.contains(&log.address))
             && self.topics.iter().zip(topics).all(fits)
+    }
+}
+
+/// A filter's values as their three bits in a bloom filter. A filter may name thousands of values, so they are hashed
+/// once for a page, not for each block.
+struct BloomQuery(Vec<Vec<[u16; 3]>>);
+
+impl BloomQuery {
+    fn of(filter: &LogFilter) -> Self {
+        let bits = |value: &[u8]| {
+            let hash = keccak256(value);
+            [0, 2, 4].map(|at| u16::from_be_bytes([hash[at], hash[at + 1]]) % 2048)
+        };
+        let addresses = filter.addresses.iter().map(|address| bits(address.as_slice())).collect();
+        let topics = filter.topics.iter().map(|topic| topic.iter().map(|one| bits(one.as_slice())).collect());
+        Self(topics.chain([addresses]).collect())
+    }
+
+    fn may_match(&self, bloom: &Bloom) -> bool {
+        let is_set = |bit: &u16| bloom[255 - usize::from(bit / 8)] & (1 << (bit % 8)) != 0;
+        let has_any = |values: &Vec<[u16; 3]>| values.iter().any(|bits| bits.iter().all(is_set));
+        !bloom.is_zero() && self.0.iter().all(|values| values.is_empty() || has_any(values))
     }
 }
 
@@ -149,9 +167,10 @@ impl<H: BlockHistory> Reader<H> {
         let to = to.min(head);
         let last = Height(from.height.0.saturating_add(PAGE_BLOCKS - 1)).min(to);
         let below = recent.first().map_or(Height(0), |lowest| lowest.height());
-        let indexed = self.indexed_candidates(filter, from.height, last, below)?;
+        let query = BloomQuery::of(filter);
+        let indexed = self.indexed_candidates(&query, from.height, last, below)?;
         let kept = recent.iter().filter(|block| (from.height..=last).contains(&block.height()));
-        let kept = kept.filter(|block| filter.may_match(&block.commitment.logs_bloom));
+        let kept = kept.filter(|block| query.may_match(&block.commitment.logs_bloom));
         let mut page = Page { from, limit: limit.clamp(1, PAGE_LOGS), logs: Vec::new(), bytes: 0 };
         for (reads, height) in indexed.into_iter().enumerate() {
             if reads == PAGE_READS {
@@ -174,7 +193,7 @@ impl<H: BlockHistory> Reader<H> {
     /// The blocks in a range, below a height, that are only in the index and may have matching events.
     fn indexed_candidates(
         &self,
-        filter: &LogFilter,
+        query: &BloomQuery,
         from: Height,
         last: Height,
         below: Height,
@@ -184,7 +203,7 @@ impl<H: BlockHistory> Reader<H> {
             return Ok(Vec::new());
         };
         let blooms = self.indexed_blooms(from, top)?.ok_or(LogsError::NotIndexed(top))?;
-        let candidates = blooms.into_iter().filter(|(_, bloom)| filter.may_match(bloom));
+        let candidates = blooms.into_iter().filter(|(_, bloom)| query.may_match(bloom));
         Ok(candidates.map(|(height, _)| height).collect())
     }
 

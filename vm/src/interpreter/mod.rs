@@ -203,7 +203,8 @@ pub(crate) fn run<T: Tracer>(frame: &mut Frame, stack: &mut Stack, scope: &mut S
         if T::STEPS {
             let stack = &stack[..height];
             let memory = scope.memory.window();
-            scope.tracer.step(&Step { depth: scope.depth, pc, opcode, gas, stack, memory });
+            let (depth, return_data, refund) = (scope.depth, &scope.return_data[..], scope.journal.refund());
+            scope.tracer.step(&Step { depth, pc, opcode, gas, stack, memory, return_data, refund });
         }
         pc = pc.wrapping_add(1);
 

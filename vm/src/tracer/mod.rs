@@ -78,6 +78,10 @@ pub struct Step<'a> {
     pub stack: &'a [U256],
     /// The memory before it.
     pub memory: &'a [u8],
+    /// The output of the frame's last call.
+    pub return_data: &'a [u8],
+    /// The transaction's refund counter before it.
+    pub refund: u64,
 }
 
 /// Observes one transaction.

@@ -26,6 +26,10 @@ pub struct StepRecord {
     pub stack: Vec<U256>,
     /// The memory before it. Empty unless it is recorded.
     pub memory: Vec<u8>,
+    /// The output of the frame's last call. Empty unless it is recorded.
+    pub return_data: Vec<u8>,
+    /// The transaction's refund counter before it.
+    pub refund: u64,
     /// The storage slot that it read or wrote.
     pub slot: Option<SlotAccess>,
     /// Why it failed, if it did.
@@ -60,6 +64,7 @@ pub struct StepOptions {
 #[derive(Debug)]
 pub struct StepTracer {
     options: StepOptions,
+    has_return_data: bool,
     records: Vec<StepRecord>,
     bytes: usize,
     omitted: u64,
@@ -80,7 +85,20 @@ struct Frame {
 impl StepTracer {
     /// Records as much as `options` says.
     pub fn new(options: StepOptions) -> Self {
-        Self { options, records: Vec::new(), bytes: 0, omitted: 0, frames: Vec::new() }
+        Self {
+            options,
+            has_return_data: false,
+            records: Vec::new(),
+            bytes: 0,
+            omitted: 0,
+            frames: Vec::new(),
+        }
+    }
+
+    /// Whether to record the output of the last call, too.
+    #[must_use]
+    pub fn with_return_data(self, has_return_data: bool) -> Self {
+        Self { has_return_data, ..self }
     }
 
     /// The steps in order.
@@ -138,7 +156,8 @@ impl Tracer for StepTracer {
         }
         let stack = if self.options.stack { step.stack } else { &[] };
         let memory = if self.options.memory { step.memory } else { &[] };
-        let bytes = size_of::<StepRecord>() + size_of_val(stack) + memory.len();
+        let return_data = if self.has_return_data { step.return_data } else { &[] };
+        let bytes = size_of::<StepRecord>() + size_of_val(stack) + memory.len() + return_data.len();
         if self.records.len() >= self.options.steps || bytes > self.options.bytes - self.bytes {
             // Nothing is recorded after a gap.
             self.options.steps = self.records.len();
@@ -155,6 +174,8 @@ impl Tracer for StepTracer {
             cost: 0,
             stack: stack.to_vec(),
             memory: memory.to_vec(),
+            return_data: return_data.to_vec(),
+            refund: step.refund,
             slot: Self::slot(frame.account, step),
             halt: None,
         });

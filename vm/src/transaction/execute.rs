@@ -51,7 +51,9 @@ impl Vm {
     ) -> Result<Execution, Refusal> {
         let mut journal = Journal::new(host, &mut self.code_cache, &mut self.tables);
         let sender = journal.load(&transaction.sender);
-        let gas_price = validate(transaction, block, journal.account(sender), rules)?;
+        let price = validate(transaction, block, journal.account(sender), rules)?;
+        // Only a simulation can pay less than the base fee. Its code must not see that, since it never can in a block.
+        let gas_price = price.max(block.base_fee);
         let environment = Environment {
             block,
             origin: transaction.sender,
@@ -60,7 +62,7 @@ impl Vm {
             blob_hashes: transaction.blobs.as_ref().map_or(&[], |blobs| &blobs.hashes),
         };
         let machine = Machine { buffers: &mut self.buffers, journal, environment, tracer };
-        let execution = Run { machine, transaction, sender, price: gas_price }.execute();
+        let execution = Run { machine, transaction, sender, price }.execute();
         self.buffers.reset();
         Ok(execution)
     }

@@ -18,7 +18,7 @@ pub enum Estimate {
 
 impl Vm {
     /// Executes a transaction as `eth_call` does, with at most `gas_cap` gas. Any nonce and any sender are
-    /// allowed. If the max fee is zero, gas is free.
+    /// allowed. If the max fee is zero, gas is free, and `GASPRICE` returns the base fee.
     ///
     /// # Errors
     ///
