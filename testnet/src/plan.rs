@@ -8,7 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use alloy_primitives::{Address, B256, U256};
 use synod_consensus::pow::Target;
 use synod_node::config::{
-    Config, LogConfig, MiningConfig, P2pConfig, RpcConfig, StorageConfig, SyncConfig, WebConfig,
+    Config, LogConfig, MiningConfig, P2pConfig, PoolConfig, RpcConfig, StorageConfig, SyncConfig, WebConfig,
 };
 use synod_node::getwork::{GetworkConfig, Password};
 use synod_node::network::PeerName;
@@ -166,11 +166,18 @@ fn salt(seed: Option<u64>) -> Result<B256, TestnetError> {
     Ok(B256::new(bytes))
 }
 
+/// A chain id from random bytes. MetaMask refuses the few highest ids that a genesis may have, so they are left out.
+#[doc(hidden)]
+pub fn random_chain_id(bytes: [u8; 8]) -> u64 {
+    const HIGHEST: u64 = 4_503_599_627_370_476;
+    u64::from_be_bytes(bytes) % (CHAIN_ID_LIMIT - 1) % HIGHEST + 1
+}
+
 fn genesis(options: &Options, salt: B256) -> Genesis {
     let id_bytes: [u8; 8] = sha256(&[b"synod/testnet/chain-id/v1", salt.as_slice()])[..8]
         .try_into()
         .expect("a hash has 32 bytes");
-    let chain_id = u64::from_be_bytes(id_bytes) % (CHAIN_ID_LIMIT - 1) + 1;
+    let chain_id = random_chain_id(id_bytes);
     let mut limits = Limits::default();
     let mut fees = Fees::default();
     if options.roomy {
@@ -245,6 +252,7 @@ fn node(options: &Options, salt: B256, index: usize, ports: &mut Ports) -> Resul
         folder: PathBuf::from("."),
         rpc: RpcConfig { listen: ports.find(options.rpc_port, number)?, ..RpcConfig::default() },
         // With faults, members must not learn each other's real addresses, which would bypass the proxy.
+        pool: PoolConfig::default(),
         p2p: P2pConfig { listen: vec![p2p], learn: !options.faults, ..P2pConfig::default() },
         web: WebConfig { listen: ports.find(options.web_port, number)?, ..WebConfig::default() },
         mining: MiningConfig {
@@ -307,6 +315,13 @@ pub fn peer_address(address: SocketAddr, peer: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn random_chain_ids_are_those_that_metamask_takes() {
+        let id = |random: u64| random_chain_id(random.to_be_bytes());
+        assert_eq!([id(0), id(4_503_599_627_370_475)], [1, 4_503_599_627_370_476]);
+        assert_eq!([id(4_503_599_627_370_476), id(CHAIN_ID_LIMIT - 2)], [1, 19]);
+    }
 
     fn options() -> Options {
         Options {

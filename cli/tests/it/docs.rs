@@ -157,31 +157,114 @@ fn limits() -> String {
     let limits = RpcLimits::default();
     let (rate, local) = (limits.rate, limits.loopback_rate);
     let over = |http, websocket| format!("{}; over WebSocket {}", size(http), size(websocket));
+    let (bytes, count) = (|bytes: usize| size(bytes as u32), |count: usize| grouped(count as u32));
+    let seconds = |time: std::time::Duration| format!("{} s", time.as_secs());
     let rows = [
-        ("request body", over(limits.body_bytes, limits.message_bytes)),
-        ("answer", over(limits.response_bytes, limits.message_response_bytes)),
-        ("calls in a batch", limits.batch.to_string()),
-        ("subscriptions", format!("{} for each connection", limits.subscriptions)),
-        ("JSON", format!("{} levels deep", limits.json_depth)),
+        ("request body", over(limits.body_bytes, limits.message_bytes), ""),
+        ("answer", over(limits.response_bytes, limits.message_response_bytes), ""),
+        ("JSON", format!("{} levels deep", limits.json_depth), ""),
+        (
+            "batch",
+            format!("{} calls, {}", grouped(limits.batch), seconds(limits.batch_time)),
+            "rpc.max_batch",
+        ),
         (
             "calls a second",
             format!(
-                "{} for each address ({} at once); {} from the same machine",
+                "{} for each address ({} at once); {} from the same machine; further calls wait",
                 rate.per_second,
-                rate.burst,
+                grouped(rate.burst),
                 grouped(local.per_second)
             ),
+            "rpc.calls_per_second",
+        ),
+        (
+            "calls of a WebSocket in progress",
+            format!("{}, {}; further calls wait", limits.calls, size(2 * limits.message_bytes)),
+            "rpc.max_calls",
+        ),
+        (
+            "subscriptions of a WebSocket",
+            format!(
+                "{}, with {} of filters",
+                grouped(limits.subscriptions),
+                bytes(limits.filter_bytes_of_one)
+            ),
+            "rpc.max_subscriptions",
+        ),
+        (
+            "a filter",
+            format!(
+                "{} contracts or accounts, and as many values of each topic",
+                count(limits.filter_values)
+            ),
+            "rpc.max_filter_values",
+        ),
+        (
+            "pending transactions",
+            format!(
+                "{} for each account; {} in all",
+                grouped(PoolLimits::default().nonces_per_sender as u32),
+                bytes(PoolLimits::default().bytes)
+            ),
+            "pool.max_per_account",
+        ),
+        ("a transaction", bytes(PoolLimits::default().transaction_bytes), ""),
+        (
+            "filters that are polled",
+            format!(
+                "{}, {}; a quarter for each other machine",
+                count(limits.filters),
+                bytes(limits.filter_bytes)
+            ),
+            "",
         ),
         (
             "connections",
             format!(
-                "{}, of which {} WebSockets; {} for each other machine",
-                limits.connections, limits.websockets, limits.connections_of_one
+                "{}, of which {} WebSockets and {} waiting miners; {} for each other machine",
+                limits.connections, limits.websockets, limits.long_polls, limits.connections_of_one
             ),
+            "",
         ),
-        ("pending transactions", format!("{} for each account", PoolLimits::default().nonces_per_sender)),
+        ("requests in progress", format!("{} in all", bytes(limits.bodies_bytes)), ""),
+        (
+            "unread answers",
+            format!(
+                "{} for each connection; {} in all",
+                bytes(limits.output_of_one),
+                bytes(limits.output_bytes)
+            ),
+            "",
+        ),
+        (
+            "threads",
+            format!(
+                "{} for look-ups, {} for long reads, {} for contracts; a call waits {} for one",
+                limits.readers,
+                limits.readers,
+                limits.executors,
+                seconds(rpc::limits::THREAD_WAIT)
+            ),
+            "",
+        ),
+        (
+            "slow clients",
+            format!(
+                "{} for a request's head, {} for its body; {} without reading; {} without a pong",
+                seconds(limits.head_timeout),
+                seconds(limits.body_timeout),
+                seconds(limits.stall_timeout),
+                seconds(limits.ping_timeout)
+            ),
+            "",
+        ),
     ];
-    table(["what", "limit"], rows.map(|(what, limit)| [what.to_owned(), limit]))
+    let of_methods =
+        rpc::limits::of_methods().into_iter().map(|(what, limit)| (what, with_groups(&limit), ""));
+    let rows =
+        rows.into_iter().chain(of_methods).map(|(what, limit, key)| [what.to_owned(), limit, code(key)]);
+    table(["what", "limit", "setting"], rows)
 }
 
 /// The predictions of theory. A test of the package `synod-consensus` runs every cell.
@@ -205,6 +288,13 @@ fn attacks() -> String {
 fn size(bytes: u32) -> String {
     let kib = bytes / 1024;
     if kib.is_multiple_of(1024) { format!("{} MiB", kib / 1024) } else { format!("{kib} KiB") }
+}
+
+/// A text whose numbers are [`grouped`].
+fn with_groups(text: &str) -> String {
+    let pieces = text.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit());
+    let pieces = pieces.map(String::from_utf8_lossy);
+    pieces.map(|piece| piece.parse().map_or_else(|_| piece.into_owned(), grouped)).collect()
 }
 
 /// A number below a million with a comma before its thousands' last three digits.

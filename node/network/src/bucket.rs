@@ -35,6 +35,20 @@ impl Bucket {
         has
     }
 
+    /// Takes one token, into debt if needed, and returns how long its taker must wait for it. Takes none if that is
+    /// longer than `longest`.
+    pub fn reserve(&mut self, now: Instant, longest: Duration) -> Option<Duration> {
+        if self.take(now) {
+            return Some(Duration::ZERO);
+        }
+        let nanos = (PARTS - self.parts).checked_div(self.per_second.into())?;
+        let wait = Duration::from_nanos(u64::try_from(nanos).ok()?);
+        (wait <= longest).then(|| {
+            self.charge(1);
+            wait
+        })
+    }
+
     /// Takes the cost of an answer, into debt if needed.
     pub(crate) fn charge(&mut self, tokens: u32) {
         self.parts -= i128::from(tokens) * PARTS;

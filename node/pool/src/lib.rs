@@ -35,6 +35,7 @@ mod reset;
 mod select;
 pub mod verify;
 mod waiting;
+mod window;
 
 #[cfg(test)]
 mod tests;
@@ -53,6 +54,7 @@ pub use rejection::Rejection;
 pub use reset::{Changed, NewTip, ResetReport};
 pub use verify::Verdicts;
 pub use waiting::Waiting;
+pub use window::COMMON_WINDOW;
 
 use eviction::Tail;
 use fees::BaseFee;
@@ -135,6 +137,8 @@ pub struct Pool {
     /// How many transactions follow their account's nonce without a gap.
     unbroken: usize,
     replaced: Replaced,
+    /// The senders whose transactions moved into the common window, until these were sent to peers again.
+    moved_up: BTreeMap<Address, window::MovedUp>,
     /// One counter numbers both turns and arrivals.
     next_ticket: u64,
 }
@@ -158,6 +162,7 @@ impl Pool {
             local_bytes: 0,
             unbroken: 0,
             replaced: Replaced::default(),
+            moved_up: BTreeMap::new(),
             next_ticket: 1,
         }
     }
@@ -236,6 +241,7 @@ impl Pool {
         if queue.entries().is_empty() {
             self.line.remove(&queue.turn);
             self.queues.remove(&sender);
+            self.moved_up.remove(&sender);
         }
     }
 

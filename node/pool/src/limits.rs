@@ -12,13 +12,13 @@ pub struct PoolLimits {
     /// Bytes of one transaction's canonical encoding.
     pub transaction_bytes: usize,
     /// How far a sender's nonces may be ahead of its account. A queue holds no more than this many
-    /// transactions.
+    /// transactions. On a network it is at least [`COMMON_WINDOW`](crate::COMMON_WINDOW).
     pub nonces_per_sender: u64,
 }
 
 impl Default for PoolLimits {
     fn default() -> Self {
-        Self { bytes: 64 * 1024 * 1024, transaction_bytes: TRANSACTION_LIMIT, nonces_per_sender: 64 }
+        Self { bytes: 64 * 1024 * 1024, transaction_bytes: TRANSACTION_LIMIT, nonces_per_sender: 1_024 }
     }
 }
 

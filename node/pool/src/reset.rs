@@ -63,6 +63,7 @@ impl Pool {
         self.expire(&mut report);
         for sender in self.senders_of(new.changed) {
             let account = new.view.account(&sender);
+            self.move_up(sender, account.nonce, new.now);
             for entry in self.refresh(sender, account) {
                 if included.contains(&entry.id) {
                     report.included.push(entry.id);

@@ -36,6 +36,12 @@ impl Config {
         {
             return Err(ConfigError::Value { key: "rpc.hosts", problem: format!("{host:?} {problem}") });
         }
+        for origin in &self.rpc.cors {
+            let refused =
+                |problem| ConfigError::Value { key: "rpc.cors", problem: format!("{origin:?} {problem}") };
+            hosts::origin(origin).map_err(refused)?;
+        }
+        self.check_limits()?;
         logging::filter(&self.log.level)
             .map_err(|error| ConfigError::Value { key: "log.level", problem: error.to_string() })?;
         self.check_getwork(None)

@@ -20,7 +20,7 @@ impl Key {
     /// The default value in TOML; `None` for a key that has none.
     pub fn default_value(&self) -> Option<String> {
         // TOML has no form for an absent value: that is an error here.
-        (self.value)(&Config::default()).ok().map(|value| value.to_string())
+        (self.value)(&Config::with_usual_limits()).ok().map(|value| value.to_string())
     }
 }
 
@@ -41,9 +41,15 @@ keys! {
     name: "the name of this node, for people", "--name", "";
     folder: "the folder with the genesis, the keys and the data", "", "";
     rpc.listen: "where JSON-RPC is answered, over HTTP and WebSocket", "--rpc-listen", "SYNOD_RPC_LISTEN";
-    rpc.cors: "web origins whose pages may call the RPC", "--rpc-cors", "";
+    rpc.cors: "web origins whose pages may call the RPC, such as `http://localhost:3000`; `*` for all", "--rpc-cors", "";
     rpc.hosts: "host names under which the RPC may be called, beside `localhost` and IP addresses",
         "--rpc-host", "";
+    rpc.max_batch: "the most calls in a batch", "", "";
+    rpc.max_calls: "the most calls of one WebSocket in progress; further ones wait", "", "";
+    rpc.max_subscriptions: "the most subscriptions of one WebSocket", "", "";
+    rpc.max_filter_values: "the most contracts in a filter, and the most values of each topic", "", "";
+    rpc.calls_per_second: "the rate of each other machine, which may make twice as many at once; further calls wait", "", "";
+    pool.max_per_account: "the most waiting transactions of one account, at least 64", "", "";
     p2p.listen: "where peers connect, at most 8 addresses", "--p2p-listen", "SYNOD_P2P_LISTEN";
     p2p.peers:
         "peers to connect to, such as `/ip4/203.0.113.5/tcp/30300/p2p/12D3KooW…` or `/dns4/paris.example/…`",

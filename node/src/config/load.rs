@@ -79,6 +79,7 @@ impl Config {
         // Collecting the components turns `net/.` into `net`.
         config.folder = base.join(&config.folder).components().collect();
         config.apply_environment(variable)?;
+        config.normalise();
         Ok(config)
     }
 

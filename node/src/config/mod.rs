@@ -4,12 +4,14 @@
 //! paths start at the file's own folder. Unknown keys are errors: otherwise a misspelt setting would silently have no
 //! effect.
 //!
-//! [`load`] reads the file and the environment, [`settings`] applies flags, and [`check`] refuses values that do not
-//! fit together. [`KEYS`] is the table that the manual shows.
+//! [`load`] reads the file and the environment, [`settings`] applies flags, [`normal`] tidies the values, and [`check`]
+//! refuses those that cannot work. [`KEYS`] is the table that the manual shows.
 
 mod check;
 mod keys;
+mod limits;
 mod load;
+mod normal;
 mod p2p;
 mod settings;
 #[cfg(test)]
@@ -23,6 +25,7 @@ use synod_types::Address;
 use synod_types::address::{format_address, parse_address};
 
 pub use self::keys::{KEYS, Key};
+pub use self::limits::PoolConfig;
 pub use self::load::ConfigError;
 pub use self::p2p::P2pConfig;
 pub use self::settings::Settings;
@@ -41,6 +44,9 @@ pub struct Config {
     /// The JSON-RPC server.
     #[serde(default)]
     pub rpc: RpcConfig,
+    /// The pool of waiting transactions.
+    #[serde(default, skip_serializing_if = "PoolConfig::is_default")]
+    pub pool: PoolConfig,
     /// Peers.
     #[serde(default)]
     pub p2p: P2pConfig,
@@ -75,6 +81,21 @@ pub struct RpcConfig {
     /// Host names under which this server may be called, beside `localhost` and IP addresses.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<String>,
+    /// The most calls in a batch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_batch: Option<u32>,
+    /// The most calls of one WebSocket in progress.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_calls: Option<u32>,
+    /// The most subscriptions of one WebSocket.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_subscriptions: Option<u32>,
+    /// The most contracts in a filter, and the most values of each of its topics.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_filter_values: Option<u32>,
+    /// The calls a second of each other machine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub calls_per_second: Option<u32>,
 }
 
 /// `[web]`.
@@ -154,6 +175,7 @@ impl Default for Config {
             name: default_name(),
             folder: default_folder(),
             rpc: RpcConfig::default(),
+            pool: PoolConfig::default(),
             p2p: P2pConfig::default(),
             web: WebConfig::default(),
             mining: MiningConfig::default(),
@@ -167,7 +189,16 @@ impl Default for Config {
 
 impl Default for RpcConfig {
     fn default() -> Self {
-        Self { listen: loopback(8545), cors: Vec::new(), hosts: Vec::new() }
+        Self {
+            listen: loopback(8545),
+            cors: Vec::new(),
+            hosts: Vec::new(),
+            max_batch: None,
+            max_calls: None,
+            max_subscriptions: None,
+            max_filter_values: None,
+            calls_per_second: None,
+        }
     }
 }
 
@@ -227,9 +258,10 @@ pub(crate) mod address_text {
         deserializer: D,
     ) -> Result<Option<Address>, D::Error> {
         let text = String::deserialize(deserializer)?;
+        let text = text.trim();
         if text.is_empty() {
             return Ok(None);
         }
-        parse_address(&text).map(Some).map_err(D::Error::custom)
+        parse_address(text).map(Some).map_err(D::Error::custom)
     }
 }

@@ -82,5 +82,6 @@ impl Config {
         if !p2p.is_empty() {
             self.p2p.listen = p2p;
         }
+        self.normalise();
     }
 }

@@ -110,8 +110,9 @@ fn the_table_has_every_key() {
     };
     let mut keys = BTreeSet::new();
     for name in offered("") {
-        match toml::Value::try_from(Config::default()).expect("a table")[&name] {
-            toml::Value::Table(_) => {
+        // Only sections are left out while they have their defaults.
+        match toml::Value::try_from(Config::default()).expect("a table").get(&name) {
+            None | Some(toml::Value::Table(_)) => {
                 keys.extend(offered(&format!("[{name}]")).iter().map(|key| format!("{name}.{key}")));
             }
             _ => assert!(keys.insert(name)),
@@ -150,11 +151,80 @@ fn mistakes_are_named() {
         ("[log]\nlevel = \"info,synod=loud\"", "log.level"),
         ("[log]\nlevel = \"debgu\"", "log.level"),
         ("[rpc]\nhosts = [\"http://node1\"]", "rpc.hosts"),
+        ("name = \"  \"", "name"),
+        ("[rpc]\nmax_batch = 0", "rpc.max_batch: must be from 1 to"),
+        ("[pool]\nmax_per_account = 63", "pool.max_per_account: must be from 64 to"),
     ];
     for (text, expected) in cases {
         let error = load(text, &[]).expect_err(text);
         assert!(error.contains(expected), "{text}: {error}");
     }
+}
+
+#[test]
+fn origins_are_read_as_browsers_send_them_or_refused() {
+    let cors = |typed: &str| {
+        load(&format!("[rpc]\ncors = [{typed:?}]"), &[]).map(|config| config.rpc.cors.join(" "))
+    };
+    for (typed, read) in [
+        ("http://localhost:3000/", "http://localhost:3000"),
+        (" HTTPS://App.Example:443 ", "https://app.example"),
+        (
+            "http://a.example:80/,http://b.example:443, http://a.example",
+            "http://a.example http://b.example:443",
+        ),
+        ("http://[0:0:0:0:0:0:0:1]:3000 http://[::2]", "http://[::1]:3000 http://[::2]"),
+        ("*, null, chrome-extension://abc/", "* null chrome-extension://abc"),
+    ] {
+        assert_eq!(cors(typed).as_deref(), Ok(read), "{typed}");
+    }
+    for (typed, told) in [
+        ("localhost:3000", "must begin with http://"),
+        ("https://a.example/app", "https://a.example allows all of its pages"),
+        ("https://*.example", "patterns"),
+        ("http://localhost:*", "patterns"),
+        ("ws://localhost:8545", "the page that calls"),
+        ("http://localhost:70000", "port"),
+        ("http://a.example:1;http://b.example", "one host"),
+        ("http://me@a.example", "host name"),
+        ("https://münchen.example", "xn--"),
+    ] {
+        let refused = cors(typed).expect_err(typed);
+        assert!(refused.contains("rpc.cors") && refused.contains(told), "{refused}");
+    }
+}
+
+#[test]
+fn lists_and_texts_are_tidied_in_the_file_and_in_flags() {
+    let text = "name = \" one \"\n[rpc]\nhosts = [\"a:8545, b\", \"b\"]\n[p2p]\nannounce = [\" a:1,b:2 \"]\n\
+                listen = [\"127.0.0.1:1\", \"127.0.0.1:1\"]\n\
+                [mining]\nreward_to = \" 0x0101010101010101010101010101010101010101 \"";
+    let mut config = load(text, &[]).expect("valid");
+    assert_eq!((config.name.as_str(), config.mining.reward_to), ("one", Some(Address::repeat_byte(1))));
+    assert_eq!(
+        (config.rpc.hosts.join("|"), config.p2p.announce.join("|")),
+        ("a:8545|b".into(), "a:1|b:2".into())
+    );
+    assert_eq!(config.p2p.listen, [loopback(1)]);
+    let (cors, peers) = (vec!["http://a/,http://b".to_owned()], vec!["x,y".to_owned(), "x".to_owned()]);
+    config.apply(Settings { cors, peers, ..Settings::default() });
+    assert_eq!(
+        (config.rpc.cors.join("|"), config.p2p.peers.join("|")),
+        ("http://a|http://b".into(), "x|y".into())
+    );
+}
+
+/// Earlier releases refuse keys that they do not know.
+#[test]
+fn limits_take_effect_and_are_written_only_if_they_were_chosen() {
+    let written = Config::default().to_toml();
+    assert!(!["max_", "per_second", "[pool]"].iter().any(|key| written.contains(key)), "{written}");
+    let text = "[rpc]\nmax_batch = 5\nmax_calls = 6\nmax_subscriptions = 7\nmax_filter_values = 8\ncalls_per_second = 9\n\
+                [pool]\nmax_per_account = 100";
+    let config = load(&load(text, &[]).expect("valid").to_toml(), &[]).expect("valid");
+    let rpc = config.rpc.limits();
+    assert_eq!((rpc.batch, rpc.calls, rpc.subscriptions, rpc.filter_values), (5, 6, 7, 8));
+    assert_eq!((rpc.rate.per_second, rpc.rate.burst, config.pool.limits().nonces_per_sender), (9, 18, 100));
 }
 
 #[test]

@@ -43,6 +43,7 @@ mod start;
 mod stop;
 mod storage;
 
+pub(crate) use answers::trial_limits;
 #[allow(deprecated)]
 pub use bench::OpaqueMember;
 pub use bench::{BenchMember, ordered_log};

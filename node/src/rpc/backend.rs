@@ -113,6 +113,11 @@ pub struct Pending {
     pub listed: Vec<(VerifiedTransaction, bool)>,
 }
 
+/// The lowest block of a chain with this base. A node that began with a snapshot has no blocks up to its base.
+pub(crate) fn lowest_above(base: Height) -> Height {
+    if base == Height(0) { base } else { Height(base.0.saturating_add(1)) }
+}
+
 /// The node, as the RPC server sees it.
 pub trait Backend: Send + Sync + 'static {
     // Instant.
@@ -142,6 +147,17 @@ pub trait Backend: Send + Sync + 'static {
     /// `unavailable` under proof of work.
     fn validators(&self) -> Result<CommitteeView, Refusal> {
         Err(Refusal::no_committee())
+    }
+
+    /// The heights of the lowest block that this node has, and of its tip.
+    fn heights(&self) -> (Height, Height) {
+        let status = self.status();
+        (lowest_above(status.base_height), status.head.height)
+    }
+
+    /// The height that the network has reached, if this node knows that it lags behind.
+    fn lags_behind(&self) -> Option<Height> {
+        self.status().syncing.map(|syncing| syncing.target_height)
     }
 
     /// The chain that transactions are checked for.

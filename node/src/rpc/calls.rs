@@ -1,179 +1,237 @@
-//! The checks of each call, over HTTP, in a batch, or over a WebSocket: the rate of its address, room for the answer,
-//! the name of the method, the depth of the parameters, and a free slot among the calls in progress.
+//! Answers a message, over HTTP or WebSocket: one call, or a batch.
+//!
+//! The checks of each call, in order: the rate of its address, the name of the method, the depth of the parameters, and
+//! room for the answer.
+//!
+//! A batch runs its calls one after another, so it keeps other clients waiting no longer than one call does. When it has
+//! used up its time or its bytes, each remaining call is refused under its own id.
 
 use std::future::poll_fn;
-use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Poll;
+use std::time::{Duration, Instant};
 
-use jsonrpsee::core::middleware::{Batch, BatchEntry, Notification};
-use jsonrpsee::server::middleware::rpc::RpcServiceT;
-use jsonrpsee::server::{BatchResponseBuilder, MethodResponse};
-use jsonrpsee::types::Request;
-use tokio::sync::Semaphore;
+use jsonrpsee::server::{ConnectionId, IdProvider, MethodCallback, Methods, SubscriptionState};
+use jsonrpsee::types::{Extensions, Id, Params, SubscriptionId};
 
+use super::caller::Caller;
 use super::depth::is_deeper_than;
-use super::requests::{RequestChecks, too_fast};
-use super::stream::Outbox;
+use super::limits::RpcLimits;
+use super::message::{self, Entry, Message, Request};
+use super::rate::Rates;
+use super::requests::too_fast;
+use super::server::random_id;
 use super::types::{ErrorCode, Refusal};
 
-/// The client of a call; each request carries it.
-#[derive(Debug)]
-pub(super) struct Caller {
-    pub(super) address: IpAddr,
-    pub(super) outbox: Arc<Outbox>,
-    pub(super) websocket: bool,
-}
+/// How many consecutive submissions of a batch start together.
+const TOGETHER: usize = 1_024;
+/// The bytes that a batch's answer keeps free for each remaining call, which is enough for a refusal.
+const REFUSAL_BYTES: usize = 256;
 
-/// The checks around the methods.
+/// The methods that a kind of connection may call, and its limits.
 #[derive(Debug, Clone)]
-pub(super) struct Calls<S> {
-    inner: S,
-    shared: Arc<CallLimits>,
-}
-
-/// The limits and state of the checks, shared by all connections.
-#[derive(Debug)]
-pub(super) struct CallLimits {
-    pub(super) requests: Arc<RequestChecks>,
-    pub(super) methods: Vec<&'static str>,
-    pub(super) json_depth: usize,
+pub(super) struct Calls {
+    pub(super) methods: Methods,
+    /// The names of the methods that may be called; `None` for all.
+    pub(super) only: Option<Vec<&'static str>>,
+    pub(super) rates: Arc<Rates>,
+    pub(super) limits: RpcLimits,
     pub(super) response_bytes: usize,
-    /// Slots for calls over WebSocket, where a client may send many at once. Over HTTP a connection has one call at a
-    /// time.
-    pub(super) slots: Semaphore,
 }
 
-impl<S> Calls<S> {
-    pub(super) fn new(inner: S, shared: Arc<CallLimits>) -> Self {
-        Self { inner, shared }
+/// Whether a call may run, or why not.
+pub(super) type Admission = Result<(), Refusal>;
+
+impl Calls {
+    /// Waits until the caller's rate allows another call.
+    pub(super) async fn pace(&self, caller: &Caller) -> Admission {
+        if self.rates.wait(caller.address).await { Ok(()) } else { Err(too_fast()) }
     }
-}
 
-impl CallLimits {
-    fn check(&self, request: &Request<'_>, caller: &Caller) -> Result<(), Refusal> {
-        if !self.requests.rates.take(caller.address) {
-            return Err(too_fast());
+    /// The answer to a message that was paced already; `None` for notifications. It counts as unread from here on.
+    pub(super) async fn answer(
+        &self,
+        message: &[u8],
+        caller: &Arc<Caller>,
+        paced: Admission,
+    ) -> Option<String> {
+        let most = self.limits.batch;
+        let answer = match Message::read(message, most as usize) {
+            Message::Batch(entries) => return self.batch(entries, caller).await,
+            Message::One(entry) => self.entry(entry, caller, paced).await?,
+            Message::TooMany => {
+                let refusal =
+                    Refusal::new(ErrorCode::LimitExceeded, format!("a batch has at most {most} calls"));
+                message::error(Id::Null, refusal.hint("split it, or raise rpc.max_batch in node.toml"))
+            }
+        };
+        caller.outbox.queued(answer.len());
+        Some(answer)
+    }
+
+    async fn batch(&self, entries: Vec<Entry<'_>>, caller: &Caller) -> Option<String> {
+        let _alone = match &caller.socket {
+            Some(socket) => socket.batch.acquire().await.ok(),
+            None => None,
+        };
+        let mut batch = Batch { admission: caller.room().await, left: entries.len(), text: String::new() };
+        let caller = Arc::new(Caller { is_in_batch: true, ..caller.clone() });
+        let (mut entries, mut spent) = (entries.into_iter().peekable(), Duration::ZERO);
+        while let Some(first) = entries.next() {
+            // Consecutive submissions run together: the pool checks them in one batch, with one sync.
+            let (submits, mut group) = (is_submission(&first), vec![first]);
+            if submits {
+                group.extend(std::iter::from_fn(|| entries.next_if(is_submission)).take(TOGETHER - 1));
+            }
+            let mut calls = Vec::with_capacity(group.len());
+            for entry in group {
+                let admission =
+                    if batch.admission.is_ok() { self.pace(&caller).await } else { batch.admission.clone() };
+                // A submission's answer is never dropped: its client must know whether it was taken.
+                let id = if let Entry::Call(call) = &entry {
+                    Some(call.id.clone()).filter(|_| !submits)
+                } else {
+                    None
+                };
+                calls.push((id, Started::Waiting(Box::pin(self.entry(entry, &caller, admission)))));
+            }
+            let (begun, before) = (Instant::now(), batch.text.len());
+            start(&mut calls).await;
+            for (id, call) in calls {
+                batch.add(id, call.answer().await, self.response_bytes);
+            }
+            caller.outbox.queued(batch.text.len() - before);
+            spent += begun.elapsed();
+            if spent >= self.limits.batch_time {
+                batch.admission = Err(cut_short("the batch took too long"));
+            }
+            // Calls that are answered from memory never give way by themselves.
+            tokio::task::yield_now().await;
         }
-        if !caller.outbox.has_room() {
-            return Err(no_room());
-        }
-        if !self.methods.contains(&request.method_name()) {
-            return Err(Refusal::new(ErrorCode::MethodNotFound, "there is no such method"));
-        }
-        let parameters = request.params.as_ref().map_or("", |parameters| parameters.get());
-        if is_deeper_than(parameters.as_bytes(), self.json_depth) {
+        (!batch.text.is_empty()).then(|| batch.text + "]")
+    }
+
+    async fn entry(&self, entry: Entry<'_>, caller: &Arc<Caller>, admission: Admission) -> Option<String> {
+        let request = match entry {
+            Entry::Call(request) => request,
+            Entry::Notification => return None,
+            Entry::Invalid(id, code) => return Some(message::error(id, code)),
+        };
+        let id = request.id.clone();
+        let called = async {
+            admission?;
+            self.call(request, caller).await
+        };
+        called.await.unwrap_or_else(|refusal| Some(message::error(id, refusal)))
+    }
+
+    /// `None` if a subscription has sent the answer itself, ahead of its first event.
+    async fn call(&self, request: Request<'_>, caller: &Arc<Caller>) -> Result<Option<String>, Refusal> {
+        let Request { id, method, params } = request;
+        let is_offered = self.only.as_ref().is_none_or(|names| names.contains(&method.as_str()));
+        let callback =
+            self.methods.method(&method).filter(|_| is_offered).ok_or_else(|| no_method(&method))?;
+        if is_deeper_than(params.unwrap_or_default().as_bytes(), self.limits.json_depth) {
             return Err(Refusal::new(ErrorCode::Malformed, "the parameters are nested too deeply"));
         }
-        Ok(())
-    }
-}
-
-impl<S> RpcServiceT for Calls<S>
-where
-    S: RpcServiceT<
-            MethodResponse = MethodResponse,
-            BatchResponse = MethodResponse,
-            NotificationResponse = MethodResponse,
-        > + Clone
-        + Send
-        + Sync
-        + 'static,
-{
-    type MethodResponse = MethodResponse;
-    type NotificationResponse = MethodResponse;
-    type BatchResponse = MethodResponse;
-
-    fn call<'a>(&self, request: Request<'a>) -> impl Future<Output = MethodResponse> + Send + 'a {
-        let (inner, shared) = (self.inner.clone(), Arc::clone(&self.shared));
-        async move {
-            let Some(caller) = request.extensions.get::<Arc<Caller>>().cloned() else {
-                return MethodResponse::error(request.id, Refusal::internal());
-            };
-            if let Err(refusal) = shared.check(&request, &caller) {
-                return MethodResponse::error(request.id, refusal);
+        caller.room().await?;
+        let (params, most, mut extensions) = (Params::new(params), self.response_bytes, Extensions::new());
+        extensions.insert(Arc::clone(caller));
+        let socket = || caller.socket.as_ref().ok_or_else(no_socket);
+        let response = match callback {
+            MethodCallback::Sync(run) => run(id, params, most, extensions),
+            MethodCallback::Async(run) => {
+                run(id, params.into_owned(), ConnectionId(0), most, extensions).await
             }
-            let slot = if caller.websocket { shared.slots.try_acquire().map(Some) } else { Ok(None) };
-            let Ok(_slot) = slot else {
-                let refusal = Refusal::new(ErrorCode::Busy, "the node is answering too many calls");
-                return MethodResponse::error(request.id, refusal.hint("try again shortly"));
-            };
-            let response = inner.call(request).await;
-            caller.outbox.queued(response.as_json().get().len());
-            response
-        }
-    }
-
-    fn batch<'a>(&self, batch: Batch<'a>) -> impl Future<Output = MethodResponse> + Send + 'a {
-        let service = self.clone();
-        async move {
-            let mut answers = BatchResponseBuilder::new_with_limit(service.shared.response_bytes);
-            let mut notified = false;
-            let mut entries = batch.into_iter().peekable();
-            while let Some(entry) = entries.next() {
-                let answer = match entry {
-                    Ok(BatchEntry::Call(request)) if is_submission(&request) => {
-                        // Consecutive submissions run together: the pool checks them in one batch, with one sync.
-                        let mut calls = vec![Started::new(service.call(request))];
-                        while let Some(Ok(BatchEntry::Call(request))) = entries.next_if(
-                            |entry| matches!(entry, Ok(BatchEntry::Call(request)) if is_submission(request)),
-                        ) {
-                            calls.push(Started::new(service.call(request)));
-                        }
-                        start(&mut calls).await;
-                        for call in calls {
-                            if let Err(too_large) = answers.append(call.answer().await) {
-                                return too_large;
-                            }
-                        }
-                        continue;
-                    }
-                    Ok(BatchEntry::Call(request)) => service.call(request).await,
-                    Ok(BatchEntry::Notification(_)) => {
-                        notified = true;
-                        continue;
-                    }
-                    Err(error) => {
-                        let (error, id) = error.into_parts();
-                        MethodResponse::error(id, error)
-                    }
+            MethodCallback::Unsubscription(run) => run(id, params, socket()?.id, most, extensions),
+            MethodCallback::Subscription(run) => {
+                let socket = socket()?;
+                let permit = socket.subscriptions.acquire().ok_or_else(|| self.too_many_subscriptions())?;
+                let state = SubscriptionState {
+                    conn_id: socket.id,
+                    id_provider: &HexIds,
+                    subscription_permit: permit,
                 };
-                if let Err(too_large) = answers.append(answer) {
-                    return too_large;
-                }
+                let subscribed = run(id, params, socket.sink.clone(), state, extensions);
+                subscribed.await
             }
-            if answers.is_empty() && notified {
-                return MethodResponse::notification();
-            }
-            MethodResponse::from_batch(answers.finish())
-        }
+        };
+        let is_sent = response.is_subscription() && !caller.is_in_batch;
+        Ok((!is_sent).then(|| message::with_own_id(response.into_json())))
     }
 
-    fn notification<'a>(
-        &self,
-        notification: Notification<'a>,
-    ) -> impl Future<Output = MethodResponse> + Send + 'a {
-        self.inner.notification(notification)
+    fn too_many_subscriptions(&self) -> Refusal {
+        let sentence = format!("a connection has at most {} subscriptions", self.limits.subscriptions);
+        Refusal::new(ErrorCode::LimitExceeded, sentence)
+            .hint("end some, or raise rpc.max_subscriptions in node.toml")
     }
 }
 
-fn is_submission(request: &Request<'_>) -> bool {
-    ["synod_submit", "eth_sendRawTransaction"].contains(&request.method_name())
+/// A batch in progress.
+struct Batch {
+    /// Whether further calls may run.
+    admission: Admission,
+    /// How many entries have no answer yet.
+    left: usize,
+    /// The answers so far, without the closing bracket.
+    text: String,
+}
+
+impl Batch {
+    /// Adds an answer. One that comes with its `id` is replaced by a refusal if the batch would exceed `most` bytes.
+    fn add(&mut self, id: Option<Id<'static>>, answer: Option<String>, most: usize) {
+        self.left -= 1;
+        let Some(mut answer) = answer else { return };
+        let fits = self.text.len() + answer.len() + self.left * REFUSAL_BYTES < most;
+        if let Some(id) = id.filter(|_| !fits && answer.len() > REFUSAL_BYTES) {
+            let refusal = cut_short("response too large");
+            answer = message::error(id, refusal.clone());
+            self.admission = Err(refusal);
+        }
+        self.text.push(if self.text.is_empty() { '[' } else { ',' });
+        self.text.push_str(&answer);
+    }
+}
+
+fn cut_short(reason: &str) -> Refusal {
+    Refusal::new(ErrorCode::LimitExceeded, reason).hint("send this call in another batch")
+}
+
+/// Tools recognise this refusal by geth's sentence. A text that is no method's name is not repeated (RPC-6).
+fn no_method(method: &str) -> Refusal {
+    let is_plain = method.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.".contains(&byte));
+    let name = if is_plain && method.len() <= 48 { method } else { "of this name" };
+    Refusal::new(ErrorCode::MethodNotFound, format!("the method {name} does not exist/is not available"))
+}
+
+fn no_socket() -> Refusal {
+    Refusal::new(ErrorCode::MethodNotFound, "notifications not supported over HTTP")
+        .hint("subscribe over WebSocket, on the same port")
+}
+
+/// Generates the ids of subscriptions.
+#[derive(Debug)]
+struct HexIds;
+
+impl IdProvider for HexIds {
+    fn next_id(&self) -> SubscriptionId<'static> {
+        SubscriptionId::Str(random_id().into())
+    }
+}
+
+fn is_submission(entry: &Entry<'_>) -> bool {
+    matches!(entry, Entry::Call(call) if ["synod_submit", "eth_sendRawTransaction"].contains(&call.method.as_str()))
 }
 
 /// One of several calls that all start before the first is awaited.
 enum Started<'a> {
-    Waiting(Pin<Box<dyn Future<Output = MethodResponse> + Send + 'a>>),
-    Answered(MethodResponse),
+    Waiting(Pin<Box<dyn Future<Output = Option<String>> + Send + 'a>>),
+    Answered(Option<String>),
 }
 
-impl<'a> Started<'a> {
-    fn new(call: impl Future<Output = MethodResponse> + Send + 'a) -> Self {
-        Self::Waiting(Box::pin(call))
-    }
-
-    async fn answer(self) -> MethodResponse {
+impl Started<'_> {
+    async fn answer(self) -> Option<String> {
         match self {
             Self::Waiting(call) => call.await,
             Self::Answered(answer) => answer,
@@ -182,9 +240,9 @@ impl<'a> Started<'a> {
 }
 
 /// Starts all calls.
-async fn start(calls: &mut [Started<'_>]) {
+async fn start<T>(calls: &mut [(T, Started<'_>)]) {
     poll_fn(|context| {
-        for started in calls.iter_mut() {
+        for (_, started) in calls.iter_mut() {
             if let Started::Waiting(call) = started
                 && let Poll::Ready(answer) = call.as_mut().poll(context)
             {
@@ -194,9 +252,4 @@ async fn start(calls: &mut [Started<'_>]) {
         Poll::Ready(())
     })
     .await;
-}
-
-/// The refusal for a client that has not read its earlier answers.
-pub(super) fn no_room() -> Refusal {
-    Refusal::new(ErrorCode::Busy, "earlier answers were not read yet").hint("read them, then call again")
 }

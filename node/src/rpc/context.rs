@@ -1,6 +1,6 @@
 //! The state that the methods share: the node, and the bounded pools of threads on which they read it.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use jsonrpsee::server::StopHandle;
@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 
 use super::arguments::Arguments;
 use super::backend::Backend;
-use super::calls::{Caller, no_room};
+use super::caller::{Caller, Lane};
 use super::ethereum::Followers;
 use super::limits::RpcLimits;
 use super::methods::Method;
@@ -22,7 +22,8 @@ use super::types::Refusal;
 #[derive(Debug)]
 pub(super) struct Context<B> {
     pub(super) backend: Arc<B>,
-    pub(super) readers: Readers,
+    pub(super) limits: RpcLimits,
+    readers: Readers,
     /// For short queries, so that they never wait behind long ones.
     quick_readers: Readers,
     executors: Readers,
@@ -35,12 +36,22 @@ impl<B: Backend> Context<B> {
     pub(super) fn new(backend: Arc<B>, limits: &RpcLimits, stop: StopHandle) -> Self {
         Self {
             backend,
+            limits: limits.clone(),
             readers: Readers::new(limits.readers, limits.waiting_reads),
             quick_readers: Readers::new(limits.readers, limits.waiting_reads),
             executors: Readers::new(limits.executors, limits.waiting_executions),
             long_polls: Semaphore::new(limits.long_polls),
-            followers: Arc::default(),
+            followers: Arc::new(Followers::new(limits)),
             stop,
+        }
+    }
+
+    /// The threads that work for a lane.
+    pub(super) fn pool(&self, lane: Lane) -> &Readers {
+        match lane {
+            Lane::LookUps => &self.quick_readers,
+            Lane::Reads | Lane::Subscriptions => &self.readers,
+            Lane::Executions => &self.executors,
         }
     }
 }
@@ -64,7 +75,7 @@ fn as_json<B, T: Serialize>(read: impl FnOnce(&B) -> Result<T, Refusal> + Send +
 pub(super) struct Call<'a, B> {
     pub(super) arguments: Arguments<'a>,
     context: &'a Context<B>,
-    caller: Option<&'a Arc<Caller>>,
+    caller: &'a Arc<Caller>,
 }
 
 impl<'a, B: Backend> Call<'a, B> {
@@ -75,7 +86,7 @@ impl<'a, B: Backend> Call<'a, B> {
         extensions: &'a Extensions,
     ) -> Result<Self, Refusal> {
         let arguments = Arguments::of(params, method.parameters)?;
-        Ok(Self { arguments, context, caller: extensions.get() })
+        Ok(Self { arguments, context, caller: extensions.get().ok_or_else(Refusal::internal)? })
     }
 
     /// The state that filters and subscriptions of Ethereum's tools share.
@@ -85,7 +96,16 @@ impl<'a, B: Backend> Call<'a, B> {
 
     /// The address that calls.
     pub(super) fn address(&self) -> IpAddr {
-        self.caller.map_or(Ipv4Addr::UNSPECIFIED.into(), |caller| caller.address)
+        self.caller.address
+    }
+
+    /// The node, for its instant methods.
+    pub(super) fn backend(&self) -> &'a B {
+        &self.context.backend
+    }
+
+    pub(super) fn limits(&self) -> &'a RpcLimits {
+        &self.context.limits
     }
 
     /// The context, for a method that answers without a thread of a pool. All parameters have been read.
@@ -99,8 +119,7 @@ impl<'a, B: Backend> Call<'a, B> {
         T: Serialize,
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
-        let executors = &self.context.executors;
-        self.answer_on(executors, as_json(execute)).await
+        self.answer_on(Lane::Executions, as_json(execute)).await
     }
 
     /// Answers a short query, on a thread that no long query can occupy.
@@ -109,8 +128,7 @@ impl<'a, B: Backend> Call<'a, B> {
         T: Serialize,
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
-        let readers = &self.context.quick_readers;
-        self.answer_on(readers, as_json(look)).await
+        self.answer_on(Lane::LookUps, as_json(look)).await
     }
 
     /// Reads on a reader's thread.
@@ -119,21 +137,22 @@ impl<'a, B: Backend> Call<'a, B> {
         T: Serialize,
         F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
     {
-        let readers = &self.context.readers;
-        self.answer_on(readers, as_json(read)).await
+        self.answer_on(Lane::Reads, as_json(read)).await
     }
 
-    /// Reads, and writes the answer's JSON, on a thread of `pool`. Many calls may be admitted while there is room for
+    /// Reads, and writes the answer's JSON, on a thread of the lane. Many calls may be admitted while there is room for
     /// one large answer, so the room is checked again when the call runs.
-    async fn answer_on(self, pool: &Readers, read: Reading<B>) -> Answer {
-        let (backend, caller) = (Arc::clone(&self.context.backend), self.caller.cloned());
-        self.arguments.end()?;
-        pool.run(move || {
-            if caller.is_some_and(|caller| !caller.outbox.has_room()) {
-                return Err(no_room());
+    async fn answer_on(self, lane: Lane, read: Reading<B>) -> Answer {
+        let Self { arguments, context, caller } = self;
+        arguments.end()?;
+        let turn = caller.turn(lane).await;
+        loop {
+            caller.room().await?;
+            let seat = context.pool(lane).seat(turn.is_some()).await?;
+            if caller.has_room() {
+                let backend = Arc::clone(&context.backend);
+                return seat.run(move || read(&backend)).await;
             }
-            read(&backend)
-        })
-        .await
+        }
     }
 }

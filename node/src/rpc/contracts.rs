@@ -5,8 +5,6 @@ use super::backend::{Backend, Trial};
 use super::context::{Answer, Call};
 use super::types::{ErrorCode, LogsFilter, LogsRequest, Refusal};
 
-/// How many contracts, and how many values of one topic, a filter may name.
-const FILTER_LIMIT: usize = 64;
 /// An event has no more topics.
 const TOPICS: usize = 4;
 
@@ -27,7 +25,7 @@ pub(super) async fn trace<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let request: LogsRequest = call.arguments.required()?;
-    check_filter(&request.filter)?;
+    check_filter(&request.filter, call.limits().filter_values)?;
     if request.cursor.as_ref().is_some_and(|cursor| cursor.len() > 64) {
         return Err(Refusal::new(ErrorCode::Malformed, "cursor is not one that this node gave"));
     }
@@ -47,16 +45,27 @@ pub(super) async fn storage<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.look_up(move |backend| backend.storage(address, slot, at)).await
 }
 
-/// Refuses a filter beyond its bounds.
-pub(super) fn check_filter(filter: &LogsFilter) -> Result<(), Refusal> {
+/// Refuses a filter with more than `most` contracts, or values of one topic.
+pub(super) fn check_filter(filter: &LogsFilter, most: usize) -> Result<(), Refusal> {
     if filter.topics.len() > TOPICS {
         return Err(Refusal::new(ErrorCode::Malformed, "an event has at most 4 topics"));
     }
     let longest = filter.topics.iter().map(Vec::len).chain([filter.addresses.len()]).max().unwrap_or(0);
-    if longest > FILTER_LIMIT {
-        let sentence =
-            format!("a filter names at most {FILTER_LIMIT} contracts, and as many values of a topic");
-        return Err(Refusal::new(ErrorCode::LimitExceeded, sentence).hint("split it into several requests"));
+    if longest > most {
+        return Err(too_many_values(format!(
+            "a filter names at most {most} contracts, and as many values of a topic"
+        )));
     }
     Ok(())
+}
+
+pub(super) fn too_many_values(sentence: String) -> Refusal {
+    Refusal::new(ErrorCode::LimitExceeded, sentence)
+        .hint("split it, or raise rpc.max_filter_values in node.toml")
+}
+
+/// The memory that a filter's values take.
+pub(super) fn filter_bytes(filter: &LogsFilter) -> usize {
+    size_of_val(&filter.addresses[..])
+        + filter.topics.iter().map(|topic| size_of_val(&topic[..])).sum::<usize>()
 }

@@ -4,7 +4,7 @@
 //! page's own server. So only listed names are accepted. Any plain address is accepted, since addresses cannot be
 //! rebound.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 
 use super::limits::RpcConfig;
 
@@ -17,7 +17,7 @@ impl RpcConfig {
     /// Whether pages of this origin may call: those in the settings, and pages from the listed host itself, since a
     /// proxy may serve a page and this RPC under one name.
     pub(super) fn is_allowed_origin(&self, origin: &[u8], host: &str) -> bool {
-        let is_named = |allowed: &String| allowed == "*" || allowed.as_bytes() == origin;
+        let is_named = |allowed: &String| allowed == "*" || allowed.as_bytes().eq_ignore_ascii_case(origin);
         self.cors.iter().any(is_named)
             || (is_listed(name_of(host), &self.hosts) && is_origin_of(origin, host))
             || (self.listen.ip().is_loopback() && is_extension(origin))
@@ -64,6 +64,50 @@ pub(crate) fn is_origin_of(origin: &[u8], host: &str) -> bool {
         let plain = |text: &str| text.strip_suffix(port).unwrap_or(text).to_ascii_lowercase();
         origin.strip_prefix(scheme).is_some_and(|page| plain(page) == plain(host))
     })
+}
+
+/// An origin from the settings as browsers send it: in lower case, without a slash and without its scheme's own port.
+///
+/// # Errors
+/// The end of a sentence that says why no browser would send it.
+pub(crate) fn origin(text: &str) -> Result<String, String> {
+    let text = text.to_ascii_lowercase();
+    // Browsers send `null` for a page from a file.
+    if ["*", "null"].contains(&text.as_str()) {
+        return Ok(text);
+    }
+    let Some((scheme, rest)) = text.split_once("://") else {
+        return Err("must begin with http:// or https://, as in http://localhost:3000".to_owned());
+    };
+    let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    if text.contains('*') {
+        return Err("must name each origin: patterns are not supported, and * alone allows all".to_owned());
+    }
+    let is_scheme = scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
+    if !is_scheme || ["", "ws", "wss", "file"].contains(&scheme) {
+        return Err("must be the address of the page that calls, such as http://localhost:3000".to_owned());
+    }
+    if let Some(problem) = problem(host) {
+        return Err(problem.to_owned());
+    }
+    let (name, port) = host.rsplit_once(':').filter(|_| !host.ends_with(']')).unwrap_or((host, ""));
+    let name =
+        match name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).map(str::parse::<Ipv6Addr>) {
+            Some(Ok(address)) => format!("[{address}]"),
+            _ if name.contains([':', '[', ']']) => {
+                return Err("must have one host and at most one port".to_owned());
+            }
+            _ => name.to_owned(),
+        };
+    let origin = match (scheme, Some(port).filter(|port| !port.is_empty()).map(str::parse::<u16>)) {
+        (_, None) | ("http", Some(Ok(80))) | ("https", Some(Ok(443))) => format!("{scheme}://{name}"),
+        (_, Some(Ok(port))) => format!("{scheme}://{name}:{port}"),
+        (_, Some(Err(_))) => return Err("must have a port from 0 to 65535".to_owned()),
+    };
+    match path.trim_end_matches('/') {
+        "" => Ok(origin),
+        _ => Err(format!("has a path, but browsers name only the origin: {origin} allows all of its pages")),
+    }
 }
 
 /// The problem with a host name in the settings, if there is one.

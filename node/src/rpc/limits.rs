@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use synod_types::codec::TRANSACTION_LIMIT;
-
 const MIB: u32 = 1024 * 1024;
+/// How long a call waits for a thread before it is refused as busy.
+pub const THREAD_WAIT: Duration = Duration::from_secs(30);
 
 /// Where the server listens, and from where it may be called.
 #[derive(Debug, Clone)]
@@ -28,7 +28,7 @@ impl RpcConfig {
     }
 }
 
-/// How many requests an address may make: a token bucket.
+/// How many calls an address may make: a token bucket. Further calls wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rate {
     /// Requests a second in the long run.
@@ -50,6 +50,16 @@ pub struct RpcLimits {
     pub message_response_bytes: u32,
     /// Calls in a batch.
     pub batch: u32,
+    /// How long the calls of a batch may take together, without the waits for their address's rate.
+    pub batch_time: Duration,
+    /// Contracts in a filter, values of each of its topics, and accounts of a subscription.
+    pub filter_values: usize,
+    /// Filters that clients poll.
+    pub filters: usize,
+    /// Bytes of the values in these filters.
+    pub filter_bytes: usize,
+    /// The same for the subscriptions of one connection.
+    pub filter_bytes_of_one: usize,
     /// Subscriptions of a connection.
     pub subscriptions: u32,
     /// How deep JSON may be nested.
@@ -72,7 +82,7 @@ pub struct RpcLimits {
     pub output_bytes: usize,
     /// The same for one connection.
     pub output_of_one: usize,
-    /// Calls over WebSocket in progress, of all connections together.
+    /// Calls of one WebSocket in progress. Its further messages are read when there is room.
     pub calls: usize,
     /// Miners that wait for a new template, of all connections together.
     pub long_polls: usize,
@@ -117,29 +127,34 @@ impl RpcLimits {
 impl Default for RpcLimits {
     fn default() -> Self {
         Self {
-            body_bytes: MIB,
-            message_bytes: 2 * TRANSACTION_LIMIT as u32 + MIB / 8,
+            body_bytes: 5 * MIB,
+            message_bytes: MIB,
             response_bytes: 16 * MIB,
             message_response_bytes: 4 * MIB,
-            batch: 100,
-            subscriptions: 16,
+            batch: 10_000,
+            batch_time: Duration::from_secs(30),
+            filter_values: 1_000,
+            filters: 4_096,
+            filter_bytes: 32 * MIB as usize,
+            filter_bytes_of_one: 4 * MIB as usize,
+            subscriptions: 1_024,
             json_depth: 64,
             connections: 256,
             connections_of_one: 32,
             websockets: 64,
-            bodies_bytes: 16 * MIB as usize,
+            bodies_bytes: 40 * MIB as usize,
             drain_bytes: 32 * MIB as usize,
             drain_timeout: Duration::from_secs(5),
             drains: 8,
             output_bytes: 64 * MIB as usize,
             output_of_one: 4 * MIB as usize,
-            calls: 64,
+            calls: 256,
             long_polls: 32,
             readers: 4,
             waiting_reads: 256,
             executors: 2,
-            waiting_executions: 64,
-            rate: Rate { per_second: 100, burst: 200 },
+            waiting_executions: 256,
+            rate: Rate { per_second: 500, burst: 1_000 },
             loopback_rate: Rate { per_second: 20_000, burst: 40_000 },
             head_timeout: Duration::from_secs(30),
             body_timeout: Duration::from_secs(15),
@@ -147,4 +162,10 @@ impl Default for RpcLimits {
             ping_timeout: Duration::from_secs(40),
         }
     }
+}
+
+/// The bounds that no setting changes and that belong to single methods, in words, for the manual.
+#[doc(hidden)]
+pub fn of_methods() -> Vec<(&'static str, String)> {
+    [crate::driver::trial_limits(), super::ethereum::limits()].concat()
 }

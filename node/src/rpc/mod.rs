@@ -10,6 +10,7 @@
 
 mod arguments;
 pub mod backend;
+mod caller;
 mod calls;
 mod chain;
 pub mod changes;
@@ -21,6 +22,7 @@ mod discover;
 pub mod ethereum;
 pub(crate) mod hosts;
 pub mod limits;
+mod message;
 pub mod methods;
 mod mining;
 pub mod ordered;
@@ -29,6 +31,7 @@ mod readers;
 mod requests;
 pub mod server;
 pub(crate) mod stream;
+mod subscriber;
 mod subscriptions;
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 use synod_network::bucket::Bucket;
 use tokio::time::Instant;
@@ -14,6 +15,8 @@ use super::limits::Rate;
 
 /// How many addresses have a bucket of their own.
 const ADDRESSES: usize = 4096;
+/// The longest wait for a token. Each connection waits for one at a time, so only a very low rate comes near this.
+const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 /// The rates of all addresses.
 #[derive(Debug)]
@@ -33,6 +36,15 @@ impl Rates {
         self.take_at(address, Instant::now())
     }
 
+    /// Waits for a token of this address, behind those that wait already. False if that would take too long.
+    pub(crate) async fn wait(&self, address: IpAddr) -> bool {
+        let Some(wait) = self.reserve(address, Instant::now(), LONGEST_WAIT) else { return false };
+        if !wait.is_zero() {
+            tokio::time::sleep(wait).await;
+        }
+        true
+    }
+
     /// Whether this address has a token; none is taken.
     pub(crate) fn has(&self, address: IpAddr) -> bool {
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
@@ -43,6 +55,10 @@ impl Rates {
     }
 
     fn take_at(&self, address: IpAddr, now: Instant) -> bool {
+        self.reserve(address, now, Duration::ZERO).is_some()
+    }
+
+    fn reserve(&self, address: IpAddr, now: Instant, longest: Duration) -> Option<Duration> {
         let (rate, now) = (self.rate_of(address), now.into_std());
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
         let mut key = network(address);
@@ -52,7 +68,10 @@ impl Rates {
                 key = shared(address);
             }
         }
-        buckets.entry(key).or_insert_with(|| Bucket::new(rate.burst, rate.per_second, now)).take(now)
+        buckets
+            .entry(key)
+            .or_insert_with(|| Bucket::new(rate.burst, rate.per_second, now))
+            .reserve(now, longest)
     }
 
     fn rate_of(&self, address: IpAddr) -> Rate {
@@ -79,7 +98,6 @@ pub(crate) fn network(address: IpAddr) -> IpAddr {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use std::time::Duration;
 
     fn rates() -> Rates {
         Rates::new(Rate { per_second: 2, burst: 3 }, Rate { per_second: 1000, burst: 1000 })
@@ -96,6 +114,14 @@ mod tests {
         assert_eq!([taken(0), taken(0), taken(0), taken(0)], [true, true, true, false]);
         assert_eq!([taken(499), taken(500), taken(501)], [false, true, false]);
         assert!(rates.take_at(stranger(2), start), "another address has a bucket of its own");
+    }
+
+    #[test]
+    fn rpc_1_calls_beyond_the_burst_wait_in_line() {
+        let (rates, now) = (rates(), Instant::now());
+        let wait = || rates.reserve(stranger(1), now, Duration::from_secs(1)).map(|wait| wait.as_millis());
+        let waits: Vec<_> = std::iter::repeat_with(wait).take(7).collect();
+        assert_eq!(waits, [Some(0), Some(0), Some(0), Some(500), Some(1_000), None, None]);
     }
 
     #[test]

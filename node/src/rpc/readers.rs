@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
+use super::limits::THREAD_WAIT;
 use super::types::{ErrorCode, Refusal};
 
 /// The pool uses tokio's blocking threads. It bounds how many of them work for the RPC at once, and how many calls
@@ -14,19 +15,33 @@ pub(super) struct Readers {
     queue: Semaphore,
 }
 
+/// A free thread of the pool.
+pub(super) struct Seat<'a> {
+    seat: OwnedSemaphorePermit,
+    _place: Option<SemaphorePermit<'a>>,
+}
+
 impl Readers {
     pub(super) fn new(threads: usize, waiting: usize) -> Self {
         Self { seats: Arc::new(Semaphore::new(threads)), queue: Semaphore::new(threads + waiting) }
     }
 
-    /// Runs `read` on a thread of the pool. A panic in it is a fault of the node and ends only the call.
-    pub(super) async fn run<T, F>(&self, read: F) -> Result<T, Refusal>
+    /// Waits for a thread. A call that has a WebSocket's turn needs no place in the queue, since turns are bounded, too.
+    pub(super) async fn seat(&self, has_turn: bool) -> Result<Seat<'_>, Refusal> {
+        let place = (!has_turn).then(|| self.queue.try_acquire()).transpose().map_err(|_| busy())?;
+        let seat = tokio::time::timeout(THREAD_WAIT, Arc::clone(&self.seats).acquire_owned()).await;
+        Ok(Seat { seat: seat.map_err(|_| busy())?.map_err(|_| Refusal::internal())?, _place: place })
+    }
+}
+
+impl Seat<'_> {
+    /// Runs `read` on this thread. A panic in it is a fault of the node and ends only the call.
+    pub(super) async fn run<T, F>(self, read: F) -> Result<T, Refusal>
     where
         T: Send + 'static,
         F: FnOnce() -> Result<T, Refusal> + Send + 'static,
     {
-        let _place = self.queue.try_acquire().map_err(|_| busy())?;
-        let seat = Arc::clone(&self.seats).acquire_owned().await.map_err(|_| Refusal::internal())?;
+        let Self { seat, _place } = self;
         let reading = tokio::task::spawn_blocking(move || {
             let answer = read();
             drop(seat);
@@ -51,6 +66,15 @@ fn busy() -> Refusal {
 mod tests {
     use super::*;
     use std::sync::mpsc::sync_channel;
+
+    impl Readers {
+        async fn run(
+            &self,
+            read: impl FnOnce() -> Result<u8, Refusal> + Send + 'static,
+        ) -> Result<u8, Refusal> {
+            self.seat(false).await?.run(read).await
+        }
+    }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn reads_are_bounded_and_a_panic_ends_one_call() {

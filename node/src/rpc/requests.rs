@@ -1,15 +1,16 @@
 //! The checks of each HTTP request before its JSON is parsed (RPC-2).
 //!
-//! In order: the `Host` (DNS rebinding), the `Origin` (CORS), the rate, the method, the size of the body and the time
+//! In order: the `Host` (DNS rebinding), the `Origin` (CORS), the rate, the method, the type and size of the body and the time
 //! that it takes, the depth of its JSON. A WebSocket upgrade needs only the first three.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use http_body_util::{BodyExt, Full};
+use http_body_util::BodyExt;
 use hyper::body::{Body, Bytes};
 use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
+use jsonrpsee::server::http::{content_type_is_json, response};
 use jsonrpsee::server::{HttpBody, HttpRequest, HttpResponse};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -22,7 +23,7 @@ use super::types::{ErrorCode, Refusal};
 #[derive(Debug)]
 pub(super) struct RequestChecks {
     config: RpcConfig,
-    pub(super) rates: Rates,
+    pub(super) rates: Arc<Rates>,
     /// Bytes of bodies being received.
     bodies: Semaphore,
     /// Slots for refused bodies that are still being read.
@@ -31,8 +32,10 @@ pub(super) struct RequestChecks {
 
 /// The outcome of the checks.
 pub(super) enum Checked<'a> {
-    /// The request goes on to jsonrpsee. The permit counts the bytes of its body.
-    Call(HttpRequest, Option<SemaphorePermit<'a>>),
+    /// The body, with a call or a batch. The permit counts its bytes.
+    Calls(Bytes, SemaphorePermit<'a>),
+    /// A request for a WebSocket.
+    Upgrade(Box<HttpRequest>),
     /// The request has its answer already.
     Answer(HttpResponse),
 }
@@ -40,7 +43,7 @@ pub(super) enum Checked<'a> {
 impl RequestChecks {
     pub(super) fn new(config: RpcConfig) -> Self {
         let limits = &config.limits;
-        let rates = Rates::new(limits.rate, limits.loopback_rate);
+        let rates = Arc::new(Rates::new(limits.rate, limits.loopback_rate));
         let bodies = Semaphore::new(limits.bodies_bytes);
         let drains = Arc::new(Semaphore::new(limits.drains));
         Self { config, rates, bodies, drains }
@@ -52,31 +55,34 @@ impl RequestChecks {
         B: Body<Data = Bytes> + Send + Unpin + 'static,
         B::Error: Into<jsonrpsee::core::BoxError> + Send,
     {
-        if let Err(answer) = self.check_head(&request, address) {
+        if let Err(answer) = self.check_head(&request) {
             return Checked::Answer(*answer);
         }
+        if !self.rates.wait(address).await {
+            return Checked::Answer(refuse(StatusCode::TOO_MANY_REQUESTS, &too_fast()));
+        }
         if is_upgrade(request.headers()) {
-            return Checked::Call(request.map(HttpBody::new), None);
+            return Checked::Upgrade(Box::new(request.map(HttpBody::new)));
         }
         if request.method() != Method::POST {
             let refusal = Refusal::new(ErrorCode::Malformed, "JSON-RPC calls use POST")
                 .hint("browsers find a page about the chain at web.listen, port 9100 by default");
-            return Checked::Answer(answer(StatusCode::METHOD_NOT_ALLOWED, &refusal));
+            return Checked::Answer(refuse(StatusCode::METHOD_NOT_ALLOWED, &refusal));
         }
+        let is_json = content_type_is_json(&request);
         let (parts, mut body) = request.into_parts();
         let receiving = self.receive(&parts.headers, &mut body);
         let received = tokio::time::timeout(self.config.limits.body_timeout, receiving).await;
         match received {
-            Ok(Ok((body, slot))) => {
-                Checked::Call(Request::from_parts(parts, HttpBody::new(Full::new(body))), Some(slot))
-            }
+            Ok(Ok((body, slot))) if is_json => Checked::Calls(body, slot),
+            Ok(Ok(_)) => Checked::Answer(response::unsupported_content_type()),
             Ok(Err(answer)) => {
                 self.drain(&parts.headers, body);
                 Checked::Answer(*answer)
             }
             Err(_) => {
                 let refusal = Refusal::new(ErrorCode::LimitExceeded, "the request's body came too slowly");
-                Checked::Answer(answer(StatusCode::REQUEST_TIMEOUT, &refusal))
+                Checked::Answer(refuse(StatusCode::REQUEST_TIMEOUT, &refusal))
             }
         }
     }
@@ -118,7 +124,7 @@ impl RequestChecks {
         headers.insert(header::VARY, HeaderValue::from_static("Origin"));
     }
 
-    fn check_head<B>(&self, request: &Request<B>, address: IpAddr) -> Result<(), Box<HttpResponse>> {
+    fn check_head<B>(&self, request: &Request<B>) -> Result<(), Box<HttpResponse>> {
         let headers = request.headers();
         let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
         if !self.config.is_our_host(host) {
@@ -130,21 +136,18 @@ impl RequestChecks {
                 "call it by its address or by localhost, or add the name to rpc.hosts in node.toml, or with \
                          --rpc-host",
             );
-            return Err(Box::new(answer(StatusCode::FORBIDDEN, &refusal)));
+            return Err(Box::new(refuse(StatusCode::FORBIDDEN, &refusal)));
         }
         if let Some(origin) = headers.get(header::ORIGIN) {
             if !self.config.is_allowed_origin(origin.as_bytes(), host) {
                 let refusal =
                     Refusal::new(ErrorCode::Unavailable, "pages of this origin may not call the node")
                         .hint("name the origin in rpc.cors in node.toml, or pass --rpc-cors");
-                return Err(Box::new(answer(StatusCode::FORBIDDEN, &refusal)));
+                return Err(Box::new(refuse(StatusCode::FORBIDDEN, &refusal)));
             }
             if request.method() == Method::OPTIONS {
                 return Err(Box::new(preflight()));
             }
-        }
-        if !self.rates.take(address) {
-            return Err(Box::new(answer(StatusCode::TOO_MANY_REQUESTS, &too_fast())));
         }
         Ok(())
     }
@@ -185,12 +188,12 @@ fn told_length(headers: &HeaderMap) -> Option<u64> {
     headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
-/// The refusal for a caller above its rate.
+/// The refusal for a caller that would wait too long for its rate.
 pub(super) fn too_fast() -> Refusal {
     Refusal::new(ErrorCode::LimitExceeded, "too many requests from this address").hint("slow down")
 }
 
-pub(super) fn is_upgrade(headers: &HeaderMap) -> bool {
+fn is_upgrade(headers: &HeaderMap) -> bool {
     let upgrade = headers.get(header::UPGRADE).and_then(|value| value.to_str().ok());
     upgrade.is_some_and(|value| value.eq_ignore_ascii_case("websocket"))
 }
@@ -198,17 +201,17 @@ pub(super) fn is_upgrade(headers: &HeaderMap) -> bool {
 fn too_large(limit: usize) -> Box<HttpResponse> {
     let refusal =
         Refusal::new(ErrorCode::LimitExceeded, format!("a request's body is at most {limit} bytes"));
-    Box::new(answer(StatusCode::PAYLOAD_TOO_LARGE, &refusal))
+    Box::new(refuse(StatusCode::PAYLOAD_TOO_LARGE, &refusal))
 }
 
 fn busy() -> Box<HttpResponse> {
     let refusal =
         Refusal::new(ErrorCode::Busy, "the node is receiving too many requests").hint("try again shortly");
-    Box::new(answer(StatusCode::SERVICE_UNAVAILABLE, &refusal))
+    Box::new(refuse(StatusCode::SERVICE_UNAVAILABLE, &refusal))
 }
 
 fn malformed(sentence: &str) -> Box<HttpResponse> {
-    Box::new(answer(StatusCode::BAD_REQUEST, &Refusal::new(ErrorCode::Malformed, sentence)))
+    Box::new(refuse(StatusCode::BAD_REQUEST, &Refusal::new(ErrorCode::Malformed, sentence)))
 }
 
 fn preflight() -> HttpResponse {
@@ -222,7 +225,7 @@ fn preflight() -> HttpResponse {
 }
 
 /// A refusal as a JSON-RPC response without an id, since the request was not parsed.
-fn answer(status: StatusCode, refusal: &Refusal) -> HttpResponse {
+pub(super) fn refuse(status: StatusCode, refusal: &Refusal) -> HttpResponse {
     let error = serde_json::json!({
         "jsonrpc": "2.0", "id": null,
         "error": { "code": refusal.code.number(), "message": refusal.message, "data": refusal.to_data() },

@@ -1,11 +1,13 @@
 //! The server: it accepts connections within its bounds and serves JSON-RPC over each, as HTTP or, after an
 //! upgrade, as a WebSocket.
 //!
-//! jsonrpsee implements the protocol. From the socket inwards, a request passes `slots` (bounds on connections, in
+//! jsonrpsee holds the methods and writes their answers. From the socket inwards, a request passes `slots` (bounds on connections, in
 //! total and per address; idle ones are closed to make room), `stream` (bounds for clients that do not read), hyper
-//! with a time limit for heads, `requests` (hosts, origins, rates, bodies) and `calls` (each call).
+//! with a time limit for heads, `requests` (hosts, origins, rates, bodies) and `calls` (each call). A
+//! WebSocket's messages pass `socket`, and then `calls`.
 
 mod page;
+mod socket;
 
 use std::convert::Infallible;
 use std::io;
@@ -14,25 +16,21 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use hyper::body::Incoming;
-use hyper::{Request, header};
+use hyper::{Request, StatusCode, header};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use jsonrpsee::core::RegisterMethodError;
-use jsonrpsee::core::middleware::RpcServiceBuilder;
-use jsonrpsee::server::{
-    BatchRequestConfig, HttpRequest, HttpResponse, IdProvider, Methods, PingConfig, RpcModule, Server,
-    ServerConfig, StopHandle, stop_channel,
-};
-use jsonrpsee::types::SubscriptionId;
+use jsonrpsee::server::http::response;
+use jsonrpsee::server::{HttpResponse, Methods, RpcModule, StopHandle, stop_channel};
 use tokio::net::TcpStream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::{Semaphore, watch};
 use tokio::task::AbortHandle;
-use tower::Service;
 
 use super::backend::Backend;
-use super::calls::{CallLimits, Caller, Calls};
+use super::caller::Caller;
+use super::calls::Calls;
 use super::limits::{RpcConfig, RpcLimits};
 use super::ordered::Orders;
-use super::requests::{Checked, RequestChecks, is_upgrade};
+use super::requests::{Checked, RequestChecks};
 use super::stream::{GuardedStream, Outbox};
 use super::{methods, ordered};
 use crate::serving::listen::Listener;
@@ -151,12 +149,9 @@ impl Drop for RpcServer {
 /// The state that all connections share.
 struct Shared {
     limits: RpcLimits,
-    requests: Arc<RequestChecks>,
-    methods: Methods,
-    http: ServerConfig,
-    websocket: ServerConfig,
-    http_calls: Arc<CallLimits>,
-    websocket_calls: Arc<CallLimits>,
+    requests: RequestChecks,
+    http_calls: Calls,
+    websocket_calls: Arc<Calls>,
     /// Connections that became WebSockets.
     websockets: Arc<Semaphore>,
     slots: Arc<Slots>,
@@ -168,64 +163,25 @@ struct Shared {
 impl Shared {
     fn new(config: RpcConfig, methods: Methods, stop: StopHandle, running: watch::Sender<()>) -> Self {
         let limits = config.limits.clone();
-        let requests = Arc::new(RequestChecks::new(config));
-        let names: Vec<&'static str> = methods.method_names().collect();
-        let calls = |response_bytes| call_limits(&limits, &requests, response_bytes, names.clone());
+        let requests = RequestChecks::new(config);
+        let calls = |response_bytes: u32| Calls {
+            methods: methods.clone(),
+            only: None,
+            rates: Arc::clone(&requests.rates),
+            limits: limits.clone(),
+            response_bytes: response_bytes as usize,
+        };
         Self {
-            http: server_config(&limits).max_request_body_size(limits.body_bytes).build(),
-            websocket: server_config(&limits)
-                .max_request_body_size(limits.message_bytes)
-                .max_response_body_size(limits.message_response_bytes)
-                .build(),
             http_calls: calls(limits.response_bytes),
-            websocket_calls: calls(limits.message_response_bytes),
+            websocket_calls: Arc::new(calls(limits.message_response_bytes)),
             websockets: Arc::new(Semaphore::new(limits.websockets as usize)),
             slots: Slots::new("rpc", limits.connections, limits.connections_of_one),
             output: Arc::new(AtomicUsize::new(0)),
             requests,
-            methods,
             limits,
             stop,
             _running: running,
         }
-    }
-}
-
-/// The checks of calls to these methods.
-fn call_limits(
-    limits: &RpcLimits,
-    requests: &Arc<RequestChecks>,
-    response_bytes: u32,
-    methods: Vec<&'static str>,
-) -> Arc<CallLimits> {
-    Arc::new(CallLimits {
-        requests: Arc::clone(requests),
-        methods,
-        json_depth: limits.json_depth,
-        response_bytes: response_bytes as usize,
-        slots: Semaphore::new(limits.calls),
-    })
-}
-
-fn server_config(limits: &RpcLimits) -> jsonrpsee::server::ServerConfigBuilder {
-    let ping = PingConfig::new().ping_interval(limits.ping_timeout / 2).inactive_limit(limits.ping_timeout);
-    ServerConfig::builder()
-        .max_response_body_size(limits.response_bytes)
-        .max_connections(u32::try_from(limits.connections).unwrap_or(u32::MAX))
-        .max_subscriptions_per_connection(limits.subscriptions)
-        .set_batch_request_config(BatchRequestConfig::Limit(limits.batch))
-        .set_message_buffer_capacity(8)
-        .enable_ws_ping(ping)
-        .set_id_provider(HexIds)
-}
-
-/// Generates the ids of subscriptions.
-#[derive(Debug)]
-struct HexIds;
-
-impl IdProvider for HexIds {
-    fn next_id(&self) -> SubscriptionId<'static> {
-        SubscriptionId::Str(random_id().into())
     }
 }
 
@@ -245,6 +201,12 @@ struct Connection {
     slot: Arc<Slot>,
     outbox: Arc<Outbox>,
     address: IpAddr,
+}
+
+impl Connection {
+    fn caller(&self) -> Caller {
+        Caller { address: self.address, outbox: Arc::clone(&self.outbox), socket: None, is_in_batch: false }
+    }
 }
 
 async fn accept(mut listener: Listener, shared: Arc<Shared>, stop: StopHandle) {
@@ -305,57 +267,26 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
     }
 }
 
-/// Answers one request, through jsonrpsee if it passes the checks.
+/// Answers one request, if it passes the checks.
 async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> HttpResponse {
     let shared = &connection.shared;
     let origin = request.headers().get(header::ORIGIN).cloned();
-    let is_websocket = is_upgrade(request.headers());
-    let (request, _body) = match shared.requests.check(request, connection.address).await {
-        Checked::Call(request, body) => (request, body),
-        Checked::Answer(mut response) => {
-            if response.status().is_success() {
-                shared.requests.cors_headers(origin, &mut response);
-            }
-            return response;
+    let mut response = match shared.requests.check(request, connection.address).await {
+        Checked::Calls(body, _counted) => {
+            let answer = shared.http_calls.answer(&body, &Arc::new(connection.caller()), Ok(())).await;
+            response::ok_response(answer.unwrap_or_else(|| "null".to_owned()))
         }
+        Checked::Upgrade(request) => match Arc::clone(&shared.websockets).try_acquire_owned() {
+            Ok(permit) => {
+                socket::open(*request, Arc::clone(connection), Arc::clone(&shared.websocket_calls), permit)
+            }
+            Err(_) => response::too_many_requests(),
+        },
+        Checked::Answer(response) => response,
     };
-    let mut response = if is_websocket {
-        let Ok(permit) = Arc::clone(&shared.websockets).try_acquire_owned() else {
-            return jsonrpsee::server::http::response::too_many_requests();
-        };
-        answer(request, connection, Arc::clone(&shared.websocket_calls), Some(permit)).await
-    } else {
-        answer(request, connection, Arc::clone(&shared.http_calls), None).await
-    };
-    shared.requests.cors_headers(origin, &mut response);
-    response
-}
-
-/// Passes a checked request to jsonrpsee. A request that opens a WebSocket comes with its permit.
-async fn answer(
-    mut request: HttpRequest,
-    connection: &Arc<Connection>,
-    calls: Arc<CallLimits>,
-    websocket: Option<OwnedSemaphorePermit>,
-) -> HttpResponse {
-    let (shared, address) = (&connection.shared, connection.address);
-    let config = if websocket.is_some() { &shared.websocket } else { &shared.http };
-    let outbox = Arc::clone(&connection.outbox);
-    request.extensions_mut().insert(Arc::new(Caller { address, outbox, websocket: websocket.is_some() }));
-    let middleware = RpcServiceBuilder::new().layer_fn(move |inner| Calls::new(inner, Arc::clone(&calls)));
-    let builder =
-        Server::builder().set_config(config.clone()).set_rpc_middleware(middleware).to_service_builder();
-    let mut service = builder.build(shared.methods.clone(), shared.stop.clone());
-    if let Some(permit) = websocket {
-        let closed = service.on_session_closed();
-        // The slot and the permit are held until the WebSocket closes, not only until the upgrade.
-        connection.slot.keep();
-        let connection = Arc::clone(connection);
-        tokio::spawn(async move {
-            closed.await;
-            connection.slot.release();
-            drop((permit, connection));
-        });
+    // A page may read why its request was refused, unless the page itself is.
+    if response.status() != StatusCode::FORBIDDEN {
+        shared.requests.cors_headers(origin, &mut response);
     }
-    service.call(request).await.unwrap_or_else(|_| jsonrpsee::server::http::response::internal_error())
+    response
 }

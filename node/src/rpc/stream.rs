@@ -36,6 +36,12 @@ impl Outbox {
         self.own.load(Ordering::Relaxed) < self.own_limit && self.all.load(Ordering::Relaxed) < self.all_limit
     }
 
+    /// Whether there is room for another answer in a batch, which bounds its own bytes. Batches leave a quarter of the
+    /// room to single calls.
+    pub(super) fn has_room_for_batch(&self) -> bool {
+        self.all.load(Ordering::Relaxed) < self.all_limit - self.all_limit / 4
+    }
+
     /// The bytes of this connection.
     pub(crate) fn own(&self) -> Arc<AtomicUsize> {
         Arc::clone(&self.own)
@@ -48,7 +54,7 @@ impl Outbox {
     }
 
     /// Counts the bytes that the socket accepted. They include heads and frames, so they may be more than was queued.
-    fn written(&self, bytes: usize) {
+    pub(super) fn written(&self, bytes: usize) {
         let take = |count: usize| Some(count.saturating_sub(bytes));
         let before = self.own.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).unwrap_or(0);
         self.all.fetch_sub(before.min(bytes), Ordering::Relaxed);
@@ -168,7 +174,11 @@ mod tests {
         assert!(one.has_room());
         one.queued(1);
         assert!(!one.has_room() && other.has_room());
-        other.queued(50);
+        other.queued(12);
+        assert!(one.has_room_for_batch());
+        other.queued(1);
+        assert!(!one.has_room_for_batch() && other.has_room(), "batches leave room for single calls");
+        other.queued(37);
         assert!(!other.has_room(), "all together are bounded too");
         one.written(500);
         assert_eq!(all.load(Ordering::Relaxed), 50);

@@ -56,6 +56,7 @@ fn config(folder: &Path) -> Config {
         web: WebConfig { listen: free(), ..WebConfig::default() },
         mining: MiningConfig { enabled: true, threads: 1, reward_to: Some(Address::repeat_byte(9)) },
         getwork: Default::default(),
+        pool: Default::default(),
         sync: Default::default(),
         storage: StorageConfig { sync: true },
         log: Default::default(),
@@ -71,6 +72,13 @@ impl Tool {
 
     async fn try_to(&self, method: &str, parameters: Value) -> Result<Value, Error> {
         self.0.request(method, parameters.as_array().unwrap().clone()).await
+    }
+
+    async fn refusal(&self, method: &str, parameters: Value) -> String {
+        match self.try_to(method, parameters).await {
+            Err(Error::Call(error)) => error.message().to_owned(),
+            other => panic!("{method}: {other:?}"),
+        }
     }
 
     /// Signs, sends, and waits for the receipt, as a wallet does.
@@ -98,6 +106,10 @@ impl Tool {
             let receipt = self.ask("eth_getTransactionReceipt", json!([hash])).await;
             if !receipt.is_null() {
                 assert_eq!(receipt["transactionHash"], hash);
+                // ethers reuses a nonce for 250 ms, and so signs the same bytes for an equal payment.
+                assert!(
+                    self.refusal("eth_sendRawTransaction", json!([raw])).await.starts_with("nonce too low")
+                );
                 return receipt;
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -122,6 +134,7 @@ async fn ethereums_tools_find_what_they_ask_for() {
     pay_as_metamask_does(&tool).await;
     use_a_contract(&tool).await;
     call_with_money_that_was_spent_since(&tool).await;
+    try_calls_out(&tool).await;
     stop();
     assert_eq!(running.await.unwrap(), Reason::Asked);
 }
@@ -176,6 +189,38 @@ async fn call_with_money_that_was_spent_since(tool: &Tool) {
     let call = json!({ "from": key().address(), "to": heir, "gasPrice": price });
     assert_eq!(tool.ask("eth_call", json!([call, "earliest"])).await, "0x");
     assert!(tool.try_to("eth_call", json!([call, "latest"])).await.is_err());
+}
+
+/// Each call is a creation, whose data is the code that runs.
+async fn try_calls_out(tool: &Tool) {
+    // Reverts with GASPRICE and BASEFEE.
+    let fees = "0x3a5f524860205260405ffd";
+    let seen = |output: &Value| {
+        [2..66, 66..130].map(|word| u128::from_str_radix(&output.as_str().unwrap()[word], 16).unwrap())
+    };
+    let traced = tool.ask("debug_traceCall", json!([{ "data": fees }])).await;
+    assert_eq!(seen(&traced["returnValue"]), [0, 0], "as in geth");
+    let [price, base_fee] = seen(&tool.ask("synod_call", json!([{ "data": fees }])).await["output"]);
+    assert!(price == base_fee && base_fee >= GWEI, "the wallet's trial sees what a block could: {price}");
+    let payment = json!([{ "to": Address::repeat_byte(0x42), "gas": "0x0" }]);
+    assert_eq!(tool.ask("eth_estimateGas", payment).await, "0x5208");
+    for (code, words) in [
+        ("0xfe", "invalid opcode"),
+        ("0x0c", "invalid opcode"),
+        ("0x5f56", "invalid jump destination"),
+        ("0x01", "stack underflow"),
+        ("0x5b5f5f56", "stack limit reached"),
+        ("0x5b5f56", "out of gas"),
+    ] {
+        let call = json!({ "data": code, "gas": "0x30d40" });
+        assert!(tool.refusal("eth_call", json!([call])).await.starts_with(words), "{code}");
+        let tree = tool.ask("debug_traceCall", json!([call, "latest", { "tracer": "callTracer" }])).await;
+        assert!(tree["error"].as_str().unwrap().starts_with(words), "{code}");
+    }
+    let endless = tool.refusal("eth_estimateGas", json!([{ "data": "0x5b5f56", "gas": "0x30d40" }])).await;
+    assert!(endless.starts_with("gas required exceeds allowance (200000)"), "{endless}");
+    let ahead = tool.refusal("eth_getBalance", json!([Address::ZERO, "0xffffff"])).await;
+    assert!(ahead.starts_with("header not found"), "{ahead}");
 }
 
 async fn use_a_contract(tool: &Tool) {

@@ -49,6 +49,7 @@ fn config(folder: &Path, mines: bool, peers: Vec<String>) -> Config {
         web: WebConfig { listen: free(), ..WebConfig::default() },
         mining: MiningConfig { enabled: mines, threads: 1, reward_to: Some(Address::repeat_byte(9)) },
         getwork: Default::default(),
+        pool: Default::default(),
         sync: Default::default(),
         storage: StorageConfig { sync: true },
         log: Default::default(),

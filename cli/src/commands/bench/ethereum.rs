@@ -29,7 +29,7 @@ use crate::progress::Progress;
 const SEND: &str = "eth_sendRawTransaction";
 /// The number of connections that submit.
 const LANES: usize = 8;
-/// The transfers of each sender, and the events that a search finds. A pool takes 64 from one sender.
+/// The transfers of each sender, and the events that a search finds. Every pool takes 64 from one sender.
 const EACH: u64 = 50;
 /// The time between two reads.
 const PAUSE: Duration = Duration::from_millis(10);

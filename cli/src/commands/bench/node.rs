@@ -151,6 +151,7 @@ impl Started {
             name: "bench".to_owned(),
             folder: folder.to_owned(),
             rpc: RpcConfig { listen: rpc, ..RpcConfig::default() },
+            pool: Default::default(),
             p2p: P2pConfig { listen: vec![p2p], ..P2pConfig::default() },
             web: WebConfig { listen: web, ..WebConfig::default() },
             mining: MiningConfig { enabled: threads > 0, threads: threads.max(1), reward_to: Some(MINER) },

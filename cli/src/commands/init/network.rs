@@ -205,7 +205,7 @@ fn of_difficulty(hashes: U256) -> Target {
 fn random_chain_id() -> Outcome<u64> {
     let mut bytes = [0; 8];
     random(&mut bytes)?;
-    Ok(u64::from_be_bytes(bytes) % (CHAIN_ID_LIMIT - 1) + 1)
+    Ok(synod_testnet::plan::random_chain_id(bytes))
 }
 
 fn now() -> UnixMillis {

@@ -141,13 +141,13 @@ fn rpc_4_submitting_again_changes_nothing_but_may_make_it_local() {
 }
 
 #[test]
-fn cry_5_the_window_is_sixty_four_nonces() {
+fn cry_5_the_window_is_1024_nonces() {
     let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
     accounts.set(1, 7, u128::MAX);
     let at = |nonce| Terms { nonce, ..Terms::default() };
-    added(&mut pool, &accounts, at(70));
-    let too_high = insert(&mut pool, &accounts, at(71));
-    assert_eq!(too_high, Err(Rejection::NonceTooHigh { nonce: 71, expected: 7, highest: 70 }));
+    added(&mut pool, &accounts, at(1_030));
+    let too_high = insert(&mut pool, &accounts, at(1_031));
+    assert_eq!(too_high, Err(Rejection::NonceTooHigh { nonce: 1_031, expected: 7, highest: 1_030 }));
     let too_low = insert(&mut pool, &accounts, at(6));
     assert_eq!(too_low, Err(Rejection::NonceTooLow { nonce: 6, expected: 7 }));
     assert!(matches!(insert(&mut pool, &accounts, at(u64::MAX)), Err(Rejection::NonceTooHigh { .. })));

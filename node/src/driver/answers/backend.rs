@@ -25,12 +25,14 @@ use crate::config::Config;
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
 use crate::driver::committee::CommitteeSide;
-use crate::driver::intake::{Intake, Refused};
+use crate::driver::intake::{Intake, Refused, Submitted};
 use crate::driver::peers::PeerTable;
 use crate::driver::pow::MiningSide;
 use crate::mempool::{Listed, Waiting};
 use crate::network::Network;
-use crate::rpc::backend::{Backend, Boundary, ChangesQuery, Pending, TemplateBase, Tips, Traced, Trial};
+use crate::rpc::backend::{
+    Backend, Boundary, ChangesQuery, Pending, TemplateBase, Tips, Traced, Trial, lowest_above,
+};
 use crate::rpc::changes;
 use crate::rpc::types::{
     AccountView, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView, ErrorCode,
@@ -45,7 +47,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// The pause before an account is proven in a later state.
 const PAUSE: Duration = Duration::from_millis(10);
 /// How many transactions one answer about the pool lists.
-const POOL_PAGE: usize = 1_000;
+pub(super) const POOL_PAGE: usize = 1_000;
 /// A tip that is enough for the next block while blocks are not full, in wei for each unit of gas.
 const SUGGESTED_TIP: u128 = 1_000_000_000;
 
@@ -126,6 +128,14 @@ where
     fn template_base(&self) -> watch::Receiver<Option<TemplateBase>> {
         // Committees have no mining template, so the sender is dropped.
         self.side.mining().map_or_else(|| watch::channel(None).1, MiningSide::template_base)
+    }
+
+    fn heights(&self) -> (Height, Height) {
+        (lowest_above(self.chain.reader().base()), self.chain.reader().head().height())
+    }
+
+    fn lags_behind(&self) -> Option<Height> {
+        self.height_ahead()
     }
 
     fn chain(&self) -> transaction::Chain {
@@ -432,17 +442,22 @@ where
     }
 
     async fn submit(&self, transaction: Transaction) -> Result<SubmitView, Refusal> {
-        match self.intake.submit(transaction).await {
-            Ok(submitted) => Ok(SubmitView {
-                id: submitted.id,
-                outcome: SubmitOutcome::Pending,
-                height: None,
-                depth: None,
-                replaced: submitted.replaced,
-                reason: submitted.waiting.map(|waiting| waiting.to_string()),
-            }),
-            Err(refused) => self.resubmitted(refused),
+        let submitted = self.intake.submit(transaction).await;
+        // The pool hears of a block a moment after readers do. So a block may hold a transaction that the pool knows.
+        if let Ok(Submitted { id, is_new: false, .. }) | Err(Refused::Pool { id, .. }) = &submitted
+            && let Some(included) = self.included(*id)?
+        {
+            return Ok(included);
         }
+        let submitted = submitted.map_err(|refused| refusals::submission(&refused))?;
+        Ok(SubmitView {
+            id: submitted.id,
+            outcome: SubmitOutcome::Pending,
+            height: None,
+            depth: None,
+            replaced: submitted.replaced,
+            reason: submitted.waiting.map(|waiting| waiting.to_string()),
+        })
     }
 
     async fn template(
@@ -534,8 +549,7 @@ impl<D: Disk> NodeBackend<D> {
 
     /// The first height whose block is here, if the chain's beginning is not (GEN-13).
     fn kept_from(&self) -> Option<Height> {
-        let base = self.chain.reader().base();
-        (base > Height(0)).then(|| Height(base.0.saturating_add(1)))
+        Some(lowest_above(self.chain.reader().base())).filter(|lowest| *lowest > Height(0))
     }
 
     /// The refusal for a block that is not here: it is pruned or unknown.
@@ -579,22 +593,18 @@ impl<D: Disk> NodeBackend<D> {
         Ok(items.collect())
     }
 
-    /// If the pool refuses a transaction that the chain already has, the answer says where it is.
-    fn resubmitted(&self, refused: Refused) -> Result<SubmitView, Refusal> {
-        if let Refused::Pool { id, .. } = &refused
-            && let Some(located) = self.chain.reader().transaction(id).map_err(refusals::internal)?
-        {
-            let tip = self.chain.reader().head().height();
-            return Ok(SubmitView {
-                id: *id,
-                outcome: SubmitOutcome::Included,
-                height: Some(located.height),
-                depth: Some(tip.0.saturating_sub(located.height.0) + 1),
-                replaced: None,
-                reason: None,
-            });
-        }
-        Err(refusals::submission(&refused))
+    /// The answer to a submission of a transaction that the chain has already.
+    fn included(&self, id: TransactionId) -> Result<Option<SubmitView>, Refusal> {
+        let located = self.chain.reader().transaction(&id).map_err(refusals::internal)?;
+        let tip = self.chain.reader().head().height();
+        Ok(located.map(|located| SubmitView {
+            id,
+            outcome: SubmitOutcome::Included,
+            height: Some(located.height),
+            depth: Some(tip.0.saturating_sub(located.height.0) + 1),
+            replaced: None,
+            reason: None,
+        }))
     }
 }
 

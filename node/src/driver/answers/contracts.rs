@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use synod_ledger::call::{At, Bounds, CallError};
 use synod_ledger::disk::Disk;
-use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_LOGS, matching};
+use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_BLOCKS, PAGE_LOGS, matching};
 use synod_ledger::overrides::Question;
 use synod_ledger::state::StateRead;
 use synod_ledger::trial::Next;
@@ -12,7 +12,7 @@ use synod_types::{Address, B256, Block, BlockHash, Height, Log, U256};
 use synod_vm::tracer::{NoTracer, Tracer};
 use synod_vm::{Estimate, Execution, Refusal as Refused, Status, Transaction, gas};
 
-use super::backend::NodeBackend;
+use super::backend::{NodeBackend, POOL_PAGE};
 use super::refusals;
 use crate::rpc::Trial;
 use crate::rpc::types::{
@@ -29,6 +29,17 @@ const LOGS: u32 = 1_000;
 /// How many events of one block a subscriber gets, and how many bytes of their data.
 const EVENT_LOGS: usize = 1_000;
 const EVENT_BYTES: usize = 512 * 1024;
+
+/// These bounds in words, for the manual.
+pub(crate) fn trial_limits() -> Vec<(&'static str, String)> {
+    let (time, memory, data) = (TIME.as_secs(), MEMORY_BYTES >> 20, EVENT_BYTES >> 10);
+    vec![
+        ("a call, an estimate or a trace", format!("a block's gas, {memory} MiB of memory, {time} s")),
+        ("a page of `synod_logs`", format!("{PAGE_LOGS} events, {PAGE_BLOCKS} blocks")),
+        ("a block's events in `synod_subscribe`", format!("{EVENT_LOGS}, {data} KiB of their data")),
+        ("`synod_pool`", format!("{POOL_PAGE} transactions")),
+    ]
+}
 
 impl<D: Disk> NodeBackend<D> {
     /// Tries a call out.

@@ -16,5 +16,6 @@ mod status;
 mod traces;
 pub(super) mod views;
 
+pub(crate) use self::contracts::trial_limits;
 pub(super) use backend::{NodeBackend, OrderingSide, Prove};
 pub(super) use metrics::{MinersFigures, NodeFigures};

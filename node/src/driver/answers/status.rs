@@ -16,6 +16,9 @@ use crate::rpc::types::{Concern, LinkView, MempoolSummary, StatusView, SyncView}
 
 /// A node that is further behind than this many blocks counts as synchronising.
 const BEHIND: u64 = 6;
+/// A node that is fewer blocks behind lags only if its tip is older than this, in milliseconds. On a busy chain every
+/// node hears of a block a moment before it has it.
+const STALE_MS: u64 = 2_000;
 
 impl<D> NodeBackend<D>
 where
@@ -117,6 +120,19 @@ where
         disk.into_iter().chain(disorder).collect()
     }
 
+    /// The height that the network has reached, if this node lags: by its ordering's knowledge, or by the word of more
+    /// members than may lie. The ordering knows nothing of later epochs.
+    pub(super) fn height_ahead(&self) -> Option<Height> {
+        let best = self.ordering.borrow().best_height;
+        let head = self.chain.reader().head();
+        let announced = self.side.committee().and_then(|side| {
+            let view = side.view(&self.peers, &head);
+            vouched(view.members.iter().filter_map(|member| member.height).collect(), view.faults)
+        });
+        let age_ms = self.clock.wall().0.saturating_sub(head.time().0);
+        Some(best.max(announced.unwrap_or_default())).filter(|best| lags(head.height(), *best, age_ms))
+    }
+
     fn syncing(&self, height: Height) -> Option<SyncView> {
         let status = self.ordering.borrow();
         let best = status.best_height;
@@ -126,6 +142,16 @@ where
             waiting_for: status.waits_for.clone(),
         })
     }
+}
+
+/// The highest height that more than `faults` members have announced.
+fn vouched(mut heights: Vec<Height>, faults: u32) -> Option<Height> {
+    heights.sort_unstable();
+    heights.into_iter().nth_back(faults as usize)
+}
+
+fn lags(tip: Height, best: Height, age_ms: u64) -> bool {
+    best.0.saturating_sub(tip.0) > if age_ms > STALE_MS { 0 } else { BEHIND }
 }
 
 fn link_view(link: LinkInfo) -> LinkView {
@@ -139,5 +165,20 @@ fn link_view(link: LinkInfo) -> LinkView {
         damaged: health.damaged,
         bytes_per_second: health.bytes_per_second,
         fell_silent: health.fell_silent,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_lags_if_it_is_far_behind_or_stays_behind() {
+        let lags = |best, age_ms| lags(Height(10), Height(best), age_ms);
+        assert!(lags(17, 0) && lags(11, 2_001));
+        assert!(!lags(16, 5) && !lags(10, 60_000) && !lags(3, 60_000));
+        let heights = |heights: &[u64]| heights.iter().copied().map(Height).collect();
+        assert_eq!(vouched(heights(&[10, 999, 12, 11]), 1), Some(Height(12)), "one member may lie");
+        assert_eq!(vouched(heights(&[999]), 1), None);
     }
 }

@@ -45,10 +45,12 @@ pub(super) use self::demand::DemandReport;
 use self::pool_sync::PoolSync;
 pub(super) use self::shared_pool::{Refused, SharedPool};
 pub(super) use self::signatures::SignatureCheck;
+pub(super) use self::submissions::Submitted;
 use self::submissions::{Submission, Submissions};
 use super::clock::Clock;
 use super::ordering::DemandBoard;
 use super::stop::Stop;
+use crate::mempool::PoolLimits;
 use crate::mempool::journal::PoolLog;
 use crate::mempool::verify::Verifier;
 use crate::network::{GossipId, Network, PeerName};
@@ -72,6 +74,7 @@ pub(super) struct Intake {
 /// Everything that [`Intake::start`] needs.
 pub(super) struct Parts<'a> {
     pub(super) genesis: &'a Genesis,
+    pub(super) limits: PoolLimits,
     pub(super) log: PoolLog,
     /// The chain's tip at the start.
     pub(super) head: &'a Executed,
@@ -94,7 +97,7 @@ impl Intake {
     /// # Errors
     /// The system has no thread or randomness left.
     pub(super) fn start(parts: Parts<'_>) -> std::io::Result<(Self, IntakeWorkers)> {
-        let Parts { genesis, log, head, network, board, clock, stop } = parts;
+        let Parts { genesis, limits, log, head, network, board, clock, stop } = parts;
         let has_committee = genesis.ordering.has_committee();
         let (outgoing, queued) = bounded(OUTGOING);
         let (submissions, submitted) = bounded(submissions::QUEUE);
@@ -102,7 +105,7 @@ impl Intake {
 
         let threads = thread::available_parallelism().map_or(1, NonZero::get);
         let verifier = Verifier::start(threads, Rules::from(genesis).chain())?;
-        let pool = Arc::new(SharedPool::new(genesis, head, moved, clock));
+        let pool = Arc::new(SharedPool::new(genesis, limits, head, moved, clock));
         let demand = Arc::new(DemandReport::new(Arc::clone(&pool), board, clock)?);
         let signatures =
             Arc::new(SignatureCheck::new(verifier, Arc::clone(&pool), Arc::clone(&demand), network.clone()));
@@ -122,6 +125,7 @@ impl Intake {
             intake: intake.clone(),
             network: network.clone(),
             send: send(network.clone()),
+            has_committee,
             stop: stop.clone(),
         };
         Ok((intake, IntakeWorkers { threads: [batches, submissions], pool_sync: pool_sync.spawn() }))

@@ -8,6 +8,9 @@
 //!
 //! Peers of the first release do not answer these questions. They are sent what was submitted here, in pieces
 //! of the same size, and again after a while.
+//!
+//! A peer with a lower limit has dropped the end of a sender's long queue. The pool says when it can take more of it
+//! (`node/pool/src/window.rs`). These transactions are sent unasked, since a leader's timeout is shorter than a pause here.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -268,6 +271,7 @@ pub(super) struct PoolSync {
     pub(super) intake: Intake,
     pub(super) network: Network,
     pub(super) send: SendBatch,
+    pub(super) has_committee: bool,
     pub(super) stop: Stop,
 }
 
@@ -286,6 +290,7 @@ impl PoolSync {
         loop {
             tokio::select! {
                 _ = ticks.tick() => {}
+                () = self.intake.pool.resends_due() => self.resend(),
                 Some(Ok((peer, turn))) = turns.join_next() => {
                     if let Some(talk) = talks.get_mut(&peer) {
                         note(talk, turn);
@@ -324,6 +329,26 @@ impl PoolSync {
                     (self.intake.clone(), self.network.clone(), *peer, talk.place);
                 let under_way = under_way.clone();
                 turns.spawn(async move { (peer, turn(&intake, &network, &under_way, peer, place).await) });
+            }
+        }
+    }
+
+    /// Sends every peer the transactions that it may have dropped, and can hold now.
+    fn resend(&self) {
+        let pool = &self.intake.pool;
+        let due = pool.lock().take_resends(pool.clock.wall(), PIECE_BYTES);
+        let mut due = due.iter().map(|one| Bytes::from(one.transaction().to_bytes())).peekable();
+        // Miners have no timeout, and fetch them soon enough.
+        while self.has_committee
+            && let Some(first) = due.next()
+        {
+            let (mut bytes, mut batch) = (first.len(), vec![first]);
+            while let Some(next) = due.next_if(|next| bytes + next.len() <= BATCH_BYTES) {
+                bytes += next.len();
+                batch.push(next);
+            }
+            for peer in self.network.peers() {
+                (self.send)(peer.name, batch.clone());
             }
         }
     }

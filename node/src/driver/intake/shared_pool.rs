@@ -1,6 +1,7 @@
 //! The pool as the node's threads share it, with the tip that it belongs to and the payloads in flight.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use crossbeam_channel::Sender;
 use synod_ledger::Executed;
@@ -8,7 +9,7 @@ use synod_ledger::execution::{Rules, fees, intrinsic_gas};
 use synod_ledger::state::{StateRead, View};
 use synod_types::transaction::TransactionError;
 use synod_types::{Address, B256, Genesis, Height, TransactionId, VerifiedTransaction};
-use tokio::sync::broadcast;
+use tokio::sync::{Notify, broadcast};
 
 use crate::driver::clock::Clock;
 use crate::mempool::verify::{Busy, Verdicts};
@@ -31,6 +32,8 @@ pub(in crate::driver) struct SharedPool {
     /// Tells the thread of submissions that the tip has moved.
     moved: Sender<()>,
     arrivals: broadcast::Sender<TransactionId>,
+    /// Signals that the pool has transactions to send again.
+    resends: Notify,
     pub(super) clock: Clock,
 }
 
@@ -65,16 +68,23 @@ pub(super) type Inserted = Result<(VerifiedTransaction, Insertion), Refused>;
 
 impl SharedPool {
     /// An empty pool on this tip. `moved` gets a signal after each new tip.
-    pub(super) fn new(genesis: &Genesis, head: &Executed, moved: Sender<()>, clock: Clock) -> Self {
+    pub(super) fn new(
+        genesis: &Genesis,
+        limits: PoolLimits,
+        head: &Executed,
+        moved: Sender<()>,
+        clock: Clock,
+    ) -> Self {
         let rules = Rules::from(genesis);
         let tip = Tip { height: head.height(), base_fee: base_fee(&rules, &head.view, &clock) };
         Self {
-            pool: Mutex::new(Pool::new(PoolLimits::default(), ChainRules::of(genesis, intrinsic_gas), tip)),
+            pool: Mutex::new(Pool::new(limits, ChainRules::of(genesis, intrinsic_gas), tip)),
             head: Mutex::new(Head { view: head.view.clone(), height: head.height() }),
             offers: Mutex::default(),
             rules,
             moved,
             arrivals: broadcast::Sender::new(ARRIVALS),
+            resends: Notify::new(),
             clock,
         }
     }
@@ -125,6 +135,9 @@ impl SharedPool {
         let mut offers = self.offers();
         included.iter().for_each(|(_, id)| offers.included(*id));
         drop(offers);
+        if pool.next_resend().is_some() {
+            self.resends.notify_one();
+        }
         drop(pool);
         // A signal that is still unread says the same.
         let _ = self.moved.try_send(());
@@ -165,6 +178,18 @@ impl SharedPool {
     /// Proposals end with their epoch, so all transactions can be proposed again.
     pub(in crate::driver) fn give_up_offers(&self) {
         *self.offers() = Offers::default();
+    }
+
+    /// Returns when [`Pool::take_resends`] has something.
+    pub(super) async fn resends_due(&self) {
+        loop {
+            let due_at = self.lock().next_resend();
+            match due_at.map(|at| at.0.saturating_sub(self.clock.wall().0)) {
+                Some(0) => return,
+                Some(wait_ms) => tokio::time::sleep(Duration::from_millis(wait_ms)).await,
+                None => self.resends.notified().await,
+            }
+        }
     }
 
     /// Whether the pool has room for this many bytes without evicting anything.

@@ -35,6 +35,8 @@ pub(super) struct Submission {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::driver) struct Submitted {
     pub(in crate::driver) id: TransactionId,
+    /// Whether the pool did not have it before.
+    pub(in crate::driver) is_new: bool,
     /// The transaction that it replaced.
     pub(in crate::driver) replaced: Option<TransactionId>,
     /// What it waits for.
@@ -176,12 +178,12 @@ impl Submissions {
             let (verified, insertion) = inserted?;
             let (id, waiting) = (verified.id(), pool.waiting(verified.id(), base_fee));
             let Insertion::Added { replaced, .. } = insertion else {
-                return Ok(Submitted { id, replaced: None, waiting });
+                return Ok(Submitted { id, is_new: false, replaced: None, waiting });
             };
             if self.is_paced && waiting == Some(Waiting::Turn) {
                 self.backlog.entered(client, verified.sender(), id, now);
             }
-            Ok(Submitted { id, replaced, waiting })
+            Ok(Submitted { id, is_new: true, replaced, waiting })
         };
         group.map(answer).collect()
     }

@@ -203,7 +203,9 @@ impl<'a> Startup<'a> {
         let (log, recovered) =
             PoolLog::open(&config.folder.join("pool.log"), genesis.hash(), config.storage.sync)?;
         let head = stores.ledger.head();
-        let parts = intake::Parts { genesis, log, head: &head, network, board, clock: self.clock, stop };
+        let limits = config.pool.limits();
+        let parts =
+            intake::Parts { genesis, limits, log, head: &head, network, board, clock: self.clock, stop };
         let (intake, workers) = Intake::start(parts).map_err(NodeError::System)?;
         let restored = intake.restore(recovered.transactions);
         tracing::info!(height = %head.height(), block = %head.hash, restored, "the ledger is open");

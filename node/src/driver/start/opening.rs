@@ -15,7 +15,7 @@ use crate::driver::storage::history::{BLOCKS, HeaderChain};
 use crate::driver::storage::repair::{Repair, cut};
 use crate::home::Home;
 use crate::network::{NetworkConfig, NetworkKey, NetworkLimits, PeerAddress};
-use crate::rpc::{RpcConfig, RpcLimits};
+use crate::rpc::RpcConfig;
 use crate::serving::descriptors::Shares;
 use crate::web::WebServer;
 
@@ -45,7 +45,7 @@ impl Opening<'_> {
         RpcConfig {
             cors: settings.cors.clone(),
             hosts: settings.hosts.clone(),
-            limits: RpcLimits::default().with_connections(self.shares.rpc),
+            limits: settings.limits().with_connections(self.shares.rpc),
             ..RpcConfig::new(settings.listen)
         }
     }

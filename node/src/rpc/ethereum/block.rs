@@ -4,7 +4,6 @@ use alloy_primitives::{Address, B64, B256, Bloom, Bytes, U64, U128, U256, b256};
 use serde::Serialize;
 use synod_consensus_core::pow::Target;
 use synod_ledger::execution::contract::prev_randao;
-use synod_types::hash::list_root;
 use synod_types::transaction::Chain;
 use synod_types::{Block, TransactionId, UnixMillis};
 
@@ -12,6 +11,8 @@ use super::transaction::TransactionAnswer;
 
 /// The hash of a list without uncles.
 const NO_UNCLES: B256 = b256!("1dcc4de8dec75d7aab85b567b6ccd41ad312451b948a7413f0a142fd40d49347");
+/// The root of Ethereum's empty trie. Go's client refuses a block without transactions that has another one.
+const EMPTY_ROOT: B256 = b256!("56e81f171bcc55a6ff8345e692c0f86e5b48e01b996cadc001622fb5e363b421");
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -62,12 +63,11 @@ impl BlockAnswer {
 
     /// The next block as far as it is known: empty, on top of `head`.
     pub(super) fn next(head: &Block, base_fee: u128, now: UnixMillis) -> Self {
-        let empty = list_root([[0_u8; 0]; 0]);
         Self {
             hash: None,
             parent_hash: head.hash().0,
-            transactions_root: empty,
-            receipts_root: empty,
+            transactions_root: EMPTY_ROOT,
+            receipts_root: EMPTY_ROOT,
             logs_bloom: Bloom::ZERO,
             number: U64::from(head.height().0.saturating_add(1)),
             gas_used: U64::ZERO,
@@ -84,6 +84,7 @@ impl BlockAnswer {
     /// A block without its transactions, as subscribers get new heads.
     pub(super) fn head(block: &Block) -> Self {
         let bound = &block.commitment;
+        let root = |root| if block.transactions.is_empty() { EMPTY_ROOT } else { root };
         let work = Target::from_compact(block.header.bits).map_or(U256::ZERO, |target| target.work().0);
         Self {
             hash: Some(block.hash().0),
@@ -91,8 +92,8 @@ impl BlockAnswer {
             sha3_uncles: NO_UNCLES,
             miner: bound.fee_recipient,
             state_root: bound.state_root,
-            transactions_root: bound.transactions_root,
-            receipts_root: bound.receipts_root,
+            transactions_root: root(bound.transactions_root),
+            receipts_root: root(bound.receipts_root),
             logs_bloom: bound.logs_bloom,
             difficulty: work,
             number: U64::from(block.height().0),

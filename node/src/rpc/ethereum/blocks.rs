@@ -19,7 +19,7 @@ pub(super) async fn number<B: Backend>(call: Call<'_, B>) -> Answer {
 pub(super) async fn by_number<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
     let full = call.arguments.optional()?.unwrap_or(false);
-    call.read(move |backend| match at.made() {
+    call.read(move |backend| match at.made(backend) {
         Some(at) => whole(backend, at, full),
         None => next(backend).map(Some),
     })
@@ -44,7 +44,7 @@ fn next<B: Backend>(backend: &B) -> Result<BlockAnswer, Refusal> {
 
 pub(super) async fn transactions_by_number<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
-    call.read(move |backend| at.made().map_or(Ok(Some(U64::ZERO)), |at| count(backend, at))).await
+    call.read(move |backend| at.made(backend).map_or(Ok(Some(U64::ZERO)), |at| count(backend, at))).await
 }
 
 pub(super) async fn transactions_by_hash<B: Backend>(mut call: Call<'_, B>) -> Answer {
@@ -60,14 +60,14 @@ fn count<B: Backend>(backend: &B, at: BlockReference) -> Result<Option<U64>, Ref
 /// No block has uncles.
 pub(super) async fn uncles<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
-    call.read(move |backend| Ok(if_found(backend.whole_block(at.state()))?.map(|_| U64::ZERO))).await
+    call.read(move |backend| Ok(if_found(backend.whole_block(at.state(backend)))?.map(|_| U64::ZERO))).await
 }
 
 pub(super) async fn transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
     let index: U64 = call.arguments.required()?;
     call.read(move |backend| {
-        let Some(at) = at.made() else { return Ok(None) };
+        let Some(at) = at.made(backend) else { return Ok(None) };
         let Some(block) = if_found(backend.whole_block(at))? else { return Ok(None) };
         let index = u32::try_from(index.to::<u64>()).unwrap_or(u32::MAX);
         Ok(TransactionAnswer::in_block(&block, index, backend.chain()))
@@ -120,7 +120,7 @@ pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
 pub(super) async fn receipts<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
     call.read(move |backend| {
-        let Some(at) = at.made() else { return Ok(None) };
+        let Some(at) = at.made(backend) else { return Ok(None) };
         let executed = executed(backend, at)?;
         Ok(executed.map(|(block, receipts)| receipt::of_block(&block, &receipts)))
     })

@@ -11,8 +11,8 @@ use synod_vm::{Execution, Status};
 use crate::rpc::types::{ErrorCode, LogView, Refusal, revert_reason};
 
 /// The most calls of one trace, and the most bytes of their data. Its JSON must fit into an answer.
-const CALLS: usize = 10_000;
-const BYTES: usize = 4 * 1024 * 1024;
+pub(super) const CALLS: usize = 10_000;
+pub(super) const BYTES: usize = 4 * 1024 * 1024;
 
 /// `tracerConfig`.
 #[derive(Debug, Clone, Copy, Default, Deserialize)]

@@ -10,12 +10,12 @@ use super::overrides::{BlockObject, StateObject, overrides};
 use super::reference::Reference;
 use super::request::Unsigned;
 use super::{as_tools_know_it, struct_logs};
-use crate::rpc::backend::{Backend, Traced, Trial};
+use crate::rpc::backend::{Backend, Traced};
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The most steps of one trace, and the most bytes of their records.
-const STEPS: usize = 100_000;
+pub(super) const STEPS: usize = 100_000;
 const STEPS_BYTES: usize = 64 * 1024 * 1024;
 
 /// The form of the trace. Options that do not change it, such as `timeout`, are ignored.
@@ -27,6 +27,7 @@ pub(super) struct TraceOptions {
     disable_stack: bool,
     disable_storage: bool,
     enable_memory: bool,
+    enable_return_data: bool,
     /// The most steps; 0 means all.
     limit: usize,
     state_overrides: Option<StateObject>,
@@ -44,7 +45,7 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
     let mut options: TraceOptions = call.arguments.optional()?.unwrap_or_default();
     let overrides = overrides(options.state_overrides.take(), options.block_overrides.take())?;
-    let trial = Trial { call: request.read()?, at: at.made(), overrides };
+    let trial = request.trial(at.made(call.backend()), overrides)?;
     trace(call, Traced::Trial(Box::new(trial)), options).await
 }
 
@@ -67,14 +68,18 @@ async fn trace<B: Backend>(call: Call<'_, B>, what: Traced, options: TraceOption
                 steps: wanted.min(STEPS),
                 bytes: STEPS_BYTES,
             };
-            let with_storage = !options.disable_storage;
+            let parts = struct_logs::Parts {
+                stack: !options.disable_stack,
+                storage: !options.disable_storage,
+                return_data: options.enable_return_data,
+            };
             call.execute(move |backend| {
-                let (execution, steps) =
-                    backend.watch(&what, StepTracer::new(recorded)).map_err(as_tools_know_it)?;
+                let tracer = StepTracer::new(recorded).with_return_data(parts.return_data);
+                let (execution, steps) = backend.watch(&what, tracer).map_err(as_tools_know_it)?;
                 if steps.omitted() > 0 && steps.records().len() < wanted {
                     return Err(struct_logs::too_long());
                 }
-                struct_logs::write(&execution, steps.records(), with_storage)
+                struct_logs::write(&execution, steps.records(), parts)
             })
             .await
         }

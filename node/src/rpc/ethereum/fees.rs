@@ -5,15 +5,16 @@ use serde::Serialize;
 use synod_types::{Block, Height, Receipt};
 
 use super::blocks::executed;
+use super::logs::beyond_head;
 use super::reference::Reference;
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
 use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 /// The most blocks of one request, because each is read whole.
-const MOST_BLOCKS: u64 = 128;
+pub(super) const MOST_BLOCKS: u64 = 128;
 /// The most percentiles.
-const MOST_PERCENTILES: usize = 100;
+pub(super) const MOST_PERCENTILES: usize = 100;
 
 /// The next block's base fee with a tip.
 pub(super) async fn gas_price<B: Backend>(call: Call<'_, B>) -> Answer {
@@ -45,7 +46,7 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
         let sentence = "percentiles are at most 100 numbers from 0 to 100 that rise";
         return Err(Refusal::new(ErrorCode::Malformed, sentence));
     }
-    call.read(move |backend| read(backend, count.to(), newest.state(), percentiles.as_deref())).await
+    call.read(move |backend| read(backend, count.to(), newest.state(backend), percentiles.as_deref())).await
 }
 
 fn read<B: Backend>(
@@ -54,10 +55,17 @@ fn read<B: Backend>(
     newest: BlockReference,
     percentiles: Option<&[f64]>,
 ) -> Result<History, Refusal> {
+    let (lowest, head) = backend.heights();
+    if let BlockReference::Height(newest) = newest
+        && newest > head
+    {
+        return Err(beyond_head("request beyond head block", newest, head));
+    }
+    if count == 0 {
+        return Ok(History::default());
+    }
     let newest = backend.whole_block(newest)?.height();
-    // A node that began with a snapshot has no blocks up to its base.
-    let first = Some(backend.status().base_height.0).filter(|base| *base > 0).map_or(0, |base| base + 1);
-    let oldest = newest.0.saturating_add(1).saturating_sub(count.clamp(1, MOST_BLOCKS)).max(first);
+    let oldest = newest.0.saturating_add(1).saturating_sub(count.min(MOST_BLOCKS)).max(lowest.0);
     let mut history = History {
         oldest_block: U64::from(oldest),
         reward: percentiles.map(|_| Vec::new()),

@@ -16,23 +16,28 @@ use tokio::sync::broadcast::{self, error::TryRecvError};
 use super::Followers;
 use super::logs::{self, MOST, MOST_BYTES, TIME};
 use super::receipt::LogAnswer;
-use super::request::Filter as EventFilter;
+use super::request::{Filter as EventFilter, Search};
 use crate::rpc::backend::{Backend, Boundary, ChangesQuery};
 use crate::rpc::context::{Answer, Call, json};
+use crate::rpc::contracts::filter_bytes;
+use crate::rpc::limits::RpcLimits;
+use crate::rpc::rate::network;
 use crate::rpc::server::random_id;
 use crate::rpc::types::{Cursor, ErrorCode, EventKind, Refusal};
 
-/// The most filters, and the most of one address that is not loopback.
-const FILTERS: usize = 1_024;
-const FILTERS_OF_ONE: usize = 32;
 /// How long a filter is kept without a request.
-const KEPT: Duration = Duration::from_secs(300);
+pub(super) const KEPT: Duration = Duration::from_secs(300);
 /// How many blocks are requested of the backend at a time.
 const STEPS: usize = 64;
 
 /// All filters by their names.
-#[derive(Debug, Default)]
-pub(super) struct Filters(Mutex<BTreeMap<String, Filter>>);
+#[derive(Debug)]
+pub(super) struct Filters {
+    table: Mutex<BTreeMap<String, Filter>>,
+    /// The most filters, and the most bytes of their values. An address that is not loopback gets a quarter of each.
+    most: usize,
+    most_bytes: usize,
+}
 
 #[derive(Debug)]
 struct Filter {
@@ -44,14 +49,14 @@ struct Filter {
 #[derive(Debug)]
 enum Follows {
     Blocks(Cursor),
-    Events(EventFilter, Cursor),
+    Events(Search, Cursor),
     Arrivals(broadcast::Receiver<TransactionId>),
 }
 
 /// The place from which a request continues.
 enum Place {
     Blocks(Cursor),
-    Events(EventFilter, Cursor),
+    Events(Search, Cursor),
     /// The new transactions. There is nothing else to read.
     Arrivals(Vec<TransactionId>),
 }
@@ -74,13 +79,12 @@ pub(super) async fn of_arrivals<B: Backend>(call: Call<'_, B>) -> Answer {
 
 pub(super) async fn of_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: EventFilter = call.arguments.required()?;
-    filter.events()?;
-    filter.ends()?;
-    add(call, |backend| Follows::Events(filter, backend.tips().borrow().head))
+    let search = filter.read(call.limits().filter_values)?;
+    add(call, |backend| Follows::Events(search, backend.tips().borrow().head))
 }
 
 fn add<B: Backend>(call: Call<'_, B>, follows: impl FnOnce(&B) -> Follows) -> Answer {
-    let (followers, owner) = (call.followers(), call.address());
+    let (followers, owner) = (call.followers(), network(call.address()));
     let follows = follows(&*call.context()?.backend);
     followers.filters.add(Filter { follows, owner, asked_at: Instant::now() }).map(|name| json(&name))
 }
@@ -122,10 +126,9 @@ impl Followers {
         backend: &B,
         name: &str,
         from: Cursor,
-        filter: Option<&EventFilter>,
+        search: Option<&Search>,
     ) -> Result<News, Refusal> {
-        let is_covered = |height| filter.is_some_and(|filter| filter.covers(height));
-        let filter = filter.map(EventFilter::events).transpose()?;
+        let filter = search.map(|search| &search.events);
         let (begun, mut cursor, mut bytes) = (Instant::now(), from, 0);
         let (mut blocks, mut events) = (Vec::new(), Vec::new());
         loop {
@@ -134,7 +137,7 @@ impl Followers {
                 after: cursor,
                 limit: STEPS,
                 transactions: false,
-                logs: filter.clone(),
+                logs: filter.cloned(),
             };
             let steps = backend.changes(query).map_err(|refusal| match refusal.code {
                 ErrorCode::CursorTooOld => not_found(),
@@ -143,9 +146,9 @@ impl Followers {
             let is_end = steps.is_empty();
             for step in steps {
                 cursor = step.cursor;
-                match &filter {
-                    Some(events_filter) if is_covered(step.block.height) => {
-                        let told = self.events.told(backend, &step, events_filter)?;
+                match search {
+                    Some(search) if search.covers(step.block.height, step.block.hash) => {
+                        let told = self.events.told(backend, &step, &search.events)?;
                         bytes += told.iter().map(LogAnswer::size).sum::<usize>();
                         events.extend(told);
                     }
@@ -166,16 +169,31 @@ impl Followers {
     }
 }
 
+impl Filter {
+    fn bytes(&self) -> usize {
+        if let Follows::Events(search, _) = &self.follows { filter_bytes(&search.events) } else { 0 }
+    }
+}
+
 impl Filters {
+    pub(super) fn new(limits: &RpcLimits) -> Self {
+        Self { table: Mutex::default(), most: limits.filters, most_bytes: limits.filter_bytes }
+    }
+
     fn table(&self) -> MutexGuard<'_, BTreeMap<String, Filter>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn add(&self, filter: Filter) -> Result<String, Refusal> {
         let mut table = self.table();
         table.retain(|_, kept| filter.asked_at.duration_since(kept.asked_at) < KEPT);
-        let own = table.values().filter(|kept| kept.owner == filter.owner).count();
-        if table.len() >= FILTERS || (own >= FILTERS_OF_ONE && !filter.owner.is_loopback()) {
+        let fit = |owner: Option<IpAddr>, shares: usize| {
+            let kept = table.values().filter(|kept| owner.is_none_or(|owner| kept.owner == owner));
+            let (count, bytes) =
+                kept.fold((1, filter.bytes()), |(count, bytes), kept| (count + 1, bytes + kept.bytes()));
+            count <= self.most / shares && bytes <= self.most_bytes / shares
+        };
+        if !fit(None, 1) || !(filter.owner.is_loopback() || fit(Some(filter.owner), 4)) {
             return Err(Refusal::new(ErrorCode::LimitExceeded, "too many filters")
                 .hint("remove some with eth_uninstallFilter, or subscribe over WebSocket"));
         }
@@ -230,8 +248,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_values_of_all_filters_are_bounded() {
+        let filters = Filters::new(&RpcLimits { filter_bytes: 100, ..RpcLimits::default() });
+        let add = |topics| {
+            let mut search = Search::default();
+            search.events.topics.push(vec![B256::ZERO; topics]);
+            let follows =
+                Follows::Events(search, Cursor { height: Default::default(), hash: Default::default() });
+            filters.add(Filter { follows, owner: [127, 0, 0, 1].into(), asked_at: Instant::now() }).is_ok()
+        };
+        assert_eq!([2, 2, 1, 1, 0].map(add), [true, false, true, false, true]);
+    }
+
+    #[test]
     fn filters_are_bounded_and_forgotten() {
-        let filters = Filters::default();
+        const FILTERS: usize = 16;
+        const FILTERS_OF_ONE: usize = 4;
+        let filters = Filters::new(&RpcLimits { filters: FILTERS, ..RpcLimits::default() });
         let add = |owner: [u8; 4], asked_at| {
             let follows = Follows::Arrivals(broadcast::Sender::new(1).subscribe());
             filters.add(Filter { follows, owner: owner.into(), asked_at })

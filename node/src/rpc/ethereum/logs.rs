@@ -1,5 +1,8 @@
 //! `eth_getLogs`: searches any number of blocks. Only the number of events is limited.
 //!
+//! A range that this node does not have in full is refused. An indexer would take a shorter answer for a complete one,
+//! and never ask for those blocks again.
+//!
 //! The ledger's index has a bloom filter for each block with events, so blocks without matching ones cost little.
 
 use std::time::{Duration, Instant};
@@ -7,7 +10,7 @@ use std::time::{Duration, Instant};
 use synod_types::Height;
 
 use super::receipt::LogAnswer;
-use super::request::Filter;
+use super::request::{Filter, Search, reversed};
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{BlockReference, ErrorCode, LogsRequest, Refusal};
@@ -17,25 +20,38 @@ pub(super) const MOST: usize = 10_000;
 pub(super) const MOST_BYTES: usize = 6 * 1024 * 1024;
 /// How long one request may read.
 pub(super) const TIME: Duration = Duration::from_secs(10);
+/// geth's words for a range that ends above its tip.
+const BEYOND: &str = "block range extends beyond current head block";
 
 pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: Filter = call.arguments.required()?;
-    call.read(move |backend| find(backend, &filter)).await
+    let search = filter.read(call.limits().filter_values)?;
+    call.read(move |backend| find(backend, &search)).await
 }
 
 /// All events that match a filter.
-pub(super) fn find<B: Backend>(backend: &B, filter: &Filter) -> Result<Vec<LogAnswer>, Refusal> {
-    let (from, to) = filter.ends()?;
+pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
+    // In this order, a block that comes meanwhile cannot reverse the range.
+    let from = height_of(backend, search.from.state(backend))?;
+    let to = height_of(backend, search.to.state(backend))?;
+    let head = backend.heights().1;
+    if from > to {
+        return Err(if from > head { beyond_head(BEYOND, from, head) } else { reversed(from, to) });
+    }
     let mut request = LogsRequest {
-        filter: filter.events()?,
-        from_height: Some(height_of(backend, from)?),
-        to_height: Some(height_of(backend, to)?),
+        filter: search.events.clone(),
+        from_height: Some(from),
+        to_height: Some(to),
         cursor: None,
         limit: Some(MOST as u32),
     };
     let (begun, mut found, mut bytes) = (Instant::now(), Vec::new(), 0);
     loop {
         let page = backend.logs(request.clone())?;
+        // Each page is checked, since a reorganisation can make the chain shorter.
+        if to > page.height {
+            return Err(beyond_head(BEYOND, to, page.height));
+        }
         let logs: Vec<LogAnswer> = page.logs.into_iter().map(LogAnswer::from).collect();
         bytes += logs.iter().map(LogAnswer::size).sum::<usize>();
         found.extend(logs);
@@ -51,10 +67,16 @@ pub(super) fn find<B: Backend>(backend: &B, filter: &Filter) -> Result<Vec<LogAn
         }
     }
     // The range was read by height, and another block may be there by now.
-    if let BlockReference::Hash(hash) = from {
+    if let Some(hash) = search.block() {
         found.retain(|log| log.is_of(hash.0));
     }
     Ok(found)
+}
+
+/// The refusal for a block that this node does not have yet.
+pub(super) fn beyond_head(words: &str, asked: Height, head: Height) -> Refusal {
+    Refusal::new(ErrorCode::Malformed, format!("{words}: requested {asked}, head {head}"))
+        .hint("ask again when this node has the block; eth_blockNumber tells")
 }
 
 fn too_many(words: &str) -> Refusal {
@@ -65,7 +87,7 @@ fn height_of<B: Backend>(backend: &B, reference: BlockReference) -> Result<Heigh
     match reference {
         BlockReference::Height(height) => Ok(height),
         BlockReference::Genesis => Ok(Height(0)),
-        BlockReference::Latest => Ok(backend.tips().borrow().head.height),
+        BlockReference::Latest => Ok(backend.heights().1),
         BlockReference::Settled => Ok(backend.tips().borrow().settled.height),
         BlockReference::Safe | BlockReference::Hash(_) => {
             let block = backend.whole_block(reference)?;

@@ -39,16 +39,47 @@ use jsonrpsee::server::RpcModule;
 
 use super::backend::Backend;
 use super::context::Context;
+use super::limits::RpcLimits;
 use super::methods::Method;
 use super::types::{ErrorCode, Refusal};
 use events::RecentEvents;
 use filters::Filters;
 
 /// The state that subscriptions and filters share.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Followers {
     events: RecentEvents,
     filters: Filters,
+}
+
+impl Followers {
+    pub(super) fn new(limits: &RpcLimits) -> Self {
+        Self { events: RecentEvents::default(), filters: Filters::new(limits) }
+    }
+}
+
+/// The bounds of single methods, in words.
+pub(super) fn limits() -> Vec<(&'static str, String)> {
+    let mib = |bytes: usize| bytes >> 20;
+    let (events, time) = (logs::MOST, logs::TIME.as_secs());
+    vec![
+        (
+            "`eth_getLogs`, `eth_getFilterChanges`",
+            format!("{events} events, {} MiB of them, {time} s", mib(logs::MOST_BYTES)),
+        ),
+        ("a filter that nobody polls", format!("{} s", filters::KEPT.as_secs())),
+        ("`eth_feeHistory`", format!("{} blocks, {} percentiles", fees::MOST_BLOCKS, fees::MOST_PERCENTILES)),
+        ("`txpool_content`", format!("{} transactions, {} MiB of them", pool::MOST, mib(pool::MOST_BYTES))),
+        (
+            "a trace",
+            format!(
+                "{} steps; {} calls, {} MiB of their data",
+                debug::STEPS,
+                call_tree::CALLS,
+                mib(call_tree::BYTES)
+            ),
+        ),
+    ]
 }
 
 /// All methods, in the order of the manual.
@@ -71,7 +102,13 @@ fn if_found<T>(found: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
 
 /// Puts geth's words in front of a refusal's message. Tools recognise refusals by these words.
 fn as_tools_know_it(refusal: Refusal) -> Refusal {
+    let has = |detail: &str| refusal.details.as_ref().is_some_and(|details| details.get(detail).is_some());
     let words = match refusal.code {
+        ErrorCode::WrongChain if has("signed_for") => "invalid chain id for signer",
+        ErrorCode::WrongChain => "only replay-protected (EIP-155) transactions allowed over RPC",
+        ErrorCode::BadSignature => "invalid sender",
+        ErrorCode::TooLarge if has("block_gas") => "exceeds block gas limit",
+        ErrorCode::TooLarge => "oversized data",
         ErrorCode::NonceTooLow => "nonce too low",
         ErrorCode::NonceTooHigh => "nonce too high",
         ErrorCode::InsufficientFunds => "insufficient funds for gas * price + value",
@@ -82,6 +119,15 @@ fn as_tools_know_it(refusal: Refusal) -> Refusal {
         _ => return refusal,
     };
     beginning_with(words, refusal)
+}
+
+/// The same for a request about the state at a block.
+fn at_block(refusal: Refusal) -> Refusal {
+    match refusal.code {
+        ErrorCode::NotFound => beginning_with("header not found", refusal),
+        ErrorCode::Pruned => beginning_with("historical state is not available", refusal),
+        _ => as_tools_know_it(refusal),
+    }
 }
 
 fn beginning_with(words: &str, refusal: Refusal) -> Refusal {

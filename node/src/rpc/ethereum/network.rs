@@ -29,12 +29,13 @@ struct Progress {
 
 /// `false`, or how far the node is.
 pub(super) async fn syncing<B: Backend>(call: Call<'_, B>) -> Answer {
-    let status = call.context()?.backend.status();
-    let Some(syncing) = status.syncing else { return Ok(json(&false)) };
+    let backend = &call.context()?.backend;
+    let Some(highest) = backend.lags_behind() else { return Ok(json(&false)) };
+    let status = backend.status();
     Ok(json(&Progress {
         starting_block: U64::from(status.base_height.0),
-        current_block: U64::from(syncing.current_height.0),
-        highest_block: U64::from(syncing.target_height.0),
+        current_block: U64::from(status.head.height.0),
+        highest_block: U64::from(highest.max(status.head.height).0),
     }))
 }
 

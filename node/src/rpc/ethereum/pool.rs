@@ -13,8 +13,8 @@ use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The most transactions of one answer, and the most bytes of them. In hex they are twice as long.
-const MOST: usize = 4_000;
-const MOST_BYTES: usize = 4 * 1024 * 1024;
+pub(super) const MOST: usize = 4_000;
+pub(super) const MOST_BYTES: usize = 4 * 1024 * 1024;
 
 #[derive(Debug, Serialize)]
 struct Sorted<T> {

@@ -5,6 +5,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use synod_types::{BlockHash, Height};
 
+use crate::rpc::backend::Backend;
 use crate::rpc::types::BlockReference;
 
 /// A block of the chain, or the next one.
@@ -12,22 +13,25 @@ use crate::rpc::types::BlockReference;
 pub(super) enum Reference {
     /// A block of the chain. `safe` and `finalized` follow the ordering.
     Block(BlockReference),
+    /// The lowest block that the node has.
+    Earliest,
     /// The next block, with the pending transactions.
     Pending,
 }
 
 impl Reference {
     /// The block, unless it is the next one.
-    pub(super) fn made(self) -> Option<BlockReference> {
+    pub(super) fn made(self, backend: &impl Backend) -> Option<BlockReference> {
         match self {
             Self::Block(block) => Some(block),
+            Self::Earliest => Some(BlockReference::Height(backend.heights().0)),
             Self::Pending => None,
         }
     }
 
     /// The block whose state answers the request. The next block's state is not known yet, so it is the latest one's.
-    pub(super) fn state(self) -> BlockReference {
-        self.made().unwrap_or(BlockReference::Latest)
+    pub(super) fn state(self, backend: &impl Backend) -> BlockReference {
+        self.made(backend).unwrap_or(BlockReference::Latest)
     }
 }
 
@@ -59,7 +63,7 @@ impl<'de> Deserialize<'de> for Reference {
             Form::Text(text) => match text.as_str() {
                 "pending" => return Ok(Self::Pending),
                 "latest" => BlockReference::Latest,
-                "earliest" => BlockReference::Genesis,
+                "earliest" => return Ok(Self::Earliest),
                 "safe" => BlockReference::Safe,
                 "finalized" => BlockReference::Settled,
                 text => of_hex(text).ok_or_else(|| D::Error::custom("no block is named so"))?,
@@ -92,7 +96,7 @@ mod tests {
         for (json, reference) in [
             ("\"latest\"".to_owned(), Reference::default()),
             ("\"pending\"".to_owned(), Reference::Pending),
-            ("\"earliest\"".to_owned(), Reference::Block(BlockReference::Genesis)),
+            ("\"earliest\"".to_owned(), Reference::Earliest),
             ("\"safe\"".to_owned(), Reference::Block(BlockReference::Safe)),
             ("\"finalized\"".to_owned(), Reference::Block(BlockReference::Settled)),
             ("\"0x1f\"".to_owned(), Reference::Block(BlockReference::Height(Height(31)))),

@@ -3,11 +3,13 @@
 use alloy_primitives::{Address, B256, Bytes, U64, U128, U256};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use synod_ledger::overrides::Overrides;
 use synod_types::ethereum::EthereumError;
-use synod_types::transaction::TransactionError;
 use synod_types::{BlockHash, Height};
 
 use super::reference::Reference;
+use super::submit::unreadable;
+use crate::rpc::backend::Trial;
 use crate::rpc::contracts::check_filter;
 use crate::rpc::types::{AccessView, BlockReference, CallRequest, ErrorCode, LogsFilter, Refusal};
 
@@ -41,16 +43,32 @@ struct Access {
 }
 
 impl Unsigned {
-    /// The call.
+    /// The trial of this call. As in geth, a call without a price sees a base fee of 0, unless it overrides that.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub(super) fn trial(
+        self,
+        at: Option<BlockReference>,
+        mut overrides: Option<Overrides>,
+    ) -> Result<Trial, Refusal> {
+        let call = self.read()?;
+        if call.max_fee == 0 {
+            overrides.get_or_insert_default().block.base_fee.get_or_insert(U256::ZERO);
+        }
+        Ok(Trial { call, at, overrides })
+    }
+
+    /// The call. Libraries that fill every member send `0x0` and `0x` for those that are not set.
     ///
     /// # Errors
     /// It is of a type that the ledger does not accept. Without its blobs or authorizations it would do something else.
-    pub(super) fn read(self) -> Result<CallRequest, Refusal> {
+    fn read(self) -> Result<CallRequest, Refusal> {
         let has_items = |list: &Option<Vec<IgnoredAny>>| list.as_ref().is_some_and(|list| !list.is_empty());
         let unknown = has_items(&self.blob_versioned_hashes).then_some(EthereumError::Blobs);
         let unknown = unknown.or(has_items(&self.authorization_list).then_some(EthereumError::SetCode));
         if let Some(error) = unknown {
-            return Err(Refusal::from(&TransactionError::from(error)));
+            return Err(unreadable(error));
         }
         let fee = |fee: Option<U128>| fee.map(|fee| fee.to::<u128>());
         let price = fee(self.gas_price);
@@ -58,10 +76,10 @@ impl Unsigned {
         Ok(CallRequest {
             from: self.from,
             to: self.to,
-            data: self.input.or(self.data).unwrap_or_default(),
+            data: self.input.filter(|input| !input.is_empty()).or(self.data).unwrap_or_default(),
             value: self.value.unwrap_or_default(),
-            gas_limit: self.gas.map(|gas| gas.to()),
-            max_fee: fee(self.max_fee_per_gas).or(price).unwrap_or_default(),
+            gas_limit: self.gas.map(|gas| gas.to()).filter(|gas| *gas > 0),
+            max_fee: fee(self.max_fee_per_gas).filter(|fee| *fee > 0).or(price).unwrap_or_default(),
             max_tip: fee(self.max_priority_fee_per_gas).or(price).unwrap_or_default(),
             nonce: self.nonce.map(|nonce| nonce.to()),
             access_list: self.access_list.unwrap_or_default().into_iter().map(access).collect(),
@@ -77,7 +95,8 @@ pub(super) struct Filter {
     to_block: Option<Reference>,
     block_hash: Option<B256>,
     address: Option<OneOrMany<Address>>,
-    topics: Option<Vec<Option<OneOrMany<B256>>>>,
+    /// `null` means any value, also within a list of values.
+    topics: Option<Vec<OneOrMany<Option<B256>>>>,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -87,63 +106,95 @@ enum OneOrMany<T> {
     Many(Vec<T>),
 }
 
-impl<T: Clone> OneOrMany<T> {
-    fn to_list(&self) -> Vec<T> {
+impl<T> OneOrMany<T> {
+    fn into_list(self) -> Vec<T> {
         match self {
-            Self::One(one) => vec![one.clone()],
-            Self::Many(many) => many.clone(),
+            Self::One(one) => vec![one],
+            Self::Many(many) => many,
         }
     }
 }
 
-impl Filter {
+/// A filter that was checked.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Search {
     /// The contracts and topics of the events.
+    pub(super) events: LogsFilter,
+    /// The ends of the range. `blockHash` is both.
+    pub(super) from: Reference,
+    pub(super) to: Reference,
+}
+
+impl Filter {
+    /// Checks the filter. It may name `most` contracts, and as many values of each topic.
     ///
     /// # Errors
-    /// It names too many contracts or topics.
-    pub(super) fn events(&self) -> Result<LogsFilter, Refusal> {
-        let list =
-            |topic: &Option<OneOrMany<B256>>| topic.as_ref().map(OneOrMany::to_list).unwrap_or_default();
-        let filter = LogsFilter {
-            addresses: self.address.as_ref().map(OneOrMany::to_list).unwrap_or_default(),
-            topics: self.topics.iter().flatten().map(list).collect(),
+    /// It names more, or its range is none.
+    pub(super) fn read(self, most: usize) -> Result<Search, Refusal> {
+        let values = |topic: OneOrMany<Option<B256>>| {
+            topic.into_list().into_iter().collect::<Option<_>>().unwrap_or_default()
         };
-        check_filter(&filter)?;
-        Ok(filter)
-    }
-
-    /// Whether a new block at this height is in the filter's range. Only numbers bound it: `latest` moves.
-    pub(super) fn covers(&self, height: Height) -> bool {
-        let number = |end: Option<Reference>| match end?.made()? {
-            BlockReference::Height(height) => Some(height),
-            BlockReference::Genesis => Some(Height(0)),
-            _ => None,
+        let events = LogsFilter {
+            addresses: self.address.map(OneOrMany::into_list).unwrap_or_default(),
+            topics: self.topics.into_iter().flatten().map(values).collect(),
         };
-        number(self.from_block).is_none_or(|from| from <= height)
-            && number(self.to_block).is_none_or(|to| height <= to)
-    }
-
-    /// The ends of the range, or the one block that its hash names.
-    ///
-    /// # Errors
-    /// Both were given.
-    pub(super) fn ends(&self) -> Result<(BlockReference, BlockReference), Refusal> {
-        let end = |end: Option<Reference>| end.unwrap_or_default().state();
-        match (self.block_hash, self.from_block, self.to_block) {
+        check_filter(&events, most)?;
+        let (from, to) = match (self.block_hash, self.from_block, self.to_block) {
             (Some(hash), None, None) => {
-                let block = BlockReference::Hash(BlockHash(hash));
-                Ok((block, block))
+                let block = Reference::Block(BlockReference::Hash(BlockHash(hash)));
+                (block, block)
             }
-            (None, from, to) => Ok((end(from), end(to))),
-            _ => Err(Refusal::new(ErrorCode::Malformed, "blockHash goes without fromBlock and toBlock")),
+            (None, from, to) => (from.unwrap_or_default(), to.unwrap_or_default()),
+            _ => {
+                return Err(Refusal::new(
+                    ErrorCode::Malformed,
+                    "blockHash goes without fromBlock and toBlock",
+                ));
+            }
+        };
+        match number(from).zip(number(to)) {
+            Some((from, to)) if from > to => Err(reversed(from, to)),
+            _ => Ok(Search { events, from, to }),
         }
     }
+}
+
+impl Search {
+    /// The one block that is searched, if a hash names it.
+    pub(super) fn block(&self) -> Option<BlockHash> {
+        match self.from {
+            Reference::Block(BlockReference::Hash(hash)) if self.to == self.from => Some(hash),
+            _ => None,
+        }
+    }
+
+    /// Whether a new block is in the range. Tags do not bound it, because they move.
+    pub(super) fn covers(&self, height: Height, hash: BlockHash) -> bool {
+        number(self.from).is_none_or(|from| from <= height)
+            && number(self.to).is_none_or(|to| height <= to)
+            && self.block().is_none_or(|block| block == hash)
+            && self.to != Reference::Earliest
+    }
+}
+
+fn number(end: Reference) -> Option<Height> {
+    if let Reference::Block(BlockReference::Height(height)) = end { Some(height) } else { None }
+}
+
+/// The refusal for a range that ends before it begins.
+pub(super) fn reversed(from: Height, to: Height) -> Refusal {
+    Refusal::new(
+        ErrorCode::Malformed,
+        format!("invalid block range params: fromBlock {from} is above toBlock {to}"),
+    )
+    .hint("swap them; an end that is left out is the latest block")
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     #[test]
     fn a_call_is_read_as_tools_write_it() {
@@ -160,21 +211,31 @@ mod tests {
     }
 
     #[test]
+    fn members_that_are_filled_with_nothing_are_not_set() {
+        let text =
+            r#"{"gas": "0x0", "input": "0x", "data": "0x01", "maxFeePerGas": "0x0", "gasPrice": "0x5"}"#;
+        let call = serde_json::from_str::<Unsigned>(text).unwrap().read().unwrap();
+        assert_eq!((call.gas_limit, call.data, call.max_fee), (None, Bytes::from(vec![1]), 5));
+    }
+
+    #[test]
     fn a_filter_names_one_or_many_contracts_and_topics() {
         let (address, topic) = (Address::repeat_byte(0x22), B256::repeat_byte(7));
-        let text = format!(
-            r#"{{"address": "{address}", "topics": [null, "{topic}", ["{topic}"]], "fromBlock": "0x5"}}"#
-        );
-        let mut filter: Filter = serde_json::from_str(&text).unwrap();
-        let events = filter.events().unwrap();
-        assert_eq!(events.addresses, [Address::repeat_byte(0x22)]);
-        let seven = vec![B256::repeat_byte(7)];
-        assert_eq!(events.topics, [Vec::new(), seven.clone(), seven]);
-        assert_eq!(filter.ends().unwrap(), (BlockReference::Height(Height(5)), BlockReference::Latest));
-        filter.block_hash = Some(B256::ZERO);
-        assert!(filter.ends().is_err());
-        let topics = format!("[{}]", vec![format!("\"{topic}\""); 5].join(", "));
-        let five: Filter = serde_json::from_str(&format!(r#"{{"topics": {topics}}}"#)).unwrap();
-        assert!(five.events().is_err());
+        let read = |filter| serde_json::from_value::<Filter>(filter).unwrap().read(2);
+        let topics = json!([null, topic, [topic, topic], [topic, null]]);
+        let search = read(json!({ "address": address, "topics": topics, "fromBlock": "0x5" })).unwrap();
+        assert_eq!(search.events.addresses, [address]);
+        assert_eq!(search.events.topics, [vec![], vec![topic], vec![topic; 2], vec![]]);
+        assert_eq!((number(search.from), search.to), (Some(Height(5)), Reference::default()));
+        for (filter, code) in [
+            (json!({ "blockHash": topic, "fromBlock": "0x5" }), ErrorCode::Malformed),
+            (json!({ "fromBlock": "0x5", "toBlock": "0x4" }), ErrorCode::Malformed),
+            (json!({ "topics": vec![topic; 5] }), ErrorCode::Malformed),
+            (json!({ "address": vec![address; 3] }), ErrorCode::LimitExceeded),
+        ] {
+            assert_eq!(read(filter).unwrap_err().code, code);
+        }
+        let one = read(json!({ "blockHash": topic })).unwrap();
+        assert!(one.covers(Height(9), BlockHash(topic)) && !one.covers(Height(9), BlockHash::default()));
     }
 }

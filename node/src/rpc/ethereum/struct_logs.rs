@@ -1,4 +1,4 @@
-//! The steps of a transaction in the form of geth's struct logger.
+//! The steps of a transaction in the form of geth's struct logger, as execution-apis defines it.
 
 use std::collections::BTreeMap;
 
@@ -23,12 +23,24 @@ struct StructLog<'a> {
     depth: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
-    stack: &'a [U256],
+    refund: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stack: Option<&'a [U256]>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     memory: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    return_data: Option<String>,
     /// All slots of the contract that were read or written so far, at an instruction that does either.
     #[serde(skip_serializing_if = "Option::is_none")]
-    storage: Option<&'a BTreeMap<String, String>>,
+    storage: Option<&'a BTreeMap<B256, B256>>,
+}
+
+/// The optional members of each step. The memory is written if it was recorded.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Parts {
+    pub(super) stack: bool,
+    pub(super) storage: bool,
+    pub(super) return_data: bool,
 }
 
 /// The refusal for a trace that does not fit into an answer.
@@ -44,9 +56,9 @@ pub(super) fn too_long() -> Refusal {
 pub(super) fn write(
     execution: &Execution,
     steps: &[StepRecord],
-    with_storage: bool,
+    parts: Parts,
 ) -> Result<Box<RawValue>, Refusal> {
-    let mut storage: BTreeMap<Address, BTreeMap<String, String>> = BTreeMap::new();
+    let mut storage: BTreeMap<Address, BTreeMap<B256, B256>> = BTreeMap::new();
     let mut text = format!(
         "{{\"gas\":{},\"failed\":{},\"returnValue\":\"{}\",\"structLogs\":[",
         execution.gas_used,
@@ -55,13 +67,13 @@ pub(super) fn write(
     );
     for (index, step) in steps.iter().enumerate() {
         // One step's memory alone can be longer than the answer.
-        if text.len() + 2 * step.memory.len() > BYTES {
+        if text.len() + 2 * (step.memory.len() + step.return_data.len()) > BYTES {
             return Err(too_long());
         }
         let slots = match step.slot {
-            Some(slot) if with_storage => {
+            Some(slot) if parts.storage => {
                 let slots = storage.entry(slot.account).or_default();
-                slots.insert(word(slot.key), word(slot.value));
+                slots.insert(slot.key.into(), slot.value.into());
                 Some(&*slots)
             }
             _ => None,
@@ -73,8 +85,10 @@ pub(super) fn write(
             gas_cost: step.cost,
             depth: step.depth + 1,
             error: step.halt.map(|halt| halt.to_string()),
-            stack: &step.stack,
-            memory: step.memory.chunks(32).map(hex::encode).collect(),
+            refund: step.refund,
+            stack: parts.stack.then_some(&step.stack[..]),
+            memory: step.memory.chunks(32).map(hex::encode_prefixed).collect(),
+            return_data: parts.return_data.then(|| hex::encode_prefixed(&step.return_data)),
             storage: slots,
         };
         if index > 0 {
@@ -89,11 +103,6 @@ pub(super) fn write(
     Ok(RawValue::from_string(text).expect("the steps are JSON"))
 }
 
-/// A word as geth writes it in `storage`: 64 hex digits.
-fn word(word: U256) -> String {
-    hex::encode(B256::from(word))
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
@@ -102,6 +111,30 @@ mod tests {
     use serde_json::Value;
     use synod_vm::tracer::{StepOptions, StepTracer};
     use synod_vm::{Block, Transaction, Vm, World};
+
+    const USUAL: Parts = Parts { stack: true, storage: true, return_data: false };
+
+    fn word(word: U256) -> String {
+        format!("0x{word:064x}")
+    }
+
+    #[test]
+    fn steps_show_the_refund_and_returned_data_and_may_lack_the_stack() {
+        // Writes slot 1 and clears it, and has the identity contract return one byte.
+        let code = hex::decode("60076001555f6001555f5f60015f60045afa00").unwrap();
+        let call = Transaction { data: code.into(), gas_limit: 200_000, ..Transaction::default() };
+        let options = StepOptions { stack: false, memory: false, steps: 100, bytes: 1 << 20 };
+        let mut steps = StepTracer::new(options).with_return_data(true);
+        let ran = Vm::new().call_traced(&World::default(), &Block::default(), &call, 200_000, &mut steps);
+        let parts = Parts { stack: false, storage: false, return_data: true };
+        let trace: Value =
+            serde_json::from_str(write(&ran.unwrap(), steps.records(), parts).unwrap().get()).unwrap();
+        let logs = trace["structLogs"].as_array().unwrap();
+        let (first, last) = (&logs[0], logs.last().unwrap());
+        assert_eq!((&first["refund"], &last["refund"]), (&0.into(), &19_900.into()));
+        assert_eq!((&first["returnData"], &last["returnData"]), (&"0x".into(), &"0x00".into()));
+        assert!(logs.iter().all(|step| step.get("stack").is_none() && step.get("storage").is_none()));
+    }
 
     #[test]
     fn steps_have_the_members_that_tools_read() {
@@ -114,7 +147,7 @@ mod tests {
         let mut steps =
             StepTracer::new(StepOptions { stack: true, memory: true, steps: 100, bytes: 1 << 20 });
         let ran = Vm::new().call_traced(&world, &Block::default(), &call, 100_000, &mut steps).unwrap();
-        let written = write(&ran, steps.records(), true).unwrap();
+        let written = write(&ran, steps.records(), USUAL).unwrap();
         let trace: Value = serde_json::from_str(written.get()).unwrap();
         assert_eq!((&trace["failed"], &trace["gas"]), (&true.into(), &100_000.into()));
         let logs = trace["structLogs"].as_array().unwrap();
@@ -123,9 +156,9 @@ mod tests {
         assert_eq!(logs[2]["storage"][word(U256::ONE)], word(U256::from(7)));
         assert_eq!((logs[0].get("storage"), logs[0].get("memory")), (None, None));
         assert_eq!((&logs[6]["memory"][0], &logs[6]["depth"]), (&word(U256::from(7)).into(), &1.into()));
-        assert!(logs.last().unwrap()["error"].as_str().unwrap().contains("0x0c"));
+        assert!(logs.last().unwrap()["error"].as_str().unwrap().starts_with("invalid opcode: opcode 0x0c"));
         let mut large = steps.records().to_vec();
         large[0].memory = vec![0; BYTES / 2];
-        assert_eq!(write(&ran, &large, true).unwrap_err().code, ErrorCode::LimitExceeded);
+        assert_eq!(write(&ran, &large, USUAL).unwrap_err().code, ErrorCode::LimitExceeded);
     }
 }

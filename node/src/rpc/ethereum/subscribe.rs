@@ -1,18 +1,17 @@
 //! `eth_subscribe`: new heads, events of contracts and pending transactions over WebSocket.
 //!
-//! Like those of `synod_subscribe`, a subscription remembers the block up to which its subscriber has seen the chain, and
-//! continues from there. After a reorganisation, subscribers get the heads of the new branch, and once more the events of
-//! the old branch, with `removed`.
+//! After a reorganisation, subscribers get the heads of the new branch, and once more the events of the old branch, with `removed`.
 
 use std::sync::Arc;
 
 use jsonrpsee::core::RegisterMethodError;
-use jsonrpsee::server::{PendingSubscriptionSink, RpcModule, SubscriptionSink};
-use jsonrpsee::types::Params;
+use jsonrpsee::server::{PendingSubscriptionSink, RpcModule};
+use jsonrpsee::types::{Extensions, Params};
 use serde::{Deserialize, Serialize};
 use synod_types::TransactionId;
 use tokio::sync::broadcast::{self, error::RecvError};
 
+use super::Followers;
 use super::block::BlockAnswer;
 use super::blocks::known_transaction;
 use super::receipt::LogAnswer;
@@ -21,9 +20,9 @@ use super::table::{SUBSCRIBE, UNSUBSCRIBE};
 use super::transaction::TransactionAnswer;
 use crate::rpc::arguments::Arguments;
 use crate::rpc::backend::{Backend, Boundary, ChangesQuery};
-use crate::rpc::calls::Caller;
 use crate::rpc::context::Context;
-use crate::rpc::subscriptions::{pause, send};
+use crate::rpc::contracts::filter_bytes;
+use crate::rpc::subscriber::{Steps, Subscriber};
 use crate::rpc::types::{BlockReference, Cursor, ErrorCode, EventKind, LogsFilter, Refusal};
 
 /// The topic of a subscription.
@@ -60,37 +59,30 @@ enum Subscription {
 }
 
 pub(super) fn register<B: Backend>(module: &mut RpcModule<Context<B>>) -> Result<(), RegisterMethodError> {
-    module.register_subscription(
-        SUBSCRIBE.name,
-        "eth_subscription",
-        UNSUBSCRIBE.name,
-        |params, pending, context, extensions| async move {
-            let caller = extensions.get::<Arc<Caller>>().cloned();
-            serve(&params, pending, context, caller).await;
-        },
-    )?;
+    module.register_subscription(SUBSCRIBE.name, "eth_subscription", UNSUBSCRIBE.name, serve)?;
     Ok(())
 }
 
 async fn serve<B: Backend>(
-    params: &Params<'_>,
+    params: Params<'static>,
     pending: PendingSubscriptionSink,
     context: Arc<Context<B>>,
-    caller: Option<Arc<Caller>>,
+    extensions: Extensions,
 ) {
-    let Some(caller) = caller else {
-        return pending.reject(Refusal::internal()).await;
+    let (opened, followers) = (open(params, &context), Arc::clone(&context.followers));
+    let bytes = match &opened {
+        Ok(Subscription::Chain(_, Some(filter))) => Ok(filter_bytes(filter)),
+        Ok(_) => Ok(0),
+        Err(refusal) => Err(refusal.clone()),
     };
-    let subscription = match open(params, &*context.backend) {
-        Ok(subscription) => subscription,
-        Err(refusal) => return pending.reject(refusal).await,
-    };
-    // A connection that is gone needs no answer.
-    let Ok(sink) = pending.accept().await else { return };
-    let subscriber = Subscriber { context, sink, caller };
+    let accepted = Subscriber::accept(pending, context, &extensions, bytes).await;
+    let (Some(subscriber), Ok(subscription)) = (accepted, opened) else { return };
     let ended = match subscription {
-        Subscription::Chain(cursor, filter) => subscriber.follow_chain(cursor, filter).await,
-        Subscription::Arrivals(arrivals, whole) => subscriber.follow_pool(arrivals, whole).await,
+        Subscription::Chain(cursor, filter) => {
+            let steps = move |backend: &B, after| step(backend, &followers, after, filter.as_ref());
+            subscriber.follow(Boundary::Head, cursor, steps).await
+        }
+        Subscription::Arrivals(arrivals, whole) => follow_pool(&subscriber, arrivals, whole).await,
     };
     if let Err(refusal) = ended {
         // Ethereum's subscriptions have no message for an end.
@@ -98,16 +90,20 @@ async fn serve<B: Backend>(
     }
 }
 
-fn open<B: Backend>(params: &Params<'_>, backend: &B) -> Result<Subscription, Refusal> {
-    let mut arguments = Arguments::of(params, SUBSCRIBE.parameters)?;
+/// Reads the parameters, and drops their text: it may be long, and a subscription lasts.
+fn open<B: Backend>(params: Params<'static>, context: &Context<B>) -> Result<Subscription, Refusal> {
+    let mut arguments = Arguments::of(&params, SUBSCRIBE.parameters)?;
     let topic: Topic = arguments.required()?;
     let detail: Option<Detail> = arguments.optional()?;
     arguments.end()?;
+    let backend = &context.backend;
     let head = backend.tips().borrow().head;
     match (topic, detail) {
         (Topic::NewHeads, None | Some(Detail::Events(_))) => Ok(Subscription::Chain(head, None)),
         (Topic::Logs, None) => Ok(Subscription::Chain(head, Some(LogsFilter::default()))),
-        (Topic::Logs, Some(Detail::Events(filter))) => Ok(Subscription::Chain(head, Some(filter.events()?))),
+        (Topic::Logs, Some(Detail::Events(filter))) => {
+            Ok(Subscription::Chain(head, Some(filter.read(context.limits.filter_values)?.events)))
+        }
         (Topic::NewPendingTransactions, None) => Ok(Subscription::Arrivals(backend.arrivals(), false)),
         (Topic::NewPendingTransactions, Some(Detail::Whole(whole))) => {
             Ok(Subscription::Arrivals(backend.arrivals(), whole))
@@ -116,101 +112,56 @@ fn open<B: Backend>(params: &Params<'_>, backend: &B) -> Result<Subscription, Re
     }
 }
 
-struct Subscriber<B> {
-    context: Arc<Context<B>>,
-    sink: SubscriptionSink,
-    caller: Arc<Caller>,
+/// The next block that joins or leaves the chain, and the messages about it.
+fn step<B: Backend>(
+    backend: &B,
+    followers: &Followers,
+    after: Cursor,
+    filter: Option<&LogsFilter>,
+) -> Steps<News> {
+    let query = ChangesQuery {
+        boundary: Boundary::Head,
+        after,
+        limit: 1,
+        transactions: false,
+        logs: filter.cloned(),
+    };
+    let Some(step) = backend.changes(query)?.pop() else { return Ok(None) };
+    let news = match filter {
+        Some(filter) => followers.events.told(backend, &step, filter)?.into_iter().map(News::Event).collect(),
+        None if step.kind == EventKind::Block => {
+            let block = backend.whole_block(BlockReference::Hash(step.block.hash))?;
+            vec![News::Head(Box::new(BlockAnswer::head(&block)))]
+        }
+        None => Vec::new(),
+    };
+    Ok(Some((step.cursor, news)))
 }
 
-/// Both loops send until the subscriber leaves. An error ends the subscription.
-impl<B: Backend> Subscriber<B> {
-    async fn follow_chain(&self, mut cursor: Cursor, filter: Option<LogsFilter>) -> Result<(), Refusal> {
-        let mut tips = self.context.backend.tips();
-        loop {
-            // Marked as seen before the request, so that a change in between is not missed.
-            tips.mark_unchanged();
-            let step = match self.step(cursor, filter.clone()).await {
-                Err(refusal) if refusal.code == ErrorCode::Busy => {
-                    if pause(&self.sink).await {
-                        continue;
-                    }
-                    return Ok(());
-                }
-                other => other?,
-            };
-            let Some((next, news)) = step else {
-                tokio::select! {
-                    () = self.sink.closed() => return Ok(()),
-                    changed = tips.changed() => if changed.is_err() { return Ok(()) },
-                }
-                continue;
-            };
-            cursor = next;
-            for one in news {
-                if !send(&one, &self.sink, &self.caller).await {
-                    return Ok(());
-                }
-            }
-        }
-    }
-
-    /// The next block that joins or leaves the chain, and the messages about it.
-    async fn step(
-        &self,
-        after: Cursor,
-        filter: Option<LogsFilter>,
-    ) -> Result<Option<(Cursor, Vec<News>)>, Refusal> {
-        let (backend, followers) = (Arc::clone(&self.context.backend), Arc::clone(&self.context.followers));
-        let read = move || -> Result<_, Refusal> {
-            let logs = filter.clone();
-            let query = ChangesQuery { boundary: Boundary::Head, after, limit: 1, transactions: false, logs };
-            let Some(step) = backend.changes(query)?.pop() else { return Ok(None) };
-            let news: Vec<News> = match filter {
-                Some(filter) => {
-                    let told = followers.events.told(&*backend, &step, &filter)?;
-                    told.into_iter().map(News::Event).collect()
-                }
-                None if step.kind == EventKind::Block => {
-                    let block = backend.whole_block(BlockReference::Hash(step.block.hash))?;
-                    vec![News::Head(Box::new(BlockAnswer::head(&block)))]
-                }
-                None => Vec::new(),
-            };
-            Ok(Some((step.cursor, news)))
+/// Sends transactions as they enter the pool, until the subscriber leaves. An error ends the subscription.
+async fn follow_pool<B: Backend>(
+    subscriber: &Subscriber<B>,
+    mut arrivals: broadcast::Receiver<TransactionId>,
+    whole: bool,
+) -> Result<(), Refusal> {
+    loop {
+        let id = tokio::select! {
+            () = subscriber.sink.closed() => return Ok(()),
+            arrived = arrivals.recv() => match arrived {
+                Ok(id) => id,
+                Err(RecvError::Lagged(_)) => continue,
+                Err(RecvError::Closed) => return Ok(()),
+            },
         };
-        self.context.readers.run(read).await
-    }
-
-    async fn follow_pool(
-        &self,
-        mut arrivals: broadcast::Receiver<TransactionId>,
-        whole: bool,
-    ) -> Result<(), Refusal> {
-        loop {
-            let id = tokio::select! {
-                () = self.sink.closed() => return Ok(()),
-                arrived = arrivals.recv() => match arrived {
-                    Ok(id) => id,
-                    Err(RecvError::Lagged(_)) => continue,
-                    Err(RecvError::Closed) => return Ok(()),
-                },
-            };
-            let news = if whole {
-                let backend = Arc::clone(&self.context.backend);
-                let found = self.context.readers.run(move || known_transaction(&*backend, id)).await;
-                match found {
-                    Ok(Some(transaction)) => News::Transaction(Box::new(transaction)),
-                    // It has left the pool already, or the node is too busy to look it up.
-                    Ok(None) => continue,
-                    Err(refusal) if refusal.code == ErrorCode::Busy => continue,
-                    Err(refusal) => return Err(refusal),
-                }
-            } else {
-                News::Id(id)
-            };
-            if !send(&news, &self.sink, &self.caller).await {
-                return Ok(());
-            }
+        if !whole {
+            subscriber.send(&News::Id(id)).await;
+            continue;
+        }
+        // A transaction is skipped if it has left the pool already, or if the node is too busy to look it up.
+        let news = |transaction| ((), vec![News::Transaction(Box::new(transaction))]);
+        match subscriber.pass_on(move |backend| Ok(known_transaction(backend, id)?.map(news))).await {
+            Err(refusal) if refusal.code != ErrorCode::Busy => return Err(refusal),
+            _ => {}
         }
     }
 }

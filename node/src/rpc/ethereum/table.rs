@@ -42,7 +42,7 @@ methods! {
     "eth_gasPrice" [] => fees::gas_price, "a gas price that is enough for the next block";
     "eth_maxPriorityFeePerGas" [] => fees::tip, "a tip that is enough for the next block";
     "eth_feeHistory" [COUNT, BLOCK, PERCENTILES.optional()] => fees::history, "base fees and tips of up to 128 blocks";
-    "eth_sendRawTransaction" [TRANSACTION] => submit::raw_transaction, "submits a signed transaction; its hash";
+    "eth_sendRawTransaction" [TRANSACTION] => submit::raw_transaction, "submits a signed transaction that no block holds yet; its hash";
     "eth_accounts" [] => network::accounts, "an empty list: the node holds no keys";
     "eth_sendTransaction" [CALL] => submit::without_keys, "refused: sign in a wallet";
     "eth_sign" [ADDRESS, DATA] => submit::without_keys, "refused";
@@ -109,7 +109,7 @@ const SUBSCRIPTION: Parameter = Parameter::new("subscription", "what eth_subscri
 const TOPIC: Parameter = Parameter::new("topic", "newHeads, logs or newPendingTransactions");
 const TRACE: Parameter = Parameter::new(
     "options",
-    "an object of tracer, tracerConfig, enableMemory, disableStack, disableStorage and limit",
+    "an object of tracer, tracerConfig, enableMemory, enableReturnData, disableStack, disableStorage and limit",
 );
 const TRANSACTION: Parameter =
     Parameter::new("transaction", "a signed transaction's bytes: 0x and hex digits");

@@ -9,8 +9,8 @@ use std::sync::{Arc, Weak};
 use jsonrpsee::server::{HttpRequest, HttpResponse};
 use tokio::sync::Semaphore;
 
-use super::{Connection, Shared, answer, call_limits};
-use crate::rpc::calls::CallLimits;
+use super::{Connection, Shared, socket};
+use crate::rpc::calls::Calls;
 use crate::rpc::stream::Outbox;
 use crate::serving::slots::Slot;
 
@@ -54,21 +54,20 @@ pub(crate) struct Visitor {
 pub(crate) struct PageCalls {
     /// Weak, since a server that stops waits until all others have let go of this.
     shared: Weak<Shared>,
-    reading: Arc<CallLimits>,
-    sending: Arc<CallLimits>,
+    reading: Arc<Calls>,
+    sending: Arc<Calls>,
     /// A quarter of the RPC's WebSockets, on top of them.
     websockets: Arc<Semaphore>,
 }
 
 impl PageCalls {
     pub(super) fn new(shared: &Arc<Shared>) -> Self {
-        let (limits, requests) = (&shared.limits, &shared.requests);
-        let calls = |methods| call_limits(limits, requests, limits.message_response_bytes, methods);
+        let calls = |names| Arc::new(Calls { only: Some(names), ..Calls::clone(&shared.websocket_calls) });
         Self {
             shared: Arc::downgrade(shared),
             reading: calls(READING.to_vec()),
             sending: calls([&READING[..], &[SUBMIT]].concat()),
-            websockets: Arc::new(Semaphore::new((limits.websockets / 4).max(1) as usize)),
+            websockets: Arc::new(Semaphore::new((shared.limits.websockets / 4).max(1) as usize)),
         }
     }
 
@@ -82,7 +81,7 @@ impl PageCalls {
         let shared = self.shared.upgrade()?;
         let too_many = jsonrpsee::server::http::response::too_many_requests;
         let Ok(permit) = Arc::clone(&self.websockets).try_acquire_owned() else { return Some(too_many()) };
-        if !shared.requests.rates.take(visitor.address) {
+        if !shared.requests.rates.wait(visitor.address).await {
             return Some(too_many());
         }
         let connection = Arc::new(Connection {
@@ -92,6 +91,6 @@ impl PageCalls {
             address: visitor.address,
         });
         let calls = if may_send { &self.sending } else { &self.reading };
-        Some(answer(request, &connection, Arc::clone(calls), Some(permit)).await)
+        Some(socket::open(request, connection, Arc::clone(calls), permit))
     }
 }

@@ -32,7 +32,7 @@ async fn rpc_1_a_chunked_body_ends_at_its_limit() {
     let (mut http, chunk) = (Http::connect(address).await, vec![b' '; 64 * 1024]);
     let head = "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n";
     http.send(head.as_bytes()).await.unwrap();
-    for _ in 0..scale() * 20 {
+    for _ in 0..scale() * 100 {
         // The server stops reading, answers and closes; later chunks may fail.
         let sent = [format!("{:x}\r\n", chunk.len()).as_bytes(), &chunk, b"\r\n"].concat();
         if http.send(&sent).await.is_err() {
@@ -94,8 +94,8 @@ async fn rpc_1_reading_refused_bodies_ends_by_bytes_time_and_places() {
 }
 
 #[tokio::test]
-async fn rpc_1_a_batch_has_at_most_a_hundred_calls() {
-    let (_server, _, address) = serve().await;
+async fn rpc_1_a_batch_has_so_many_calls() {
+    let (_server, _, address) = serve_limited(|limits| limits.batch = 100).await;
     let mut http = Http::connect(address).await;
     let call = request("synod_fees", json!([])).to_string();
     let batch = |count: usize, call: &str| format!("[{}]", vec![call; count].join(","));
@@ -224,11 +224,11 @@ async fn rpc_1_websockets_are_capped_and_places_are_given_back() {
 
 #[tokio::test]
 async fn rpc_1_an_address_has_a_rate_over_http_and_websocket() {
-    let rate = Rate { per_second: 0, burst: 7 };
+    let rate = Rate { per_second: 0, burst: 5 };
     let (_server, _, address) = serve_limited(|limits| limits.loopback_rate = rate).await;
     let mut socket = Socket::connect(address).await;
     let mut http = Http::connect(address).await;
-    // The upgrade took one call of the burst. A request over HTTP takes two: one for itself and one for its call.
+    // The upgrade took one call of the burst. At this rate no wait would be long enough for another.
     http.result("synod_fees", json!([])).await;
     http.result("synod_fees", json!([])).await;
     assert!(socket.call("synod_fees", json!([])).await.get("error").is_none());
@@ -297,8 +297,8 @@ async fn only_posts_of_json_are_calls() {
     assert_eq!(http.reply().await.unwrap().status, 415);
 }
 
-/// A client asks for large answers and does not read them. Calls beyond the bound are refused, so the server holds only
-/// a bounded number of answers.
+/// A client asks for large answers and does not read them. Calls beyond the bound wait, so the server holds only
+/// a bounded number of answers, and all are answered once the client reads.
 #[tokio::test]
 async fn rpc_1_answers_that_nobody_reads_are_bounded() {
     let mock = Mock::padded(200_000);
@@ -309,15 +309,9 @@ async fn rpc_1_answers_that_nobody_reads_are_bounded() {
     for _ in 0..calls {
         socket.send(call.as_bytes()).await.unwrap();
     }
-    let mut refused = 0;
     for _ in 0..calls {
-        let answer = socket.receive().await.unwrap();
-        if answer.get("error").is_some() {
-            assert_eq!(refusal(&answer).code, ErrorCode::Busy);
-            refused += 1;
-        }
+        assert_eq!(socket.receive().await.unwrap().get("error"), None);
     }
-    assert!(refused < calls, "who reads is answered");
     assert!(socket.call("synod_fees", json!([])).await.get("error").is_none());
 }
 
@@ -424,7 +418,7 @@ async fn rpc_1_calls_that_come_together_are_bounded_together() {
 /// Many WebSockets ask for 100 subscriptions each. Each gets 16, and the node keeps working.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rpc_1_a_flood_of_subscriptions_is_bounded() {
-    let (_server, mock, address) = serve().await;
+    let (_server, mock, address) = serve_limited(|limits| limits.subscriptions = 16).await;
     let subscribe = request("synod_subscribe", json!(["blocks"])).to_string();
     let mut sockets = Vec::new();
     for _ in 0..16 * scale() {

@@ -6,8 +6,8 @@ use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::{Address, Bytes, Gas, U256};
 
 use super::client::{Http, Socket, refusal};
-use super::mock::outcome;
-use super::serve;
+use super::mock::{Mock, outcome};
+use super::{serve, serve_with};
 use crate::mempool::fixture::CHAIN;
 use crate::rpc::types::ErrorCode;
 use crate::rpc::{Parameter, ethereum};
@@ -128,17 +128,50 @@ async fn filters_give_what_happened_since_the_last_question() {
     assert_eq!((refusal(&gone).code, &gone["error"]["code"]), (ErrorCode::FilterNotFound, &json!(-32000)));
 }
 
+#[tokio::test]
+async fn blocks_that_the_node_lacks_are_refused_and_not_answered_as_empty() {
+    let (_server, mock, address) = serve_with(Mock::based_at(1), |_| {}).await;
+    mock.extend(0, 3, 1, &[]);
+    let mut http = Http::connect(address).await;
+    let range = |from: &str, to: &str| json!([{ "fromBlock": from, "toBlock": to }]);
+    let ahead = http.result("eth_newFilter", range("0x2", "0x9")).await;
+    for (method, params, words) in [
+        ("eth_getLogs", range("0x2", "0x4"), "beyond current head block"),
+        ("eth_getLogs", range("0x4", "latest"), "beyond current head block"),
+        ("eth_getLogs", range("0x3", "0x2"), "invalid block range"),
+        ("eth_getLogs", range("latest", "0x2"), "invalid block range"),
+        ("eth_newFilter", range("0x9", "0x8"), "invalid block range"),
+        ("eth_getFilterLogs", json!([ahead]), "beyond current head block"),
+        ("eth_feeHistory", json!(["0x1", "0x4"]), "request beyond head block"),
+    ] {
+        let error = &http.call(method, params.clone()).await["error"];
+        assert_eq!(error["code"], -32602, "{method} {params}");
+        assert!(error["message"].as_str().unwrap().contains(words), "{method} {params}: {error}");
+    }
+    assert_eq!(http.result("eth_getLogs", range("0x3", "pending")).await, json!([]));
+    assert_eq!(http.result("eth_feeHistory", json!(["0x0", "latest"])).await["gasUsedRatio"], json!([]));
+    assert_eq!(http.result("eth_feeHistory", json!(["0x9", "latest"])).await["oldestBlock"], "0x2");
+    let earliest = http.result("eth_getBlockByNumber", json!(["earliest"])).await;
+    let empty = json!("0x56e81f171bcc55a6ff8345e692c0f86e5b48e01b996cadc001622fb5e363b421");
+    assert_eq!(earliest["number"], "0x2");
+    assert_eq!((&earliest["transactionsRoot"], &earliest["receiptsRoot"]), (&empty, &empty));
+}
+
 /// The bytes of a transaction as a tool signs it.
 fn raw(nonce: u64) -> String {
     raw_with_tip(nonce, 10)
 }
 
 fn raw_with_tip(nonce: u64, max_tip: u128) -> String {
-    let request = EthereumRequest {
+    raw_with(|request| (request.nonce, request.max_tip) = (nonce, max_tip))
+}
+
+fn raw_with(change: impl FnOnce(&mut EthereumRequest)) -> String {
+    let mut request = EthereumRequest {
         kind: EthereumKind::DynamicFee,
         chain_id: Some(CHAIN.id),
-        nonce,
-        max_tip,
+        nonce: 0,
+        max_tip: 10,
         max_fee: 100,
         gas_limit: Gas(21_000),
         to: Some(Address::repeat_byte(2)),
@@ -146,6 +179,7 @@ fn raw_with_tip(nonce: u64, max_tip: u128) -> String {
         data: Bytes::new(),
         access_list: Vec::new(),
     };
+    change(&mut request);
     let key = EthereumKey::from_bytes(&[1; 32]).unwrap();
     alloy_primitives::hex::encode_prefixed(request.sign(&key).raw())
 }
@@ -175,7 +209,22 @@ async fn pending_transactions_are_told_by_id_or_whole() {
 async fn what_the_node_cannot_do_is_refused_by_name() {
     let (_server, _, address) = serve().await;
     let mut http = Http::connect(address).await;
+    let unprotected = raw_with(|request| {
+        (request.kind, request.chain_id, request.max_tip) = (EthereumKind::Legacy, None, 100);
+    });
     for (method, params, word) in [
+        ("eth_sendRawTransaction", json!([unprotected]), "only replay-protected"),
+        (
+            "eth_sendRawTransaction",
+            json!([raw_with(|request| request.chain_id = Some(1))]),
+            "invalid chain id",
+        ),
+        (
+            "eth_sendRawTransaction",
+            json!([raw_with(|request| request.gas_limit = Gas(1 << 40))]),
+            "exceeds block gas limit",
+        ),
+        ("eth_sendRawTransaction", json!(["0x05c0"]), "transaction type not supported"),
         ("eth_sendTransaction", json!([{}]), "keys"),
         ("eth_sign", json!([WHO, "0x"]), "keys"),
         ("eth_getProof", json!([WHO, [], "latest"]), "eth_getProof"),

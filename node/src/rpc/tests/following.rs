@@ -110,7 +110,7 @@ async fn the_topic_of_transactions_tells_of_the_accounts_asked_for() {
     let told = event(&mut socket).await;
     assert_eq!(told.cursor.height.0, 2);
     assert_eq!(told.transactions.unwrap(), [outcome(1, 2), outcome(2, 3)]);
-    let many: Vec<String> = (0..65).map(|byte| format_address(&Address::repeat_byte(byte))).collect();
+    let many: Vec<String> = vec![format_address(&Address::ZERO); 1_001];
     let response = socket.call("synod_subscribe", json!(["transactions", { "accounts": many }])).await;
     assert_eq!(refusal(&response).code, ErrorCode::LimitExceeded);
 }

@@ -105,7 +105,7 @@ async fn rpc_4_submitting_again_gives_the_same_answer_and_refusals_have_codes() 
     forged[last] ^= 1;
     let cases = [
         (raw(&Terms { value: 6, ..Terms::default() }), ErrorCode::ReplacementUnderpriced),
-        (raw(&Terms { nonce: 64, ..Terms::default() }), ErrorCode::NonceTooHigh),
+        (raw(&Terms { nonce: 1_024, ..Terms::default() }), ErrorCode::NonceTooHigh),
         (raw(&Terms { nonce: 1, max_fee: 1, max_tip: 0, ..Terms::default() }), ErrorCode::FeeTooLow),
         (raw(&Terms { nonce: 1, gas: 1, ..Terms::default() }), ErrorCode::GasTooLow),
         (raw(&Terms { nonce: 1, valid_until: Some(1), ..Terms::default() }), ErrorCode::Expired),
@@ -166,6 +166,8 @@ async fn wrong_parameters_are_refused_by_name_for_every_method() {
     }
     let response = http.call("eth_mine", json!([])).await;
     assert_eq!(refusal(&response).code, ErrorCode::MethodNotFound);
+    assert!(refusal(&response).message.starts_with("the method eth_mine does not exist"), "{response}");
+    assert!(!http.call(&"ab".repeat(32), json!([])).await.to_string().contains("abab"), "it may be a key");
     assert_eq!(refusal(&http.call("synod_account", json!([WHO, 0])).await).code, ErrorCode::Pruned);
 }
 

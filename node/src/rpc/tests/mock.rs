@@ -31,6 +31,8 @@ pub(super) struct Mock {
     arrivals: broadcast::Sender<TransactionId>,
     /// Bytes of padding in each block's answer, to make answers large.
     padding: usize,
+    /// The height of the snapshot that it began with.
+    base_height: Height,
     /// Calls of contracts, estimates and histories wait until the other end is dropped.
     hold: Option<Mutex<Receiver<()>>>,
 }
@@ -80,7 +82,16 @@ impl Mock {
         let (tips, _) = watch::channel(chain.tips());
         let pool = Mutex::new(pool(PoolLimits::default()));
         let (chain, base) = (Mutex::new(chain), watch::Sender::new(None));
-        Self { chain, pool, tips, base, arrivals: broadcast::Sender::new(8), padding: 0, hold: None }
+        Self {
+            chain,
+            pool,
+            tips,
+            base,
+            arrivals: broadcast::Sender::new(8),
+            padding: 0,
+            base_height: Height(0),
+            hold: None,
+        }
     }
 
     /// One whose calls and estimates take until the sender is dropped.
@@ -97,6 +108,11 @@ impl Mock {
     /// One whose blocks' answers are this many bytes longer.
     pub(super) fn padded(padding: usize) -> Self {
         Self { padding, ..Self::new() }
+    }
+
+    /// One that began with a snapshot at this height.
+    pub(super) fn based_at(height: u64) -> Self {
+        Self { base_height: Height(height), ..Self::new() }
     }
 
     fn chain(&self) -> MutexGuard<'_, Chain> {
@@ -160,7 +176,7 @@ impl Backend for Mock {
             head: self.chain().blocks[&tips.head.hash].0.clone(),
             safe_height: Height(0),
             settled_height: tips.settled.height,
-            base_height: Height(0),
+            base_height: self.base_height,
             snapshot_height: None,
             settled_reversals: 0,
             base_fee: 1,

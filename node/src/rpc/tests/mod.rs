@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod abuse;
+mod bursts;
 mod client;
 mod ethereum;
 mod following;

@@ -124,6 +124,11 @@ impl Backend for RepairBackend {
         }
     }
 
+    /// It serves no block yet, and does not know how many there are.
+    fn lags_behind(&self) -> Option<Height> {
+        Some(Height(1))
+    }
+
     fn genesis(&self) -> serde_json::Value {
         serde_json::to_value(&*self.genesis).expect("a genesis serializes")
     }

@@ -1,0 +1,84 @@
+//! The limits that an operator may change, in `[rpc]` and `[pool]`.
+//!
+//! Each is absent unless it was chosen, since earlier releases refuse a file with keys that they do not know.
+
+use std::ops::RangeInclusive;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Config, ConfigError, RpcConfig};
+use crate::mempool::{COMMON_WINDOW, PoolLimits};
+use crate::rpc::RpcLimits;
+use crate::rpc::limits::Rate;
+
+/// `[pool]`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct PoolConfig {
+    /// How many transactions of one account may wait.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_per_account: Option<u32>,
+}
+
+impl PoolConfig {
+    pub(super) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// The pool's limits under these settings.
+    pub(crate) fn limits(&self) -> PoolLimits {
+        let usual = PoolLimits::default();
+        PoolLimits {
+            nonces_per_sender: self.max_per_account.map_or(usual.nonces_per_sender, u64::from),
+            ..usual
+        }
+    }
+}
+
+impl RpcConfig {
+    /// The server's limits under these settings.
+    pub(crate) fn limits(&self) -> RpcLimits {
+        let usual = RpcLimits::default();
+        let rate = |per_second: u32| Rate { per_second, burst: per_second.saturating_mul(2) };
+        RpcLimits {
+            batch: self.max_batch.unwrap_or(usual.batch),
+            calls: self.max_calls.map_or(usual.calls, |most| most as usize),
+            subscriptions: self.max_subscriptions.unwrap_or(usual.subscriptions),
+            filter_values: self.max_filter_values.map_or(usual.filter_values, |most| most as usize),
+            rate: self.calls_per_second.map_or(usual.rate, rate),
+            ..usual
+        }
+    }
+}
+
+impl Config {
+    /// The defaults, with those of the limits spelt out, for the manual.
+    pub(super) fn with_usual_limits() -> Self {
+        let (mut config, rpc) = (Self::default(), RpcLimits::default());
+        config.rpc.max_batch = Some(rpc.batch);
+        config.rpc.max_calls = u32::try_from(rpc.calls).ok();
+        config.rpc.max_subscriptions = Some(rpc.subscriptions);
+        config.rpc.max_filter_values = u32::try_from(rpc.filter_values).ok();
+        config.rpc.calls_per_second = Some(rpc.rate.per_second);
+        config.pool.max_per_account = u32::try_from(PoolLimits::default().nonces_per_sender).ok();
+        config
+    }
+
+    pub(super) fn check_limits(&self) -> Result<(), ConfigError> {
+        let within = |key, value: Option<u32>, range: RangeInclusive<u64>| match value {
+            Some(value) if !range.contains(&u64::from(value)) => Err(ConfigError::Value {
+                key,
+                problem: format!("must be from {} to {}", range.start(), range.end()),
+            }),
+            _ => Ok(()),
+        };
+        within("rpc.max_batch", self.rpc.max_batch, 1..=50_000)?;
+        within("rpc.max_calls", self.rpc.max_calls, 1..=8_192)?;
+        // The page needs a few.
+        within("rpc.max_subscriptions", self.rpc.max_subscriptions, 4..=65_536)?;
+        within("rpc.max_filter_values", self.rpc.max_filter_values, 1..=20_000)?;
+        within("rpc.calls_per_second", self.rpc.calls_per_second, 1..=1_000_000)?;
+        // Each insertion into the pool passes over the sender's queue.
+        within("pool.max_per_account", self.pool.max_per_account, COMMON_WINDOW..=8_192)
+    }
+}

@@ -1,0 +1,161 @@
+//! A WebSocket: its task reads messages, starts their calls, and writes the answers.
+//!
+//! The next message is read when the address's rate allows it, and when the calls in progress leave room for it. So a
+//! client that sends faster than the node answers is slowed by TCP, and nothing is refused. jsonrpsee's own loop reads
+//! without a limit.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hyper::StatusCode;
+use hyper::upgrade::Upgraded;
+use hyper_util::rt::TokioIo;
+use jsonrpsee::server::{HttpBody, HttpRequest, HttpResponse, MethodSink};
+use jsonrpsee::types::Id;
+use serde_json::value::RawValue;
+use soketto::connection::Error;
+use soketto::{Incoming, Receiver, Sender};
+use tokio::io::BufStream;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::task::JoinSet;
+use tokio_util::compat::{Compat, TokioAsyncReadCompatExt};
+
+use super::Connection;
+use crate::rpc::caller::{Caller, Socket};
+use crate::rpc::calls::Calls;
+use crate::rpc::message;
+use crate::rpc::requests::refuse;
+use crate::rpc::types::{ErrorCode, Refusal};
+
+/// How many answers, and how many messages of subscriptions, may wait for the writer.
+const QUEUE: usize = 8;
+/// How long the calls in progress may go on when the server stops, and how long the last answers may take.
+const LAST_CALLS: Duration = Duration::from_secs(5);
+
+type Stream = Compat<BufStream<TokioIo<Upgraded>>>;
+
+/// Answers a request for a WebSocket, and serves the socket until it closes. It holds `permit` that long.
+pub(super) fn open(
+    request: HttpRequest,
+    connection: Arc<Connection>,
+    calls: Arc<Calls>,
+    permit: OwnedSemaphorePermit,
+) -> HttpResponse {
+    let mut handshake = soketto::handshake::http::Server::new();
+    let Ok(response) = handshake.receive_request(&request) else {
+        let refusal = Refusal::new(ErrorCode::Malformed, "this is no request for a WebSocket of version 13");
+        return refuse(StatusCode::BAD_REQUEST, &refusal);
+    };
+    connection.slot.keep();
+    tokio::spawn(async move {
+        if let Ok(upgraded) = hyper::upgrade::on(request).await {
+            let mut builder = handshake.into_builder(BufStream::new(TokioIo::new(upgraded)).compat());
+            builder.set_max_message_size(calls.limits.message_bytes as usize);
+            let (sender, receiver) = builder.finish();
+            serve(sender, receiver, &connection, &calls).await;
+        }
+        connection.slot.release();
+        drop(permit);
+    });
+    response.map(|()| HttpBody::empty())
+}
+
+async fn serve(
+    sender: Sender<Stream>,
+    receiver: Receiver<Stream>,
+    connection: &Connection,
+    calls: &Arc<Calls>,
+) {
+    let ((answers, answered), (events, happened)) = (mpsc::channel(QUEUE), mpsc::channel(QUEUE));
+    let socket =
+        Socket::new(MethodSink::new_with_limit(events, calls.limits.message_response_bytes), &calls.limits);
+    let caller = Arc::new(Caller { socket: Some(Arc::new(socket)), ..connection.caller() });
+    let reading = async {
+        // Dropping it ends the calls of a client that has left.
+        let mut running = JoinSet::new();
+        let is_stopping = tokio::select! {
+            () = read(receiver, calls, &caller, answers, &mut running) => false,
+            () = connection.shared.stop.clone().shutdown() => true,
+        };
+        if is_stopping {
+            let _ = tokio::time::timeout(LAST_CALLS, running.join_all()).await;
+        }
+    };
+    let writing = write(sender, answered, happened, calls.limits.ping_timeout / 2);
+    tokio::pin!(writing);
+    let written = tokio::select! {
+        written = &mut writing => written,
+        () = reading => tokio::time::timeout(LAST_CALLS, writing).await.unwrap_or(Ok(())),
+    };
+    if let Err(error) = written {
+        tracing::debug!(%error, "a WebSocket ended");
+    }
+}
+
+/// Starts the calls of each message, until the client leaves or falls silent.
+async fn read(
+    mut receiver: Receiver<Stream>,
+    calls: &Arc<Calls>,
+    caller: &Arc<Caller>,
+    answers: mpsc::Sender<String>,
+    running: &mut JoinSet<()>,
+) {
+    let limits = &calls.limits;
+    // A message counts with its bytes, but at least with its share. So this bounds both their bytes and their number.
+    let share = (2 * limits.message_bytes as usize).div_ceil(limits.calls.max(1));
+    let room = Arc::new(Semaphore::new(share * limits.calls.max(1)));
+    loop {
+        let mut message = Vec::new();
+        let is_too_large =
+            match tokio::time::timeout(limits.ping_timeout, receiver.receive(&mut message)).await {
+                Ok(Ok(Incoming::Data(_))) => false,
+                Ok(Ok(Incoming::Pong(_))) => continue,
+                Ok(Err(Error::MessageTooLarge { .. })) => true,
+                Ok(Ok(Incoming::Closed(_)) | Err(_)) | Err(_) => return,
+            };
+        let paced = calls.pace(caller).await;
+        let weight = u32::try_from(message.len().max(share)).unwrap_or(u32::MAX);
+        let Ok(place) = Arc::clone(&room).acquire_many_owned(weight).await else { return };
+        let (calls, caller, answers) = (Arc::clone(calls), Arc::clone(caller), answers.clone());
+        while running.try_join_next().is_some() {}
+        running.spawn(async move {
+            let answer = match is_too_large {
+                true => Some(too_large(calls.limits.message_bytes)),
+                false => calls.answer(&message, &caller, paced).await,
+            };
+            if let Some(answer) = answer {
+                // The client may have left.
+                let _ = answers.send(answer).await;
+            }
+            drop(place);
+        });
+    }
+}
+
+fn too_large(limit: u32) -> String {
+    let refusal = Refusal::new(ErrorCode::LimitExceeded, format!("a message is at most {limit} bytes"));
+    message::error(Id::Null, refusal.hint("split the batch, or send it over HTTP"))
+}
+
+/// Sends answers, the messages of subscriptions and pings, until no further answer can come.
+async fn write(
+    mut sender: Sender<Stream>,
+    mut answers: mpsc::Receiver<String>,
+    mut events: mpsc::Receiver<Box<RawValue>>,
+    ping_interval: Duration,
+) -> Result<(), Error> {
+    let mut pings = tokio::time::interval_at(tokio::time::Instant::now() + ping_interval, ping_interval);
+    loop {
+        tokio::select! {
+            answer = answers.recv() => match answer {
+                Some(answer) => sender.send_text_owned(answer).await?,
+                None => return sender.close().await,
+            },
+            Some(event) = events.recv() => sender.send_text_owned(message::with_own_id(event)).await?,
+            _ = pings.tick() => sender.send_ping([][..].try_into().expect("no bytes fit a ping")).await?,
+        }
+        if answers.is_empty() && events.is_empty() {
+            sender.flush().await?;
+        }
+    }
+}

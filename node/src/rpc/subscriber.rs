@@ -1,0 +1,136 @@
+//! Sends a subscription's messages, for `synod_subscribe` and `eth_subscribe` alike.
+//!
+//! A subscription remembers only the block up to which its subscriber has seen the chain. When an end of the chain
+//! moves, or the subscriber has read its events, it asks the backend for the steps from there to the present. So a
+//! slow subscriber loses nothing and needs no queue, and a reorganisation arrives as blocks that leave, then blocks
+//! that join.
+//!
+//! A subscription holds one of its socket's turns from a read until the messages are sent. So the memory of a socket's
+//! messages does not grow with the number of its subscriptions.
+
+use std::sync::Arc;
+
+use jsonrpsee::server::{PendingSubscriptionSink, SubscriptionSink};
+use jsonrpsee::types::Extensions;
+use serde::Serialize;
+use serde_json::value::to_raw_value;
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::backend::{Backend, Boundary};
+use super::caller::{Caller, Lane, PAUSE};
+use super::context::Context;
+use super::types::{Cursor, ErrorCode, Refusal};
+
+/// The client of one subscription.
+pub(super) struct Subscriber<B> {
+    context: Arc<Context<B>>,
+    pub(super) sink: SubscriptionSink,
+    caller: Arc<Caller>,
+    _filter_bytes: OwnedSemaphorePermit,
+}
+
+/// The messages for the next steps of the chain, and the cursor after them. `None` at the end of the chain.
+pub(super) type Steps<T> = Result<Option<(Cursor, Vec<T>)>, Refusal>;
+
+impl<B: Backend> Subscriber<B> {
+    /// Accepts a subscription whose filter has this many bytes, or refuses it. `None` if it does not begin.
+    pub(super) async fn accept(
+        pending: PendingSubscriptionSink,
+        context: Arc<Context<B>>,
+        extensions: &Extensions,
+        filter_bytes: Result<usize, Refusal>,
+    ) -> Option<Self> {
+        let admitted = filter_bytes.and_then(|bytes| {
+            let caller: &Arc<Caller> = extensions.get().ok_or_else(Refusal::internal)?;
+            let room = Arc::clone(&caller.socket.as_ref().ok_or_else(Refusal::internal)?.filter_bytes);
+            let taken = room.try_acquire_many_owned(u32::try_from(bytes).unwrap_or(u32::MAX));
+            Ok((Arc::clone(caller), taken.map_err(|_| too_many_values())?))
+        });
+        match admitted {
+            // A connection that is gone needs no answer.
+            Ok((caller, taken)) => {
+                Some(Self { context, sink: pending.accept().await.ok()?, caller, _filter_bytes: taken })
+            }
+            Err(refusal) => {
+                pending.reject(refusal).await;
+                None
+            }
+        }
+    }
+
+    /// Sends the messages of each step from `cursor` on, until the subscriber leaves. An error ends the subscription.
+    pub(super) async fn follow<T: Serialize + Send + Sync + 'static>(
+        &self,
+        boundary: Boundary,
+        mut cursor: Cursor,
+        steps: impl Fn(&B, Cursor) -> Steps<T> + Send + Sync + 'static,
+    ) -> Result<(), Refusal> {
+        let (mut tips, steps) = (self.context.backend.tips(), Arc::new(steps));
+        while !self.sink.is_closed() {
+            // Marked as seen before the request, so that a change in between is not missed.
+            let ends = *tips.borrow_and_update();
+            if cursor != if boundary == Boundary::Settled { ends.settled } else { ends.head } {
+                let steps = Arc::clone(&steps);
+                match self.pass_on(move |backend| steps(backend, cursor)).await {
+                    Ok(None) => {}
+                    Ok(Some(next)) => {
+                        cursor = next;
+                        continue;
+                    }
+                    Err(refusal) if refusal.code == ErrorCode::Busy => {
+                        tokio::time::sleep(PAUSE).await;
+                        continue;
+                    }
+                    Err(refusal) => return Err(refusal),
+                }
+            }
+            tokio::select! {
+                () = self.sink.closed() => {}
+                changed = tips.changed() => if changed.is_err() { break },
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads messages on a reader's thread, and sends them. Returns the value that came with them.
+    pub(super) async fn pass_on<V: Send + 'static, T: Serialize + Send + Sync + 'static>(
+        &self,
+        read: impl FnOnce(&B) -> Result<Option<(V, Vec<T>)>, Refusal> + Send + 'static,
+    ) -> Result<Option<V>, Refusal> {
+        let _turn = self.caller.turn(Lane::Subscriptions).await;
+        if self.sink.is_closed() {
+            return Ok(None);
+        }
+        let (backend, seat) =
+            (Arc::clone(&self.context.backend), self.context.pool(Lane::Subscriptions).seat(true).await?);
+        let Some((value, messages)) = seat.run(move || read(&backend)).await? else { return Ok(None) };
+        for message in &messages {
+            self.send(message).await;
+        }
+        Ok(Some(value))
+    }
+
+    /// Waits for room in the connection and sends, unless the subscriber has left.
+    pub(super) async fn send<T: Serialize>(&self, message: &T) {
+        while !self.sink.is_closed() && !self.caller.outbox.has_room() {
+            tokio::time::sleep(PAUSE).await;
+        }
+        if !self.sink.is_closed()
+            && let Ok(message) = to_raw_value(message)
+        {
+            let bytes = message.get().len();
+            self.caller.outbox.queued(bytes);
+            if self.sink.send(message).await.is_err() {
+                self.caller.outbox.written(bytes);
+            }
+        }
+    }
+}
+
+fn too_many_values() -> Refusal {
+    Refusal::new(
+        ErrorCode::LimitExceeded,
+        "the subscriptions of this connection name too many values together",
+    )
+    .hint("end some, or open another connection")
+}
