@@ -19,6 +19,9 @@ use super::limits::RpcConfig;
 use super::rate::Rates;
 use super::types::{ErrorCode, Refusal};
 
+/// The bytes of each body that do not count towards the bound on all bodies. So large batches cannot keep a short call out.
+const UNCOUNTED: usize = 16 * 1024;
+
 /// The checks, shared by all connections.
 #[derive(Debug)]
 pub(super) struct RequestChecks {
@@ -173,7 +176,8 @@ impl RequestChecks {
             if received.len() + data.len() > limit {
                 return Err(too_large(limit));
             }
-            let more = u32::try_from(data.len()).unwrap_or(u32::MAX);
+            let more = (received.len() + data.len()).saturating_sub(UNCOUNTED) - slot.num_permits();
+            let more = u32::try_from(more).unwrap_or(u32::MAX);
             slot.merge(self.bodies.try_acquire_many(more).map_err(|_| busy())?);
             received.extend_from_slice(&data);
         }

@@ -60,6 +60,14 @@ async fn rpc_1_a_batch_ends_by_bytes_and_by_time_and_keeps_its_answers() {
     assert_eq!(answered(&reply.json(), 5, "the batch took too long"), 1);
 }
 
+#[tokio::test]
+async fn rpc_1_a_short_call_is_taken_when_there_is_no_room_for_large_bodies() {
+    let (_server, _, address) = serve_limited(|limits| limits.bodies_bytes = 0).await;
+    let large = Http::connect(address).await.post(&batch(1_000, "eth_chainId", json!([]))).await.unwrap();
+    assert_eq!(refusal(&large.json()).code, ErrorCode::Busy);
+    Http::connect(address).await.result("eth_chainId", json!([])).await;
+}
+
 /// The executor is held, so the socket's calls pile up far beyond every queue.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rpc_1_a_burst_over_websocket_waits_while_others_are_answered() {
