@@ -17,6 +17,8 @@ pub(crate) mod book;
 mod compiler;
 pub(crate) mod declaration;
 pub(crate) mod event;
+#[cfg(test)]
+mod examples;
 pub(crate) mod interface;
 pub(crate) mod library;
 pub(crate) mod number;

@@ -65,7 +65,21 @@ fn a_reader_follows_the_chain_pays_and_checks_a_proof() {
     };
     browser.until_text("No blocks yet");
 
+    let script = include_str!("page.js").trim_end().trim_end_matches(';');
+    let examples = include_str!("../../../node/src/web/page/examples.json");
+    assert_eq!(browser.look(&format!("({script})({examples})")), json!([]));
+
     browser.click("nav a", "Send");
+    let amount = |browser: &mut Browser, text: &str| {
+        browser.click("input[name=amount]", "");
+        browser.look("document.activeElement.select()");
+        browser.write(text);
+    };
+    amount(&mut browser, "0,001");
+    browser.click("form.form button", "Send");
+    browser.until_text("is not an amount");
+    amount(&mut browser, "1.000");
+    browser.until_text("the point in 1.000 is read as a decimal point");
     browser.click("form.form button", "Send");
     browser.until_text("✓ block 1, final after");
 
@@ -119,10 +133,35 @@ fn a_reader_follows_the_chain_pays_and_checks_a_proof() {
     }
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
 
+    dead_members_look_dead(&net, &mut browser);
+
     net.json(&["testnet", "down"]);
     browser.until("document.querySelector('#notices').innerText.includes('does not answer')");
     net.json(&["testnet", "up"]);
     browser.until("document.querySelector('#notices').innerText === ''");
+}
+
+/// On a phone, while two of four members are stopped, and a payment that waits is replaced.
+fn dead_members_look_dead(net: &Net, browser: &mut Browser) {
+    for node in ["1", "2"] {
+        net.json(&["testnet", "stop", node]);
+    }
+    browser.look("void (location.hash = '#/ordering')");
+    browser.until("document.querySelector('.assembly')?.textContent.endsWith('2 of 4can vote, 3 needed')");
+    assert_eq!(browser.look("document.querySelectorAll('.seat.signed').length"), 0);
+    let links = "[...document.querySelectorAll('tr.away')].map((row) => row.cells[3].textContent)";
+    assert_eq!(browser.look(links), json!(["", ""]));
+    let lines = "((range) => (range.selectNodeContents(document.querySelector('th')), range.getClientRects().length))";
+    assert_eq!(browser.look(&format!("{lines}(new Range())")), 1, "a heading is not broken");
+    browser.until("document.querySelector('#notices .notice')");
+    assert!(browser.look("document.querySelector('header').offsetHeight").as_u64().unwrap() < 80);
+
+    let send = ["wallet", "send", "--from", "dev3", "--to", "dev4", "1", "--wait", "submitted", "--yes"];
+    let id = net.json(&send)["id"].as_str().unwrap().to_owned();
+    browser.look(&format!("void (location.hash = '#/tx/{id}')"));
+    browser.until("document.querySelector('.state')?.innerText === 'waiting'");
+    net.json(&["wallet", "bump", &id, "--wait", "submitted"]);
+    browser.until("document.querySelector('.state')?.innerText === 'replaced'");
 }
 
 /// A token whose name is markup, and an interface with a function of such a name.

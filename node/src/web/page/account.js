@@ -1,10 +1,11 @@
 // One account: its balance with a proof, its history, and its code if it is a contract.
 
 import { copyable, facts, make, problem, refill, write } from "./dom.js";
-import { counted, exact, grouped, plain } from "./format.js";
+import { counted, exact, grouped } from "./format.js";
 import { chain, node } from "./live.js";
 import { money, nameOf } from "./names.js";
 import { balanceIn, check } from "./proof.js";
+import { plain } from "./text.js";
 import { look, record, row } from "./transactions.js";
 import { inTurns } from "./turns.js";
 

@@ -1,10 +1,11 @@
 // One block: its facts, its votes or its work, and its transactions.
 
 import { copyable, facts, make } from "./dom.js";
-import { bytes, counted, grouped, gwei, plain } from "./format.js";
+import { bytes, counted, grouped, gwei } from "./format.js";
 import { chain, node } from "./live.js";
 import { account, money } from "./names.js";
 import { stateOf } from "./states.js";
+import { plain } from "./text.js";
 import { date, since } from "./time.js";
 import { look, record, row } from "./transactions.js";
 
@@ -51,13 +52,13 @@ async function votes({ height, commitment }) {
   try {
     const certificate = await node.call("synod_certificate", height);
     const names = certificate.signers.map((index) => plain(members[index]?.name ?? `member ${index}`, 40));
-    const vouches = certificate.height === height ? "" : ` (with block ${grouped(certificate.height)})`;
+    const vouches = certificate.height === height ? "" : `, with block ${grouped(certificate.height)}`;
     return [
       proposer,
       [
         "Signed by",
         make("bdi", null, names.join(", ")),
-        make("span", { class: "quiet" }, ` ${certificate.quorum} needed${vouches}`),
+        make("span", { class: "quiet" }, ` (${certificate.quorum} needed${vouches})`),
       ],
     ];
   } catch {

@@ -1,10 +1,11 @@
 // A contract: its token, its interface, its functions to call, and its events.
 
 import { facts, make, problem, write } from "./dom.js";
-import { bytes, grouped, plain, shifted } from "./format.js";
+import { bytes, grouped, shifted } from "./format.js";
 import { interfaceOf, readOutput } from "./interfaces.js";
 import { chain, node } from "./live.js";
 import { block, shown } from "./names.js";
+import { plain } from "./text.js";
 import { event } from "./transaction.js";
 import { functions } from "./functions.js";
 import { interfaceForm } from "./paste.js";
@@ -58,7 +59,8 @@ function events(address, signal) {
 
   async function older() {
     more.disabled = true;
-    const base = chain.status.base_height;
+    // A node that began with a snapshot has no blocks up to its base.
+    const base = chain.status.base_height && chain.status.base_height + 1;
     let found = [];
     for (let window = 0; window < WINDOWS && found.length === 0 && below >= base; window += 1) {
       const from = Math.max(below - BLOCKS + 1, base);

@@ -1,6 +1,8 @@
 // Builds the page's elements. A child that is no element becomes text, so nothing that a user wrote is ever
 // read as markup.
 
+import { plain } from "./text.js";
+
 const SVG = "http://www.w3.org/2000/svg";
 
 /**
@@ -135,6 +137,28 @@ export function problem(error) {
   );
 }
 
+/**
+ * Shows a form's warnings while the reader types, so before anything is sent. `read` reads its fields, and passes each
+ * warning to its argument.
+ */
+export function doubts(form, read) {
+  const list = make("div", { class: "doubts", role: "status" });
+  const update = () => {
+    const found = new Set();
+    try {
+      read((warning) => found.add(warning));
+    } catch {
+      // The reader is still typing. A mistake is shown when the form is sent.
+    }
+    refill(
+      list,
+      ...[...found].map((warning) => make("p", { class: "notice" }, `Warning: ${plain(warning)}.`)),
+    );
+  };
+  for (const event of ["input", "submit"]) form.addEventListener(event, update);
+  form.querySelector("button").before(list);
+}
+
 /** A sentence of the node, with its commands between backquotes as such. */
 export function prose(text) {
   return sentence(text)
@@ -143,6 +167,7 @@ export function prose(text) {
 }
 
 export function sentence(text) {
-  const whole = String(text);
+  // It may quote a name, or a contract's reason.
+  const whole = plain(text, 2000);
   return whole.charAt(0).toUpperCase() + whole.slice(1) + (/[.!?]$/.test(whole) ? "" : ".");
 }

@@ -1,95 +1,125 @@
-// Writes contracts' values as bytes, from texts that a reader typed. Lists and tuples are typed as JSON.
+// Writes contracts' values as bytes, from texts that a reader typed. The texts are read as the command `synod` reads
+// its arguments; `examples.json` holds both to that.
 
 import { fromHex, fromNumber, fromText, joined } from "./bytes.js";
+import { checksummed } from "./keccak.js";
+import { demandWholeNumbers, integer } from "./numbers.js";
+import { items, members, unquote } from "./quotes.js";
 import { isDynamic, placeLength, typeName } from "./shape.js";
+import { bare, plain, quoted } from "./text.js";
 
-/** The bytes of a call's arguments. Throws with a sentence that names the wrong one. */
-export function encode(shapes, values) {
-  const distance = shapes.reduce((sum, shape) => sum + placeLength(shape), 0);
+/** The deepest nesting of brackets. */
+const DEEPEST = 16;
+
+/**
+ * The bytes of a call's arguments. `named` finds the address of a name, and `warn` gets a sentence about each text that
+ * may have been meant otherwise. Throws with a sentence that names the wrong argument.
+ */
+export function encode(shapes, texts, { named, warn }) {
+  const one = (shape, at) => {
+    try {
+      return value(shape, texts[at], { named, warn, depth: 0 });
+    } catch (error) {
+      throw new Error(`argument ${plain(shape.name, 40) || at + 1} (${typeName(shape)}): ${error.message}`);
+    }
+  };
+  return sequence(shapes, shapes.map(one));
+}
+
+/** The address that a text is or names. A mix of upper and lower case is a checksum. */
+export function address(typed, named) {
+  const text = bare(typed);
+  if (!/^0x[0-9a-fA-F]{40}$/.test(text)) {
+    const found = named(text);
+    if (!found) throw new Error(`${quoted(text)} is neither an address nor a name that this page knows`);
+    return found;
+  }
+  if (/[a-f]/.test(text) && /[A-F]/.test(text) && checksummed(text) !== text)
+    throw new Error(
+      `${quoted(text)} has a wrong checksum, so a character may be mistyped: copy the address again`,
+    );
+  return text;
+}
+
+/** Values one after another; those of varying length go behind the others. */
+function sequence(shapes, values) {
   const [places, tails] = [[], []];
-  let behind = distance;
+  let behind = shapes.reduce((sum, shape) => sum + placeLength(shape), 0);
   shapes.forEach((shape, at) => {
-    const bytes = encodeOne(shape, values[at]);
-    if (!isDynamic(shape)) return places.push(bytes);
+    if (!isDynamic(shape)) return places.push(values[at]);
     places.push(fromNumber(behind, 32));
-    tails.push(bytes);
-    behind += bytes.length;
+    tails.push(values[at]);
+    behind += values[at].length;
   });
   return joined(...places, ...tails);
 }
 
-function encodeOne(shape, value) {
-  const text = typeof value === "string" ? value.trim() : value;
+function value(shape, typed, reader) {
+  if (reader.depth > DEEPEST) throw new Error(`more than ${DEEPEST} levels of brackets`);
+  // Only a string outside of brackets keeps its quotes and spaces.
+  if (shape.kind === "string") return counted(fromText(reader.depth === 0 ? typed : unquote(typed)));
+  const text = unquote(typed).trim();
   switch (shape.kind) {
     case "tuple":
-      return encode(shape.parts, list(shape, text, shape.parts.length));
-    case "array": {
-      const items = list(shape, text, shape.length);
-      const bytes = encode(
-        items.map(() => shape.of),
-        items,
-      );
-      return shape.length === null ? joined(fromNumber(items.length, 32), bytes) : bytes;
-    }
-    case "string":
-      return counted(fromText(String(value)));
+      return tuple(shape, text, reader);
+    case "array":
+      return array(shape, text, reader);
     case "bytes":
-      return counted(hex(shape, text));
+      return counted(hex(text));
     case "fixed":
-      return padded(hex(shape, text, shape.length));
+      return padded(hex(text, shape.length));
     case "address":
-      return joined(new Uint8Array(12), hex(shape, text, 20));
+      return fromNumber(address(text, reader.named), 32);
     case "bool":
-      if (!/^(true|false)$/.test(text)) throw wrong(shape, "true or false");
-      return fromNumber(String(text) === "true" ? 1 : 0, 32);
+      if (!/^([tT]rue|[fF]alse)$/.test(text)) throw new Error(`${quoted(text)} is neither true nor false`);
+      return fromNumber(/^t/i.test(text) ? 1 : 0, 32);
     default:
-      return fromNumber(integer(shape, String(text)), 32);
+      return fromNumber(integer(shape, text, reader.warn), 32);
   }
 }
 
-function list(shape, value, length) {
-  let items = value;
-  if (typeof value === "string") {
-    try {
-      // Long numbers would lose digits as JSON's numbers.
-      items = JSON.parse(value.replace(/(?<=[[,]\s*)-?\d+(?=\s*[\],])/g, '"$&"'));
-    } catch {
-      items = null;
-    }
-  }
-  const isRight = Array.isArray(items) && (length === null || items.length === length);
-  if (!isRight) throw wrong(shape, `a list${length === null ? "" : ` of ${length}`}, such as [1, 2]`);
-  return items;
+function inner(shapes, texts, reader) {
+  const deeper = { ...reader, depth: reader.depth + 1 };
+  const values = shapes.map((shape, at) => value(shape, texts[at], deeper));
+  return sequence(shapes, values);
 }
 
-function hex(shape, text, length) {
-  const isRight =
-    /^0x([0-9a-f]{2})*$/i.test(text) && (length === undefined || text.length === 2 + 2 * length);
-  if (!isRight)
-    throw wrong(shape, length === undefined ? "0x and hex digits" : `0x and ${2 * length} hex digits`);
-  return fromHex(text);
+function array({ of, length }, text, reader) {
+  const texts = items(text, "[(");
+  if (of.kind === "uint" || of.kind === "int") demandWholeNumbers(texts, reader.warn);
+  if (length !== null && texts.length !== length)
+    throw new Error(`${quoted(text)} has ${texts.length} items; expected ${length}`);
+  const bytes = inner(Array(texts.length).fill(of), texts, reader);
+  return length === null ? joined(fromNumber(texts.length, 32), bytes) : bytes;
 }
 
-const UNITS = { "": 0, wei: 0, gwei: 9, syn: 18 };
-
-/** A whole number. As in the command `synod`, `12e18` and `1.5syn` work too. */
-export function integer(shape, text) {
-  const parts = /^(-?)(\d+)(?:\.(\d+))?(?:e(\d{1,2}))?\s*(wei|gwei|syn)?$/i.exec(
-    text.replaceAll(/[,_](?=\d{3})/g, ""),
-  );
-  if (/^0x[0-9a-f]+$/i.test(text)) return inRange(shape, BigInt(text));
-  if (!parts) throw wrong(shape, "a number");
-  const [, sign, whole, fraction = "", exponent = 0, unit = ""] = parts;
-  const places = Number(exponent) + UNITS[unit.toLowerCase()];
-  if (fraction.length > places) throw wrong(shape, "a whole number");
-  const number = BigInt(whole + fraction.padEnd(places, "0"));
-  return inRange(shape, sign ? -number : number);
+function tuple({ parts }, text, reader) {
+  const texts = text.startsWith("{") ? byName(parts, members(text)) : items(text, "([");
+  if (texts.length !== parts.length)
+    throw new Error(`${quoted(text)} has ${texts.length} members; expected ${parts.length}`);
+  return inner(parts, texts, reader);
 }
 
-function inRange(shape, number) {
-  const fits = shape.kind === "int" ? BigInt.asIntN(shape.bits, number) : BigInt.asUintN(shape.bits, number);
-  if (fits !== number) throw wrong(shape, `a number that fits ${typeName(shape)}`);
-  return number;
+/** An object's values in the order of a struct's members. */
+function byName(parts, given) {
+  const unknown = given.find(([name]) => !parts.some((part) => part.name === name));
+  if (unknown) throw new Error(`the struct has no member ${quoted(unknown[0])}`);
+  return parts.map((part) => {
+    const found = given.filter(([name]) => name === part.name);
+    if (found.length === 1) return found[0][1];
+    throw new Error(
+      `the struct's member ${plain(part.name, 40)} is ${found.length ? "given twice" : "missing"}`,
+    );
+  });
+}
+
+function hex(text, length) {
+  if (!/^0x([0-9a-fA-F]{2})*$/.test(text))
+    throw new Error(`${quoted(text)} is not bytes: write 0x and pairs of hex digits`);
+  const bytes = fromHex(text);
+  if (length !== undefined && bytes.length !== length)
+    throw new Error(`${quoted(text)} has ${bytes.length} bytes; expected exactly ${length}`);
+  return bytes;
 }
 
 function counted(bytes) {
@@ -98,8 +128,4 @@ function counted(bytes) {
 
 function padded(bytes) {
   return joined(bytes, new Uint8Array((32 - (bytes.length % 32)) % 32));
-}
-
-function wrong(shape, wanted) {
-  return new Error(`${shape.name || typeName(shape)} must be ${wanted}`);
 }

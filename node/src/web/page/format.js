@@ -1,4 +1,4 @@
-// Numbers, amounts and texts for people.
+// Numbers and amounts for people.
 
 const DECIMALS = 18;
 const GWEI = 10n ** 9n;
@@ -62,13 +62,6 @@ export function bytes(number) {
 /** The ends of a long hex text. */
 export function short(hex) {
   return hex.length > 14 ? `${hex.slice(0, 6)}…${hex.slice(-4)}` : hex;
-}
-
-/** Text that a user or a contract chose, without characters that move or hide others. */
-export function plain(text, limit = 400) {
-  const visible = String(text).replace(/[\p{Cc}\p{Cf}\u2028\u2029]/gu, "·");
-  const letters = [...visible.slice(0, 2 * limit)];
-  return letters.length > limit ? `${letters.slice(0, limit).join("")}…` : visible;
 }
 
 const ORDERINGS = {

@@ -2,15 +2,16 @@
 // that is possible.
 
 import { toHex } from "./bytes.js";
-import { make, problem } from "./dom.js";
+import { doubts, make, problem } from "./dom.js";
 import { encode } from "./encode.js";
-import { plain } from "./format.js";
 import { readError, readOutput, selector, signature } from "./interfaces.js";
 import { node } from "./live.js";
-import { reading, shown, transaction } from "./names.js";
+import { accountNamed, reading, shown, transaction } from "./names.js";
+import { amount } from "./numbers.js";
 import { included, mayPay, pay } from "./pay.js";
-import { amount, payer } from "./send.js";
+import { payer } from "./send.js";
 import { shapeOf, typeName } from "./shape.js";
+import { plain } from "./text.js";
 
 export function functions(address, entries, signal) {
   const all = entries.filter(({ kind }) => kind === "function");
@@ -43,7 +44,7 @@ function form(address, entry, signal) {
   );
   const from = !entry.reads && mayPay() ? payer() : null;
   const money =
-    from && entry.pays ? make("input", { value: "0", inputmode: "decimal", autocomplete: "off" }) : null;
+    from && entry.pays ? make("input", { value: "0", autocapitalize: "off", autocomplete: "off" }) : null;
   const button = make(
     "button",
     { class: "main" },
@@ -58,6 +59,7 @@ function form(address, entry, signal) {
     button,
     answer,
   );
+  doubts(call, typed);
   return make(
     "details",
     { class: "function" },
@@ -70,13 +72,22 @@ function form(address, entry, signal) {
     call,
   );
 
+  /** The call's money and data. */
+  function typed(warn) {
+    const texts = inputs.map((input) => input.value);
+    const value = money ? amount(money.value, warn) : 0n;
+    return {
+      value,
+      data: selector(entry) + toHex(encode(shapes, texts, { named: accountNamed, warn })).slice(2),
+    };
+  }
+
   async function submit(event) {
     event.preventDefault();
     button.disabled = true;
     try {
-      const values = inputs.map((input) => input.value);
-      const data = selector(entry) + toHex(encode(shapes, values)).slice(2);
-      answer.replaceChildren(...(from ? await send(data) : await read(data)));
+      const { value, data } = typed(() => {});
+      answer.replaceChildren(...(from ? await send(value, data) : await read(data)));
     } catch (error) {
       answer.replaceChildren(problem(error));
     }
@@ -105,15 +116,11 @@ function form(address, entry, signal) {
         );
   }
 
-  async function send(data) {
-    const id = await pay({
-      index: Number(from.value),
-      to: address,
-      value: money ? amount(money.value) : 0n,
-      data,
-    });
+  async function send(value, data) {
+    const id = await pay({ index: Number(from.value), to: address, value, data });
     answer.replaceChildren("Sent: ", transaction(id));
-    const { receipt } = await included(id, signal);
+    const { receipt, replaced_by: other } = await included(id, signal);
+    if (other) return ["Replaced by ", transaction(other)];
     return [receipt?.succeeded ? "✓ Done: " : "It failed: ", transaction(id)];
   }
 }

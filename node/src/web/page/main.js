@@ -1,10 +1,11 @@
 // Starts the page: its views, the search, and what the header and the footer say.
 
 import { copyable, make, problem, prose, sentence, write } from "./dom.js";
-import { orderingName, plain, short } from "./format.js";
+import { orderingName, short } from "./format.js";
 import { chain, node } from "./live.js";
 import { mayPay } from "./pay.js";
 import { find } from "./search.js";
+import { plain } from "./text.js";
 import { wallets } from "./wallets.js";
 
 const VIEWS = {
@@ -71,10 +72,11 @@ function header() {
   write(element("network"), `${orderingName(status.ordering)}${status.testnet ? " · test network" : ""}`);
   document.querySelector('nav a[href="#/send"]').hidden = !mayPay();
   const about = element("about");
-  const key = `${status.name} ${status.version}`;
+  const key = `${status.name} ${status.version} ${status.ordering}`;
   if (about.dataset.key === key) return;
   about.dataset.key = key;
   about.replaceChildren(
+    make("span", { class: "narrow" }, element("network").textContent),
     make("span", null, make("bdi", null, plain(status.name, 64)), `, synod ${status.version}`),
     make("span", null, "chain ", copyable(String(status.chain_id), "the chain's id")),
     make(
@@ -86,6 +88,9 @@ function header() {
     wallets,
   );
 }
+
+/** Whether notices are shown whole. On a phone each has one line until the reader opens it. */
+let isUnfolded = !matchMedia("(max-width: 719px)").matches;
 
 /** What the reader must know, whatever the view: no connection, or a problem of the node. */
 function notices() {
@@ -103,7 +108,12 @@ function notices() {
   box.dataset.text = text;
   box.replaceChildren(
     ...list.map(([kind, what, hint]) =>
-      make("p", { class: `notice ${kind}` }, make("b", null, prose(what)), " ", hint && prose(hint)),
+      make(
+        "details",
+        { class: `notice ${kind}`, open: isUnfolded, ontoggle: ({ target }) => (isUnfolded = target.open) },
+        make("summary", null, prose(what)),
+        hint && prose(hint),
+      ),
     ),
   );
 }

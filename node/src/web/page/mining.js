@@ -13,6 +13,9 @@ const SPAN = 60;
 const COLOURS = 6;
 const SPEED_MS = 5000;
 
+/** The number of each miner's colour. */
+const colours = new Map();
+
 export function mining(view, signal) {
   const [figures, miners, branches] = ["div", "section", "section"].map((name) => make(name));
   view.append(figures, miners, branches);
@@ -25,7 +28,7 @@ export function mining(view, signal) {
       make("h2", null, `Miners of the last ${counted(chain.blocks.length, "block")}`),
       ...table(shares),
     );
-    refill(branches, make("h2", null, "Branches"), ...tree(shares));
+    refill(branches, make("h2", null, "Branches"), ...tree());
   };
   for (const event of ["status", "blocks"]) chain.addEventListener(event, update, { signal });
   measure(signal, (measured) => {
@@ -83,14 +86,16 @@ function byMiner() {
   return [...found].sort(([, one], [, other]) => other - one);
 }
 
-function colour(shares, miner) {
-  return `miner${Math.min(
-    Math.max(
-      shares.findIndex(([one]) => one === miner),
-      0,
-    ),
-    COLOURS - 1,
-  )}`;
+/** A miner keeps its colour while it has one of these blocks. Its address chooses one, or else the next free one. */
+export function colour(miner, blocks = [...chain.blocks, ...chain.left]) {
+  if (!colours.has(miner)) {
+    const shown = new Set(blocks.map((block) => block.fee_recipient));
+    for (const other of colours.keys()) if (!shown.has(other)) colours.delete(other);
+    const [own, taken] = [Number(BigInt(miner) % BigInt(COLOURS)), new Set(colours.values())];
+    const choices = Array.from({ length: COLOURS }, (_, step) => (own + step) % COLOURS);
+    colours.set(miner, choices.find((one) => !taken.has(one)) ?? own);
+  }
+  return `miner${colours.get(miner)}`;
 }
 
 function table(shares) {
@@ -100,14 +105,14 @@ function table(shares) {
       "ul",
       { class: "shares" },
       shares.slice(0, 20).map(([miner, count]) => {
-        const bar = make("i", { class: colour(shares, miner) });
+        const bar = make("i", { class: colour(miner) });
         const part = (100 * count) / chain.blocks.length;
         bar.style.width = `${part}%`;
         return make(
           "li",
           null,
           account(miner),
-          make("span", { class: "number" }, `${grouped(count)}, ${part.toFixed(0)} %`),
+          make("span", { class: "number" }, `${counted(count, "block")} (${part.toFixed(0)} %)`),
           make("span", { class: "bar" }, bar),
         );
       }),
@@ -116,7 +121,7 @@ function table(shares) {
 }
 
 /** The chain's last blocks as dots in a line, and those that left it below. */
-function tree(shares) {
+function tree() {
   const [main, left] = [chain.blocks.slice(0, COLUMNS), chain.left];
   const top = main[0]?.height ?? 0;
   const x = (height) => 10 + 20 * (COLUMNS - 1 - (top - height));
@@ -129,7 +134,7 @@ function tree(shares) {
       { href: `#/block/${one.hash}`, tabindex: -1 },
       draw(
         "circle",
-        { class: colour(shares, one.fee_recipient), cx: x(one.height), cy: y, r: 6 },
+        { class: colour(one.fee_recipient), cx: x(one.height), cy: y, r: 6 },
         draw("title", null, `block ${grouped(one.height)}`),
       ),
     );

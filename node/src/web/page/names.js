@@ -2,9 +2,10 @@
 
 import { DEV, HARDHAT } from "./accounts.js";
 import { copyable, make } from "./dom.js";
-import { brief, exact, grouped, plain, short } from "./format.js";
+import { brief, exact, grouped, short } from "./format.js";
 import { contractNamed, interfaceOf } from "./interfaces.js";
 import { chain } from "./live.js";
+import { plain } from "./text.js";
 
 /** Every known name of an account that is no contract. */
 function known() {
@@ -61,21 +62,21 @@ export function money(wei, write = brief) {
   return make("span", { class: "money", title: `${exact(wei)} = ${grouped(wei)} wei` }, write(wei));
 }
 
-/** A value of a contract. */
-export function shown(shape, value) {
+/** A value of a contract. Inside brackets, commas separate values, so numbers have none. */
+export function shown(shape, value, digits = grouped) {
   if (value?.hash)
     return make("span", { class: "code", title: "the hash of the value" }, `hash ${short(value.hash)}`);
   switch (shape.kind) {
     case "tuple":
       return bracketed(
         "(",
-        value.map((part, at) => shown(shape.parts[at], part)),
+        value.map((part, at) => shown(shape.parts[at], part, String)),
         ")",
       );
     case "array":
       return bracketed(
         "[",
-        value.map((item) => shown(shape.of, item)),
+        value.map((item) => shown(shape.of, item, String)),
         "]",
       );
     case "address":
@@ -84,7 +85,7 @@ export function shown(shape, value) {
       return make("bdi", { class: "text" }, `“${plain(value)}”`);
     case "uint":
     case "int":
-      return make("span", { class: "number", title: String(value) }, grouped(value));
+      return make("span", { class: "number", title: String(value) }, digits(value));
     case "bool":
       return String(value);
     default:

@@ -2,11 +2,12 @@
 
 import { leadership } from "./chain.js";
 import { facts, make, refill, table } from "./dom.js";
-import { counted, grouped, orderingName, plain } from "./format.js";
+import { counted, grouped, orderingName } from "./format.js";
 import { chain, node } from "./live.js";
 import { mining } from "./mining.js";
 import { block } from "./names.js";
 import { assembly } from "./seats.js";
+import { plain } from "./text.js";
 import { since } from "./time.js";
 import { SHOWN, followVotes } from "./votes.js";
 
@@ -22,7 +23,9 @@ export async function show(view, _, signal) {
   const update = () =>
     refill(
       figures.lastChild,
-      facts(Object.entries(chain.status.facts).map(([name, value]) => [name.replaceAll("_", " "), value])),
+      facts(
+        Object.entries(chain.status.facts).map(([name, value]) => [name.replaceAll("_", " "), plain(value)]),
+      ),
     );
   chain.addEventListener("status", update, { signal });
   update();
@@ -42,7 +45,7 @@ async function committee(view, signal) {
   let columns = [];
   const update = () => {
     refill(summary, ...rules());
-    refill(figure, assembly(chain.committee.members, leadership(chain.status).leader, columns[0]));
+    refill(figure, assembly(chain.committee, chain.status, leadership(chain.status).leader, columns[0]));
     refill(members, ...memberTable(columns));
     refill(rounds, ...leaders());
   };
@@ -58,8 +61,11 @@ function rules() {
   const { members, quorum, faults: bearable, ordering, epoch } = chain.committee;
   const { leader, name, round, failed } = leadership(chain.status);
   const harm = ["pbft", "bpcon"].includes(ordering) ? "may fail or lie" : "may fail, and none may lie";
+  const role = members[leader]?.connected
+    ? ` leads ${name} ${round}`
+    : ` should lead ${name} ${round}, and is not connected`;
   const leads = members[leader]
-    ? [make("bdi", { class: "name" }, plain(members[leader].name, 40)), ` leads ${name} ${round}`]
+    ? [make("bdi", { class: "name" }, plain(members[leader].name, 40)), role]
     : ordering === "epaxos"
       ? "Nobody leads: each member proposes what its own clients submit"
       : "Nobody leads at the moment";
@@ -75,7 +81,7 @@ function rules() {
     make(
       "p",
       { class: "quiet" },
-      `Waits for ${chain.status.waits_for}.`,
+      `Waits for ${plain(chain.status.waits_for)}.`,
       epoch > 0 && ` Epoch ${epoch}: the members changed ${counted(epoch, "time")}.`,
     ),
   ].filter(Boolean);
@@ -103,9 +109,14 @@ function memberTable(columns) {
         make("a", { href: `#/account/${address}` }, make("bdi", { class: "name" }, plain(name, 40))),
         member.this_node && make("span", { class: "quiet wide" }, " this node"),
       ),
-      make("td", { class: index === leader ? "leads" : member.connected ? null : "bad" }, state),
+      make("td", { class: !member.connected ? "bad" : index === leader ? "leads" : null }, state),
       make("td", { class: "wide number" }, height === null ? "" : block(height)),
-      make("td", { class: "wide number" }, links ? `${links.length} of ${members.length - 1}` : ""),
+      // The links of a member that is gone are those that it had before.
+      make(
+        "td",
+        { class: "wide number" },
+        links && member.connected ? `${links.length} of ${members.length - 1}` : "",
+      ),
       make(
         "td",
         null,

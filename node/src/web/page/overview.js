@@ -4,9 +4,10 @@ import { facts, isHeld, make, refill, sync, write } from "./dom.js";
 import { counted, grouped, gwei, rate } from "./format.js";
 import { chain, node } from "./live.js";
 import { leadership } from "./chain.js";
-import { account, nameOf } from "./names.js";
+import { account } from "./names.js";
 import { assembly } from "./seats.js";
 import { finality } from "./states.js";
+import { plain } from "./text.js";
 import { since } from "./time.js";
 import { look, record, row } from "./transactions.js";
 import { followVotes } from "./votes.js";
@@ -35,7 +36,7 @@ export async function show(view, _, signal) {
     make(
       "div",
       { class: "columns" },
-      make("section", null, make("h2", null, "Blocks", held[0]), blocks),
+      make("section", null, make("h2", null, "Blocks", held[0]), heads(), blocks),
       make("section", null, make("h2", null, "Transactions", held[1]), transactions),
     ),
   );
@@ -120,10 +121,15 @@ function picture(votes) {
   const { committee, status } = chain;
   if (committee) {
     const { leader } = leadership(status);
-    const name = committee.members[leader]?.name;
+    const { name, connected } = committee.members[leader] ?? {};
+    const role = connected ? " leads" : " should lead, and is not connected";
     return [
-      make("a", { href: "#/ordering", "aria-label": "Ordering" }, assembly(committee.members, leader, votes)),
-      make("p", { class: "quiet" }, name ? [make("bdi", { class: "name" }, name), " leads"] : "nobody leads"),
+      make("a", { href: "#/ordering", "aria-label": "Ordering" }, assembly(committee, status, leader, votes)),
+      make(
+        "p",
+        { class: "quiet" },
+        name ? [make("bdi", { class: "name" }, plain(name, 40)), role] : "nobody leads",
+      ),
     ];
   }
   const { fee_recipient: miner, height } = chain.head;
@@ -160,15 +166,25 @@ function bar(block) {
   return link;
 }
 
+function heads() {
+  return make(
+    "div",
+    { class: "row heads quiet" },
+    make("span", null, "Height"),
+    make("span", null, "Holds"),
+    make("span", { class: "wide" }, chain.hasCommittee ? "Tips to" : "Mined by"),
+    make("span", { class: "when" }, "Made"),
+  );
+}
+
 function blockRow(block) {
   const { height, transactions, fee_recipient: recipient, time } = block;
-  const isMined = !chain.hasCommittee;
   return make(
     "li",
     { class: "row" },
     make("a", { class: "height", href: `#/block/${height}` }, grouped(height)),
     make("span", null, counted(transactions, "transaction")),
-    make("span", { class: "quiet wide" }, isMined || nameOf(recipient) ? account(recipient) : ""),
+    make("span", { class: "quiet wide" }, BigInt(recipient) === 0n ? "nobody" : account(recipient)),
     make("span", { class: "quiet when" }, since(time)),
   );
 }

@@ -1,8 +1,9 @@
 // The form that takes a contract's interface: pasted, dropped or chosen as a file. The browser keeps it.
 
 import { make, problem } from "./dom.js";
-import { counted, plain } from "./format.js";
+import { counted } from "./format.js";
 import { dropInterface, interfaceOf, keepInterface } from "./interfaces.js";
+import { plain } from "./text.js";
 
 /** Artifacts of compilers have some megabytes at most. */
 const MOST_BYTES = 16 * 1024 * 1024;

@@ -73,14 +73,15 @@ async function keyOf(index) {
 
 /**
  * Waits until a transaction is in a block that is final, or under proof of work in any block. Returns its
- * status.
+ * status, also when another transaction has replaced it.
  */
 export async function included(id, signal) {
   const begun = performance.now();
   for (;;) {
     const found = await node.call("synod_transaction", id);
     const isThere = found.status === "included" && (found.settled || !chain.hasCommittee);
-    if (isThere || signal.aborted) return { ...found, millis: performance.now() - begun };
+    if (isThere || found.replaced_by || signal.aborted)
+      return { ...found, millis: performance.now() - begun };
     // A committee needs some milliseconds: only a longer wait is worth pauses.
     if (performance.now() - begun > 200) await new Promise((done) => setTimeout(done, 200));
   }

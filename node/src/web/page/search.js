@@ -2,10 +2,11 @@
 
 import { node } from "./live.js";
 import { accountNamed } from "./names.js";
+import { bare } from "./text.js";
 
 /** The address within this page. Throws with a sentence if there is nothing. */
 export async function find(input) {
-  const text = input.trim();
+  const text = bare(input);
   if (/^\d[\d,. ]*$/.test(text)) return `#/block/${text.replace(/\D/g, "")}`;
   if (["latest", "safe", "settled", "genesis"].includes(text.toLowerCase()))
     return `#/block/${text.toLowerCase()}`;
@@ -20,8 +21,8 @@ export async function find(input) {
 }
 
 async function byHash(hash) {
-  const { status } = await node.call("synod_transaction", hash);
-  if (status !== "unknown") return `#/tx/${hash}`;
+  const { status, replaced_by: other } = await node.call("synod_transaction", hash);
+  if (status !== "unknown" || other) return `#/tx/${hash}`;
   const block = await blockOf(hash);
   if (block) return `#/block/${block.hash}`;
   throw new Error("no transaction and no block has this hash");

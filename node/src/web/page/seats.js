@@ -1,8 +1,9 @@
 // The committee as an assembly: a seat for each member. The leader has a ring, and those that signed the
-// latest block are filled.
+// latest block are filled. A member that is not connected is dashed, whatever it signed before.
 
 import { draw } from "./dom.js";
-import { counted, plain } from "./format.js";
+import { counted, grouped } from "./format.js";
+import { plain } from "./text.js";
 
 const WIDTH = 200;
 const OUTER = 84;
@@ -27,12 +28,14 @@ function places(count) {
 }
 
 /** The drawing of this committee and its latest votes. */
-export function assembly(members, leader, votes) {
+export function assembly({ members, quorum }, { concerns = [] }, leader, votes) {
   const { seats, size } = places(members.length);
-  const signers = new Set(votes?.signers);
+  // Without a quorum, the votes for an old block would look like a committee that works.
+  const isStuck = concerns.some(({ code }) => ["no_quorum", "quorum_lost"].includes(code));
+  const signers = new Set(isStuck ? [] : votes?.signers);
   const drawn = members.map((member, at) => {
     const { x, y } = seats[at];
-    const state = signers.has(member.index) ? "signed" : member.connected ? "here" : "away";
+    const state = !member.connected ? "away" : signers.has(member.index) ? "signed" : "here";
     return draw(
       "g",
       { class: `seat ${state}` },
@@ -42,14 +45,18 @@ export function assembly(members, leader, votes) {
       size > 8 && draw("text", { x, y: y + 3.5 }, member.index),
     );
   });
-  const summary = votes ? `${signers.size} of ${members.length}` : `${members.length}`;
-  const label = votes ? `signed block ${votes.height}` : "members";
+  const voting = members.filter((member) => member.connected && member.votes !== false).length;
+  const [summary, label] = isStuck
+    ? [`${voting} of ${members.length}`, `can vote, ${quorum} needed`]
+    : votes
+      ? [`${signers.size} of ${members.length}`, `signed block ${grouped(votes.height)}`]
+      : [`${members.length}`, "members"];
   return draw(
     "svg",
     {
       viewBox: `0 0 ${WIDTH} 116`,
       role: "img",
-      class: "assembly",
+      class: isStuck ? "assembly stuck" : "assembly",
       "aria-label": `${counted(members.length, "member")}; ${summary} ${label}`,
     },
     seats.length > 2 && seats.length < 12 && bench(seats),

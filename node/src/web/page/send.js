@@ -1,11 +1,12 @@
 // Test payments from `dev0` to `dev9`.
 
 import { DEV } from "./accounts.js";
-import { make, problem } from "./dom.js";
-import { exact, plain } from "./format.js";
-import { integer } from "./encode.js";
+import { doubts, make, problem } from "./dom.js";
+import { exact } from "./format.js";
+import { address } from "./encode.js";
 import { chain, node } from "./live.js";
 import { account, accountNamed, block, money, transaction } from "./names.js";
+import { amount } from "./numbers.js";
 import { included, mayPay, pay } from "./pay.js";
 
 /** Those of this visit, the newest first: elements. */
@@ -60,13 +61,14 @@ export async function show(view, to, signal) {
         name: "amount",
         required: true,
         value: "12.5",
-        inputmode: "decimal",
+        autocapitalize: "off",
         autocomplete: "off",
       }),
       make("span", { class: "quiet" }, "SYN, or with a unit: 5 gwei, 7 wei"),
     ),
     make("button", { class: "main" }, "Send"),
   );
+  doubts(form, (warn) => amount(form.elements.amount.value, warn));
   const list = make("ul", { class: "rows" }, sent);
   view.append(
     make("p", { class: "quiet" }, "These accounts exist on test networks only, and their keys are public."),
@@ -86,8 +88,8 @@ export async function show(view, to, signal) {
     button.disabled = true;
     answer.replaceChildren();
     try {
-      const target = recipient(form.elements.to.value.trim());
-      const value = amount(form.elements.amount.value);
+      const target = address(form.elements.to.value, accountNamed);
+      const value = amount(form.elements.amount.value, () => {});
       const id = await pay({ index: Number(from.value), to: target, value });
       const state = make("span", { class: "quiet when" }, "waiting");
       const row = make(
@@ -112,7 +114,8 @@ export async function show(view, to, signal) {
 
 /** Says when it is in a block. */
 async function settle(id, state, signal) {
-  const { status, receipt, height, millis } = await included(id, signal);
+  const { status, receipt, height, millis, replaced_by: other } = await included(id, signal);
+  if (other) state.replaceChildren("replaced by ", transaction(other));
   if (status !== "included") return;
   const took = millis < 1000 ? `${Math.ceil(millis)} ms` : `${(millis / 1000).toFixed(1)} s`;
   state.replaceChildren(
@@ -129,20 +132,5 @@ export function payer(onchange) {
     "select",
     { name: "from", onchange },
     DEV.map((_, at) => make("option", { value: at }, `dev${at}`)),
-  );
-}
-
-function recipient(text) {
-  if (/^0x[0-9a-f]{40}$/i.test(text)) return text;
-  const address = accountNamed(text);
-  if (!address) throw new Error(`“${plain(text, 60)}” is neither an address nor a name that this page knows`);
-  return address;
-}
-
-/** A bare number is in SYN. */
-export function amount(text) {
-  return integer(
-    { kind: "uint", bits: 256, name: "the amount" },
-    /[a-z]/i.test(text) ? text.trim() : `${text.trim()}syn`,
   );
 }

@@ -1,25 +1,29 @@
 // One transaction: where it stands, what it asked for, and what came of it.
 
 import { copyable, facts, make, problem } from "./dom.js";
-import { bytes, exact, grouped, gwei, plain } from "./format.js";
+import { bytes, exact, grouped, gwei } from "./format.js";
 import { readCall, readError, readEvent } from "./interfaces.js";
 import { chain, node } from "./live.js";
 import { account, block, money, reading, transaction, wholeAccount } from "./names.js";
 import { hasLeftChain, stateOf } from "./states.js";
+import { plain } from "./text.js";
 import { inTurns } from "./turns.js";
 
 export async function show(view, id, signal) {
   await chain.known();
-  let place;
+  let [place, seen] = [null, null];
   const update = async () => {
     const found = await node.call("synod_transaction", id);
-    if (signal.aborted || found.block_hash === place) return;
-    place = found.block_hash;
+    const state = JSON.stringify([found.status, found.block_hash, found.replaced_by, found.reason]);
+    if (signal.aborted || state === seen) return;
+    [place, seen] = [found.block_hash, state];
     view.replaceChildren(...content(found, signal));
   };
   await update();
   const again = inTurns(update);
   chain.addEventListener("blocks", () => (place && !hasLeftChain(place)) || again(), { signal });
+  // A transaction may be replaced without a block.
+  chain.addEventListener("status", () => place || again(), { signal });
 }
 
 function content(found, signal) {
@@ -39,7 +43,7 @@ function content(found, signal) {
     make("h1", null, "Transaction"),
     status === "included"
       ? stateOf({ height, hash }, signal)
-      : make("span", { class: "state" }, status === "pending" ? "waiting" : status),
+      : make("span", { class: "state" }, status === "pending" ? "waiting" : other ? "replaced" : status),
     receipt && !receipt.succeeded && make("span", { class: "state bad" }, "failed"),
   );
   const identity = ["Id", copyable(id, "the id")];

@@ -1,10 +1,11 @@
 // Lists of transactions. Each row has two lines, and fits a phone.
 
-import { make } from "./dom.js";
+import { make, sentence } from "./dom.js";
 import { short } from "./format.js";
 import { readCall } from "./interfaces.js";
 import { node } from "./live.js";
 import { account, block, money } from "./names.js";
+import { plain } from "./text.js";
 import { since } from "./time.js";
 
 /** What these transactions are and what became of them, in the same order. */
@@ -33,7 +34,7 @@ export function record({ id, status, transaction, receipt, height }, time) {
 export function deed({ to, data }) {
   if (to === null) return "new contract";
   if (!data || data === "0x") return null;
-  return readCall(to, data)?.name ?? `call ${data.slice(0, 10)}`;
+  return plain(readCall(to, data)?.name ?? `call ${data.slice(0, 10)}`, 40);
 }
 
 /** A row. `of` is the account whose history this is: its payments carry a sign. */
@@ -66,7 +67,6 @@ export function row(transaction, of) {
       id && make("a", { href: `#/tx/${id}`, class: "code", title: id }, short(id)),
       doing && !isCall && make("span", { class: "deed" }, doing),
       failed && make("span", { class: "bad" }, "failed"),
-      reason && make("span", null, reason),
     ),
     make(
       "span",
@@ -74,6 +74,7 @@ export function row(transaction, of) {
       height ? ["block ", block(height)] : waits && "waiting",
       time && [" · ", since(time)],
     ),
+    reason && make("span", { class: "quiet reason" }, sentence(reason)),
   );
 }
 

@@ -4,9 +4,9 @@
 // nothing is shown.
 
 import { make, sentence } from "./dom.js";
-import { plain } from "./format.js";
 import { chain } from "./live.js";
 import { settings } from "./settings.js";
+import { plain } from "./text.js";
 
 /** More wallets than anybody has in one browser. */
 const MOST = 8;
@@ -21,7 +21,12 @@ addEventListener("eip6963:announceProvider", async ({ detail }) => {
   const { rpc } = await settings;
   if (!rpc || !info || !provider || known.has(info.uuid) || known.size === MOST) return;
   known.add(info.uuid);
-  const button = make("button", { type: "button", onclick: add }, "Add to ", make("bdi", null, plain(info.name, 24)));
+  const button = make(
+    "button",
+    { type: "button", onclick: add },
+    "Add to ",
+    make("bdi", null, plain(info.name, 24)),
+  );
   const answer = make("span", { role: "status" });
   wallets.append(button, answer);
 
