@@ -4,22 +4,20 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use serde::Serializer;
+use synod_node::config::Span;
 
-const WRONG: &str = "write a time such as 500ms, 30s, 2m or 1h";
 const HOUR: Duration = Duration::from_secs(3_600);
 const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
 /// Reads a time as people write it: `500ms`, `30s`, `30`, `1.5 min`, `1h30m`. It is exact to a millisecond.
 pub(crate) fn any(text: &str) -> Result<Duration, String> {
-    let text = text.trim().to_lowercase();
-    let seconds = sum_seconds(text.strip_prefix('+').unwrap_or(&text)).ok_or(WRONG)?;
-    Ok(Duration::from_millis((seconds * 1_000.0).round() as u64))
+    text.parse::<Span>().map(|span| span.0)
 }
 
 /// The same, from a millisecond to a year.
 pub(crate) fn positive(text: &str) -> Result<Duration, String> {
     match any(text)? {
-        Duration::ZERO => Err(WRONG.to_owned()),
+        Duration::ZERO => Err(Span::HINT.to_owned()),
         time if time > YEAR => Err("a year is the longest time".to_owned()),
         time => Ok(time),
     }
@@ -49,33 +47,6 @@ pub(crate) fn seconds<T: TryFrom<u64>>(
         let seconds = time.and_then(|time| T::try_from(time.as_secs()).ok());
         seconds.ok_or_else(|| format!("write whole seconds, from {} to {}", range.start(), range.end()))
     }
-}
-
-fn sum_seconds(text: &str) -> Option<f64> {
-    if text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return text.parse().ok();
-    }
-    let (mut rest, mut seconds) = (text, 0.0);
-    while !rest.is_empty() {
-        let (number, after) = split(rest, |letter| letter.is_ascii_digit() || letter == '.');
-        let (unit, after) = split(after.trim_start(), char::is_alphabetic);
-        let unit = match unit {
-            "ms" => 0.001,
-            "s" | "sec" | "second" | "seconds" => 1.0,
-            "m" | "min" | "minute" | "minutes" => 60.0,
-            "h" | "hour" | "hours" => 3_600.0,
-            "d" | "day" | "days" => 86_400.0,
-            _ => return None,
-        };
-        seconds += number.parse::<f64>().ok()? * unit;
-        rest = after.trim_start();
-    }
-    Some(seconds)
-}
-
-/// Splits before the first character that does not belong to the first part.
-fn split(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
-    text.split_at(text.find(|letter| !belongs(letter)).unwrap_or(text.len()))
 }
 
 #[cfg(test)]

@@ -37,11 +37,13 @@ pub enum Attack {
     LyingSync,
     /// Two nodes with one key.
     Twins,
+    /// Blocks that execute nothing.
+    Stuffing,
 }
 
 impl Attack {
     /// All kinds, in the order in which the demonstration shows them.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Equivocate,
         Self::Silent,
         Self::Selective,
@@ -50,6 +52,7 @@ impl Attack {
         Self::Replay,
         Self::Slow,
         Self::Censor,
+        Self::Stuffing,
         Self::ViewChanges,
         Self::LyingSync,
         Self::Twins,
@@ -66,6 +69,7 @@ impl Attack {
             Self::Replay => "replay",
             Self::Slow => "slow",
             Self::Censor => "censor",
+            Self::Stuffing => "stuffing",
             Self::ViewChanges => "view-changes",
             Self::LyingSync => "lying-sync",
             Self::Twins => "twins",
@@ -88,6 +92,9 @@ impl Attack {
             Self::Replay => "sends each of its old messages again",
             Self::Slow => "sends its proposals so late that the others just do not replace it",
             Self::Censor => "leaves out the first sender whose payment it sees",
+            Self::Stuffing => {
+                "fills its blocks with a payment that was executed long ago, and leaves out all others"
+            }
             Self::ViewChanges => "demands another leader all the time",
             Self::LyingSync => "sends wrong blocks and snapshots to nodes that catch up",
             Self::Twins => "runs twice under one key, and each copy talks to a part of the others",

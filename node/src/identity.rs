@@ -21,6 +21,8 @@ pub const NODE_KEY_FILE: &str = "node.key";
 /// The validator key's name in a member's folder.
 pub const VALIDATOR_KEY_FILE: &str = "validator.key";
 
+/// The name of the key that is to replace it.
+pub const NEXT_VALIDATOR_KEY_FILE: &str = "validator.next.key";
 /// Keys in either form are far smaller.
 const LENGTH_LIMIT: usize = 16 * 1024;
 
@@ -124,7 +126,26 @@ pub fn open_validator(
     testnet: bool,
     password: Option<&Password>,
 ) -> Result<Option<SecretKey>, IdentityError> {
-    let path = folder.join(VALIDATOR_KEY_FILE);
+    open_at(folder.join(VALIDATOR_KEY_FILE), testnet, password)
+}
+
+/// The key that is to replace it, if there is one.
+///
+/// # Errors
+/// [`IdentityError`].
+pub fn open_next_validator(
+    folder: &Path,
+    testnet: bool,
+    password: Option<&Password>,
+) -> Result<Option<SecretKey>, IdentityError> {
+    open_at(folder.join(NEXT_VALIDATOR_KEY_FILE), testnet, password)
+}
+
+fn open_at(
+    path: PathBuf,
+    testnet: bool,
+    password: Option<&Password>,
+) -> Result<Option<SecretKey>, IdentityError> {
     match read(&path)? {
         Some(Stored::Plain(_)) if !testnet => Err(IdentityError::Plain(path)),
         Some(Stored::Plain(key)) => Ok(Some(*key)),

@@ -446,6 +446,7 @@ mod tests {
             hash_rate: 1e6,
             spacing_seconds: 2,
             roomy: false,
+            heartbeat: synod_node::config::Span::default(),
         }
     }
 

@@ -8,7 +8,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use alloy_primitives::{Address, B256, U256};
 use synod_consensus::pow::Target;
 use synod_node::config::{
-    Config, LogConfig, MiningConfig, P2pConfig, PoolConfig, RpcConfig, StorageConfig, SyncConfig, WebConfig,
+    CommitteeConfig, Config, LogConfig, MiningConfig, P2pConfig, PoolConfig, RpcConfig, Span, StorageConfig,
+    SyncConfig, WebConfig,
 };
 use synod_node::getwork::{GetworkConfig, Password};
 use synod_node::network::PeerName;
@@ -55,6 +56,9 @@ pub struct Options {
     pub spacing_seconds: u32,
     /// Whether block limits are far above any load, for soaks and benchmarks.
     pub roomy: bool,
+    /// Under a committee: the time without a block after which an empty one is made; 0 for never.
+    #[serde(default)]
+    pub heartbeat: Span,
 }
 
 /// The ordering of networks that were made when proof of work was the only one.
@@ -267,6 +271,7 @@ fn node(options: &Options, salt: B256, index: usize, ports: &mut Ports) -> Resul
             password: Password::new(MINERS.1),
             reward_to: None,
         },
+        committee: CommitteeConfig { heartbeat: options.heartbeat, ..CommitteeConfig::default() },
         sync: SyncConfig::default(),
         storage: StorageConfig { sync: options.sync },
         log: LogConfig::default(),
@@ -338,6 +343,7 @@ mod tests {
             hash_rate: 1e6,
             spacing_seconds: 2,
             roomy: false,
+            heartbeat: Span::default(),
         }
     }
 

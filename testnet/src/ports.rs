@@ -169,6 +169,7 @@ mod tests {
             hash_rate: 1e6,
             spacing_seconds: 2,
             roomy: false,
+            heartbeat: synod_node::config::Span::default(),
         };
         let plan = Plan::new(&options).expect("free ports");
         let (p2p, link) = (plan.nodes[2].p2p, plan.links[0].listen);

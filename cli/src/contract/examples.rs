@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use synod_types::address::{format_address, parse_address};
 use synod_types::amount::parse_amount;
 
-use super::argument::{Addresses, read};
+use super::argument::{Addresses, doubts, read};
 
 fn examples() -> Value {
     serde_json::from_str(include_str!("../../../node/src/web/page/examples.json")).unwrap()
@@ -46,6 +46,8 @@ fn amounts_are_read_as_the_table_says() {
     for example in examples()["amounts"].as_array().unwrap() {
         let wei = parse_amount(example["text"].as_str().unwrap()).ok().map(|wei| json!(wei.to_string()));
         assert_eq!(wei.as_ref(), example.get("wei"), "{example}");
+        let warns = wei.is_some() && crate::amount::doubt(example["text"].as_str().unwrap()).is_some();
+        assert_eq!(warns, example.get("warns").is_some(), "{example}");
     }
 }
 
@@ -60,5 +62,8 @@ fn arguments_are_read_as_the_table_says() {
         let value =
             read(&param.resolve().unwrap(), &param.components, example["text"].as_str().unwrap(), &names);
         assert_eq!(value.as_ref().ok().map(written).as_ref(), example.get("value"), "{example}: {value:?}");
+        let doubts =
+            doubts(&param.resolve().unwrap(), &param.components, example["text"].as_str().unwrap(), &names);
+        assert_eq!(!doubts.is_empty(), example.get("warns").is_some(), "{example}: {doubts:?}");
     }
 }

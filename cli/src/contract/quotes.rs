@@ -145,9 +145,10 @@ pub(super) fn demand_whole_numbers(parts: &[&str]) -> Result<Option<String>, Str
     if several || run[1..].iter().any(|piece| piece.starts_with('0')) {
         return Err(format!("{text:?} can be one number or {count}: write {whole} or {apart}"));
     }
-    // `100,200` looks like a list. It looks like one number if only the last part has a unit or an exponent.
-    let is_bare = |part: &&str| part.trim().trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit());
-    Ok((run.iter().position(|part| !is_bare(part)) == Some(count - 1))
+    // `100,200` looks like a list. `2,500` and `100,200e18` do not: their parts differ in form.
+    Ok(run
+        .iter()
+        .any(|part| part.trim().len() != 3)
         .then(|| format!("{text} is read as {count} numbers: {apart}; for one number, write {whole}")))
 }
 
@@ -234,7 +235,7 @@ mod tests {
         ] {
             assert_eq!(check(text), Ok(None), "{text}");
         }
-        for text in ["2,500e18", "100,200syn", "1,234,567e6"] {
+        for text in ["2,500", "2,500e18", "100,200syn", "1,234,567e6"] {
             assert!(check(text).unwrap().unwrap().contains("for one number, write"), "{text}");
         }
     }

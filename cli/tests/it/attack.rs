@@ -11,10 +11,10 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
     net.pay(1);
 
     // The leader lies under load: what it does wrong is proven, or it is replaced.
-    let kinds = "equivocate,withhold,censor";
+    let kinds = "equivocate,withhold,censor,stuffing";
     let shown = net.json(&["testnet", "attack", "--all", "--only", kinds, "--for", "1s"]);
     let drills = shown["drills"].as_array().unwrap();
-    assert_eq!(drills.len(), 3, "{shown}");
+    assert_eq!(drills.len(), 4, "{shown}");
     for drill in drills {
         assert_eq!((&drill["liar"], &drill["lost"]), (&json!("node0"), &json!(0)), "{drill}");
         assert!(drill["payments"].as_u64() > Some(0), "{drill}");
@@ -40,6 +40,11 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
     net.json(&["testnet", "up"]);
     assert_eq!(net.fact(3, "votes"), "false");
     net.agree(&[0, 1, 2, 3]);
+    let doctor = String::from_utf8(net.synod(&["doctor"]).stdout).unwrap();
+    assert!(
+        doctor.lines().nth(1).unwrap().contains("node3 has lied") && !doctor.contains("rejoin"),
+        "{doctor}"
+    );
     net.json(&["validator", "rejoin", "3"]);
     net.until_fact(3, "votes", "true");
 

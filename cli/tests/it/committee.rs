@@ -120,6 +120,7 @@ fn a_committee_goes_on_without_its_primary_and_takes_back_whoever_was_away() {
     // All at once.
     net.json(&["testnet", "down", "--kill"]);
     net.json(&["testnet", "up"]);
+    assert_eq!(pay(&net, 0, "1")["resumed"], true, "the one that timed out was never reported");
     pay(&net, 0, "1");
     net.agree(&[0, 1, 2, 3]);
     let balance = net.json(&["wallet", "balance", "dev5"]);

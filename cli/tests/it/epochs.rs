@@ -157,7 +157,7 @@ fn a_change_goes_round_as_a_file_until_a_quorum_approves_it() {
     net.until("the others to be missed", || {
         net.json(&["chain", "status"])["concerns"][0]["code"] == "no_quorum"
     });
-    let stuck = refused(&net, &[&submit[..], &["--timeout", "1"]].concat(), 5);
+    let stuck = refused(&net, &[&submit[..], &["--timeout", "1", "--force"]].concat(), 5);
     assert!(stuck.contains("no quorum") && !stuck.contains("bump"), "{stuck}");
     net.json(&["testnet", "up"]);
     net.until_fact(0, "epoch", "1");

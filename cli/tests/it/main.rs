@@ -16,6 +16,7 @@ mod fast_paxos;
 mod faults;
 mod init;
 mod keys;
+mod mistakes;
 mod operator;
 mod page;
 mod paxos;

@@ -16,13 +16,13 @@ fn folder(net: &Net, node: usize) -> PathBuf {
 }
 
 /// The height above which a node has blocks; `None` while it does not answer.
-fn base(net: &Net, node: usize) -> Option<u64> {
+pub(crate) fn base(net: &Net, node: usize) -> Option<u64> {
     let asked = net.synod(&["chain", "status", "--json", "--rpc", &net.rpc(node)]);
     serde_json::from_slice::<Value>(&asked.stdout).ok()?["base_height"].as_u64()
 }
 
 /// Test networks have few blocks. So a node makes a snapshot every 4 blocks, and uses one if it is 4 blocks behind.
-fn set_small(net: &Net, node: usize) {
+pub(crate) fn set_small(net: &Net, node: usize) {
     let path = folder(net, node).join("node.toml");
     let text = std::fs::read_to_string(&path).unwrap();
     let small = text

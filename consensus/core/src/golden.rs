@@ -110,6 +110,7 @@ fn of_pbft() -> Vec<String> {
         Decided(Decision { choice, commits: signatures() })
         Certified(certificate())
         Standing(Standing { view: View(7), is_active: true, executed: Slot(8), certified: Slot(9) })
+        Complaint(View(7))
     };
     let records = samples! { Record:
         Body { slot: Slot(6), payload: payload() }
@@ -328,6 +329,7 @@ fn of_bpcon() -> Vec<String> {
         Body(payload())
         Certified(certificate())
         Standing(Standing { view: Ballot(7), is_active: true, executed: Slot(8), certified: Slot(9) })
+        Complaint(Ballot(7))
     };
     let records = samples! { Record:
         Body { slot: Slot(6), payload: payload() }

@@ -129,6 +129,9 @@ pub enum Input<P: Protocol> {
     Demand {
         /// The time since which the oldest one waits; `None` if there is none.
         oldest_since: Option<Time>,
+        /// The time since which the first sender in line waits for its turn. It moves on when a block executes a
+        /// transaction of that sender.
+        turn_since: Option<Time>,
         /// Their size in bytes.
         bytes: u64,
     },

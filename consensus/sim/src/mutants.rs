@@ -44,6 +44,18 @@ pub(super) const fn running(id: &'static str, meaning: &'static str) -> Mutant {
     Mutant { id, meaning, caught: Caught::Running }
 }
 
+/// A deliberate bug that this function catches.
+macro_rules! caught_by {
+    ($id:literal, $meaning:literal, $rule:literal, $holds:path) => {
+        Mutant {
+            id: $id,
+            meaning: $meaning,
+            caught: Caught::Drill { rule: $rule, place: stringify!($holds), holds: $holds },
+        }
+    };
+}
+pub(crate) use caught_by;
+
 /// The deliberate bugs in proof of work, and in the replica around it.
 pub const MUTANTS: &[Mutant] = &[
     running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),

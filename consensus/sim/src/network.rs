@@ -16,6 +16,8 @@ struct Link {
     /// A clogged link delivers nothing before this time, and then everything at once.
     clogged_until: Time,
     in_flight: u32,
+    /// A narrow link carries nothing else before this time.
+    busy_until: Time,
 }
 
 /// All links, and the rates of this run.
@@ -34,6 +36,8 @@ pub struct Network {
     silent_until: Time,
     /// Whether each message takes exactly its link's mean delay, and none is lost.
     is_exact: bool,
+    /// How long each byte of a payload keeps a link busy, in microseconds.
+    us_per_byte: u64,
 }
 
 /// The arrival times of a message: none, one or two.
@@ -61,6 +65,7 @@ impl Network {
             sides: None,
             silent_until: Time(0),
             is_exact: false,
+            us_per_byte: 0,
             capacity: if swarm.has(Fault::Capacity) { random.between(2, 20) as u32 } else { u32::MAX },
         }
     }
@@ -114,6 +119,22 @@ impl Network {
         self.is_exact = true;
     }
 
+    /// Makes the links with exact delays narrow: each byte of a payload takes this many microseconds.
+    pub fn narrow(&mut self, us_per_byte: u64) {
+        self.us_per_byte = us_per_byte;
+    }
+
+    /// Puts a payload on a link. Its message, and those behind it, leave once it is through.
+    pub fn load(&mut self, from: usize, to: usize, bytes: usize, now: Time) {
+        let link = &mut self.links[from * self.nodes + to];
+        link.busy_until = link.busy_until.max(now).plus_us(self.us_per_byte * bytes as u64);
+    }
+
+    /// The usual time to a node and back, in microseconds.
+    pub fn round_trip_us(&self, from: usize, to: usize) -> u64 {
+        self.links[from * self.nodes + to].mean_us + self.links[to * self.nodes + from].mean_us
+    }
+
     /// Sends one message.
     pub fn send(&mut self, from: usize, to: usize, now: Time, random: &mut Random) -> Arrivals {
         let (loss, duplicate, replay) = (self.loss_ppm, self.duplicate_ppm, self.replay_ppm);
@@ -124,7 +145,7 @@ impl Network {
         let link = &mut self.links[from * self.nodes + to];
         if self.is_exact {
             link.in_flight += 1;
-            return [Some(now.plus_us(link.mean_us)), None];
+            return [Some(now.max(link.busy_until).plus_us(link.mean_us)), None];
         }
         if link.cut || link.in_flight >= capacity || random.chance(loss) {
             return [None, None];

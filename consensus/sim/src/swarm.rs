@@ -106,6 +106,10 @@ faults! {
     Mutation = "mutation",
     /// S-B13: statements in another member's name.
     Impersonation = "impersonation",
+    /// S-B15: a primary whose blocks execute nothing.
+    Stuffing = "stuffing",
+    /// S-C7: some members run a release that knows no complaints.
+    OldRelease = "old-release",
 }
 
 impl Fault {
@@ -127,7 +131,7 @@ impl Fault {
 
     /// Whether it needs a member of a committee that lies.
     pub fn is_lie(self) -> bool {
-        self >= Self::Equivocate
+        self >= Self::Equivocate && self != Self::OldRelease
     }
 
     /// Whether it breaks a bound on message delays.

@@ -33,6 +33,9 @@ impl Driver {
         for closing in self.peers.connected(self.local, peer, connection) {
             tracing::debug!(%peer, "a peer reconnected before its old connection was known to be dead");
             self.swarm.close_connection(closing);
+            if let Some(known) = self.peers.find(&peer).filter(|_| closing == id) {
+                known.link.health.replaced(connection.since);
+            }
         }
     }
 
@@ -47,7 +50,7 @@ impl Driver {
         self.peers.dial_failed(&peer);
     }
 
-    pub(super) fn start_session(&mut self, name: PeerName, id: ConnectionId, stream: Stream) {
+    pub(super) fn start_session(&mut self, name: PeerName, id: ConnectionId, stream: Stream, is_old: bool) {
         let Some(peer) = self.peers.find(&name) else { return };
         // The stream belongs to a connection that does not stay.
         let Some(connection) = peer.connection.filter(|connection| connection.id == id) else { return };
@@ -60,6 +63,7 @@ impl Driver {
             link: Arc::clone(&peer.link),
             address: connection.address,
             outbound: connection.outbound,
+            is_old,
             hello: Hello::ours(self.genesis),
             clocks: self.clocks,
             to_node: self.to_node.clone(),
@@ -79,6 +83,9 @@ impl Driver {
             peer.running.take_if(|running| running.connection == id);
             if matches!(end, End::Frame(FrameError::Stalled(_))) {
                 peer.link.health.fell_silent();
+            }
+            if matches!(end, End::Hello(HelloError::Genesis { .. })) {
+                peer.link.health.found_foreign();
             }
             peer.is_leaving(id)
         });

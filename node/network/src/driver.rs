@@ -269,14 +269,17 @@ impl Driver {
 
     fn on_stream(&mut self, event: StreamEvent) {
         match event {
-            StreamEvent::Direct { peer, connection, stream } => {
+            StreamEvent::Direct { peer, connection, stream, is_old } => {
                 if let Some(peer) = PeerName::of(&peer) {
-                    self.start_session(peer, connection, stream);
+                    self.start_session(peer, connection, stream, is_old);
                 }
             }
-            StreamEvent::Foreign { peer, connection } => {
+            StreamEvent::Foreign { peer, connection, has_refused } => {
                 self.swarm.close_connection(connection);
                 if let Some(peer) = PeerName::of(&peer) {
+                    if let Some(known) = self.peers.find(&peer).filter(|_| has_refused) {
+                        known.link.health.found_foreign();
+                    }
                     let genesis = self.genesis;
                     self.expel(
                         peer,

@@ -100,6 +100,13 @@ impl Network {
         pushed.queued
     }
 
+    /// As [`Network::send`], for a kind of message that older releases cannot read. Only a connected peer of a newer
+    /// release gets it. It is never kept for the next connection, which may be to another release.
+    pub fn send_new(&self, peer: PeerName, data: Bytes) -> bool {
+        let is_new = self.0.links.find(&peer).is_some_and(|link| link.is_old() == Some(false));
+        is_new && self.send(peer, Class::Block, data)
+    }
+
     /// Asks a connected peer, and waits for its answer.
     ///
     /// # Errors
@@ -125,7 +132,7 @@ impl Network {
         // The timeout starts when the request may be sent, because this node's other requests are not the
         // peer's fault. Questions about members are short, and must not wait behind blocks.
         let _place = match subject {
-            Subject::Members | Subject::Readiness => None,
+            Subject::Members | Subject::Readiness | Subject::Membership => None,
             _ => Some(self.0.asking.acquire().await.map_err(|_| RequestError::Stopped)?),
         };
         let answer = timeout(self.0.patience, self.ask(peer, subject, &question)).await;

@@ -15,6 +15,8 @@ use std::time::{Duration, Instant};
 const ANSWERS: usize = 32;
 /// The usual time is that of the latest answers, so that it soon follows a link that has changed.
 const LATEST: usize = 16;
+/// Timeouts follow the median of still fewer answers.
+const RECENT: usize = 3;
 /// Lost data delays single answers. If the late ones come in fewer runs than this, the usual time has changed instead.
 const RUNS: usize = 3;
 /// How many broken connections are remembered.
@@ -33,6 +35,8 @@ pub struct LinkHealth {
     pub answers: u32,
     /// The median time from a question to its answer, in milliseconds, for the latest 16.
     pub answer_ms: u32,
+    /// The same for the latest 3.
+    pub recent_ms: u32,
     /// How many of the answers came at least 180 ms after the median, here and there, as after a loss.
     pub late: u32,
     /// How many connections ended because data arrived damaged.
@@ -41,6 +45,10 @@ pub struct LinkHealth {
     pub bytes_per_second: Option<u64>,
     /// Whether the last connection ended because nothing more came from the peer.
     pub fell_silent: bool,
+    /// How often the peer connected again while it was still connected, as two machines with one key do.
+    pub replaced: u32,
+    /// Whether the peer has another genesis.
+    pub is_foreign: bool,
 }
 
 /// The memory behind the summary.
@@ -51,6 +59,8 @@ pub(super) struct Health(Mutex<Record>);
 struct Record {
     answers: VecDeque<(Instant, Duration)>,
     damaged: VecDeque<Instant>,
+    replaced: VecDeque<Instant>,
+    is_foreign: bool,
     bytes_per_second: Option<u64>,
     fell_silent: bool,
 }
@@ -79,6 +89,16 @@ impl Health {
         keep(&mut self.record().damaged, now, EVENTS);
     }
 
+    /// The peer connected again while it was still connected.
+    pub(super) fn replaced(&self, now: Instant) {
+        keep(&mut self.record().replaced, now, EVENTS);
+    }
+
+    /// The peer has another genesis.
+    pub(super) fn found_foreign(&self) {
+        self.record().is_foreign = true;
+    }
+
     /// A probe has ended, with the link's speed if it is narrow.
     pub(super) fn probed(&self, bytes_per_second: Option<u64>) {
         self.record().bytes_per_second = bytes_per_second;
@@ -91,7 +111,8 @@ impl Health {
 
     /// The peer is connected again.
     pub(super) fn is_back(&self) {
-        self.record().fell_silent = false;
+        let mut record = self.record();
+        (record.fell_silent, record.is_foreign) = (false, false);
     }
 
     /// What is known now.
@@ -100,15 +121,20 @@ impl Health {
         let is_recent = |at: &Instant| now.saturating_duration_since(*at) < MEMORY;
         let answers: Vec<Duration> =
             record.answers.iter().filter(|(at, _)| is_recent(at)).map(|(_, after)| *after).collect();
-        let median =
-            synod_types::median(&answers[answers.len().saturating_sub(LATEST)..]).unwrap_or_default();
+        let median_of = |latest| {
+            synod_types::median(&answers[answers.len().saturating_sub(latest)..]).unwrap_or_default()
+        };
+        let median = median_of(LATEST);
         LinkHealth {
             answers: count(answers.len()),
             answer_ms: u32::try_from(median.as_millis()).unwrap_or(u32::MAX),
+            recent_ms: u32::try_from(median_of(RECENT).as_millis()).unwrap_or(u32::MAX),
             late: count(late(&answers, median + LATE)),
             damaged: count(record.damaged.iter().filter(|at| is_recent(at)).count()),
             bytes_per_second: record.bytes_per_second,
             fell_silent: record.fell_silent,
+            replaced: count(record.replaced.iter().filter(|at| is_recent(at)).count()),
+            is_foreign: record.is_foreign,
         }
     }
 }
@@ -146,6 +172,8 @@ mod tests {
         for _ in 0..100 {
             health.damaged(start);
         }
+        health.replaced(start);
+        health.found_foreign();
         health.fell_silent();
         let expected = LinkHealth {
             answers: 32,
@@ -154,6 +182,9 @@ mod tests {
             damaged: 64,
             bytes_per_second: None,
             fell_silent: true,
+            recent_ms: 20,
+            replaced: 1,
+            is_foreign: true,
         };
         assert_eq!(health.summary(at(29)), expected);
         health.is_back();

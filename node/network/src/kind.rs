@@ -55,11 +55,14 @@ pub enum Subject {
     Readiness,
     /// Bytes without meaning, which measure a link. The network answers them itself.
     Probe,
+    /// Which keys a node could vote with, and what members have signed.
+    Membership,
 }
 
 impl Subject {
     /// All subjects.
-    pub const ALL: [Self; 5] = [Self::Sync, Self::Pool, Self::Members, Self::Readiness, Self::Probe];
+    pub const ALL: [Self; 6] =
+        [Self::Sync, Self::Pool, Self::Members, Self::Readiness, Self::Probe, Self::Membership];
 
     /// Its protocol's name on the wire.
     pub(super) fn name(self, genesis: &B256) -> String {
@@ -69,6 +72,7 @@ impl Subject {
             Self::Members => "members",
             Self::Readiness => "readiness",
             Self::Probe => "probe",
+            Self::Membership => "membership",
         };
         wire_name(genesis, word)
     }
@@ -144,7 +148,12 @@ pub(super) const OUT: f64 = -80.0;
 
 /// `/synod/<first 8 hex digits of the genesis hash>/<word>/1`.
 pub(super) fn wire_name(genesis: &B256, word: &str) -> String {
-    format!("/synod/{}/{word}/1", alloy_primitives::hex::encode(&genesis[..4]))
+    versioned_name(genesis, word, 1)
+}
+
+/// The same with another version.
+pub(super) fn versioned_name(genesis: &B256, word: &str, version: u8) -> String {
+    format!("/synod/{}/{word}/{version}", alloy_primitives::hex::encode(&genesis[..4]))
 }
 
 #[cfg(test)]
@@ -156,8 +165,8 @@ mod tests {
         let genesis = B256::repeat_byte(0xab);
         assert_eq!(wire_name(&genesis, "vote"), "/synod/abababab/vote/1");
         let subjects = Subject::ALL.map(|subject| subject.name(&genesis));
-        let expected =
-            ["sync", "pool", "members", "readiness", "probe"].map(|word| format!("/synod/abababab/{word}/1"));
+        let expected = ["sync", "pool", "members", "readiness", "probe", "membership"]
+            .map(|word| format!("/synod/abababab/{word}/1"));
         assert_eq!(subjects, expected);
         assert_eq!(Topic::Transactions.topic(&genesis).hash().as_str(), "/synod/abababab/batch/1");
         assert_eq!(Topic::of(&Topic::Blocks.topic(&genesis).hash(), &genesis), Some(Topic::Blocks));

@@ -12,8 +12,8 @@
 //!
 //! | on the wire | what |
 //! |---|---|
-//! | `/synod/<8 hex of genesis>/vote/1` | the direct stream: a hello, then frames (`frame`, `session`) |
-//! | `/synod/<8 hex of genesis>/sync/1`, `…/pool/1`, `…/members/1`, `…/readiness/1`, `…/probe/1` | one request and its answer, by [`Subject`] (`request`) |
+//! | `/synod/<8 hex of genesis>/vote/2`, or `…/vote/1` with an older peer | the direct stream: a hello, then frames (`frame`, `session`). Only the first carries [`Network::send_new`]. |
+//! | `/synod/<8 hex of genesis>/sync/1`, `…/pool/1`, `…/members/1`, `…/readiness/1`, `…/membership/1`, `…/probe/1` | one request and its answer, by [`Subject`] (`request`) |
 //! | `/synod/<8 hex of genesis>/batch/1`, `…/block/1` | gossip topics (`gossip`) |
 //!
 //! **Rules.** Peers with another genesis are recognised by the protocols' names, or at the latest by the

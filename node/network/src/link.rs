@@ -45,6 +45,8 @@ pub struct LinkInfo {
     pub name: PeerName,
     /// Whether it is connected.
     pub connected: bool,
+    /// Whether it is connected, and its release reads nothing of [`Network::send_new`](super::Network::send_new).
+    pub is_old: bool,
     /// The evidence.
     pub health: LinkHealth,
 }
@@ -73,6 +75,7 @@ struct Live {
     outbound: bool,
     agent: String,
     since: Instant,
+    is_old: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -109,10 +112,10 @@ impl Link {
         self.outbox.leave_crowd();
     }
 
-    pub(super) fn up(&self, address: SocketAddr, outbound: bool, agent: String) {
+    pub(super) fn up(&self, address: SocketAddr, outbound: bool, agent: String, is_old: bool) {
         self.outbox.open();
         self.health.is_back();
-        *lock(&self.live) = Some(Live { address, outbound, agent, since: Instant::now() });
+        *lock(&self.live) = Some(Live { address, outbound, agent, since: Instant::now(), is_old });
     }
 
     pub(super) fn down(&self) {
@@ -121,6 +124,11 @@ impl Link {
 
     pub(super) fn is_up(&self) -> bool {
         lock(&self.live).is_some()
+    }
+
+    /// Whether the peer's release is an older one; `None` while the link is down.
+    pub(super) fn is_old(&self) -> Option<bool> {
+        lock(&self.live).as_ref().map(|live| live.is_old)
     }
 
     pub(super) fn is_near(&self) -> bool {
@@ -209,6 +217,7 @@ impl Links {
         let info = |link: &Arc<Link>| LinkInfo {
             name: link.name,
             connected: link.is_up(),
+            is_old: link.is_old() == Some(true),
             health: link.health.summary(now),
         };
         lock(&self.0).values().filter(|link| link.is_trusted() || link.is_up()).map(info).collect()

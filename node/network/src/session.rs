@@ -31,6 +31,8 @@ pub(super) struct Session {
     pub(super) link: Arc<Link>,
     pub(super) address: SocketAddr,
     pub(super) outbound: bool,
+    /// Whether the stream has the name of older releases.
+    pub(super) is_old: bool,
     pub(super) hello: Hello,
     pub(super) clocks: Clocks,
     pub(super) to_node: EventSender,
@@ -81,7 +83,7 @@ impl Session {
             // An error also means that the earlier session has ended.
             let _ = earlier.await;
         }
-        self.link.up(self.address, self.outbound, theirs.agent);
+        self.link.up(self.address, self.outbound, theirs.agent, self.is_old);
         let end = self.announced(stream, &mut ending).await;
         self.fall_silent();
         drop(self.over);

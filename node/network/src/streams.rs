@@ -12,7 +12,7 @@
 //! that connection are reset. A request stream is opened for each request; at most [`OPENING_LIMIT`] may wait
 //! on one connection.
 
-use super::kind::{Subject, wire_name};
+use super::kind::{Subject, versioned_name, wire_name};
 use alloy_primitives::B256;
 use libp2p::core::transport::PortUse;
 use libp2p::core::upgrade::{InboundUpgrade, OutboundUpgrade, UpgradeInfo};
@@ -29,7 +29,7 @@ use libp2p::{PeerId, Stream, StreamProtocol};
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::{Ready, ready};
-use std::iter;
+
 use std::task::{Context, Poll};
 use tokio::sync::oneshot;
 
@@ -41,6 +41,8 @@ const OPENING_LIMIT: usize = 16;
 pub(super) struct Names {
     /// The direct messages.
     pub(super) direct: StreamProtocol,
+    /// The same for older releases, which know fewer kinds of message.
+    pub(super) old_direct: StreamProtocol,
     /// The requests, by subject.
     pub(super) requests: Vec<(Subject, StreamProtocol)>,
 }
@@ -50,7 +52,16 @@ impl Names {
     pub(super) fn of(genesis: &B256) -> Self {
         let name = |name| StreamProtocol::try_from_owned(name).expect("a wire name begins with a slash");
         let requests = Subject::ALL.map(|subject| (subject, name(subject.name(genesis)))).to_vec();
-        Self { direct: name(wire_name(genesis, "vote")), requests }
+        Self {
+            direct: name(versioned_name(genesis, "vote", 2)),
+            old_direct: name(wire_name(genesis, "vote")),
+            requests,
+        }
+    }
+
+    /// The names of the direct stream, the preferred one first.
+    fn directs(&self) -> [StreamProtocol; 2] {
+        [self.direct.clone(), self.old_direct.clone()]
     }
 
     fn request(&self, subject: Subject) -> StreamProtocol {
@@ -63,9 +74,10 @@ impl Names {
 #[derive(Debug)]
 pub(super) enum StreamEvent {
     /// The connection's direct stream is open.
-    Direct { peer: PeerId, connection: ConnectionId, stream: Stream },
+    Direct { peer: PeerId, connection: ConnectionId, stream: Stream, is_old: bool },
     /// The peer does not know our direct protocol: it has another genesis, or does not run Synod.
-    Foreign { peer: PeerId, connection: ConnectionId },
+    /// Without `has_refused`, the stream failed for another reason.
+    Foreign { peer: PeerId, connection: ConnectionId, has_refused: bool },
     /// The peer has opened a stream for a request.
     Request { peer: PeerId, subject: Subject, stream: Stream },
 }
@@ -133,8 +145,8 @@ impl NetworkBehaviour for Streams {
         event: THandlerOutEvent<Self>,
     ) {
         self.queue.push_back(ToSwarm::GenerateEvent(match event {
-            Opened::Direct(stream) => StreamEvent::Direct { peer, connection, stream },
-            Opened::Foreign => StreamEvent::Foreign { peer, connection },
+            Opened::Direct { stream, is_old } => StreamEvent::Direct { peer, connection, stream, is_old },
+            Opened::Foreign { has_refused } => StreamEvent::Foreign { peer, connection, has_refused },
             Opened::Request(subject, stream) => StreamEvent::Request { peer, subject, stream },
         }));
     }
@@ -147,8 +159,8 @@ impl NetworkBehaviour for Streams {
 /// A handler's report.
 #[derive(Debug)]
 pub(super) enum Opened {
-    Direct(Stream),
-    Foreign,
+    Direct { stream: Stream, is_old: bool },
+    Foreign { has_refused: bool },
     Request(Subject, Stream),
 }
 
@@ -178,11 +190,11 @@ impl Handler {
     }
 
     fn ask(&mut self, purpose: Purpose) {
-        let name = match &purpose {
-            Purpose::Direct => self.names.direct.clone(),
-            Purpose::Request(opening) => self.names.request(opening.subject),
+        let names = match &purpose {
+            Purpose::Direct => self.names.directs().to_vec(),
+            Purpose::Request(opening) => vec![self.names.request(opening.subject)],
         };
-        let protocol = SubstreamProtocol::new(Offer(vec![name]), purpose);
+        let protocol = SubstreamProtocol::new(Offer(names), purpose);
         self.opening += 1;
         self.queue.push_back(ConnectionHandlerEvent::OutboundSubstreamRequest { protocol });
     }
@@ -197,15 +209,15 @@ impl Handler {
             self.tell(Opened::Request(*subject, stream));
         } else if !self.direct_taken {
             self.direct_taken = true;
-            self.tell(Opened::Direct(stream));
+            self.tell(Opened::Direct { stream, is_old: *name == self.names.old_direct });
         }
         // A second direct stream would give the peer two sessions. It is dropped here without reading it.
     }
 
-    fn opened(&mut self, stream: Stream, purpose: Purpose) {
+    fn opened(&mut self, stream: Stream, name: &StreamProtocol, purpose: Purpose) {
         self.opening -= 1;
         match purpose {
-            Purpose::Direct => self.tell(Opened::Direct(stream)),
+            Purpose::Direct => self.tell(Opened::Direct { stream, is_old: *name == self.names.old_direct }),
             // The request may have been given up. Dropping the stream then resets it.
             Purpose::Request(opening) => drop(opening.waiter.send(Some(stream))),
         }
@@ -216,7 +228,9 @@ impl Handler {
         match purpose {
             Purpose::Direct => {
                 tracing::debug!(%error, "the direct stream could not be opened");
-                self.tell(Opened::Foreign);
+                self.tell(Opened::Foreign {
+                    has_refused: matches!(error, StreamUpgradeError::NegotiationFailed),
+                });
             }
             Purpose::Request(opening) if matches!(error, StreamUpgradeError::NegotiationFailed) => {
                 drop(opening.waiter.send(None));
@@ -236,7 +250,7 @@ impl ConnectionHandler for Handler {
 
     fn listen_protocol(&self) -> SubstreamProtocol<Offer> {
         let requests = self.names.requests.iter().map(|(_, name)| name.clone());
-        SubstreamProtocol::new(Offer(iter::once(self.names.direct.clone()).chain(requests).collect()), ())
+        SubstreamProtocol::new(Offer(self.names.directs().into_iter().chain(requests).collect()), ())
     }
 
     /// Only the driver decides when a connection ends.
@@ -260,7 +274,7 @@ impl ConnectionHandler for Handler {
                 self.accepted(protocol.0, &protocol.1);
             }
             ConnectionEvent::FullyNegotiatedOutbound(FullyNegotiatedOutbound { protocol, info }) => {
-                self.opened(protocol.0, info);
+                self.opened(protocol.0, &protocol.1, info);
             }
             ConnectionEvent::DialUpgradeError(DialUpgradeError { info, error }) => self.failed(info, &error),
             _ => {}

@@ -52,11 +52,13 @@ impl Pool {
         let cost = self.check_funds(&transaction, account, funded)?;
         let existing = self.check_replacement(&transaction)?;
 
+        self.now = arrival.now;
         self.refresh(sender, account);
         let nonce = transaction.body().nonce;
         let replaced = existing.and_then(|_| self.take(sender, nonce));
         let ticket = self.ticket();
-        self.put(account, Entry::new(transaction, cost, arrival, ticket));
+        let offered = self.offered_early.remove(&transaction.id()).then_some(arrival.now);
+        self.put(account, Entry { offered, ..Entry::new(transaction, cost, arrival, ticket) });
         self.settle(sender);
         self.index_if_crowded();
         match self.plan_eviction((sender, nonce)) {

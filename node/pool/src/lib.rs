@@ -4,7 +4,7 @@
 //! - There is one transaction for each sender and nonce (CRY-3). Another one replaces it only if it pays at
 //!   least 10 % more, in both fee and tip.
 //! - Senders are served round robin, each by nonce. A sender whose transaction entered a block goes to the
-//!   end of the line. A higher fee does not bring an earlier turn.
+//!   end of the line. A higher fee does not bring an earlier turn. Only a committee's member can ask for one (`turns`).
 //! - Fees decide which transactions stay when the pool is full. The cheapest last transaction of a queue
 //!   leaves first, and those that could not be in the next block leave before all others.
 //! - The pool after a new tip depends only on the tip and the pool before it (POW-10). Transactions of
@@ -33,6 +33,7 @@ mod rejection;
 mod replaced;
 mod reset;
 mod select;
+mod turns;
 pub mod verify;
 mod waiting;
 mod window;
@@ -60,6 +61,7 @@ use eviction::Tail;
 use fees::BaseFee;
 use queue::{Entry, Queue};
 use replaced::Replaced;
+use turns::{Head, Turns};
 
 /// An account's state at the tip.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -139,6 +141,11 @@ pub struct Pool {
     replaced: Replaced,
     /// The senders whose transactions moved into the common window, until these were sent to peers again.
     moved_up: BTreeMap<Address, window::MovedUp>,
+    turns: Turns,
+    /// Transactions that another member has proposed, and that have not arrived here yet.
+    offered_early: std::collections::BTreeSet<TransactionId>,
+    /// The time of the last insertion or tip.
+    now: UnixMillis,
     /// One counter numbers both turns and arrivals.
     next_ticket: u64,
 }
@@ -163,6 +170,9 @@ impl Pool {
             unbroken: 0,
             replaced: Replaced::default(),
             moved_up: BTreeMap::new(),
+            turns: Turns::default(),
+            offered_early: std::collections::BTreeSet::new(),
+            now: UnixMillis(0),
             next_ticket: 1,
         }
     }
@@ -233,7 +243,8 @@ impl Pool {
         let unbroken = queue.unbroken();
         self.unbroken = self.unbroken + unbroken - queue.counted;
         queue.counted = unbroken;
-        let head = queue.executable().next().map(|entry| (entry.max_fee, entry.received));
+        let head =
+            queue.executable().next().map(|entry| Head::after(queue.head, entry, &self.base_fee, self.now));
         queue.head = head;
         if let Some(tails) = &mut self.tails {
             eviction::index(tails, sender, queue);
@@ -242,6 +253,7 @@ impl Pool {
             self.line.remove(&queue.turn);
             self.queues.remove(&sender);
             self.moved_up.remove(&sender);
+            self.turns.forget(&sender);
         }
     }
 
@@ -254,7 +266,9 @@ impl Pool {
 
     /// The queues, in the order in which they are served.
     fn in_line(&self) -> impl Iterator<Item = &Queue> {
-        self.line.values().filter_map(|sender| self.queues.get(sender))
+        let urged = self.turns.urged.iter().map(|(_, sender)| sender);
+        let others = self.line.values().filter(|sender| !self.turns.is_urged(sender));
+        urged.chain(others).filter_map(|sender| self.queues.get(sender))
     }
 
     /// The next block's base fee, as the pool last heard of it, in wei for each unit of gas.

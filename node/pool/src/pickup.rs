@@ -6,7 +6,8 @@
 //! one second waits equally long, so that one member takes up all of it, and each node draws its own time.
 //!
 //! When another member proposes a transaction, the wait begins anew. Under load, a payload may take longer to its block
-//! than the wait, and members that proposed its transactions again would add to the load.
+//! than the wait, and members that proposed its transactions again would add to the load. All waits grow with the distance
+//! between the members ([`Pickup::wait_ms`]).
 
 use synod_consensus_core::committee::Pickup;
 use synod_types::{TransactionId, UnixMillis};
@@ -14,10 +15,8 @@ use synod_types::{TransactionId, UnixMillis};
 use super::queue::Entry;
 use super::{Offers, Origin, Pool};
 
-/// The shortest wait at the leader, and the range of the random addition, in milliseconds.
-const SOON: (u64, u64) = (100, 50);
-/// The same at the other members, which wait longer than the leader.
-const LATE: (u64, u64) = (250, 400);
+/// How many proposed transactions are remembered before they arrive.
+const OFFERED_EARLY: usize = 8_192;
 
 /// How long other nodes' transactions wait here.
 #[derive(Debug, Clone, Copy, Default)]
@@ -26,6 +25,8 @@ pub struct Waits {
     pub pickup: Pickup,
     /// This node's own number, so that no two nodes draw the same times.
     pub salt: u64,
+    /// The longest round trip to a member, in milliseconds.
+    pub round_trip_ms: u64,
 }
 
 /// The transactions that this node may propose now.
@@ -40,12 +41,10 @@ pub struct Due {
 impl Waits {
     /// When this node may propose the entry.
     fn ends_at(self, entry: &Entry) -> UnixMillis {
-        let (least, range) = match self.pickup {
-            Pickup::AtOnce => return entry.received,
-            _ if entry.origin == Origin::Local => return entry.received,
-            Pickup::Soon => SOON,
-            Pickup::Late => LATE,
-        };
+        if self.pickup == Pickup::AtOnce || entry.origin == Origin::Local {
+            return entry.received;
+        }
+        let (least, range) = self.pickup.wait_ms(self.round_trip_ms, entry.offered.is_some());
         let since = entry.waits_since().0;
         let drawn = ((since / 1_000) ^ self.salt).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         UnixMillis(since.saturating_add(least + drawn % range))
@@ -61,7 +60,14 @@ impl Pool {
     /// Another node has proposed these transactions. This one waits once more before it does.
     pub fn offered_elsewhere(&mut self, ids: impl IntoIterator<Item = TransactionId>, now: UnixMillis) {
         for id in ids {
-            let Some((sender, nonce)) = self.ids.get(&id) else { continue };
+            let Some((sender, nonce)) = self.ids.get(&id) else {
+                // The proposal was faster than gossip. Many of these never arrive, because a block is faster, too.
+                if self.offered_early.len() >= OFFERED_EARLY {
+                    self.offered_early.clear();
+                }
+                self.offered_early.insert(id);
+                continue;
+            };
             let entry = self.queues.get_mut(sender).and_then(|queue| queue.entry_mut(*nonce));
             if let Some(entry) = entry {
                 entry.offered = Some(now);
@@ -99,6 +105,8 @@ mod tests {
     use crate::{Insertion, PoolLimits};
 
     const MOST: usize = 1 << 20;
+    const SOON: (u64, u64) = (100, 50);
+    const LATE: (u64, u64) = (250, 400);
 
     fn later(ms: u64) -> UnixMillis {
         UnixMillis(NOW.0 + ms)
@@ -126,7 +134,7 @@ mod tests {
         let of = |sender| Terms { sender, ..Terms::default() };
         let (pool, ids) = filled(&[(of(1), Origin::Network), (of(2), Origin::Local)]);
         for salt in 0..200 {
-            let waits = |pickup| Waits { pickup, salt };
+            let waits = |pickup| Waits { pickup, salt, round_trip_ms: 0 };
             assert_eq!(selected(&pool, waits(Pickup::AtOnce), NOW).len(), 2);
             for (pickup, (least, range)) in [(Pickup::Soon, SOON), (Pickup::Late, LATE)] {
                 assert_eq!(selected(&pool, waits(pickup), later(least - 1)), [ids[1]]);
@@ -146,7 +154,7 @@ mod tests {
     fn a_transaction_that_another_member_proposed_waits_once_more() {
         let of = |sender| Terms { sender, ..Terms::default() };
         let (mut pool, ids) = filled(&[(of(1), Origin::Network), (of(2), Origin::Local)]);
-        let waits = Waits { pickup: Pickup::Late, salt: 3 };
+        let waits = Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 };
         pool.offered_elsewhere([ids[0], TransactionId::default()], later(200));
         assert_eq!(selected(&pool, waits, later(200 + LATE.0 - 1)), [ids[1]]);
         assert_eq!(selected(&pool, waits, later(200 + LATE.0 + LATE.1)).len(), 2);
@@ -154,12 +162,21 @@ mod tests {
         assert_eq!(selected(&pool, waits, later(200)), [ids[1]], "this node's own clients never wait");
     }
 
+    #[test]
+    fn a_transaction_whose_proposal_came_first_waits_as_a_proposed_one() {
+        let (mut pool, transaction) = (pool(PoolLimits::default()), verified(&Terms::default()));
+        pool.offered_elsewhere([transaction.id()], NOW);
+        pool.insert(transaction, Origin::Network, NOW, &Accounts::rich()).unwrap();
+        let waits = Waits { pickup: Pickup::Soon, salt: 3, round_trip_ms: 150 };
+        assert_eq!([999, 1_050].map(|ms| selected(&pool, waits, later(ms)).len()), [0, 1]);
+    }
+
     /// A later nonce cannot run before the one that waits.
     #[test]
     fn a_transaction_behind_one_that_waits_is_not_counted() {
         let of = |nonce| Terms { nonce, ..Terms::default() };
         let (pool, _) = filled(&[(of(0), Origin::Network), (of(1), Origin::Local)]);
-        let waits = Waits { pickup: Pickup::Late, salt: 3 };
+        let waits = Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 };
         let due = pool.due(&Offers::default(), waits, NOW, MOST);
         assert_eq!((due.bytes, due.next_at.is_some()), (0, true));
         assert_eq!(selected(&pool, waits, NOW), []);
@@ -169,6 +186,6 @@ mod tests {
     fn a_clock_that_was_set_back_makes_nothing_wait_for_long() {
         let (pool, ids) = filled(&[(Terms::default(), Origin::Network)]);
         let before = UnixMillis(NOW.0 - 3_600_000);
-        assert_eq!(selected(&pool, Waits { pickup: Pickup::Late, salt: 3 }, before), ids);
+        assert_eq!(selected(&pool, Waits { pickup: Pickup::Late, salt: 3, round_trip_ms: 0 }, before), ids);
     }
 }

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use synod_types::{Address, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
 use super::eviction::{Rank, Tail};
+use super::turns::Head;
 use super::{AccountState, Arrival, Origin};
 
 /// A waiting transaction. It repeats the fields that scans of the pool read, because the transaction itself is
@@ -74,8 +75,8 @@ pub(super) struct Queue {
     pub(super) indexed_tail: Option<Box<Tail>>,
     /// Its part of the pool's count of unbroken transactions.
     pub(super) counted: usize,
-    /// The fee and the arrival of the first entry, if that is executable.
-    pub(super) head: Option<(u128, UnixMillis)>,
+    /// The first entry, if that is executable.
+    pub(super) head: Option<Head>,
 }
 
 impl Queue {

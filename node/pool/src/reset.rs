@@ -56,7 +56,8 @@ impl Pool {
     /// Moves the pool to a new tip. The result depends only on the tip and on what the pool held.
     pub fn reset<V: AccountView>(&mut self, new: NewTip<'_, V>) -> ResetReport {
         let mut report = ResetReport::default();
-        self.height = new.tip.height;
+        self.served(new.included, new.now);
+        (self.height, self.now) = (new.tip.height, new.now);
         self.ask(new.tip.base_fee, new.now);
         let included: HashSet<TransactionId> = new.included.iter().map(|(_, id)| *id).collect();
         let mut rivals = Rivals::of(new.included);

@@ -49,13 +49,6 @@ impl Pool {
         }
         selected
     }
-
-    /// Since when a block could take the oldest transaction that can run now: since it arrived, or since the
-    /// base fee fell to what it pays.
-    pub fn oldest_executable(&self) -> Option<UnixMillis> {
-        let heads = self.queues.values().filter_map(|queue| queue.head);
-        heads.filter_map(|(max_fee, received)| Some(self.base_fee.paid_since(max_fee)?.max(received))).min()
-    }
 }
 
 impl BlockRoom {

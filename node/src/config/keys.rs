@@ -71,9 +71,18 @@ keys! {
     getwork.password:
         "every user's password, at least 12 characters outside test networks", "", "SYNOD_GETWORK_PASSWORD";
     getwork.reward_to: "the account that gets these rewards; `mining.reward_to` if it is not given", "", "";
+    committee.timeout:
+        "the least time for which a member waits for its leader, from `100ms` to `10s`; slow links and disks \
+        [lengthen it](timeouts.md)", "", "";
+    committee.heartbeat:
+        "as the proposer, make an empty block when none came for so long; `0s` makes none, and `synod init` writes \
+        `30s` for a new network", "", "";
+    committee.block_interval:
+        "the least time between this member's proposals; half of the shortest timeout among the members caps it",
+        "", "";
     sync.snapshot_every:
         "under a committee, make a snapshot of the state every so many blocks; 0 makes none", "", "";
-    sync.snapshot_beyond: "begin at a peer's snapshot when so many blocks are missing", "", "";
+    sync.snapshot_beyond: "an empty node begins at a peer's snapshot when the chain has so many blocks", "", "";
     sync.full_history: "fetch and keep the whole chain instead", "", "";
     storage.sync: "sync to disk before anything depends on it; only test networks may say `false`", "", "";
     log.format: "`text` or `json`", "--log-format", "";

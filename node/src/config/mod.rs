@@ -8,12 +8,14 @@
 //! refuses those that cannot work. [`KEYS`] is the table that the manual shows.
 
 mod check;
+mod committee;
 mod keys;
 mod limits;
 mod load;
 mod normal;
 mod p2p;
 mod settings;
+mod span;
 #[cfg(test)]
 mod tests;
 
@@ -24,11 +26,13 @@ use serde::{Deserialize, Serialize};
 use synod_types::Address;
 use synod_types::address::{format_address, parse_address};
 
+pub use self::committee::CommitteeConfig;
 pub use self::keys::{KEYS, Key};
 pub use self::limits::PoolConfig;
 pub use self::load::ConfigError;
 pub use self::p2p::P2pConfig;
 pub use self::settings::Settings;
+pub use self::span::Span;
 use crate::getwork::GetworkConfig;
 
 /// The whole configuration.
@@ -59,6 +63,9 @@ pub struct Config {
     /// The endpoint for `getwork` miners.
     #[serde(default)]
     pub getwork: GetworkConfig,
+    /// A member's timeout, and its policy as a proposer.
+    #[serde(default, skip_serializing_if = "CommitteeConfig::is_default")]
+    pub committee: CommitteeConfig,
     /// How a node that is behind catches up, and the snapshots that it makes for others.
     #[serde(default)]
     pub sync: SyncConfig,
@@ -135,7 +142,7 @@ pub struct MiningConfig {
 pub struct SyncConfig {
     /// The number of blocks between two snapshots of the state; 0 turns snapshots off.
     pub snapshot_every: u64,
-    /// A node that is at least this many blocks behind starts from a peer's snapshot, if that saves as many blocks.
+    /// A node without blocks starts from a peer's snapshot, if that saves at least this many.
     pub snapshot_beyond: u64,
     /// Whether this node fetches and keeps the whole chain instead.
     pub full_history: bool,
@@ -180,6 +187,7 @@ impl Default for Config {
             web: WebConfig::default(),
             mining: MiningConfig::default(),
             getwork: GetworkConfig::default(),
+            committee: CommitteeConfig::default(),
             sync: SyncConfig::default(),
             storage: StorageConfig::default(),
             log: LogConfig::default(),

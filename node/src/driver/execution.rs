@@ -14,7 +14,9 @@ use synod_consensus_core::{Input, Protocol};
 use synod_ledger::disk::Disk;
 use synod_ledger::{AccountProof, AlreadyVerified, AppendError, Executed, HistoryError, Ledger, RewindError};
 use synod_types::codec::DecodeError;
-use synod_types::{Address, BlockHash, Height, Position, Transaction, TransactionId, VerifiedTransaction};
+use synod_types::{
+    Address, B256, BlockHash, Height, Position, Transaction, TransactionId, VerifiedTransaction,
+};
 
 use super::chain::Chain;
 use super::clock::Clock;
@@ -108,6 +110,8 @@ pub(super) struct Group {
     executed: Vec<(Position, BlockHash)>,
     included: Vec<(Address, TransactionId)>,
     reverted: Vec<VerifiedTransaction>,
+    /// The payloads of the group's blocks. Their transactions stay in flight until the pool has dropped them.
+    payloads: Vec<B256>,
     /// The accounts that the group's blocks wrote.
     written: Written,
     changed: bool,
@@ -204,6 +208,11 @@ where
         self.chain.appended(executed.height(), &executed.header);
     }
 
+    /// Records the payload of the new tip.
+    pub(super) fn decided(&mut self, digest: B256) {
+        self.group.payloads.push(digest);
+    }
+
     /// Records that all blocks above `height` were taken back, with these transactions.
     pub(super) fn rewound(&mut self, height: Height, reverted: Vec<VerifiedTransaction>) {
         self.chain.rewound(height);
@@ -219,7 +228,7 @@ where
         }
         self.ledger.commit()?;
         let group = std::mem::take(&mut self.group);
-        self.publish(&group.included, group.reverted, group.written);
+        self.publish(&group.included, group.reverted, group.written, &group.payloads);
         for (position, block_hash) in group.executed {
             self.answer(Input::Executed { position, block_hash });
         }
@@ -231,6 +240,7 @@ where
         included: &[(Address, TransactionId)],
         reverted: Vec<VerifiedTransaction>,
         written: Written,
+        payloads: &[B256],
     ) {
         let head = self.ledger.head();
         let changed = match &written {
@@ -241,6 +251,7 @@ where
         {
             self.intake.demand.report();
         }
+        payloads.iter().for_each(|digest| self.intake.pool.offer_ended(*digest));
         self.chain.publish();
         if self.ledger.rules().ordering.has_committee() {
             // A committee's timers depend on what still waits.

@@ -47,6 +47,7 @@ pub(crate) use answers::trial_limits;
 #[allow(deprecated)]
 pub use bench::OpaqueMember;
 pub use bench::{BenchMember, ordered_log};
+pub use committee::evidence::divergence;
 pub use committee::{
     MemberMemory, begin_member, check_payload, footprint_of, member_memory, payload_of, payload_room,
     proposal_of,

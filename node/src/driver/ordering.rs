@@ -56,6 +56,8 @@ pub trait RecordJournal<R>: Journal + Send + 'static {
 pub(super) struct Demand {
     /// Since when the oldest transaction waits that a block could take now.
     pub(super) oldest_since: Option<Time>,
+    /// Since when it is the turn of the first sender in line.
+    pub(super) turn_since: Option<Time>,
     /// Bytes of the transactions that are in no offer.
     pub(super) bytes: u64,
 }
@@ -126,7 +128,11 @@ impl<P: Protocol> Inbox<P> {
     /// The pool's newest report, if it was not read yet.
     fn take_demand(&self) -> Option<Input<P>> {
         let newest = self.demand.lock().unwrap_or_else(PoisonError::into_inner).take();
-        newest.map(|demand| Input::Demand { oldest_since: demand.oldest_since, bytes: demand.bytes })
+        newest.map(|Demand { oldest_since, turn_since, bytes }| Input::Demand {
+            oldest_since,
+            turn_since,
+            bytes,
+        })
     }
 }
 
@@ -176,7 +182,22 @@ where
     /// # Errors
     /// The system has no thread left.
     pub(super) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
-        std::thread::Builder::new().name("ordering".to_owned()).spawn(move || self.run())
+        self.spawn_after(|| true)
+    }
+
+    /// Starts the thread, which first waits for `may_begin`.
+    ///
+    /// # Errors
+    /// The system has no thread left.
+    pub(super) fn spawn_after(
+        self,
+        may_begin: impl FnOnce() -> bool + Send + 'static,
+    ) -> std::io::Result<JoinHandle<()>> {
+        std::thread::Builder::new().name("ordering".to_owned()).spawn(move || {
+            if may_begin() {
+                self.run();
+            }
+        })
     }
 
     fn run(mut self) {

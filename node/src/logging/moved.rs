@@ -3,7 +3,7 @@
 //! A line's target is the path of the module that writes it. When a module that logs moves, add it to [`MOVED`].
 
 /// The earlier path and the present one.
-const MOVED: [(&str, &str); 17] = [
+const MOVED: [(&str, &str); 18] = [
     ("synod_node::miner", "synod_miner"),
     ("synod_node::network", "synod_network"),
     ("synod_node::serving::listen", "synod_network::listen"),
@@ -11,6 +11,7 @@ const MOVED: [(&str, &str); 17] = [
     ("synod_node::driver::backend", "synod_node::driver::answers::backend"),
     ("synod_node::driver::batches", "synod_node::driver::intake::batches"),
     ("synod_node::driver::committee::liar", "synod_node::driver::liar"),
+    ("synod_node::driver::committee::liar::censor", "synod_node::driver::liar::selection"),
     ("synod_node::driver::committee::memory", "synod_node::driver::committee::vote_journal"),
     ("synod_node::driver::committee::opaque", "synod_node::driver::bench"),
     ("synod_node::driver::committee::spreading", "synod_node::driver::committee::evidence_sync"),

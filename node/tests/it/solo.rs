@@ -54,6 +54,7 @@ fn config(folder: &Path) -> Config {
         mining: MiningConfig { enabled: true, threads: 1, reward_to: Some(Address::repeat_byte(9)) },
         getwork: Default::default(),
         pool: Default::default(),
+        committee: Default::default(),
         sync: Default::default(),
         storage: StorageConfig { sync: true },
         log: Default::default(),

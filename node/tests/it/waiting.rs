@@ -59,6 +59,7 @@ fn config(folder: &Path, mines: bool, peers: Vec<String>) -> Config {
         mining: MiningConfig { enabled: mines, threads: 1, reward_to: Some(Address::repeat_byte(9)) },
         getwork: Default::default(),
         pool: Default::default(),
+        committee: Default::default(),
         sync: Default::default(),
         storage: StorageConfig { sync: true },
         log: Default::default(),

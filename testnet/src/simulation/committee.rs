@@ -16,7 +16,9 @@ use rand_core::SeedableRng;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use synod_consensus::Time;
-use synod_consensus::committee::{Certificate, Committee, Footprint, History, Payload, Validity};
+use synod_consensus::committee::{
+    Certificate, Committee, Footprint, History, MemberIndex, Payload, Validity,
+};
 use synod_consensus::journal::{Durable, Frame};
 use synod_consensus::random::Random;
 use synod_consensus::sim::Complaint;
@@ -416,6 +418,24 @@ impl<R: Kept> Node for MemberNode<R> {
         let free = self.below.pool.bytes().saturating_sub(self.offers.bytes());
         let oldest_since = Some(Time(since.0.saturating_sub(EPOCH_MS) * 1_000));
         Waiting { oldest_since, bytes: free as u64 }
+    }
+
+    fn urge_with(&mut self) -> Option<Transfer> {
+        self.below.pool.urge_with().map(Transfer)
+    }
+
+    fn urged(&mut self, member: MemberIndex, transfer: &Transfer, now: Time) {
+        self.below.urged(member.0, &transfer.0, since_epoch(now));
+    }
+
+    fn turn_since(&mut self, now: Time) -> Option<Time> {
+        self.below.pool_time = Some(since_epoch(now));
+        self.below.pool.turn_since().map(|since| Time(since.0.saturating_sub(EPOCH_MS) * 1_000))
+    }
+
+    fn empty_payload(&self, wanted: Wanted) -> Option<Payload> {
+        let recipient = Address::repeat_byte(self.seed as u8 + 1);
+        payload_of(wanted.wall, recipient, recipient, &[])
     }
 
     fn assemble(&mut self, wanted: Wanted) -> Option<Payload> {

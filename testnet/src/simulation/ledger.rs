@@ -34,6 +34,8 @@ pub(super) struct NodeLedger {
     /// The running process; none only during a restart.
     running: Option<Running>,
     pub(super) pool: Pool,
+    /// The time by which the pool counts waits, where a committee's timers depend on them. A block's time may be wrong.
+    pub(super) pool_time: Option<UnixMillis>,
     pub(super) known: VerifiedCache,
     complaint: Option<Complaint>,
     pub(super) happened: Vec<&'static str>,
@@ -66,6 +68,7 @@ impl NodeLedger {
         let mut node = Self {
             storage,
             running: None,
+            pool_time: None,
             pool,
             known: VerifiedCache::new(REMEMBERED),
             complaint: None,
@@ -160,7 +163,7 @@ impl NodeLedger {
             changed: Changed::Unknown,
             included,
             reverted,
-            now: head.time(),
+            now: self.pool_time.unwrap_or(head.time()),
         });
     }
 
@@ -169,6 +172,13 @@ impl NodeLedger {
         let view = self.view();
         // The pool refuses known transfers, and rivals that do not pay more. The client ignores the answer.
         let _ = self.pool.insert(transfer, origin, wall, &Accounts(&view));
+    }
+
+    pub(super) fn urged(&mut self, member: u8, transfer: &VerifiedTransaction, wall: UnixMillis) {
+        self.known.insert(transfer.clone());
+        let view = self.view();
+        // It may be in a block by now.
+        let _ = self.pool.urged(member, transfer, wall, &Accounts(&view));
     }
 
     /// Cuts the power, perhaps during a commit, which ends the process.

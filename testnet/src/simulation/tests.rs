@@ -38,11 +38,11 @@ fn a1_to_a15_whole_nodes_keep_every_rule_over_some_seeds() {
 /// The same under PBFT, with lying members; each honest member has its votes and its blocks on one disk.
 #[test]
 fn a1_to_a15_whole_members_keep_every_rule_over_some_seeds() {
-    // With these six seeds, all events below happen.
-    let first = 36;
+    // With these sixteen seeds, all events below happen.
+    let first = 12;
     let mut range = RangeReport::starting_at(first);
     let template = Options { real: true, ..Options::pbft(first) };
-    run_range(&mut range, &template, &run, first + seeds(6), 1, |_| true);
+    run_range(&mut range, &template, &run, first + seeds(16), 1, |_| true);
     println!("{} events, {:?}", range.events, range.coverage);
     let broken: Vec<_> = range.violations.iter().map(|report| (&report.violation, &report.command)).collect();
     assert!(broken.is_empty(), "{broken:#?}");
@@ -64,7 +64,7 @@ fn a1_to_a15_whole_members_keep_every_rule_over_some_seeds() {
 /// The same with members that crash but do not lie.
 #[test]
 fn a1_to_a15_whole_members_under_paxos_keep_every_rule_over_some_seeds() {
-    whole_members_keep_every_rule(Subject::Paxos, 0, 6);
+    whole_members_keep_every_rule(Subject::Paxos, 11, 6);
 }
 
 #[test]

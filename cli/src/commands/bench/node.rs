@@ -156,6 +156,7 @@ impl Started {
             web: WebConfig { listen: web, ..WebConfig::default() },
             mining: MiningConfig { enabled: threads > 0, threads: threads.max(1), reward_to: Some(MINER) },
             getwork: Default::default(),
+            committee: synod_node::config::CommitteeConfig::default(),
             sync: SyncConfig::default(),
             storage: StorageConfig { sync },
             log: Default::default(),

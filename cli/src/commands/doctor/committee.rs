@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use synod_api::diagnosis::{self, Answer, CommitteeFacts, Witness};
 use synod_api::types::{CommitteeView, Concern, EvidenceView, MemberView, StatusView};
+use synod_types::committee::{Quorums, fault_model};
+use synod_types::genesis::Ordering;
 
-use super::{Healthy, behind_or_not_ready, ill_of, now};
+use super::{Healthy, behind_or_not_ready, folders, ill_of, now};
 use crate::client::Settle;
 use crate::commands::chain::peers::members_that_stay_apart;
-use crate::context::Answering;
+use crate::context::{Answering, Context};
 use crate::failure::Outcome;
 use crate::output::shown;
 
@@ -16,13 +18,15 @@ use crate::output::shown;
 const ACQUAINTANCE: Duration = Duration::from_secs(3);
 
 /// Checks whether payments go through, and how many more faults the committee tolerates. `witnesses` are the nodes that
-/// were asked directly.
+/// were asked directly, and `found` is what their answers show.
 ///
 /// # Errors
 /// The problem that stops payments, or keeps this node from voting.
 pub(super) fn examine(
+    context: &Context,
     answering: &Answering,
     witnesses: &[Witness],
+    found: &[Concern],
     warnings: &mut Vec<String>,
 ) -> Outcome<Healthy> {
     let status = &answering.status;
@@ -41,13 +45,28 @@ pub(super) fn examine(
         let ask = || answering.node.validators().settle();
         warnings.extend(members_that_stay_apart(ask, ACQUAINTANCE, Duration::ZERO)?);
     }
-    warnings.extend(liars(&view, &answering.node.evidence().unwrap_or_default()));
+    let liars = liars(context, &view, status, &answering.node.evidence().unwrap_or_default());
+    warnings.splice(
+        0..0,
+        liars.iter().map(|(name, lie)| format!("{name} has lied{lie}; {}", against(&view, name))),
+    );
     let mut concerns = concerns(&view, status);
-    if missing_ones_run(&view, witnesses) {
-        let of_absence = ["member_missing", "no_quorum"];
-        for concern in concerns.iter_mut().filter(|one| of_absence.contains(&one.code.as_str())) {
-            "all members run, so mend the connections between them; `synod chain peers` shows these"
-                .clone_into(&mut concern.hint);
+    let cause = found.iter().find(|one| ["other_genesis", "two_machines"].contains(&one.code.as_str()));
+    let mending = cause.map(|cause| cause.hint.as_str()).or_else(|| {
+        missing_ones_run(&view, witnesses).then_some(
+            "all members run, so mend the connections between them; `synod chain peers` shows these",
+        )
+    });
+    let idle_liar = liars.iter().map(|(name, _)| name).find(|name| {
+        view.members.iter().any(|member| shown(&member.name) == **name && member.votes == Some(false))
+    });
+    for concern in &mut concerns {
+        if let Some(liar) = idle_liar.filter(|_| concern.hint.contains("validator rejoin")) {
+            concern.hint = against(&view, liar);
+        } else if let Some(mending) =
+            mending.filter(|_| ["member_missing", "no_quorum"].contains(&concern.code.as_str()))
+        {
+            mending.clone_into(&mut concern.hint);
         }
     }
     let illness = concerns.iter().position(|concern| concern.stops || concern.code == "no_vote");
@@ -59,22 +78,36 @@ pub(super) fn examine(
     }
 }
 
-/// Names the members that were caught in a lie since the committee last changed.
-fn liars(view: &CommitteeView, evidence: &[EvidenceView]) -> Vec<String> {
+/// The members that were caught in a lie since the committee last changed, and how the sentence about each goes on.
+fn liars(
+    context: &Context,
+    view: &CommitteeView,
+    status: &StatusView,
+    evidence: &[EvidenceView],
+) -> Vec<(String, String)> {
     let caught = |member: &MemberView| {
-        let proves = evidence.iter().find_map(|one| match one {
+        let proven = evidence.iter().find_map(|one| match one {
             EvidenceView::Contradiction(one) if (one.epoch, one.member) == (view.epoch, member.index) => {
-                Some(&one.proves)
+                Some(format!(": it {}; `synod chain evidence` shows the proof", shown(&one.proves)))
             }
             _ => None,
-        })?;
-        let (name, proves) = (shown(&member.name), shown(proves));
-        Some(format!(
-            "{name} has lied: it {proves}; `synod chain evidence` shows the proof, and `synod validator remove {name}` \
-             removes it"
-        ))
+        });
+        let made_to = || {
+            folders::has_lied(context, status, &member.name).then(|| " in `synod testnet attack`".to_owned())
+        };
+        Some((shown(&member.name).into_owned(), proven.or_else(made_to)?))
     };
     view.members.iter().filter_map(caught).collect()
+}
+
+/// What to do about a liar. Its key is never trusted again.
+fn against(view: &CommitteeView, liar: &str) -> String {
+    let model = Ordering::from_name(&view.ordering).and_then(fault_model);
+    let replace = format!("`synod validator replace {liar}` gives its place to a new key");
+    match model.is_some_and(|model| Quorums::new(view.members.len() - 1, model).is_ok()) {
+        true => format!("`synod validator remove {liar}` removes it, and {replace}"),
+        false => replace,
+    }
 }
 
 /// Whether the members that are not connected answered this machine. Then it would not help to start them.
@@ -104,12 +137,11 @@ fn note_votes(view: &mut CommitteeView, status: &StatusView, is_asked: bool) {
 }
 
 fn concerns(view: &CommitteeView, status: &StatusView) -> Vec<Concern> {
-    let fact = |name: &&str| status.facts.get(*name)?.parse::<u64>().ok();
     let mut concerns = diagnosis::of_committee(&CommitteeFacts {
         view,
         oldest_wait_seconds: None,
         head_age_seconds: now().saturating_sub(status.head.time.seconds()),
-        failed_leaders: ["failed_views", "failed_ballots", "failed_attempts"].iter().filter_map(fact).sum(),
+        failed_leaders: diagnosis::failed_leaders(&status.facts),
         waits_for: &status.waits_for,
     });
     // Only the node knows how long its payments have been waiting. A worse problem found above makes that irrelevant.

@@ -4,10 +4,12 @@
 //! ready, do blocks arrive, and if not, why.
 //!
 //! - [`roll`]: asks all nodes that this machine knows, and compares their answers.
+//! - [`folders`]: what the folders of the local network's nodes tell.
 //! - [`mined`]: under proof of work.
 //! - [`committee`]: under a committee.
 
 mod committee;
+mod folders;
 mod mined;
 mod roll;
 
@@ -46,11 +48,13 @@ struct Healthy {
     sentence: String,
     /// Problems that do not stop payments.
     warnings: Vec<String>,
+    /// The lowest block that one of the asked nodes has.
+    history_from: u64,
 }
 
 impl Healthy {
     fn new(sentence: String) -> Self {
-        Self { healthy: true, sentence, warnings: Vec::new() }
+        Self { healthy: true, sentence, warnings: Vec::new(), history_from: 1 }
     }
 }
 
@@ -60,20 +64,40 @@ impl Doctor {
     /// # Errors
     /// The diagnosis, with what to do as its hint.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
-        let answering = context.answering()?;
+        let answering = context.answering().map_err(|failure| {
+            let is_local = context.named_nodes().is_ok_and(|named| named.is_empty());
+            folders::fork(context, |_| is_local).map_or(failure, |fork| ill_of(&fork))
+        })?;
         let status = &answering.status;
         let mut warnings: Vec<String> = other_network(context, &answering).into_iter().collect();
         warnings.extend(exposures(context)?);
         let names = members(&answering);
         let witnesses = roll::call(context, &answering, &names)?;
         let now = now();
-        let illness = illness(&witnesses, status, now);
-        let others =
-            of_network(&witnesses, &names, now).into_iter().filter(|one| Some(one) != illness.as_ref());
+        let mut found = of_network(&witnesses, &names, now);
+        let is_down =
+            |name: &str| witnesses.iter().any(|one| one.name == name && matches!(one.answer, Answer::Nobody));
+        let fork =
+            found.iter().find(|one| one.code == "fork").cloned().or_else(|| folders::fork(context, is_down));
+        if fork.is_some() {
+            // It is no help to start a member that has stopped for the fork.
+            found.retain(|one| one.code != "node_down");
+        }
+        let illness = fork.or_else(|| illness(&witnesses, status, now));
+        let others = found.iter().filter(|one| Some(*one) != illness.as_ref());
         warnings.extend(others.map(|one| format!("{}; {}", one.sentence, one.hint)));
+        let history_from = history_from(&witnesses, status);
+        warnings.extend((history_from > 1).then(|| {
+format!(
+"the asked nodes have the history from block {history_from} on; other nodes may have earlier blocks, and so \
+may the folder history/ of a node that jumped to a snapshot"
+)
+}));
         let examined = match &illness {
             Some(illness) => Err(ill_of(illness)),
-            None if has_committee(status) => committee::examine(&answering, &witnesses, &mut warnings),
+            None if has_committee(status) => {
+                committee::examine(context, &answering, &witnesses, &found, &mut warnings)
+            }
             None => {
                 warnings.extend(mined::loneliness(status));
                 let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
@@ -82,7 +106,7 @@ impl Doctor {
         };
         match examined {
             Ok(healthy) => {
-                context.output.result(&Healthy { warnings, ..healthy });
+                context.output.result(&Healthy { warnings, history_from, ..healthy });
                 Ok(())
             }
             Err(illness) => {
@@ -91,6 +115,15 @@ impl Doctor {
             }
         }
     }
+}
+
+/// The lowest block that one of the nodes has.
+fn history_from(witnesses: &[Witness], status: &StatusView) -> u64 {
+    let bases = witnesses.iter().filter_map(|witness| match &witness.answer {
+        Answer::Status(answer) => Some(answer.base_height),
+        _ => None,
+    });
+    bases.fold(status.base_height, Ord::min).0 + 1
 }
 
 /// This machine's clock, in seconds since 1970.

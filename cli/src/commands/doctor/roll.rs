@@ -76,8 +76,13 @@ fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<Vec<W
             Ok(Err(CallError::Silent(_))) => Answer::Silence,
             Ok(Err(CallError::Unreachable(_))) => Answer::Nobody,
             Ok(Err(error @ CallError::Interrupted)) => return Err(error.into()),
-            // Another network's node says nothing about this one, and a node that refuses is busy.
-            Ok(Ok(_) | Err(CallError::Refused(_))) | Err(_) => continue,
+            Ok(Ok(status)) => {
+                witnesses
+                    .push(Witness { name: name.clone().unwrap_or(status.name), answer: Answer::Foreign });
+                continue;
+            }
+            // A node that refuses is busy.
+            Ok(Err(CallError::Refused(_))) | Err(_) => continue,
         };
         let name = match &answer {
             Answer::Status(status) => status.name.clone(),

@@ -138,7 +138,7 @@ impl Init {
         };
         let target = check(&genesis)?;
         let settings = self.settings.resolve(context, false)?;
-        let nodes = nodes.configure(settings, &genesis)?;
+        let nodes = nodes.configure(settings, &genesis, created)?;
         nodes.demand_free()?;
         let whose = nodes.whose();
         let password =

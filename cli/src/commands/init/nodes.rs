@@ -164,7 +164,12 @@ impl Nodes {
     ///
     /// # Errors
     /// When settings contradict each other.
-    pub(super) fn configure(self, settings: Settings, genesis: &Genesis) -> Outcome<Configured> {
+    pub(super) fn configure(
+        self,
+        settings: Settings,
+        genesis: &Genesis,
+        is_new: bool,
+    ) -> Outcome<Configured> {
         let mut nodes: Vec<(Planned, Config, NodeKeys)> = Vec::with_capacity(self.planned.len());
         for (node, keys) in self.planned.into_iter().zip(self.keys) {
             if nodes.iter().any(|(other, ..)| {
@@ -176,6 +181,12 @@ impl Nodes {
                 ));
             }
             let mut config = Config::default();
+            // A node whose key is in the genesis belongs to the new network, too.
+            let is_founder =
+                is_new || genesis.members.iter().any(|member| Some(member.key) == keys.validator);
+            if is_founder && genesis.ordering.has_committee() {
+                config.committee.heartbeat = synod_node::config::CommitteeConfig::NEW_HEARTBEAT;
+            }
             config.rpc.listen.set_port(config.rpc.listen.port().saturating_add(node.neighbours));
             config.web.listen.set_port(config.web.listen.port().saturating_add(node.neighbours));
             let told = if settings.announce.is_empty() { node.announced(genesis) } else { Vec::new() };

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
+use synod_node::config::{CommitteeConfig, Span};
 use synod_node::miner::{Kernel, measure};
 use synod_testnet::folder::Endpoints;
 use synod_testnet::network::{Started, Testnet};
@@ -35,7 +36,7 @@ const ANEW_WITH_MINING: &str =
 /// Start the network, or those of its nodes that are not running
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --faults"
+    after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --heartbeat 2s\n  synod testnet up --faults"
 )]
 pub(crate) struct Up {
     /// Number of nodes [default: 4, or 3 under paxos and zab]
@@ -50,6 +51,9 @@ pub(crate) struct Up {
     /// Under proof of work: seconds between blocks [default: 2]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=3600))]
     spacing: Option<u32>,
+    /// Under a committee: make an empty block when none came for so long, such as 2s [default: never]
+    #[arg(long, value_name = "TIME", value_parser = heartbeat)]
+    heartbeat: Option<Span>,
     /// Run all links through a proxy, so that `synod testnet fault` can cut them
     #[arg(long)]
     faults: bool,
@@ -84,6 +88,11 @@ pub(crate) struct Reset {
     /// Derive the keys and the genesis' salt from this seed, to get the same ones again
     #[arg(long)]
     seed: Option<u64>,
+}
+
+fn heartbeat(text: &str) -> Result<Span, String> {
+    let heartbeat = text.parse()?;
+    CommitteeConfig::heartbeat_problem(heartbeat).map_or(Ok(heartbeat), Err)
 }
 
 impl Up {
@@ -161,6 +170,7 @@ impl Up {
             hash_rate,
             spacing_seconds: self.spacing.unwrap_or(2),
             roomy: false,
+            heartbeat: self.heartbeat.unwrap_or_default(),
         }
     }
 
@@ -168,9 +178,14 @@ impl Up {
         self.ordering.unwrap_or(Ordering::Pbft)
     }
 
-    /// Refuses flags for proof of work under a committee. `existing` is the ordering of the network that is there.
+    /// Refuses flags of the other kind of ordering. `existing` is the ordering of the network that is there.
     fn check(&self, existing: Option<Ordering>) -> Outcome<()> {
         let ordering = existing.unwrap_or_else(|| self.ordering());
+        if self.heartbeat.is_some() && !ordering.has_committee() {
+            let message = "--heartbeat needs a committee, but this network is mined";
+            return Err(Failure::usage("no_committee", message)
+                .hint("miners make empty blocks anyway; --spacing sets how often"));
+        }
         let hint = match existing {
             None => "add --ordering pow",
             Some(_) => ANEW_WITH_MINING,
@@ -197,6 +212,9 @@ impl Up {
         }
         if let Some(spacing) = self.spacing.filter(|spacing| *spacing != existing.spacing_seconds) {
             ignored.push(format!("--spacing {spacing} (it has {})", existing.spacing_seconds));
+        }
+        if let Some(heartbeat) = self.heartbeat.filter(|heartbeat| *heartbeat != existing.heartbeat) {
+            ignored.push(format!("--heartbeat {heartbeat} (committee.heartbeat in each node.toml sets it)"));
         }
         if self.faults && !existing.faults {
             ignored.push("--faults".to_owned());

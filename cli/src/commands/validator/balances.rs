@@ -30,8 +30,8 @@ const FOLDER: &str =
 /// Write the last final balances to a file, to start a new network with them
 ///
 /// This is for a committee that can never decide again because most of its members lost their disks. Give the folder
-/// of a stopped member or follower; if there are several, the one with the highest final block. The balances were
-/// signed by a quorum, and are proven from the genesis on.
+/// of a stopped member or follower; if there are several, the one with the highest final block. The balances are
+/// checked from the genesis on.
 ///
 /// The new network takes over balances only. Contracts and their storage are lost: deploy them again. The money of
 /// contracts is left out and listed, unless --contracts-to names an account that gets it.
@@ -65,7 +65,7 @@ struct Written {
     /// How many of them have keys that everybody knows, and stand in the file as comments.
     public_accounts: usize,
     total: Wei,
-    /// The number of later blocks in this folder; it is unknown whether they were final.
+    /// How many of the last blocks were decided, and have no certificate in this folder.
     uncertified_blocks: u64,
     /// The contracts whose money is left out.
     contracts: Vec<Held>,
@@ -139,12 +139,13 @@ fn sum(balances: &[(Address, U256)]) -> U256 {
 /// The text of the file. Accounts with public keys become comments, since a real network refuses them.
 fn text(found: &CertifiedBalances, balances: &[(Address, U256)]) -> String {
     let mut text = format!(
-        "# Balances after block {} ({}) of network {}, genesis {}.\n# {} members signed that this block is final.\n",
+        "# Balances after block {} ({}) of network {}, genesis {}.\n# {} members signed that block {} is final.\n",
         found.height,
         found.block_hash,
         found.genesis.chain_id,
         found.genesis.hash(),
-        found.signers
+        found.signers,
+        found.height.0 - found.uncertified
     );
     for (address, balance) in balances {
         let public = if is_public(address) { "# this key is public: " } else { "" };
@@ -157,16 +158,14 @@ impl fmt::Display for Written {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (file, accounts) = (self.file.display(), count(self.accounts as u64, "account"));
         writeln!(formatter, "✓ {file}: {accounts} with {} SYN in all", format_syn(self.total.0))?;
-        writeln!(
-            formatter,
-            "  after      block {} of network {}, which {} signed",
-            self.height,
-            self.chain_id,
-            count(self.signers as u64, "member")
-        )?;
-        if self.uncertified_blocks > 0 {
-            let blocks = count(self.uncertified_blocks, "block");
-            writeln!(formatter, "  left out   {blocks} above it without a quorum's signatures")?;
+        let after = format!("  after      block {} of network {}", self.height, self.chain_id);
+        match self.uncertified_blocks {
+            0 => writeln!(formatter, "{after}, which {} signed", count(self.signers as u64, "member"))?,
+            blocks => writeln!(
+                formatter,
+                "{after}; the node stopped before it stored the signatures for the last {}",
+                count(blocks, "block")
+            )?,
         }
         if self.public_accounts > 0 {
             let accounts = count(self.public_accounts as u64, "test account");

@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_node::files;
 use synod_types::codec;
-use synod_types::committee::{CHANGE_LIMIT, SignedChange};
+use synod_types::committee::{CHANGE_LIMIT, Member, SignedChange};
 use synod_types::hash::sha256;
 
 use super::carry::CarryOptions;
@@ -72,7 +72,7 @@ impl Submit {
         let standing = Standing::ask(context)?;
         let signed = read(&self.file, &standing)?;
         let what = difference(&standing, &signed);
-        ready::check(context, &standing, &signed.change, self.force)?;
+        ready::check(context, &standing, &signed.change, self.force, true)?;
         self.carry.carry(context, &standing, &signed, &what)
     }
 }
@@ -80,7 +80,13 @@ impl Submit {
 /// Describes the change for the members who approve it.
 fn difference(standing: &Standing, signed: &SignedChange) -> String {
     let (before, after) = (&standing.record.members, &signed.change.members);
-    let gone = before.iter().filter(|old| !after.iter().any(|new| new.key == old.key));
+    let replaces = |new: &Member, old: &Member, after: &[Member]| {
+        new.name == old.name
+            && !after.iter().any(|one| one.key == old.key)
+            && !before.iter().any(|one| one.key == new.key)
+    };
+    let gone =
+        before.iter().filter(|old| !after.iter().any(|new| new.key == old.key || replaces(new, old, after)));
     let ordering = &signed.change.ordering;
     let is_switch = *ordering != standing.record.ordering;
     let switch = is_switch.then(|| format!("order by {ordering} instead of {}", standing.record.ordering));
@@ -88,6 +94,9 @@ fn difference(standing: &Standing, signed: &SignedChange) -> String {
     let mut parts: Vec<String> = switch.into_iter().chain(gone).collect();
     for member in after {
         match before.iter().find(|old| old.key == member.key) {
+            None if before.iter().any(|old| replaces(member, old, after)) => {
+                parts.push(format!("replace the key of {} with {}", quoted(&member.name), member.key));
+            }
             None => parts.push(format!("add {} with key {}", quoted(&member.name), member.key)),
             Some(old) if old.incarnation != member.incarnation => {
                 parts.push(format!("readmit {} as incarnation {}", quoted(&member.name), member.incarnation));

@@ -20,11 +20,18 @@ use crate::wallet::password::PasswordSource;
 /// The folder gets node.key and validator.key, protected by a password, and an empty votes/. The founder of the
 /// network adds the printed public key with `synod init … --member NAME=KEY`. With the founder's genesis.json, `synod
 /// init FOLDER --genesis genesis.json` completes the folder.
+///
+/// With --next, a member's folder gets validator.next.key instead, for `synod validator replace`. Its node may run.
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  synod validator key /srv/synod")]
+#[command(
+    after_help = "Examples:\n  synod validator key /srv/synod\n  synod validator key /srv/synod --next"
+)]
 pub(crate) struct Key {
     /// The node's folder
     folder: PathBuf,
+    /// Make the key that is to replace the member's present one, or show it again
+    #[arg(long)]
+    next: bool,
     #[command(flatten)]
     password: PasswordSource,
 }
@@ -39,10 +46,14 @@ struct MadeKeys {
 
 impl Key {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        if self.next {
+            return super::replace::show_next_key(context, &self.folder, &self.password);
+        }
         if let Some(name) = KEY_FILES.into_iter().find(|name| self.folder.join(name).exists()) {
             let path = self.folder.join(name);
             let message = format!("{} exists already and will not be replaced", path.display());
-            return Err(Failure::failed("exists", message).hint("choose another folder"));
+            return Err(Failure::failed("exists", message)
+                .hint("choose another folder; --next makes a key that replaces this member's"));
         }
         let keys = NodeKeys::fresh(true)?;
         let password = self.password.choose("the member's keys", &context.output)?;

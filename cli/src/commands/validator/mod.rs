@@ -8,7 +8,7 @@
 //! - [`key`]: makes a member's keys on its own machine.
 //! - [`change`]: builds a change, and signs it with members' keys.
 //! - [`carry`]: submits a change, and waits for the next epoch.
-//! - [`order`]: another ordering. [`ready`]: whether the members are ready for it.
+//! - [`order`]: another ordering. [`replace`]: another key. [`ready`]: whether the members are ready for a change.
 //! - [`mod@file`]: the file with a change.
 //! - [`balances`]: saves the balances for a new network when this one can never decide again.
 
@@ -19,6 +19,7 @@ mod file;
 mod key;
 mod order;
 mod ready;
+mod replace;
 
 use std::path::PathBuf;
 
@@ -33,7 +34,7 @@ use self::change::{Approvers, Standing};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// Add, remove and readmit members of the committee, and change how it orders
+/// Add, remove and readmit members of the committee, replace their keys, and change how it orders
 #[derive(Debug, Subcommand)]
 #[command(
     after_help = "Examples:\n  synod testnet join && synod validator add node4\n  synod validator remove node4\n  synod validator rejoin node3\n  synod validator order zab\n  synod validator add acme --key 3b6a27bc… --out change.json"
@@ -42,6 +43,7 @@ pub(crate) enum Validator {
     Add(Add),
     Remove(Remove),
     Rejoin(Rejoin),
+    Replace(replace::Replace),
     Order(order::Order),
     Sign(file::Sign),
     Submit(file::Submit),
@@ -105,6 +107,8 @@ struct ChangeOptions {
     #[command(flatten)]
     approvers: Approvers,
     #[command(flatten)]
+    force: ready::Force,
+    #[command(flatten)]
     carry: CarryOptions,
 }
 
@@ -129,6 +133,7 @@ impl Validator {
             Self::Add(command) => command.run(context),
             Self::Remove(command) => command.run(context),
             Self::Rejoin(command) => command.run(context),
+            Self::Replace(command) => command.run(context),
             Self::Order(command) => command.run(context),
             Self::Sign(command) => command.run(context),
             Self::Submit(command) => command.run(context),
@@ -236,6 +241,9 @@ impl ChangeOptions {
         change: CommitteeChange,
         what: &str,
     ) -> Outcome<()> {
+        // A file is submitted later, and checked then. Only another ordering is refused at once.
+        let is_binding = self.out.is_none() || change.ordering != standing.record.ordering;
+        ready::check(context, &standing, &change, self.force, is_binding)?;
         let mut signed = SignedChange::new(change);
         self.approvers.approve(context, &standing, &mut signed)?;
         match &self.out {

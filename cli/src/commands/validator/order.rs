@@ -7,7 +7,7 @@ use synod_types::committee::Member;
 use synod_types::genesis::Ordering;
 
 use super::change::{self, Standing};
-use super::ready::{self, Force};
+
 use super::{ChangeOptions, parse_key};
 use crate::choice::committees;
 use crate::context::Context;
@@ -32,8 +32,7 @@ pub(crate) struct Order {
     /// Remove this member in the same change; may be given again
     #[arg(long, value_name = "NAME")]
     remove: Vec<String>,
-    #[command(flatten)]
-    force: Force,
+
     #[command(flatten)]
     options: ChangeOptions,
 }
@@ -68,7 +67,7 @@ impl Order {
             members.push(new);
         }
         let change = standing.change_to(name, members)?;
-        ready::check(context, &standing, &change, self.force)?;
+
         self.options.pursue(context, standing, change, &what)
     }
 }

@@ -1,14 +1,15 @@
-//! Whether the members are ready for another ordering.
+//! Whether the members are ready for a change.
 //!
 //! A committee that cannot decide after the change stops for good, because changing back needs a decision, too. So the
 //! members are asked first: each must support the new ordering, and enough of them must vote now. If the old ordering
 //! tolerates lying members and the new one does not, members that are proven to have lied must leave.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use synod_api::types::{ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView};
-use synod_types::committee::{CommitteeChange, FaultModel, Member, Quorums, fault_model};
+use synod_types::committee::{CommitteeChange, EpochRecord, FaultModel, Member, Quorums, fault_model};
 use synod_types::genesis::Ordering;
 use synod_types::{Height, PublicKey};
 
@@ -21,17 +22,20 @@ use crate::output::{count, shown};
 /// A member that is at most this many blocks behind counts as being at the tip, because the others continue while it
 /// answers.
 const NEAR: u64 = 64;
+/// How long members may take to begin an epoch, to connect, or to read a new key.
+const PATIENCE: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_millis(100);
 
 /// Whether to go on against advice.
 #[derive(Debug, Clone, Copy, Args)]
 pub(super) struct Force {
-    /// Change the ordering even if too few members are there to decide afterwards, or one was caught in a lie
+    /// Go on even if too few members are there to decide afterwards, or one was caught in a lie
     #[arg(long)]
     force: bool,
 }
 
-/// Refuses a change of the ordering after which the committee could not decide, or would trust a liar. A change that
-/// keeps the ordering passes.
+/// Refuses a change after which the committee could not decide, or would trust a liar. Unless `is_binding`, it only
+/// warns.
 ///
 /// # Errors
 /// A failure that names the problem and the members.
@@ -40,18 +44,27 @@ pub(super) fn check(
     standing: &Standing,
     change: &CommitteeChange,
     force: Force,
+    is_binding: bool,
 ) -> Outcome<()> {
-    if change.ordering == standing.record.ordering {
-        return Ok(());
-    }
-    let told = ask(context, standing)?;
     let model = Ordering::from_name(&change.ordering).and_then(fault_model).unwrap_or(FaultModel::Byzantine);
-    let next = Next { told: &told, change, model };
-    if let Some(problem) = next.outdated() {
+    let (present, until) = (&standing.record, Instant::now() + PATIENCE);
+    let is_switch = change.ordering != present.ordering;
+    let told = loop {
+        let Some(told) = ask(context, standing, is_switch)? else { return Ok(()) };
+        if !is_binding
+            || Instant::now() >= until
+            || (Next { told: &told, present, change, model }).no_quorum()?.is_none()
+        {
+            break told;
+        }
+        std::thread::sleep(PAUSE);
+    };
+    let next = Next { told: &told, present, change, model };
+    if is_switch && let Some(problem) = next.outdated() {
         return Err(Failure::new(Exit::Refused, "old_release", problem)
             .hint("update synod there, restart the node, and try again"));
     }
-    let liars = if standing.record.model == FaultModel::Byzantine { next.liars() } else { None };
+    let liars = if present.model == FaultModel::Byzantine { next.liars() } else { None };
     let stuck = next.no_quorum()?;
     let findings = [
         (stuck, "start them first; --force goes on, but a committee that cannot decide cannot change back"),
@@ -59,10 +72,13 @@ pub(super) fn check(
     ];
     for (problem, hint) in findings {
         match problem {
-            Some(problem) if force.force => context.output.warning(problem),
+            Some(problem) if force.force || !is_binding => context.output.warning(problem),
             Some(problem) => return Err(Failure::new(Exit::Refused, "not_ready", problem).hint(hint)),
             None => {}
         }
+    }
+    if !is_switch {
+        return Ok(());
     }
     for name in next.unasked() {
         let ordering = &change.ordering;
@@ -76,22 +92,38 @@ pub(super) fn check(
     Ok(())
 }
 
-fn ask(context: &Context, standing: &Standing) -> Outcome<ReadinessView> {
-    let _progress = context.output.progress("asking the members");
-    let node = &standing.session.node;
-    match node.readiness() {
+/// The members' answers. `None` if the node's release cannot ask them, and the change does not need that.
+fn ask(context: &Context, standing: &Standing, is_switch: bool) -> Outcome<Option<ReadinessView>> {
+    let progress = context.output.progress("asking the members");
+    let (node, until) = (&standing.session.node, Instant::now() + 3 * PATIENCE);
+    let mut told = node.readiness();
+    while matches!(&told, Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Busy)
+        && Instant::now() < until
+    {
+        std::thread::sleep(PAUSE);
+        told = node.readiness();
+    }
+    drop(progress);
+    match told {
+        Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound && !is_switch => {
+            context
+                .output
+                .warning("this node's release cannot ask the members whether enough of them are there");
+            Ok(None)
+        }
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
             let message = format!("the release of the node at {} cannot change the ordering", node.url());
             Err(Failure::new(Exit::Refused, "old_release", message)
                 .hint("update synod there, restart the node, and try again"))
         }
-        told => told.settle(),
+        told => told.settle().map(Some),
     }
 }
 
 /// The next committee, and the answers of the present members.
 struct Next<'a> {
     told: &'a ReadinessView,
+    present: &'a EpochRecord,
     change: &'a CommitteeChange,
     model: FaultModel,
 }
@@ -134,16 +166,31 @@ impl Next<'_> {
     fn absence(&self, member: &Member) -> Option<String> {
         let name = shown(&member.name);
         let tip = self.told.members.iter().filter_map(|member| member.height).max().unwrap_or(Height(0));
-        match self.answer(&member.key) {
-            None => Some(format!("{name} joins with this change and has not voted yet")),
-            Some(told) if told.answer != MemberAnswer::Answered => Some(format!("{name} does not answer")),
-            Some(told) if !told.votes => Some(format!("{name} does not vote")),
-            Some(told) => {
-                let height = told.height.unwrap_or(Height(0));
-                (height.0.saturating_add(NEAR) < tip.0)
-                    .then(|| format!("{name} is at block {height}, and the tip is {tip}"))
+        let stays = self
+            .present
+            .members
+            .iter()
+            .any(|old| (old.key, old.incarnation) == (member.key, member.incarnation));
+        let height = match self.answer(&member.key).filter(|_| stays) {
+            None => {
+                let proofs = self.told.candidates.iter().filter(|candidate| candidate.key == member.key);
+                let Some(height) = proofs.map(|candidate| candidate.height).max() else {
+                    return Some(format!(
+                        "{name} joins with this change, and no node with its key is connected"
+                    ));
+                };
+                height
             }
-        }
+            // It is connected, and can tell no more.
+            Some(told) if told.answer == MemberAnswer::OldRelease => return None,
+            Some(told) if told.answer != MemberAnswer::Answered => {
+                return Some(format!("{name} does not answer"));
+            }
+            Some(told) if !told.votes => return Some(format!("{name} does not vote")),
+            Some(told) => told.height.unwrap_or(Height(0)),
+        };
+        (height.0.saturating_add(NEAR) < tip.0)
+            .then(|| format!("{name} is at block {height}, and the tip is {tip}"))
     }
 
     /// Why the next committee could not decide, if too few of its members vote now.
@@ -235,12 +282,21 @@ mod tests {
             height: Height(100),
             members: (0..4).map(told).collect(),
             caught: Vec::new(),
+            candidates: Vec::new(),
         };
         spoil(&mut view);
-        let members = (0..members).map(|index| Member::new(format!("node{index}"), key(index))).collect();
-        let change = CommitteeChange { epoch: Epoch(1), ordering: ordering.to_owned(), members };
+        let first = |count| (0..count).map(|index| Member::new(format!("node{index}"), key(index))).collect();
+        let change =
+            CommitteeChange { epoch: Epoch(1), ordering: ordering.to_owned(), members: first(members) };
+        let present = EpochRecord {
+            epoch: Epoch(1),
+            ordering: "pbft".to_owned(),
+            model: FaultModel::Byzantine,
+            base: Height(0),
+            members: first(4),
+        };
         let model = Ordering::from_name(ordering).and_then(fault_model).unwrap();
-        look(&Next { told: &view, change: &change, model })
+        look(&Next { told: &view, present: &present, change: &change, model })
     }
 
     #[test]
@@ -255,8 +311,8 @@ mod tests {
         let told = without("pbft", 5, &|view| view.members[1].answer = MemberAnswer::NotConnected).unwrap();
         assert_eq!(
             told,
-            "under pbft 4 of 5 members must vote, and 3 are ready: node1 does not answer; node4 joins with this change \
-             and has not voted yet"
+            "under pbft 4 of 5 members must vote, and 3 are ready: node1 does not answer; node4 joins with this change, \
+             and no node with its key is connected"
         );
         assert_eq!(without("paxos", 5, &|view| view.members[1].answer = MemberAnswer::NotConnected), None);
         let lag = without("zab", 3, &|view| {

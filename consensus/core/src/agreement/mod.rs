@@ -180,11 +180,24 @@ impl Config {
         validity: Arc<dyn Validity>,
         block: &BlockLimits,
     ) -> Result<Self, UnknownOrdering> {
-        let usual = Limits::default();
+        Self::with_limits(committee, signer, validity, block, Limits::default())
+    }
+
+    /// The same, with a node's own limits instead of the usual ones.
+    ///
+    /// # Errors
+    /// [`UnknownOrdering`].
+    pub fn with_limits(
+        committee: Committee,
+        signer: Option<Signer>,
+        validity: Arc<dyn Validity>,
+        block: &BlockLimits,
+        own: Limits,
+    ) -> Result<Self, UnknownOrdering> {
         let limits = Limits {
-            batch_bytes: usual.batch_bytes.min(block.block_bytes as usize),
-            batch_transactions: usual.batch_transactions.min(block.block_transactions as usize),
-            ..usual
+            batch_bytes: own.batch_bytes.min(block.block_bytes as usize),
+            batch_transactions: own.batch_transactions.min(block.block_transactions as usize),
+            ..own
         };
         Self::of(committee::Config { committee, signer, validity, limits, horizon: Arc::default() })
     }
@@ -249,7 +262,12 @@ impl Message {
         each!(Message: self, message => CommitteeMessage::executed(message))
     }
 
-    /// Whether the message carries a payload. Votes have priority over such messages.
+    /// Whether the message is a complaint, which older releases cannot read.
+    pub fn is_complaint(&self) -> bool {
+        matches!(self, Self::Pbft(pbft::Message::Complaint(_)) | Self::Bpcon(bpcon::Message::Complaint(_)))
+    }
+
+    /// Whether the message carries a payload. A full queue drops such messages before votes.
     pub fn has_body(&self) -> bool {
         each!(Message: self, message => message.payload().is_some())
     }
@@ -265,6 +283,11 @@ impl Agreement {
     /// The certificate of the epoch's last block, once that is durable here and certified.
     pub fn end_certificate(&self) -> Option<&Certificate> {
         each!(Agreement: self, machine => machine.common().end_certificate())
+    }
+
+    /// The highest block that this member has, or has voted on.
+    pub fn highest_known(&self) -> synod_types::Height {
+        each!(Agreement: self, machine => machine.common().highest_known())
     }
 }
 
@@ -361,7 +384,9 @@ fn narrow<P: Member>(input: Input<Agreement>) -> Option<Input<P>> {
         }
         Input::Connected(peer) => Input::Connected(peer),
         Input::Disconnected(peer) => Input::Disconnected(peer),
-        Input::Demand { oldest_since, bytes } => Input::Demand { oldest_since, bytes },
+        Input::Demand { oldest_since, turn_since, bytes } => {
+            Input::Demand { oldest_since, turn_since, bytes }
+        }
         Input::Executed { position, block_hash } => Input::Executed { position, block_hash },
         Input::Refused { block_hash, reason } => Input::Refused { block_hash, reason },
         Input::Loaded { block_hash, body } => Input::Loaded { block_hash, body },

@@ -352,9 +352,9 @@ impl<V> Leadership<V> {
 
     /// When this member gives up a live leader that makes no progress although a transaction waits.
     fn patience_deadline(&self, common: &Common) -> Option<Time> {
-        let oldest = common.proposing.demand.oldest_since?;
+        let oldest = common.proposing.demand.oldest_since.filter(|_| !common.is_executing())?;
         let patience_ms = self.timeout_ms(common).saturating_mul(PATIENCE);
-        Some(oldest.max(self.progress_at).plus_ms(patience_ms))
+        Some(oldest.max(self.progress_at).plus_ms(patience_ms).plus_ms(common.execution_ms() / 2))
     }
 
     fn is_out_of_patience(&self, common: &Common, now: Time) -> bool {

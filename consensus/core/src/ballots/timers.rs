@@ -61,7 +61,7 @@ impl Timers {
     }
 
     pub(crate) fn beat(&mut self, limits: &Limits, now: Time) {
-        self.due_at = now.plus_ms((limits.base_timeout_ms / 4).max(1));
+        self.due_at = now.plus_ms((limits.pulse_ms() / 4).max(1));
     }
 
     /// Notes progress, which resets the back-off.

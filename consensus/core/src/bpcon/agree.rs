@@ -141,10 +141,6 @@ impl Bpcon {
         let Choice { slot, digest, .. } = choice;
         self.anchor(slot, cx);
         if let Some(payload) = digest.and_then(|digest| self.common.bodies.begin_journalling(digest)) {
-            // A batch of small transactions may be full by their number, with few bytes.
-            if payload.bytes().len() >= self.common.limits().batch_bytes / 8 {
-                self.timers.batch_was_full(cx.now());
-            }
             self.persist(Record::Body { slot, payload }, cx);
         }
     }

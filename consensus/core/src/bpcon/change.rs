@@ -3,6 +3,7 @@
 //! - A member that left a ballot does not vote until the next one begins. It still learns decisions.
 //! - f + 1 members that want a higher ballot include an honest one, so the others join them (PBFT-12).
 //! - The timer of a ballot starts when a quorum wants it, not when this member does (PBFT-13).
+//! - A member leaves a ballot only when a quorum complains about it (PBFT-25).
 
 use alloy_primitives::B256;
 use synod_types::{Slot, mutant};
@@ -13,11 +14,26 @@ use super::slots::SlotState;
 use super::{Bpcon, Cx};
 use crate::committee::Event;
 use crate::committee::rules::Rules as _;
+use crate::views::complaints::Verdict;
 use crate::views::plan::{Plan, plan};
 
 impl Bpcon {
+    /// Complains about the current ballot, or leaves it, if that is due.
+    pub(super) fn weigh_complaints(&mut self, cx: &mut Cx<'_>) {
+        loop {
+            let (ballot, promises) = (self.ballot, &self.promises);
+            let deadline = self.common.view_deadline(&self.timers, self.is_active, self.open_since());
+            let has_left = |member| promises.get(&member).is_some_and(|promise| promise.view() > ballot);
+            match self.complaints.weigh(ballot, deadline, has_left, &self.common, cx.now()) {
+                Verdict::Stay => return,
+                Verdict::Complain => return cx.broadcast(Message::Complaint(ballot)),
+                Verdict::Leave => self.leave_for(ballot.next(), cx),
+            }
+        }
+    }
+
     /// Leaves the current ballot for `ballot`.
-    pub(super) fn leave_for(&mut self, ballot: Ballot, cx: &mut Cx<'_>) {
+    fn leave_for(&mut self, ballot: Ballot, cx: &mut Cx<'_>) {
         let is_another = ballot > self.ballot;
         self.ballot = ballot;
         self.is_active = false;

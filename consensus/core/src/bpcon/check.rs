@@ -30,7 +30,8 @@ pub(super) fn awaits(config: &Config, message: &Message) -> bool {
         | Message::AskBody { .. }
         | Message::Body(_)
         | Message::Certified(_)
-        | Message::Standing(_) => return true,
+        | Message::Standing(_)
+        | Message::Complaint(_) => return true,
     };
     config.horizon.has(slot)
 }
@@ -57,7 +58,8 @@ pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Re
         | Message::Body(_)
         | Message::Attestation(_)
         | Message::Certified(_)
-        | Message::Standing(_) => Ok(()),
+        | Message::Standing(_)
+        | Message::Complaint(_) => Ok(()),
     }
 }
 
@@ -71,7 +73,7 @@ fn check_vote(config: &Config, from: MemberIndex, vote: &Vote, phase: Phase) -> 
 }
 
 fn check_signature(config: &Config, vote: &Vote) -> Result<(), Fault> {
-    config.horizon.check_once(vote, || {
+    config.horizon.check_once("vote", vote, || {
         if vote.is_signed(&config.committee) { Ok(()) } else { Err(Fault::BadSignature(vote.member)) }
     })
 }
@@ -89,7 +91,7 @@ fn check_pre_prepare(config: &Config, vote: &Vote) -> Result<(), Fault> {
 /// Checks the primary's proposal, and that a quorum echoed exactly this one (BPX-2).
 fn check_proof(config: &Config, proof: &Proof) -> Result<(), Fault> {
     let committee = &config.committee;
-    config.horizon.check_once(proof, || {
+    config.horizon.check_once("proof", proof, || {
         check_pre_prepare(config, &proof.pre_prepare)?;
         let content = codec::encode(&proof.choice());
         Ok(proof.echoes.verify(committee, Phase::Echo.tag(), &content, committee.quorum())?)
@@ -117,7 +119,7 @@ fn check_promise(config: &Config, promise: &Promise) -> Result<(), Fault> {
     {
         return Err(Fault::wrong("promise", "its ballot, or what it carries over, is out of place"));
     }
-    config.horizon.check_once(promise, || {
+    config.horizon.check_once("promise", promise, || {
         if !promise.is_signed(committee) && !mutant!("bpx-4-unsigned") {
             return Err(Fault::BadSignature(promise.member));
         }

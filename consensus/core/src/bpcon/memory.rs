@@ -16,7 +16,10 @@ impl Bpcon {
             Record::Echoed(vote) => {
                 let slot = self.remember_vote(&vote);
                 self.slots.entry(slot).or_default().echoed = Some(vote);
-                self.common.proposing.next = self.common.proposing.next.max(Slot(slot.0 + 1));
+                // A slot that only an earlier ballot used is free again. Skipping it would leave a gap.
+                if vote.choice.view == self.ballot || mutant!("bpx-4-restart-skips") {
+                    self.common.proposing.next = self.common.proposing.next.max(Slot(slot.0 + 1));
+                }
             }
             Record::Accepted(proof) => {
                 let slot = self.remember_vote(&proof.pre_prepare);

@@ -155,6 +155,8 @@ pub enum Message {
     Certified(Certificate),
     /// How far the sender is.
     Standing(Standing),
+    /// The sender would like to leave this ballot, and goes on voting in it (PBFT-25).
+    Complaint(Ballot),
 }
 
 /// Records of the journal. Each is durable before any message that depends on it leaves.

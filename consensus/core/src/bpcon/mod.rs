@@ -28,7 +28,7 @@
 //! - BPX-5 `check`: a promise with an invalid proof is refused. If no promise reports an accepted proposal
 //!   for a slot, the slot is free.
 //! - BPX-6 `change`: a member that promised a ballot votes in no lower one, even after a restart.
-//! - BPX-7 `change`, `rules`: timers and rotation as in PBFT (PBFT-12 to 14, 18, 20, 24). If the primary does
+//! - BPX-7 `change`, `rules`: timers and rotation as in PBFT (PBFT-12 to 14, 18, 20, 24 to 26). If the primary does
 //!   not answer, a member repeats its votes to all members, and every member gathers them.
 //! - BPX-8: five delays, O(n) messages of O(n) bytes. Signatures are not checked in batches, because that
 //!   would need randomness.
@@ -72,6 +72,7 @@ use crate::committee::{Common, MemberIndex};
 use crate::effects::Context;
 use crate::protocol::Peer;
 use crate::time::Time;
+use crate::views::complaints::Complaints;
 use crate::views::timers::Timers;
 
 type Cx<'a> = Context<'a, Bpcon>;
@@ -92,6 +93,7 @@ pub struct Bpcon {
     /// Each member's promise for its highest ballot (GEN-9).
     promises: BTreeMap<MemberIndex, Promise>,
     timers: Timers,
+    complaints: Complaints,
     /// When the newest certificate arrived, or the first block after it.
     settled_at: Time,
     /// When this member last sent its ballot to each other member.

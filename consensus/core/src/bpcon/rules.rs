@@ -17,6 +17,7 @@ use crate::committee::rules::Rules;
 use crate::committee::{Fault, FaultModel, History, MemberIndex, Payload};
 use crate::protocol::{Peer, Status};
 use crate::time::Time;
+use crate::views::complaints::Complaints;
 use crate::views::timers::Timers;
 
 impl Rules for Bpcon {
@@ -43,7 +44,11 @@ impl Rules for Bpcon {
     fn is_promise_free(message: &Message) -> bool {
         matches!(
             message,
-            Message::AskBody { .. } | Message::Body(_) | Message::Standing(_) | Message::Certified(_)
+            Message::AskBody { .. }
+                | Message::Body(_)
+                | Message::Standing(_)
+                | Message::Certified(_)
+                | Message::Complaint(_)
         )
     }
 
@@ -57,6 +62,7 @@ impl Rules for Bpcon {
             slots: BTreeMap::new(),
             promises: BTreeMap::new(),
             timers: Timers::new(cx.now()),
+            complaints: Complaints::default(),
             settled_at: cx.now(),
             shown: BTreeMap::new(),
             anchored: Slot(0),
@@ -129,7 +135,12 @@ impl Rules for Bpcon {
                 self.go_on(waited, cx);
             }
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
-            Message::Standing(standing) => self.on_standing(from.peer(), standing, cx),
+            Message::Standing(standing) => {
+                self.complaints.note_standing(from, standing);
+                self.on_standing(from.peer(), standing, cx);
+            }
+            Message::Complaint(ballot) if ballot < self.ballot => self.show_ballot(from.peer(), cx),
+            Message::Complaint(ballot) => self.complaints.hear(from, ballot, cx.now()),
         }
     }
 
@@ -173,24 +184,22 @@ impl Rules for Bpcon {
     }
 
     fn pursue(&mut self, cx: &mut Cx<'_>) {
+        self.weigh_complaints(cx);
         self.common.show_horizon();
         if self.may_propose() {
-            self.common.ask_pool(self.common.proposing.next, cx);
+            self.common.ask_pool_as_leader(self.common.proposing.next, cx);
         }
         if let Some(at) = self.waits_for_primary_until().filter(|at| *at > cx.now()) {
             self.common.repeats.come_by(at);
         }
     }
 
-    /// When this member gives up the current ballot, or the one that it is moving to.
-    fn deadline(&self) -> Option<Time> {
-        self.common.view_deadline(&self.timers, self.is_active, self.open_since())
+    fn proposer(&self) -> Option<MemberIndex> {
+        self.is_active.then(|| self.primary())
     }
 
-    fn on_wake(&mut self, cx: &mut Cx<'_>) {
-        if self.deadline().is_some_and(|at| at <= cx.now()) {
-            self.leave_for(self.ballot.next(), cx);
-        }
+    fn deadline(&self) -> Option<Time> {
+        self.complaints.due()
     }
 
     fn is_pending(&self) -> bool {
@@ -267,7 +276,7 @@ impl Bpcon {
 
     /// Since when the ballot's first undecided proposal is known here. A proposal that was carried over
     /// counts from the ballot's beginning.
-    fn open_since(&self) -> Option<Time> {
+    pub(super) fn open_since(&self) -> Option<Time> {
         let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
         let mut undecided = open.filter(|(_, state)| state.decision.is_none());
         undecided.find_map(|(_, state)| state.in_ballot(self.ballot).map(|_| state.since.unwrap_or_default()))

@@ -63,6 +63,12 @@ impl Bpcon {
             ("primary", self.primary().to_string()),
             ("is_primary", (self.common.me() == Some(self.primary())).to_string()),
             ("ballot_active", self.is_active.to_string()),
+            ("complains", self.complaints.is_complaining().to_string()),
+            (
+                "alone",
+                (!self.is_active && self.complaints.is_alone_in(self.ballot, self.common.quorum()))
+                    .to_string(),
+            ),
         ];
         let back_off = [
             ("failed_ballots", self.timers.failed().to_string()),

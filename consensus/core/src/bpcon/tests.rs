@@ -192,12 +192,22 @@ fn a9_a_primary_that_equivocates_is_caught_when_its_ballot_is_left() {
     let (mut one, mut other) = (Stage::new(1), Stage::new(2));
     one.propose(choice(0, 1, &body("one")), &body("one"));
     other.propose(choice(0, 1, &body("other")), &body("other"));
-    one.step(Input::Demand { oldest_since: Some(one.now), bytes: 10 });
+    one.step(Input::Demand { oldest_since: Some(one.now), turn_since: Some(one.now), bytes: 10 });
     one.pass_ms(500);
+    [2, 3].into_iter().for_each(|member| one.hear(member, Message::Complaint(Ballot(0))));
     let promise = one.take_said().into_iter().find(|said| matches!(said, Message::Promise(_))).unwrap();
     other.hear(1, promise);
     assert!(evidence::proves(&caught(&other), &other.committee).is_some());
     assert_eq!(other.accused, [(Peer(0), Fault::Contradiction)], "the liar, and not who showed it");
+}
+
+/// Equal bytes that were valid as one kind of statement are checked again as another.
+#[test]
+fn pbft_17_a_checked_statement_is_remembered_with_its_kind() {
+    let horizon = crate::views::horizon::Horizon::default();
+    assert_eq!(horizon.check_once("vote", &7_u8, || Ok::<(), ()>(())), Ok(()));
+    assert_eq!(horizon.check_once("vote", &7_u8, || Err(())), Ok(()));
+    assert_eq!(horizon.check_once("proof", &7_u8, || Err(())), Err(()));
 }
 
 /// A9: a member's promises must include the proposals that it accepted before. Otherwise it lied.
@@ -219,11 +229,15 @@ fn a9_a_promise_that_forgets_is_evidence() {
 fn bpx_7_a_silent_primary_is_left_when_there_is_demand() {
     let mut stage = Stage::new(1);
     stage.pass_ms(5_000);
-    assert!(!stage.has_said(|said| matches!(said, Message::Promise(_))), "a lull is no crime");
-    stage.step(Input::Demand { oldest_since: Some(stage.now), bytes: 10 });
+    assert!(!stage.has_said(|said| matches!(said, Message::Complaint(_))), "a lull is no crime");
+    stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 10 });
     stage.pass_ms(399);
-    assert!(!stage.has_said(|said| matches!(said, Message::Promise(_))));
+    assert!(!stage.has_said(|said| matches!(said, Message::Complaint(_))));
     stage.pass_ms(2);
+    assert!(stage.has_said(|said| *said == Message::Complaint(Ballot(0))));
+    stage.hear(2, Message::Complaint(Ballot(0)));
+    assert_eq!(stage.fact("ballot"), "0", "two are no quorum");
+    stage.hear(3, Message::Complaint(Ballot(0)));
     assert!(stage.has_said(|said| matches!(said, Message::Promise(known) if known.view() == Ballot(1))));
     // BPX-6: between ballots, it does not vote.
     stage.propose(choice(0, 1, &body("one")), &body("one"));
@@ -335,7 +349,9 @@ fn bpx_7_f_plus_one_members_take_one_along() {
     stage.hear(3, Message::Promise(stage.promise(3, 5, Vec::new())));
     assert_eq!(stage.fact("ballot"), "5", "the smallest of them");
     stage.pass_ms(5_000);
-    assert_eq!(stage.fact("ballot"), "6", "two others and itself are a quorum for five or more");
+    assert!(stage.has_said(|said| *said == Message::Complaint(Ballot(5))), "a quorum wants five or more");
+    stage.hear(3, Message::Complaint(Ballot(5)));
+    assert_eq!(stage.fact("ballot"), "6", "a member that has left counts as complaining");
 }
 
 /// A10, GEN-2: a member keeps all its promises after a power cut, even if the journal was rewritten.
@@ -392,7 +408,7 @@ fn gen_3_a_learner_follows_and_does_not_vote() {
     stage.hear(0, stage.decision(one));
     assert_eq!(stage.appended.len(), 1);
     stage.execute(1);
-    stage.step(Input::Demand { oldest_since: Some(Time(0)), bytes: 5 });
+    stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 5 });
     stage.pass_ms(3_000);
     let is_unsigned = |said: &Message| matches!(said, Message::Standing(_) | Message::AskBody { .. });
     assert!(stage.said.iter().all(|(_, said)| is_unsigned(said)));

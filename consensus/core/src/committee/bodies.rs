@@ -34,6 +34,8 @@ struct Wanted {
     slots: BTreeSet<Slot>,
     /// The number of requests so far.
     asked: usize,
+    /// When it was first missed, or last requested.
+    since: Option<Time>,
 }
 
 /// The bodies sent to one member within one timeout.
@@ -151,6 +153,11 @@ impl Bodies {
         }
     }
 
+    /// The highest slot of a body. Bodies that have no slot yet do not count.
+    pub(crate) fn last_slot(&self) -> Slot {
+        self.held.values().map(|held| held.slot).filter(|slot| slot.0 < u64::MAX).max().unwrap_or(Slot(0))
+    }
+
     /// The numbers of held and of missing bodies.
     pub(crate) fn sizes(&self) -> (usize, usize) {
         (self.held.len(), self.wanted.len())
@@ -186,6 +193,7 @@ impl Bodies {
 
 impl Common {
     /// Requests a missing body from one member: first from those that should have it, then from all in turn.
+    /// On a slow network, the body has some time to arrive before each request.
     pub(crate) fn ask_for_body<P: CommitteeProtocol>(
         &mut self,
         digest: B256,
@@ -193,7 +201,12 @@ impl Common {
         cx: &mut Context<'_, P>,
     ) {
         let (all, me) = (self.config.committee.indexes(), self.config.me());
+        let (now, transit_ms) = (cx.now(), self.transit_ms(cx.now()));
         let Some(wanted) = self.bodies.wanted.get_mut(&digest) else { return };
+        if now < wanted.since.get_or_insert(now).plus_ms(transit_ms) {
+            return;
+        }
+        wanted.since = Some(now);
         if wanted.asked >= holders.len() {
             holders.extend(all);
         }
@@ -213,6 +226,10 @@ impl Common {
         cx: &mut Context<'_, P>,
     ) {
         let (now, limits) = (cx.now(), &self.config.limits);
+        if self.flight.since(digest).is_some_and(|at| now < at.plus_ms(2 * self.transit_ms(now))) {
+            // The proposal is still on its way there.
+            return;
+        }
         let full = limits.batch_bytes.saturating_mul(limits.in_flight as usize);
         let Some(held) = self.bodies.held.get(&digest) else { return };
         let fresh = || Share { since: now, bytes: 0, bodies: BTreeSet::new() };

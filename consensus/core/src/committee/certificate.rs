@@ -197,6 +197,14 @@ impl Certificate {
         self.statement.position.slot
     }
 
+    /// Whether one of its signatures is this key's, in the network of this genesis. It needs no committee, and proves
+    /// nothing about the other signatures.
+    pub fn is_signed_by(&self, key: &synod_types::PublicKey, genesis: alloy_primitives::B256) -> bool {
+        let (epoch, content) = (self.statement.position.epoch, codec::encode(&self.statement));
+        let signed = synod_types::committee::statement_bytes(ATTESTATION_TAG, genesis, epoch, &content);
+        self.signatures.iter().any(|(_, signature)| synod_types::signature::verify(key, &signed, signature))
+    }
+
     /// Whether a quorum of the committee signed it. This is the whole offline check: the committee comes
     /// from the genesis or from a certified block's record.
     ///

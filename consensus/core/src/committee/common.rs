@@ -3,7 +3,8 @@
 //!
 //! Each part has its own file: `proposing` (the pool, and this member's proposals), `bodies` (payloads,
 //! requested and served), `delivery` (decided slots for the ledger, and fetched blocks), `attestations`
-//! (certificates), `repeats` (retransmission).
+//! (certificates), `repeats` (retransmission), `pace` (the timeout), `flight` (the size of payloads), `watch` (the
+//! sender whose turn it is).
 //!
 //! In return, an ordering reports the decided slots, the pending messages, and the slot up to which nothing
 //! is needed.
@@ -15,8 +16,11 @@ use synod_types::{Height, Position, Slot, mutant};
 
 use super::attestations::Attestations;
 use super::bodies::Bodies;
+use super::flight::Flight;
+use super::pace::Pace;
 use super::proposing::Proposing;
 use super::repeats::Repeats;
+use super::watch::Watch;
 use super::{Certificate, CommitteeProtocol, Config, History, Limits, MemberIndex, Standing};
 use crate::effects::Context;
 use crate::protocol::{Peer, Status};
@@ -33,6 +37,9 @@ pub struct Common {
     /// them.
     pub(crate) collector: Option<MemberIndex>,
     pub(crate) repeats: Repeats,
+    pub(crate) pace: Pace,
+    pub(crate) flight: Flight,
+    pub(super) watch: Watch,
     /// The last slot whose block is durable.
     pub(crate) executed: Slot,
     /// The last slot that was passed to the ledger.
@@ -58,8 +65,11 @@ impl Common {
     /// The state after a start, before the journal's records are read.
     pub(crate) fn new(config: Config, history: &History, now: Time) -> Self {
         let executed = history.executed;
-        Self {
-            proposing: Proposing::starting_at(Slot(executed.0 + 1)),
+        let mut common = Self {
+            proposing: Proposing::starting_at(Slot(executed.0 + 1), now),
+            pace: Pace::new(&config.limits),
+            flight: Flight::new(&config.limits),
+            watch: Watch::default(),
             bodies: Bodies::default(),
             attestations: Attestations { newest: history.certificate.clone(), ..Attestations::default() },
             collector: None,
@@ -74,7 +84,21 @@ impl Common {
             journalled: 0,
             halted: None,
             config,
-        }
+        };
+        common.keep_pace(now);
+        common
+    }
+
+    /// Brings the timeouts in this member's limits up to date.
+    pub(super) fn keep_pace(&mut self, now: Time) {
+        self.config.limits.base_timeout_ms = self.pace.timeout_ms(now);
+        self.config.limits.shortest_timeout_ms = self.pace.shortest_ms();
+    }
+
+    /// How long a payload that others have may still be on its way to this member. Asking for it earlier would make it
+    /// travel twice (GEN-15).
+    pub(crate) fn transit_ms(&self, now: Time) -> u64 {
+        if mutant!("gen-15-asks-at-once") { 0 } else { self.pace.slack_ms(now) / 2 }
     }
 
     /// The slot of the newest certificate. All slots up to it are settled.
@@ -127,6 +151,13 @@ impl Common {
     /// The last slot whose block is durable here.
     pub fn executed(&self) -> Slot {
         self.executed
+    }
+
+    /// The highest block that this member has, has voted for, or knows to be certified.
+    #[doc(hidden)]
+    pub fn highest_known(&self) -> Height {
+        let voted = self.bodies.last_slot().max(Slot(self.proposing.next.0 - 1));
+        self.height(self.executed.max(self.certified()).max(voted))
     }
 
     /// The reason why this member halted, if it did.

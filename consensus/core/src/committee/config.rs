@@ -34,8 +34,16 @@ impl Config {
 #[derive(Debug, Clone)]
 pub struct Limits {
     /// Milliseconds after which members give up a leader that is silent or makes no progress, before any
-    /// back-off.
+    /// back-off. The configured value is a floor: a machine raises its own copy on a slow network (GEN-14).
     pub base_timeout_ms: u64,
+    /// The lowest such floor among the members. A machine keeps its own copy current.
+    pub shortest_timeout_ms: u64,
+    /// Milliseconds that a transaction may wait under one primary, however busy that is (PBFT-26).
+    pub turn_ms: u64,
+    /// Milliseconds without a block after which this member, as the proposer, makes an empty one.
+    pub idle_block_ms: Option<u64>,
+    /// The least milliseconds between two proposals of this member. Half of the shortest timeout caps it.
+    pub block_interval_ms: u64,
     /// The highest timeout in milliseconds. The timeout doubles after each failed attempt (PBFT-20).
     /// `u64::MAX` if no bound on delays is known.
     pub timeout_cap_ms: u64,
@@ -45,6 +53,8 @@ pub struct Limits {
     pub window: u64,
     /// A payload's bytes.
     pub batch_bytes: usize,
+    /// A payload may have this many bytes however narrow the links are. The largest transaction must fit (GEN-15).
+    pub least_batch_bytes: usize,
     /// A payload's transactions.
     pub batch_transactions: usize,
     /// While instances are in flight, another one begins only if this many bytes wait, so that batches fill
@@ -65,6 +75,15 @@ pub struct Limits {
 }
 
 impl Limits {
+    /// The floor of the timeout unless a setting changes it, and in releases without that setting.
+    pub const USUAL_TIMEOUT_MS: u64 = 400;
+    /// The lowest floor that a member may have.
+    pub const LEAST_TIMEOUT_MS: u64 = 100;
+
+    /// Heartbeats and repetitions are timed by this, so that they suit the least patient member.
+    pub(crate) fn pulse_ms(&self) -> u64 {
+        self.shortest_timeout_ms.min(Self::USUAL_TIMEOUT_MS)
+    }
     /// The timeout of an attempt after `failed` failed ones in a row (PBFT-20).
     pub(crate) fn timeout_ms(&self, failed: u32) -> u64 {
         let doubled = self.base_timeout_ms.saturating_mul(1 << failed.min(40));
@@ -75,11 +94,16 @@ impl Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            base_timeout_ms: 400,
+            base_timeout_ms: Self::USUAL_TIMEOUT_MS,
+            shortest_timeout_ms: Self::USUAL_TIMEOUT_MS,
+            turn_ms: 30_000,
+            idle_block_ms: None,
+            block_interval_ms: 0,
             timeout_cap_ms: 25_600,
             in_flight: 16,
             window: 256,
             batch_bytes: 2 * 1024 * 1024,
+            least_batch_bytes: 132 * 1024,
             batch_transactions: 4_000,
             eager_bytes: 256 * 1024,
             retained_slots: 32,

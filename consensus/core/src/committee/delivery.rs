@@ -61,6 +61,10 @@ impl Common {
             let Some(body) = self.body_of(digest) else { break };
             let position = self.position(slot);
             cx.effect(Effect::Append { position, block_hash: None, body, digest, settled: position });
+            self.watch_delivery(cx.now());
+            if let Some(digest) = digest {
+                self.payload_arrived(digest, cx.now());
+            }
             self.delivered = slot;
             self.repeats.begin_anew();
         }
@@ -84,6 +88,8 @@ impl Common {
         let slot = position.slot;
         let is_next = slot.0 == self.executed.0 + 1 && position.epoch == self.config.committee.epoch();
         assert!(is_next, "the block log appends slots in order: {position} after slot {}", self.executed);
+        self.watch_execution(cx.now());
+        self.proposing.block_at = cx.now();
         self.executed = slot;
         self.delivered = self.delivered.max(slot);
         self.repeats.begin_anew();
@@ -104,6 +110,7 @@ impl Common {
         let slot = position.slot;
         if position.epoch == self.config.committee.epoch() && slot > self.executed {
             (self.executed, self.delivered) = (slot, slot);
+            (self.proposing.block_at, self.watch.moved_at) = (cx.now(), cx.now());
             self.repeats.begin_anew();
             let lost = self.proposing.skipped(slot);
             self.give_up(lost, cx);
@@ -116,8 +123,13 @@ impl Common {
     /// If they do not, they are fetched.
     pub(crate) fn watch_for_lag(&mut self, now: Time) {
         if self.certified() > self.executed {
-            self.repeats.lags_since(now, &self.config.limits);
+            self.fetch_later(now);
         }
+    }
+
+    fn fetch_later(&mut self, now: Time) {
+        let wait_ms = (self.limits().base_timeout_ms / 4).saturating_add(self.transit_ms(now));
+        self.repeats.fetch_by(now.plus_ms(wait_ms));
     }
 
     /// Whether a fetch may begin: not during another one, and not while the ledger still executes delivered
@@ -128,7 +140,7 @@ impl Common {
         }
         let is_at_it = self.delivered > self.executed;
         if is_at_it {
-            self.repeats.lags_since(now, &self.config.limits);
+            self.fetch_later(now);
         }
         !is_at_it
     }

@@ -6,7 +6,7 @@
 //! by member index, and reports connected members with [`Input::Connected`](crate::Input::Connected). It
 //! reports the pool's demand with [`Input::Demand`](crate::Input::Demand): `oldest_since` belongs to the
 //! oldest transaction that a block could already contain, and `bytes` counts the waiting transactions that
-//! are in no open proposal of this node.
+//! are in no open proposal of this node. It reports links and disks with [`Outcome::Measured`].
 
 use std::fmt::Debug;
 
@@ -16,7 +16,10 @@ use synod_types::committee::FaultModel;
 use synod_types::{BlockHash, Height, Position, Slot};
 
 use super::rules::Rules;
-use super::{Attestation, Certificate, Common, Config, Evidence, Fault, Footprint, Payload};
+use super::{
+    Attestation, Certificate, Common, Config, Evidence, Fault, Footprint, Limits, MemberIndex, Payload,
+    Surroundings,
+};
 use crate::protocol::Protocol;
 
 /// A committee's ordering, as the node, the simulator, the state explorer and the tests use it.
@@ -183,6 +186,8 @@ pub enum Job {
         /// The certificate to reach.
         certificate: Certificate,
     },
+    /// Make a payload with the present time and no transactions, and answer [`Outcome::Assembled`].
+    Heartbeat,
 }
 
 /// The result of a job, or a report of the ledger.
@@ -203,6 +208,8 @@ pub enum Outcome {
         /// Its position.
         position: Position,
     },
+    /// The driver's latest measurements. Without any, the timeout stays near its floor.
+    Measured(Surroundings),
 }
 
 /// When a member proposes the transactions of other nodes' clients, under an ordering in which all members
@@ -218,6 +225,21 @@ pub enum Pickup {
     Soon,
     /// After a longer, random delay, in case both the client's node and the leader are down.
     Late,
+}
+
+impl Pickup {
+    /// The shortest wait, and the range of a random addition, in milliseconds. `round_trip_ms` is the longest round
+    /// trip to a member. The client's own member needs some of them to propose a transaction, and more of them from
+    /// there (`is_proposed`) to its block.
+    pub fn wait_ms(self, round_trip_ms: u64, is_proposed: bool) -> (u64, u64) {
+        let round_trip_ms = round_trip_ms.min(Limits::USUAL_TIMEOUT_MS);
+        let far_ms = round_trip_ms * if is_proposed { 6 } else { 2 };
+        match self {
+            Self::AtOnce => (0, 0),
+            Self::Soon => (far_ms + 100, 50),
+            Self::Late => (far_ms + round_trip_ms + 250, 400),
+        }
+    }
 }
 
 /// Events for the driver and for operators.
@@ -241,6 +263,12 @@ pub enum Event {
     /// When this member proposes the transactions of other nodes' clients from now on. Before the first such
     /// event, it does so at once.
     Pickup(Pickup),
+    /// The first sender in this member's line has waited for a while. The driver sends that sender's next transaction to
+    /// the leader, whose pool then serves it first (GEN-16).
+    Urge {
+        /// The leader.
+        leader: MemberIndex,
+    },
     /// A member contradicted itself.
     Caught(Evidence),
     /// This member halted, because its ledger and a certificate, or two decisions, disagree. Either more

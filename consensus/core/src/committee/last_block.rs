@@ -40,12 +40,18 @@ impl<P: CommitteeProtocol> Members<P> {
     /// Gives a payload to the first member that asks for one, and returns that member.
     fn propose(&mut self) -> usize {
         let asks = |stage: &mut Stage<P>| {
-            stage.step(Input::Demand { oldest_since: Some(stage.now), bytes: 10 });
+            stage.step(Input::Demand {
+                oldest_since: Some(stage.now),
+                turn_since: Some(stage.now),
+                bytes: 10,
+            });
             stage.jobs.iter().any(|job| matches!(job, Job::Assemble { .. }))
         };
         let proposer = self.stages.iter_mut().position(asks).expect("a member may propose");
         self.stages[proposer].step(Input::Done(Outcome::Assembled(Some(body("one")))));
-        self.stages.iter_mut().for_each(|stage| stage.step(Input::Demand { oldest_since: None, bytes: 0 }));
+        self.stages
+            .iter_mut()
+            .for_each(|stage| stage.step(Input::Demand { oldest_since: None, turn_since: None, bytes: 0 }));
         proposer
     }
 

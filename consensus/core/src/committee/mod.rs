@@ -21,9 +21,11 @@ pub mod config;
 mod delays;
 pub(crate) mod delivery;
 pub mod fault;
+pub(crate) mod flight;
 pub mod footprint;
 pub mod interface;
 pub mod members;
+pub mod pace;
 pub mod payload;
 pub(crate) mod proposing;
 pub mod reads;
@@ -32,6 +34,7 @@ pub(crate) mod rules;
 #[cfg(any(test, feature = "mutants"))]
 pub(crate) mod stage;
 pub mod succession;
+pub(crate) mod watch;
 
 #[allow(deprecated)]
 pub use crate::deprecated::committee::{attestation, evidence, signatures};
@@ -45,6 +48,7 @@ pub use interface::{
     CommitteeMessage, CommitteeProtocol, Event, History, Job, Outcome, Pickup, Standing, Validity,
 };
 pub use members::{Committee, MemberIndex, Signer};
+pub use pace::{Reach, Surroundings};
 pub use payload::{Payload, PayloadError};
 pub use reads::{ReadRound, Stand};
 pub use succession::{Succession, SuccessionError};

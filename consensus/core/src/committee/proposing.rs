@@ -1,8 +1,12 @@
 //! Requests payloads from the pool, and tracks this member's proposals until they are executed.
 //!
 //! A lone transaction is proposed at once. While instances are in flight, another one begins only when a good
-//! part of a batch waits, so that batches fill up. A proposal that is not decided in its slot is given up,
-//! and its transactions return to the pool.
+//! part of a batch waits, so that batches fill up. Between members that are far apart, a smaller one also begins a
+//! few times in each round trip. A proposal that is not decided in its slot is given up, and its transactions return
+//! to the pool.
+//!
+//! The least time between proposals, and empty blocks on an idle chain, are the proposer's policy. No member checks
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,11 +18,16 @@ use super::{CommitteeProtocol, Event, Job, Payload};
 use crate::effects::{Context, Effect};
 use crate::time::Time;
 
+/// How many small payloads may begin within one round trip, if the members are far apart.
+const SMALL_PAYLOADS: u64 = 6;
+
 /// The pool's demand, as last reported.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Demand {
     /// The time since which the oldest transaction waits.
     pub(crate) oldest_since: Option<Time>,
+    /// The time since which the first sender in line waits for its turn.
+    pub(crate) turn_since: Option<Time>,
     /// The bytes that are in no open proposal of this member.
     pub(crate) bytes: u64,
     /// Whether this report came after the last request to the pool. Then it may or may not include the payload
@@ -36,16 +45,32 @@ pub(crate) struct Proposing {
     is_assembling: bool,
     /// This member's proposals that are not executed yet.
     own: BTreeMap<Slot, B256>,
+    /// When it last got a payload from the pool.
+    proposed_at: Option<Time>,
+    /// When the last block became durable, or this member started.
+    pub(super) block_at: Time,
+    /// When a proposal that waits for its time is due.
+    pub(super) due: Option<Time>,
 }
 
 impl Proposing {
-    pub(crate) fn starting_at(next: Slot) -> Self {
-        Self { demand: Demand::default(), next, is_assembling: false, own: BTreeMap::new() }
+    pub(crate) fn starting_at(next: Slot, now: Time) -> Self {
+        let (demand, own) = (Demand::default(), BTreeMap::new());
+        Self { demand, next, is_assembling: false, own, proposed_at: None, block_at: now, due: None }
+    }
+
+    /// Whether the time has come. If not, the member wakes then.
+    fn is_due(&mut self, at: Time, now: Time) -> bool {
+        if at > now {
+            self.due = Some(self.due.map_or(at, |due| due.min(at)));
+        }
+        at <= now
     }
 
     /// Takes the pool's answer to a request.
-    pub(super) fn assembled(&mut self, payload: Option<&Payload>) {
+    pub(super) fn assembled(&mut self, payload: Option<&Payload>, now: Time) {
         self.is_assembling = false;
+        self.proposed_at = payload.map(|_| now).or(self.proposed_at);
         // One request too many costs little. One too few leaves a payload waiting.
         if !self.demand.is_newer || mutant!("demand-newer-word-lost") {
             let given = payload.map_or(u64::MAX, |payload| payload.bytes().len() as u64);
@@ -90,17 +115,69 @@ impl Common {
     /// Requests a payload for the next slot from the pool, if enough bytes wait and one more instance may
     /// begin.
     pub(crate) fn ask_pool<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
-        let limits = &self.config.limits;
         let is_busy = next.0 > self.delivered.0 + 1;
-        let needed = if is_busy { limits.eager_bytes } else { 1 };
-        let is_early = self.proposing.is_assembling || self.proposing.demand.bytes < needed;
-        if is_early || !self.has_room_at(next) {
+        if !is_busy {
+            self.flight.landed();
+        }
+        if self.proposing.is_assembling || !self.has_room_at(next) {
             return;
         }
+        let Some(pause_ms) = self.pause_before_proposal(is_busy) else { return };
+        let at = self.proposing.proposed_at.map_or(cx.now(), |at| at.plus_ms(pause_ms));
+        if self.proposing.is_due(at, cx.now()) {
+            let limits = &self.config.limits;
+            let (max_bytes, max_transactions) =
+                (self.flight.payload_bytes(limits), limits.batch_transactions);
+            self.request(Job::Assemble { max_bytes, max_transactions }, cx);
+        }
+    }
+
+    /// The milliseconds from the last proposal to the next; `None` if too little waits, or too much is in flight.
+    fn pause_before_proposal(&self, is_busy: bool) -> Option<u64> {
+        let (limits, waiting) = (&self.config.limits, self.proposing.demand.bytes);
+        if waiting == 0 || (is_busy && self.flight.is_full()) {
+            return None;
+        }
+        let cap_ms = if mutant!("gen-17-any-interval") { u64::MAX } else { limits.shortest_timeout_ms / 2 };
+        let interval_ms = limits.block_interval_ms.min(cap_ms);
+        if !is_busy || waiting >= limits.eager_bytes.min(self.flight.payload_bytes(limits) as u64) {
+            return Some(interval_ms);
+        }
+        let distance_ms = self.pace.distance_ms().filter(|_| !mutant!("gen-15-one-small-payload"))?;
+        Some(interval_ms.max(distance_ms / SMALL_PAYLOADS))
+    }
+
+    /// Requests an empty payload if no block came for the time of a heartbeat (GEN-17).
+    pub(crate) fn keep_time<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
+        let is_idle =
+            next.0 == self.executed.0 + 1 && self.has_room_at(next) && !self.proposing.is_assembling;
+        let Some(idle_ms) = self.config.limits.idle_block_ms.filter(|_| is_idle) else { return };
+        let last = self.proposing.block_at.max(self.proposing.proposed_at.unwrap_or_default());
+        if self.proposing.is_due(last.plus_ms(idle_ms), cx.now()) && !mutant!("gen-17-no-heartbeat") {
+            self.request(Job::Heartbeat, cx);
+        }
+    }
+
+    /// Requests the next payload of the only proposer. It first waits for the slots that it has taken over from an
+    /// earlier leader, because its pool does not know their transactions to be in flight.
+    pub(crate) fn ask_pool_as_leader<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
+        let open = next.0.saturating_sub(self.executed.0 + 1);
+        if open <= self.proposing.own.len() as u64 || mutant!("gen-15-proposes-beside-carried") {
+            self.ask_pool(next, cx);
+            self.keep_time(next, cx);
+        }
+    }
+
+    fn request<P: CommitteeProtocol>(&mut self, job: Job, cx: &mut Context<'_, P>) {
         self.proposing.is_assembling = true;
         self.proposing.demand.is_newer = false;
-        let (max_bytes, max_transactions) = (limits.batch_bytes, limits.batch_transactions);
-        cx.effect(Effect::Start(Job::Assemble { max_bytes, max_transactions }));
+        cx.effect(Effect::Start(job));
+    }
+
+    /// Notes that a quorum has a payload. If it is this member's, its time sizes the next ones.
+    pub(crate) fn payload_arrived(&mut self, digest: B256, now: Time) {
+        let target_ms = self.pace.measured_ms(now) * 3 / 4;
+        self.flight.decided(digest, target_ms, &self.config.limits, now);
     }
 
     /// Notes this member's proposal for a slot. Returns the slots that waited for its body.
@@ -117,11 +194,12 @@ impl Common {
 
     /// Gives up payloads of this member that will not be decided in their slots.
     pub(crate) fn give_up<P: CommitteeProtocol>(
-        &self,
+        &mut self,
         digests: impl IntoIterator<Item = B256>,
         cx: &mut Context<'_, P>,
     ) {
         for digest in digests {
+            self.flight.given_up(digest);
             cx.tell(Event::Abandoned { digest });
         }
     }

@@ -1,6 +1,6 @@
 //! Timers for repeating pending messages (GEN-8), and for fetching certified blocks that do not arrive.
 //!
-//! Pending messages are repeated after a short pause. The pause doubles up to half a base timeout. If nothing
+//! Pending messages are repeated after a short pause. The pause doubles up to half of the shortest timeout. If nothing
 //! is pending, a member sends its standing from time to time.
 
 use super::Limits;
@@ -58,13 +58,13 @@ impl Repeats {
 
     /// Plans the first repetition of messages that became pending.
     pub(crate) fn begin<P: Protocol>(&mut self, limits: &Limits, cx: &mut Context<'_, P>) {
-        self.pause_ms = (limits.base_timeout_ms / 8).max(1);
+        self.pause_ms = (limits.pulse_ms() / 8).max(1);
         self.tick_at = self.tick_at.min(cx.now().plus_ms(jittered(self.pause_ms, cx.random())));
     }
 
     /// Plans the repetition after the one that is due.
     pub(crate) fn go_on<P: Protocol>(&mut self, is_pending: bool, limits: &Limits, cx: &mut Context<'_, P>) {
-        let cap_ms = (limits.base_timeout_ms / 2).max(1);
+        let cap_ms = (limits.pulse_ms() / 2).max(1);
         self.pause_ms = if is_pending { self.pause_ms.saturating_mul(2).clamp(1, cap_ms) } else { 0 };
         let wait_ms = if is_pending { self.pause_ms } else { limits.heartbeat_ms };
         self.tick_at = cx.now().plus_ms(jittered(wait_ms, cx.random()));
@@ -72,8 +72,8 @@ impl Repeats {
 
     /// Sets the fetch deadline for certified blocks that are not executed here. They may still arrive by
     /// themselves.
-    pub(crate) fn lags_since(&mut self, now: Time, limits: &Limits) {
-        self.fetch_at.get_or_insert(now.plus_ms(limits.base_timeout_ms / 4));
+    pub(crate) fn fetch_by(&mut self, at: Time) {
+        self.fetch_at.get_or_insert(at);
     }
 }
 

@@ -73,10 +73,15 @@ pub trait Rules: Sized + Debug {
     /// Runs after every step: proposes, and announces what is decided.
     fn pursue(&mut self, cx: &mut Context<'_, Self>);
 
+    /// The only member that proposes now, if there is one.
+    fn proposer(&self) -> Option<MemberIndex> {
+        None
+    }
+
     /// The ordering's own next deadline.
     fn deadline(&self) -> Option<Time>;
-    /// Acts on the ordering's own deadline, if it has passed.
-    fn on_wake(&mut self, cx: &mut Context<'_, Self>);
+    /// Acts on the ordering's own deadline, if it has passed and `pursue` does not see to it.
+    fn on_wake(&mut self, _cx: &mut Context<'_, Self>) {}
     /// Fetches certified blocks that did not arrive in time.
     fn fetch(&mut self, cx: &mut Context<'_, Self>) {
         self.common_mut().fetch_certified(cx);
@@ -147,8 +152,8 @@ pub trait Rules: Sized + Debug {
                 self.on_link(peer, true, cx);
             }
             Input::Disconnected(peer) => self.on_link(peer, false, cx),
-            Input::Demand { oldest_since, bytes } => {
-                common.proposing.demand = Demand { oldest_since, bytes, is_newer: true };
+            Input::Demand { oldest_since, turn_since, bytes } => {
+                common.proposing.demand = Demand { oldest_since, turn_since, bytes, is_newer: true };
             }
             Input::Executed { position, block_hash } => {
                 let has_settled = common.on_executed(position, block_hash, cx);
@@ -161,8 +166,9 @@ pub trait Rules: Sized + Debug {
                 common.diverge(slot, format!("a refusal ({reason})"), "a decision".to_owned(), cx);
             }
             Input::Done(Outcome::Assembled(payload)) => {
-                common.proposing.assembled(payload.as_ref());
+                common.proposing.assembled(payload.as_ref(), cx.now());
                 if let Some(payload) = payload {
+                    common.flight.began(&payload, cx.now());
                     self.propose(payload, cx);
                 }
             }
@@ -173,6 +179,9 @@ pub trait Rules: Sized + Debug {
                 }
             }
             Input::Done(Outcome::Ended { position }) => common.ended_at = Some(position.slot),
+            Input::Done(Outcome::Measured(surroundings)) => {
+                common.pace.measured(surroundings, common.quorum(), cx.now());
+            }
             Input::Wake => self.wake(cx),
             Input::Loaded { .. } => {}
         }
@@ -271,9 +280,13 @@ impl<R: Rules> Protocol for R {
         if self.common().halted().is_some() {
             return;
         }
-        self.pursue(cx);
-        let is_pending = self.common().repeats.is_idle() && self.is_pending();
         let common = self.common_mut();
+        common.keep_pace(cx.now());
+        common.proposing.due = None;
+        self.pursue(cx);
+        let (is_pending, proposer) = (self.common().repeats.is_idle() && self.is_pending(), self.proposer());
+        let common = self.common_mut();
+        common.urge(proposer, cx);
         if is_pending {
             common.repeats.begin(&common.config.limits, cx);
         }
@@ -284,8 +297,8 @@ impl<R: Rules> Protocol for R {
 
     fn wake_at(&self) -> Option<Time> {
         let common = self.common();
-        let next = common.repeats.next();
-        common.halted().is_none().then(|| self.deadline().map_or(next, |own| own.min(next)))
+        let all = [Some(common.repeats.next()), common.proposing.due, common.watch.due, self.deadline()];
+        all.into_iter().flatten().min().filter(|_| common.halted().is_none())
     }
 
     fn status(&self) -> Status {

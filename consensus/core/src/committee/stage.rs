@@ -187,7 +187,7 @@ impl<P: CommitteeProtocol> Stage<P> {
 
     /// Delivers a payload from the pool.
     pub(crate) fn offer(&mut self, payload: &Payload) {
-        self.step(Input::Demand { oldest_since: Some(self.now), bytes: 10 });
+        self.step(Input::Demand { oldest_since: Some(self.now), turn_since: Some(self.now), bytes: 10 });
         self.step(Input::Done(Outcome::Assembled(Some(payload.clone()))));
     }
 

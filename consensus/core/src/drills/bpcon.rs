@@ -6,7 +6,6 @@ use crate::bpcon::stage::{Stage, choice, null};
 use crate::bpcon::{Ballot, Limits};
 use crate::committee::stage::body;
 use crate::committee::{History, MemberIndex, Signatures};
-use crate::protocol::Input;
 
 /// A member echoes only one of two proposals for the same ballot and slot.
 pub fn one_echo_for_each_slot() -> bool {
@@ -165,14 +164,17 @@ pub fn f_plus_one_take_one_along() -> bool {
         stage.hear(member, Message::Promise(stage.promise(member, 3, Vec::new())));
     }
     stage.fact("ballot") == "3"
+        && stage.said.iter().filter(|(_, said)| matches!(said, Message::Promise(_))).count() == 1
 }
 
-/// If only one member leaves its ballot, it waits in the next one for a quorum, and goes no further.
+/// If only one member leaves its ballot, it waits in the next one for a quorum, and does not complain about that one.
 pub fn a_lone_wish_goes_no_further() -> bool {
     let mut stage = Stage::new(2);
-    stage.step(Input::Demand { oldest_since: Some(stage.now), bytes: 10 });
+    for member in [0, 3] {
+        stage.hear(member, Message::Complaint(crate::bpcon::Ballot(0)));
+    }
     stage.pass_ms(60_000);
-    stage.fact("ballot") == "1"
+    stage.fact("ballot") == "1" && !stage.has_said(|said| matches!(said, Message::Complaint(_)))
 }
 
 /// A member that still votes in an old ballot is sent the NEW-BALLOT of the current one.
@@ -184,7 +186,7 @@ pub fn whoever_is_behind_is_shown_the_ballot() -> bool {
     stage.has_said(|said| matches!(said, Message::NewBallot(_)))
 }
 
-/// A member leaves the ballot if its last block gets no certificate, whether or not that block ends the epoch.
+/// A member complains about the ballot if its last block gets no certificate, whether or not that block ends the epoch.
 /// With the certificate it stays.
 pub fn a_ballot_without_certificates_is_left() -> bool {
     let leaves = |has_ended: bool, is_certified: bool| {
@@ -193,7 +195,7 @@ pub fn a_ballot_without_certificates_is_left() -> bool {
         stage.hear(0, stage.decision(one));
         stage.execute(1);
         stage.wait_after_block_one(has_ended, is_certified);
-        stage.has_said(|said| matches!(said, Message::Promise(_)))
+        stage.has_said(|said| matches!(said, Message::Complaint(_)))
     };
     [false, true].into_iter().all(|has_ended| leaves(has_ended, false) && !leaves(has_ended, true))
 }
@@ -205,4 +207,17 @@ pub fn what_is_pending_is_said_again() -> bool {
     stage.take_said();
     stage.pass_ms(390);
     !stage.votes(Phase::Echo).is_empty()
+}
+
+/// A primary that restarts from a compacted journal proposes for the first free slot of its ballot, although it had
+/// echoed a later one in an earlier ballot.
+pub fn a_restart_leaves_no_gap() -> bool {
+    let mut stage = Stage::with(1, Limits { journal_bytes: 1, ..Limits::default() });
+    stage.propose(choice(0, 3, &body("three")), &body("three"));
+    for member in [2, 3] {
+        stage.hear(member, Message::Promise(stage.promise(member, 1, Vec::new())));
+    }
+    stage.restart(History::default());
+    stage.offer(&body("one"));
+    stage.has_said(|said| matches!(said, Message::PrePrepare { vote, .. } if vote.choice.slot.0 == 1))
 }

@@ -15,7 +15,7 @@ use crate::committee::{
 use crate::paxos::Paxos;
 use crate::pbft::messages::{Choice, NEW_VIEW_TAG, Phase, Vote};
 use crate::pbft::stage::{Stage, choice, null};
-use crate::pbft::{Limits, Message, Pbft};
+use crate::pbft::{Limits, Message, Pbft, View};
 use crate::protocol::Input;
 
 /// Any two quorums of six members share at least two members.
@@ -119,24 +119,25 @@ pub fn highest_view_wins() -> bool {
     })
 }
 
-/// A member follows two of four members that want another view.
+/// A member follows two of four members that want another view, in one step.
 pub fn f_plus_one_take_one_along() -> bool {
     let mut stage = Stage::new(0);
     for member in [2, 3] {
         stage.hear(member, Message::ViewChange(stage.change(member, 3, Vec::new())));
     }
     stage.fact("view") == "3"
+        && stage.said.iter().filter(|(_, said)| matches!(said, Message::ViewChange(_))).count() == 1
 }
 
-/// Members replace a primary that keeps deciding slots but leaves one transaction out.
+/// Members complain about a primary that keeps deciding slots but leaves one transaction out.
 pub fn censors_are_left() -> bool {
     let mut stage = Stage::new(1);
-    stage.step(Input::Demand { oldest_since: Some(stage.now), bytes: 10 });
+    stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 10 });
     for slot in 1..=12 {
         stage.pass_ms(200);
         stage.decide_next(slot);
     }
-    stage.has_said(|said| matches!(said, Message::ViewChange(_)))
+    stage.has_said(|said| matches!(said, Message::Complaint(_)))
 }
 
 /// However many views fail, the timeout stays below its cap.
@@ -320,8 +321,8 @@ pub fn a_body_that_comes_after_the_commits_is_delivered() -> bool {
 pub fn a_word_of_the_pool_stands() -> bool {
     let (mut stage, payload) = (Stage::new(0), body("one"));
     let (oldest_since, bytes) = (Some(stage.now), payload.bytes().len() as u64);
-    stage.step(Input::Demand { oldest_since, bytes });
-    stage.step(Input::Demand { oldest_since, bytes });
+    stage.step(Input::Demand { oldest_since, turn_since: oldest_since, bytes });
+    stage.step(Input::Demand { oldest_since, turn_since: oldest_since, bytes });
     let first = choice(0, 1, &payload);
     stage.step(Input::Done(Outcome::Assembled(Some(payload))));
     for member in [1, 2, 3] {
@@ -330,12 +331,14 @@ pub fn a_word_of_the_pool_stands() -> bool {
     stage.appended.len() == 1 && stage.jobs.len() == 2
 }
 
-/// If only one member leaves its view, it waits in the next one for a quorum, and goes no further.
+/// If only one member leaves its view, it waits in the next one for a quorum, and does not complain about that one.
 pub fn a_lone_wish_goes_no_further() -> bool {
     let mut stage = Stage::new(2);
-    stage.step(Input::Demand { oldest_since: Some(stage.now), bytes: 10 });
+    for member in [0, 3] {
+        stage.hear(member, Message::Complaint(View(0)));
+    }
     stage.pass_ms(60_000);
-    stage.fact("view") == "1"
+    stage.fact("view") == "1" && !stage.has_said(|said| matches!(said, Message::Complaint(_)))
 }
 
 /// A member that still votes in an old view is sent the NEW-VIEW of the current one.
@@ -358,17 +361,17 @@ pub fn votes_are_signed() -> bool {
 pub fn lulls_are_excused() -> bool {
     let mut stage = Stage::new(1);
     stage.pass_ms(10_000);
-    !stage.has_said(|said| matches!(said, Message::ViewChange(_)))
+    !stage.has_said(|said| matches!(said, Message::Complaint(_)))
 }
 
-/// A member leaves the view if its last block gets no certificate, whether or not that block ends the epoch.
+/// A member complains about the view if its last block gets no certificate, whether or not that block ends the epoch.
 /// With the certificate it stays.
 pub fn a_view_without_certificates_is_left() -> bool {
     let leaves = |has_ended: bool, is_certified: bool| {
         let mut stage = Stage::new(1);
         execute(&mut stage, choice(0, 1, &body("one")), body("one"), [0, 2, 3]);
         stage.wait_after_block_one(has_ended, is_certified);
-        stage.has_said(|said| matches!(said, Message::ViewChange(_)))
+        stage.has_said(|said| matches!(said, Message::Complaint(_)))
     };
     [false, true].into_iter().all(|has_ended| leaves(has_ended, false) && !leaves(has_ended, true))
 }

@@ -196,6 +196,9 @@ impl EPaxos {
         }
         let initial = state.initial.as_ref().map(|initial| initial.command.clone());
         let is_given_up = value.command == Command::Nop;
+        if let Command::Payload(digest) = value.command {
+            self.common.payload_arrived(digest, cx.now());
+        }
         self.change(id, cx, |state| (state.phase, state.value) = (Phase::Committed, Some(value)));
         self.open.entry(id).and_modify(|instance| instance.lead = None);
         self.has_news = true;

@@ -36,6 +36,7 @@
 //!   others after a delay.
 //! - EPX-34, EPX-35: the order of blocks depends only on the cut and the committed payloads. Blocks are
 //!   executed in this order.
+//! - EPX-36 `propose`: a member begins instances and recoveries only while it is connected to a quorum.
 //!
 //! Why seals are enough (EPX-30): of any two seals, one depends on the other, so their components have a
 //! total order. All members execute seals in this order. Between two cuts, they find the same payloads with
@@ -51,7 +52,7 @@
 //! committed. Here it can: the member that both quorums share has cut B already, and leaves it out.
 //!
 //! Each member proposes the transactions of its own clients at once, and those of other nodes' clients only
-//! after a while ([`Pickup`]). The lowest connected member waits less, because many nodes follow without a
+//! after a while ([`Pickup`]). The lowest connected member with a quorum waits less, because many nodes follow without a
 //! vote, and somebody must propose what their clients submit. Just after a connection broke it does not wait at
 //! all: the transactions of a dead member's clients would hold up their senders' later ones.
 //!

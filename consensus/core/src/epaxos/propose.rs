@@ -24,9 +24,16 @@ impl EPaxos {
         self.takes_part() && (self.own_open(Kind::Payload) as u64) < share
     }
 
-    /// Whether this member begins instances and recoveries.
+    /// Whether this member begins instances and recoveries. Without a quorum it could not finish them, and they would
+    /// hold up the members that can (EPX-36).
     pub(super) fn takes_part(&self) -> bool {
-        self.common.votes() && self.common.ended_at.is_none() && !self.is_lost()
+        self.common.votes() && self.common.ended_at.is_none() && !self.is_lost() && self.has_quorum()
+    }
+
+    pub(super) fn has_quorum(&self) -> bool {
+        let connected =
+            self.common.config.committee.indexes().filter(|member| !self.is_gone(*member, self.now));
+        connected.count() >= self.quorums.classic || mutant!("epx-36-without-quorum")
     }
 
     /// Reports when this member picks up other nodes' transactions, if this has changed.

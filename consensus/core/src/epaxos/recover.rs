@@ -65,7 +65,9 @@ impl EPaxos {
     /// One timeout from now, and a random part. Every further attempt waits so long, or two members that each
     /// believe to be the lowest could interrupt each other for ever.
     fn after_timeout(&self, cx: &mut Cx<'_>) -> Time {
-        let timeout_ms = self.common.limits().timeout_ms(self.failed);
+        // An instance may wait for the farthest member, and then need a second exchange.
+        let timeout_ms =
+            self.common.limits().timeout_ms(self.failed).saturating_add(2 * self.common.pace.farthest_ms());
         cx.now().plus_ms(timeout_ms.saturating_add(cx.random().below(timeout_ms / 2 + 1)))
     }
 
@@ -76,15 +78,18 @@ impl EPaxos {
         !is_there && Some(member) != self.common.me()
     }
 
-    /// The lowest connected member.
+    /// The lowest connected member, apart from those that say that they reach no quorum.
     pub(super) fn lowest(&self, now: Time) -> Option<MemberIndex> {
-        self.common.config.committee.indexes().find(|member| !self.is_gone(*member, now))
+        let has_quorum =
+            |member: &MemberIndex| self.common.pace.reach(*member).is_none_or(|it| it.has_quorum);
+        self.common.config.committee.indexes().filter(has_quorum).find(|member| !self.is_gone(*member, now))
     }
 
     /// Handles a connection that broke or was restored.
     pub(super) fn on_link(&mut self, peer: Peer, is_there: bool, cx: &mut Cx<'_>) {
         let Some(member) = self.common.config.committee.member(peer) else { return };
         self.links.insert(member, is_there);
+        (self.now, self.has_news) = (cx.now(), true);
         if is_there {
             return;
         }
@@ -94,7 +99,6 @@ impl EPaxos {
                 instance.recover_at = instance.recover_at.min(due);
             }
         }
-        self.has_news = true;
         self.broken_at = Some(cx.now());
         // Its last commits may have reached only some members, so this one asks for them now.
         self.say_again(None, cx);

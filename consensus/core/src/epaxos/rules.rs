@@ -107,6 +107,8 @@ impl Rules for EPaxos {
     }
 
     fn hear(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
+        // A message may overtake the report of its connection.
+        self.links.entry(from).or_insert(true);
         match message {
             Message::Attestation(attestation) => self.count_attestation(attestation, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
@@ -163,8 +165,11 @@ impl Rules for EPaxos {
         self.execute(cx);
         self.tell_pickup(cx);
         if self.may_propose() {
-            let ahead = 1 + self.own_open(Kind::Payload) as u64;
-            self.common.ask_pool(Slot(self.common.delivered.0 + ahead), cx);
+            let next = Slot(self.common.delivered.0 + 1 + self.own_open(Kind::Payload) as u64);
+            self.common.ask_pool(next, cx);
+            if self.lowest(cx.now()) == self.common.me() {
+                self.common.keep_time(next, cx);
+            }
         }
     }
 

@@ -42,9 +42,15 @@ impl ByBallots for FastPaxos {
             self.leadership.note_failure(&self.common, cx.now());
             return self.prepare(self.leadership.next_ballot(ballot.member), cx);
         }
-        self.leadership.beat(ballot, &self.common, cx);
-        let is_calm = self.common.delivered < self.calm_until;
         let opened = self.open.filter(|open| open.ballot == ballot);
+        let has_fast_quorum = self.has_fast_quorum(cx);
+        if opened.is_some() && !has_fast_quorum {
+            // Only a new ballot closes a fast round.
+            return self.prepare(self.leadership.next_ballot(ballot.member), cx);
+        }
+        self.leadership.beat(ballot, &self.common, cx);
+        let (slot, time) = self.calm_until;
+        let is_calm = self.common.delivered < slot || cx.now() < time || !has_fast_quorum;
         let new = Open { ballot, from: self.common.proposing.next, is_coordinated: self.misses_a_member };
         if let Some(open @ Open { from, is_coordinated, .. }) = opened.or((!is_calm).then_some(new)) {
             cx.broadcast(if is_coordinated {
@@ -66,6 +72,13 @@ impl FastPaxos {
         self.go_on([vote.slot].into(), cx);
     }
 
+    /// Whether enough members answer this leader for a fast round to decide (FPX-13).
+    fn has_fast_quorum(&self, cx: &Cx<'_>) -> bool {
+        let silence_ms = self.common.limits().base_timeout_ms.saturating_mul(2);
+        let answering = self.heard.values().flatten().filter(|at| cx.now().ms_since(**at) < silence_ms);
+        1 + answering.count() >= self.quorums.fast || mutant!("fpx-13-stays-open")
+    }
+
     /// Whether a proposal of this leader has waited for long for a missing payload. The payload's only holder
     /// may have crashed, so no quorum voted for it. In a new ballot that this holder does not answer, the
     /// leader need not propose it.
@@ -82,7 +95,8 @@ impl FastPaxos {
     /// Finishes slots that have been open for long. Either too few members answer for a fast quorum, or a
     /// slot below is a gap, or members wait for a payload whose only holder has crashed (FPX-12).
     fn end_what_waits(&mut self, cx: &mut Cx<'_>) {
-        let (now, late_ms) = (cx.now(), self.common.limits().base_timeout_ms / 4);
+        let (now, late_ms) =
+            (cx.now(), self.common.limits().base_timeout_ms / 4 + self.common.pace.farthest_ms());
         let next = Slot(self.common.delivered.0 + 1);
         let open = self.slots.range(next..).filter(|(slot, _)| self.common.decided(**slot).is_none());
         let late = open.filter(|(_, state)| state.since.is_some_and(|at| now.ms_since(at) >= late_ms));

@@ -25,6 +25,7 @@
 //! - FPX-11 [`crate::ballots`]: a ballot is durable before it is used, and never used twice.
 //! - FPX-12 `coordinate`, `vote`: the leader proposes the no-op for a slot that stays open. Members that still lack
 //!   the slot's first payload vote for the no-op instead.
+//! - FPX-13 `coordinate`: without a fast quorum, the leader proposes alone, in classic rounds.
 //!
 //! Departures from the paper: leaders have ballots as in Multi-Paxos, and phase 1 covers all slots at once. A
 //! member also treats a vote for a payload as its proposal, so a proposal that only some members received
@@ -100,8 +101,10 @@ pub struct FastPaxos {
     open: Option<Open>,
     /// Whether a member seems to be silent. Then this member coordinates the next fast round that it opens.
     misses_a_member: bool,
-    /// While this member leads, no other one proposes until this slot is delivered.
-    calm_until: Slot,
+    /// When each other member was last heard; `None` while it is disconnected.
+    heard: BTreeMap<MemberIndex, Option<Time>>,
+    /// While this member leads, no other one proposes until this slot is delivered and this time has come.
+    calm_until: (Slot, Time),
     /// Recent collisions, weighed against decisions in fast rounds.
     heat: u32,
     slots: BTreeMap<Slot, SlotState>,

@@ -1,4 +1,5 @@
-//! Proposals: one payload at a time, for the lowest slot that seems free.
+//! Proposals: one payload at a time, for the lowest slot that seems free. A leader that proposes alone has several in
+//! flight.
 
 use synod_types::Slot;
 
@@ -19,10 +20,12 @@ impl FastPaxos {
     /// The slot in which this member may propose now: an open one, or the next one if it leads and has opened
     /// none.
     pub(super) fn place_to_propose(&self) -> Option<Slot> {
-        let may_propose =
-            self.common.votes() && self.common.ended_at.is_none() && !self.common.proposing.has_own();
-        let alone = || self.leadership.leads_by().map(|_| self.common.proposing.next);
-        self.next_open().or_else(alone).filter(|_| may_propose)
+        let may_propose = self.common.votes() && self.common.ended_at.is_none();
+        let slot = match self.next_open() {
+            Some(slot) => (!self.common.proposing.has_own()).then_some(slot),
+            None => self.leadership.leads_by().map(|_| self.common.proposing.next),
+        };
+        slot.filter(|_| may_propose)
     }
 
     /// Reports when this member picks up other nodes' transactions, if this has changed. A leader that has

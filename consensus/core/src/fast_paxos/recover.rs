@@ -17,6 +17,9 @@ use crate::ballots::ByBallots as _;
 const HOT: u32 = 12;
 /// The number of slots for which only the leader proposes.
 const CALM: u64 = 32;
+/// Between members that are far apart, collisions are likely and new ballots are slow. There the calm also lasts for
+/// this many round trips.
+const CALM_ROUND_TRIPS: u64 = 200;
 
 impl FastPaxos {
     /// Begins the classic round, if the votes of the fast round can no longer decide or are late.
@@ -40,7 +43,7 @@ impl FastPaxos {
             return;
         }
         if !is_coordinated && !is_picked && silent > 0 && !mutant!("fpx-8-any-quorum") {
-            let patience_ms = self.common.limits().base_timeout_ms * 3 / 4;
+            let patience_ms = self.common.limits().base_timeout_ms * 3 / 4 + self.common.pace.farthest_ms();
             let is_long = state.since.is_some_and(|at| cx.now().ms_since(at) >= patience_ms);
             if leads && (self.misses_a_member || (is_late && is_long)) {
                 self.fall_back(ballot, cx);
@@ -74,7 +77,8 @@ impl FastPaxos {
         self.heat += 4;
         if self.heat >= HOT {
             self.heat = 0;
-            self.calm_until = Slot(self.common.delivered.0.saturating_add(CALM));
+            let calm_ms = self.common.pace.distance_ms().unwrap_or(0) * CALM_ROUND_TRIPS;
+            self.calm_until = (Slot(self.common.delivered.0.saturating_add(CALM)), cx.now().plus_ms(calm_ms));
             self.prepare(self.leadership.next_ballot(ballot.member), cx);
         }
     }

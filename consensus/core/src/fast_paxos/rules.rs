@@ -79,12 +79,14 @@ impl Rules for FastPaxos {
 
     fn start(config: Config, records: Vec<Record>, history: &History, cx: &mut Cx<'_>) -> Self {
         let common = Common::new(config, history, cx.now());
+        let others = common.config.committee.indexes().filter(|member| Some(*member) != common.me());
         let mut machine = Self {
+            heard: others.map(|member| (member, Some(cx.now()))).collect(),
             quorums: Quorums::of(&common.config.committee),
             leadership: Leadership::new(&common, cx.now()),
             open: None,
             misses_a_member: false,
-            calm_until: Slot(0),
+            calm_until: (Slot(0), Time(0)),
             heat: 0,
             slots: BTreeMap::new(),
             pickup: Pickup::default(),
@@ -132,6 +134,7 @@ impl Rules for FastPaxos {
     }
 
     fn hear(&mut self, from: MemberIndex, message: Message, cx: &mut Cx<'_>) {
+        self.heard.entry(from).and_modify(|heard| *heard = Some(cx.now()));
         match message {
             Message::Probe { ballot } => self.on_election(from, Election::Probe(ballot), cx),
             Message::Willing { ballot } => self.on_election(from, Election::Willing(ballot), cx),
@@ -182,15 +185,30 @@ impl Rules for FastPaxos {
         self.common.forget(self.common.done(), floor);
     }
 
-    fn on_link(&mut self, _: Peer, is_there: bool, _: &mut Cx<'_>) {
+    fn on_link(&mut self, peer: Peer, is_there: bool, cx: &mut Cx<'_>) {
+        if let Some(member) = self.common.config.committee.member(peer) {
+            self.heard.entry(member).and_modify(|heard| *heard = is_there.then(|| cx.now()));
+        }
         self.misses_a_member = !is_there;
     }
 
     fn pursue(&mut self, cx: &mut Cx<'_>) {
         self.tell_pickup(cx);
-        if let Some(slot) = self.place_to_propose() {
-            self.common.ask_pool(slot, cx);
+        let Some(slot) = self.place_to_propose() else { return };
+        self.common.flight.is_one_at_a_time = self.is_open(slot);
+        if !self.is_open(slot) {
+            return self.common.ask_pool_as_leader(slot, cx);
         }
+        self.common.ask_pool(slot, cx);
+        if self.leadership.leads_by().is_some() {
+            self.common.keep_time(slot, cx);
+        }
+    }
+
+    fn proposer(&self) -> Option<MemberIndex> {
+        let leader =
+            self.leadership.leader().filter(|ballot| self.open.is_none_or(|open| open.ballot != *ballot));
+        leader.map(|ballot| ballot.member)
     }
 
     fn deadline(&self) -> Option<Time> {

@@ -229,7 +229,7 @@ fn fpx_12_the_leader_ends_a_slot_whose_payload_died_with_its_holder() {
     assert_eq!(stage.appended.len(), 1);
 }
 
-/// A leader without a fast quorum decides with a classic one.
+/// A leader whose fast quorum misses one vote decides with a classic one.
 #[test]
 fn silent_members_cost_a_delay_and_not_the_order() {
     let mut stage = Stage::with(5, 0);
@@ -242,10 +242,10 @@ fn silent_members_cost_a_delay_and_not_the_order() {
     }
     assert!(stage.appended.is_empty() && stage.coordinated().is_empty());
     for _ in 0..3 {
-        stage.pass_ms(100);
-        for member in [1, 2] {
+        for member in [1, 2, 3] {
             stage.hear(member, Message::Following { ballot: ours });
         }
+        stage.pass_ms(100);
     }
     assert_eq!(stage.coordinated()[0], classic(ours, 1, &one));
 }

@@ -175,9 +175,13 @@ impl Rules for Paxos {
 
     fn pursue(&mut self, cx: &mut Cx<'_>) {
         if self.may_propose().is_some() {
-            self.common.ask_pool(self.common.proposing.next, cx);
+            self.common.ask_pool_as_leader(self.common.proposing.next, cx);
         }
         self.announce(cx);
+    }
+
+    fn proposer(&self) -> Option<MemberIndex> {
+        self.leadership.leader().map(|ballot| ballot.member)
     }
 
     fn deadline(&self) -> Option<Time> {

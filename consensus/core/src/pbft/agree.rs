@@ -107,10 +107,6 @@ impl Pbft {
         let Some(me) = self.common.me() else { return };
         self.anchor(slot, cx);
         if let Some(body) = digest.and_then(|digest| self.common.bodies.begin_journalling(digest)) {
-            // A batch of small transactions may be full by their number.
-            if body.bytes().len() >= self.common.limits().batch_bytes / 8 {
-                self.timers.batch_was_full(cx.now());
-            }
             self.persist(Record::Body { slot, payload: body }, cx);
         }
         if !mutant!("pbft-2-forget-accepted") {

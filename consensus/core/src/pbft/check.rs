@@ -20,7 +20,8 @@ pub(super) fn awaits(config: &Config, message: &Message) -> bool {
         | Message::AskBody { .. }
         | Message::Body(_)
         | Message::Certified(_)
-        | Message::Standing(_) => return true,
+        | Message::Standing(_)
+        | Message::Complaint(_) => return true,
     };
     config.horizon.has(slot)
 }
@@ -49,7 +50,8 @@ pub(super) fn check(config: &Config, from: MemberIndex, message: &Message) -> Re
         | Message::Body(_)
         | Message::Attestation(_)
         | Message::Certified(_)
-        | Message::Standing(_) => Ok(()),
+        | Message::Standing(_)
+        | Message::Complaint(_) => Ok(()),
     }
 }
 
@@ -62,7 +64,7 @@ fn check_vote(config: &Config, from: MemberIndex, vote: &Vote) -> Result<(), Fau
     if mutant!("pbft-16-trust-links") {
         return Ok(());
     }
-    config.horizon.check_once(vote, || {
+    config.horizon.check_once("vote", vote, || {
         if vote.is_signed(&config.committee) { Ok(()) } else { Err(Fault::BadSignature(vote.member)) }
     })
 }

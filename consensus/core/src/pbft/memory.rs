@@ -26,7 +26,10 @@ impl Pbft {
                 if state.pre_prepare.is_none_or(is_later) || mutant!("pbft-8-restart-proposes") {
                     state.pre_prepare = Some(vote);
                 }
-                self.common.proposing.next = self.common.proposing.next.max(Slot(slot.0 + 1));
+                // A slot that only an earlier view used is free again. Skipping it would leave a gap.
+                if vote.choice.view == self.view || mutant!("pbft-22-restart-skips") {
+                    self.common.proposing.next = self.common.proposing.next.max(Slot(slot.0 + 1));
+                }
             }
             Record::Prepared(prepared) => {
                 let slot = prepared.choice().slot;

@@ -140,6 +140,8 @@ pub enum Message {
     Certified(Certificate),
     /// How far the sender is.
     Standing(Standing),
+    /// The sender would like to leave this view, and goes on voting in it (PBFT-25).
+    Complaint(View),
 }
 
 /// Records of the journal. Each is durable before the messages that depend on it leave.

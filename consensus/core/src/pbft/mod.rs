@@ -11,19 +11,20 @@
 //!   committed.
 //! - PBFT-4, PBFT-5, PBFT-11 `checkpoint`, [`crate::committee`]: execution in order, certificates,
 //!   watermarks.
-//! - PBFT-6, PBFT-12, PBFT-13 `view_change`. PBFT-7 `check`, `view_change`. PBFT-8, PBFT-9, PBFT-22
+//! - PBFT-6, PBFT-12, PBFT-13, PBFT-25 `view_change`. PBFT-7 `check`, `view_change`. PBFT-8, PBFT-9, PBFT-22
 //!   `new_view`, [`crate::views::plan`].
 //! - PBFT-10 `agree`: the payload of a repeated proposal is fetched. No proof waits for it.
 //! - PBFT-14, PBFT-15 `catch_up`: proofs of views, decisions of any view, blocks up to a certificate.
 //! - PBFT-16 `messages`: signatures on everything that can be passed on. PBFT-17 `check`,
 //!   [`crate::views::horizon`]: cheap checks first.
-//! - PBFT-18, PBFT-20 [`crate::views`]: demand, patience, back-off. PBFT-19: the pool handles fairness.
+//! - PBFT-18, PBFT-20, PBFT-26 [`crate::views`]: demand, patience, back-off. PBFT-19: the pool handles fairness.
 //! - PBFT-24 [`crate::views`]: a view in which executed blocks get no certificate is given up.
 //! - PBFT-21: no read-only shortcut; reads go by height and certificate. PBFT-23: no fast commit.
 //! - [`crate::views::evidence`]: statements that prove that a member lied.
 //!
 //! **Departures from the paper:**
 //! - There are no MACs.
+//! - A member whose timer runs out first complains, and leaves the view only when a quorum does.
 //! - A decision needs q commits, but not this member's own prepared certificate. So the same rule works for
 //!   members that catch up.
 //! - Requests are in payloads, which the primary takes from its pool. So backups watch how long transactions
@@ -66,6 +67,7 @@ use crate::committee::{Common, MemberIndex};
 use crate::effects::Context;
 use crate::protocol::Peer;
 use crate::time::Time;
+use crate::views::complaints::Complaints;
 use crate::views::timers::Timers;
 
 type Cx<'a> = Context<'a, Pbft>;
@@ -86,6 +88,7 @@ pub struct Pbft {
     /// Each member's VIEW-CHANGE to the highest view (GEN-9).
     view_changes: BTreeMap<MemberIndex, ViewChange>,
     timers: Timers,
+    complaints: Complaints,
     /// When this member last sent each other one the proof of the view.
     shown: BTreeMap<Peer, Time>,
     /// The highest stable checkpoint that a restart would find. Everything that this member has promised is

@@ -11,6 +11,7 @@ use crate::committee::rules::Rules;
 use crate::committee::{Fault, FaultModel, History, MemberIndex, Payload};
 use crate::protocol::{Peer, Status};
 use crate::time::Time;
+use crate::views::complaints::Complaints;
 use crate::views::timers::Timers;
 
 impl Rules for Pbft {
@@ -36,7 +37,11 @@ impl Rules for Pbft {
     fn is_promise_free(message: &Message) -> bool {
         matches!(
             message,
-            Message::AskBody { .. } | Message::Body(_) | Message::Standing(_) | Message::Certified(_)
+            Message::AskBody { .. }
+                | Message::Body(_)
+                | Message::Standing(_)
+                | Message::Certified(_)
+                | Message::Complaint(_)
         )
     }
 
@@ -50,6 +55,7 @@ impl Rules for Pbft {
             slots: BTreeMap::new(),
             view_changes: BTreeMap::new(),
             timers: Timers::new(cx.now()),
+            complaints: Complaints::default(),
             shown: BTreeMap::new(),
             anchored: Slot(0),
         };
@@ -122,7 +128,12 @@ impl Rules for Pbft {
             }
             Message::Decided(decision) => self.decide(decision, cx),
             Message::Certified(certificate) => self.adopt_certificate(certificate, cx),
-            Message::Standing(standing) => self.on_standing(from.peer(), standing, cx),
+            Message::Standing(standing) => {
+                self.complaints.note_standing(from, standing);
+                self.on_standing(from.peer(), standing, cx);
+            }
+            Message::Complaint(view) if view < self.view => self.show_view(from.peer(), cx),
+            Message::Complaint(view) => self.complaints.hear(from, view, cx.now()),
         }
     }
 
@@ -162,26 +173,19 @@ impl Rules for Pbft {
     }
 
     fn pursue(&mut self, cx: &mut Cx<'_>) {
+        self.weigh_complaints(cx);
         self.common.show_horizon();
         if self.may_propose() {
-            self.common.ask_pool(self.common.proposing.next, cx);
+            self.common.ask_pool_as_leader(self.common.proposing.next, cx);
         }
     }
 
-    /// When this member gives up the current view, or the wanted one. The timeout of an undecided proposal
-    /// begins when the proposal is first seen. If the view carries it over, the timeout begins with the view.
+    fn proposer(&self) -> Option<MemberIndex> {
+        self.is_active.then(|| self.primary())
+    }
+
     fn deadline(&self) -> Option<Time> {
-        let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
-        let mut undecided = open.filter(|(_, state)| state.decision.is_none());
-        let open_since = undecided
-            .find_map(|(_, state)| state.in_view(self.view).map(|_| state.since.unwrap_or_default()));
-        self.common.view_deadline(&self.timers, self.is_active, open_since)
-    }
-
-    fn on_wake(&mut self, cx: &mut Cx<'_>) {
-        if self.deadline().is_some_and(|at| at <= cx.now()) {
-            self.leave_for(self.view.next(), cx);
-        }
+        self.complaints.due()
     }
 
     fn is_pending(&self) -> bool {

@@ -63,6 +63,11 @@ impl Pbft {
             ("primary", self.primary().to_string()),
             ("is_primary", (self.common.me() == Some(self.primary())).to_string()),
             ("view_active", self.is_active.to_string()),
+            ("complains", self.complaints.is_complaining().to_string()),
+            (
+                "alone",
+                (!self.is_active && self.complaints.is_alone_in(self.view, self.common.quorum())).to_string(),
+            ),
         ];
         let back_off = [
             ("failed_views", self.timers.failed().to_string()),

@@ -117,11 +117,19 @@ fn a9_an_equivocating_primary_is_caught_with_evidence() {
 fn pbft_18_a_silent_primary_is_left_when_there_is_demand() {
     let mut stage = Stage::new(1);
     stage.pass_ms(5_000);
-    assert!(!stage.has_said(|said| matches!(said, Message::ViewChange(_))), "a lull is no crime");
-    stage.step(Input::Demand { oldest_since: Some(stage.now), bytes: 10 });
+    assert!(!stage.has_said(|said| matches!(said, Message::Complaint(_))), "a lull is no crime");
+    stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 10 });
     stage.pass_ms(399);
-    assert!(!stage.has_said(|said| matches!(said, Message::ViewChange(_))));
+    assert!(!stage.has_said(|said| matches!(said, Message::Complaint(_))));
     stage.pass_ms(2);
+    assert!(stage.has_said(|said| *said == Message::Complaint(View(0))));
+    stage.hear(2, Message::Complaint(View(0)));
+    assert_eq!(
+        (stage.fact("view"), stage.fact("complains")),
+        ("0".into(), "true".into()),
+        "two are no quorum"
+    );
+    stage.hear(3, Message::Complaint(View(0)));
     assert!(stage.has_said(|said| matches!(said, Message::ViewChange(change) if change.view() == View(1))));
     // PBFT-6: it casts no vote during the view change.
     let payload = body("one");
@@ -192,7 +200,9 @@ fn pbft_12_f_plus_one_members_take_one_along() {
     stage.hear(3, Message::ViewChange(stage.change(3, 5, Vec::new())));
     assert_eq!(stage.fact("view"), "5", "the smallest of them");
     stage.pass_ms(5_000);
-    assert_eq!(stage.fact("view"), "6", "two others and itself are a quorum for five or more");
+    assert!(stage.has_said(|said| *said == Message::Complaint(View(5))), "a quorum wants five or more");
+    stage.hear(3, Message::Complaint(View(5)));
+    assert_eq!(stage.fact("view"), "6", "a member that has left counts as complaining");
 }
 
 /// PBFT-14: a member in a lower view receives the proof of the current one.
@@ -277,18 +287,18 @@ fn pbft_15_blocks_are_fetched_up_to_a_certificate() {
 fn pbft_22_the_primary_fills_its_pipeline_and_no_more() {
     let mut stage = Stage::new(0);
     assert!(stage.jobs.is_empty());
-    stage.step(Input::Demand { oldest_since: Some(Time(0)), bytes: 100 });
+    stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 100 });
     assert_eq!(stage.jobs.len(), 1);
     stage.step(Input::Done(Outcome::Assembled(Some(body("one")))));
     assert!(stage.has_said(|said| matches!(said, Message::PrePrepare { body: Some(_), .. })));
-    stage.step(Input::Demand { oldest_since: Some(Time(0)), bytes: 100 });
+    stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 100 });
     assert_eq!(stage.jobs.len(), 1, "a small rest waits for the instance in flight");
     for count in 2..=6 {
-        stage.step(Input::Demand { oldest_since: Some(Time(0)), bytes: 1 << 20 });
+        stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 1 << 20 });
         assert_eq!(stage.jobs.len(), count);
         stage.step(Input::Done(Outcome::Assembled(Some(body(&count.to_string())))));
     }
-    stage.step(Input::Demand { oldest_since: Some(Time(0)), bytes: 1 << 20 });
+    stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 1 << 20 });
     assert_eq!(stage.jobs.len(), 6, "six are in flight");
 }
 
@@ -296,7 +306,7 @@ fn pbft_22_the_primary_fills_its_pipeline_and_no_more() {
 #[test]
 fn proposals_that_a_view_change_loses_are_given_up() {
     let mut stage = Stage::new(0);
-    stage.step(Input::Demand { oldest_since: Some(Time(0)), bytes: 100 });
+    stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 100 });
     let lost = body("lost");
     stage.step(Input::Done(Outcome::Assembled(Some(lost.clone()))));
     let mut other = Stage::new(1);
@@ -312,9 +322,9 @@ fn proposals_that_a_view_change_loses_are_given_up() {
 #[test]
 fn an_epoch_ends_with_its_last_block() {
     let mut stage = Stage::new(0);
-    stage.step(Input::Demand { oldest_since: Some(Time(0)), bytes: 1 << 20 });
+    stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 1 << 20 });
     stage.step(Input::Done(Outcome::Assembled(Some(body("one")))));
-    stage.step(Input::Demand { oldest_since: Some(Time(0)), bytes: 1 << 20 });
+    stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 1 << 20 });
     stage.step(Input::Done(Outcome::Assembled(Some(body("two")))));
     let one = choice(0, 1, &body("one"));
     for member in [1, 2] {
@@ -328,29 +338,45 @@ fn an_epoch_ends_with_its_last_block() {
     assert!(stage.has_said(|said| matches!(said, Message::Attestation(_))));
     assert_eq!(stage.replica.status().waits_for, "the next epoch");
     let jobs = stage.jobs.len();
-    stage.step(Input::Demand { oldest_since: Some(Time(0)), bytes: 1 << 20 });
+    stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 1 << 20 });
     assert_eq!(stage.jobs.len(), jobs);
 }
 
-/// PBFT-18: a member gives up a primary that leaves a transaction out, even if it makes progress.
+/// PBFT-18: a member complains about a primary that leaves its first sender out, however full the batches are.
 #[test]
 fn pbft_18_a_censoring_primary_is_left_and_a_busy_one_is_not() {
-    let mut stage = Stage::with(1, Limits { batch_bytes: 1_000, ..Limits::default() });
-    stage.step(Input::Demand { oldest_since: Some(stage.now), bytes: 10 });
-    for slot in 1..=7 {
-        stage.pass_ms(200);
-        stage.decide_next(slot);
-    }
-    assert!(!stage.has_said(|said| matches!(said, Message::ViewChange(_))), "four timeouts are not over");
-    stage.pass_ms(250);
-    assert!(stage.has_said(|said| matches!(said, Message::ViewChange(_))));
-    let mut busy = Stage::with(1, Limits { batch_bytes: 8, ..Limits::default() });
-    busy.step(Input::Demand { oldest_since: Some(busy.now), bytes: 10 });
-    for slot in 1..=12 {
-        busy.pass_ms(200);
-        busy.decide_next(slot);
-    }
-    assert!(!busy.has_said(|said| matches!(said, Message::ViewChange(_))), "its batches are full");
+    let complains = |blocks: u64, is_served: bool| {
+        let mut stage = Stage::with(1, Limits { batch_bytes: 8, ..Limits::default() });
+        for slot in 1..=blocks {
+            let turn_since = Some(if is_served { stage.now } else { Time(0) });
+            stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since, bytes: 10 });
+            stage.pass_ms(200);
+            stage.decide_next(slot);
+        }
+        stage.has_said(|said| matches!(said, Message::Complaint(_)))
+    };
+    assert!(!complains(7, false), "four timeouts are not over");
+    assert!(complains(8, false));
+    assert!(!complains(12, true));
+}
+
+/// A member that has left its view knows from the others' standings when they go on without it.
+#[test]
+fn pbft_14_a_member_knows_when_it_is_alone_in_its_view() {
+    let mut stage = Stage::new(1);
+    [2, 3].into_iter().for_each(|member| stage.hear(member, Message::Complaint(View(0))));
+    let standing = |view, is_active| {
+        Message::Standing(super::messages::Standing {
+            view: View(view),
+            is_active,
+            executed: Slot(0),
+            certified: Slot(0),
+        })
+    };
+    [0, 2, 3].into_iter().for_each(|member| stage.hear(member, standing(0, true)));
+    assert_eq!(stage.fact("alone"), "true");
+    stage.hear(2, standing(1, false));
+    assert_eq!(stage.fact("alone"), "false");
 }
 
 /// GEN-3: a member without a signer follows, and sends no signature of its own.
@@ -368,7 +394,7 @@ fn gen_3_a_learner_follows_and_does_not_vote() {
     }
     assert_eq!(stage.appended.len(), 1);
     stage.step(Input::Executed { position: stage.appended[0].0, block_hash: hash(1) });
-    stage.step(Input::Demand { oldest_since: Some(Time(0)), bytes: 5 });
+    stage.step(Input::Demand { oldest_since: Some(Time(0)), turn_since: Some(Time(0)), bytes: 5 });
     stage.pass_ms(3_000);
     assert!(stage.said.iter().all(|(_, said)| matches!(
         said,

@@ -3,16 +3,41 @@
 //! - PBFT-6: until the new view begins, the member casts no vote, but still accepts decisions.
 //! - PBFT-12: among f + 1 members that want a higher view, one is honest. So the member joins them.
 //! - PBFT-13: the timer of a view starts when a quorum wants the view, not when this member does.
+//! - PBFT-25: a member leaves a view only when a quorum complains about it.
 
-use synod_types::mutant;
+use synod_types::{Slot, mutant};
 
 use super::evidence;
 use super::messages::{CarriedOver, Message, Record, View, ViewChange};
 use super::{Cx, Pbft};
+use crate::time::Time;
+use crate::views::complaints::Verdict;
 
 impl Pbft {
+    /// Complains about the current view, or leaves it, if that is due.
+    pub(super) fn weigh_complaints(&mut self, cx: &mut Cx<'_>) {
+        loop {
+            let (view, changes) = (self.view, &self.view_changes);
+            let deadline = self.common.view_deadline(&self.timers, self.is_active, self.open_since());
+            let has_left = |member| changes.get(&member).is_some_and(|change| change.view() > view);
+            match self.complaints.weigh(view, deadline, has_left, &self.common, cx.now()) {
+                Verdict::Stay => return,
+                Verdict::Complain => return cx.broadcast(Message::Complaint(view)),
+                Verdict::Leave => self.leave_for(view.next(), cx),
+            }
+        }
+    }
+
+    /// Since when the view's first undecided proposal is known here. A proposal that was carried over counts from the
+    /// view's beginning.
+    fn open_since(&self) -> Option<Time> {
+        let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
+        let mut undecided = open.filter(|(_, state)| state.decision.is_none());
+        undecided.find_map(|(_, state)| state.in_view(self.view).map(|_| state.since.unwrap_or_default()))
+    }
+
     /// Leaves the current view for `view`.
-    pub(super) fn leave_for(&mut self, view: View, cx: &mut Cx<'_>) {
+    fn leave_for(&mut self, view: View, cx: &mut Cx<'_>) {
         let is_another = view > self.view;
         self.view = view;
         self.is_active = false;

@@ -60,13 +60,14 @@ impl Horizon {
         is_kept || mutant!("pbft-17-window-last")
     }
 
-    /// Checks the signatures of a statement, unless the same bytes were valid before.
+    /// Checks the signatures of a statement, unless the same bytes were valid before as a statement of the same kind.
     pub(crate) fn check_once<T: Serialize, E>(
         &self,
+        kind: &str,
         statement: &T,
         check: impl FnOnce() -> Result<(), E>,
     ) -> Result<(), E> {
-        let name = sha256(&[&codec::encode(statement)]);
+        let name = sha256(&[&codec::encode(&(kind, statement))]);
         if self.held().contains(&name) && !mutant!("pbft-17-duplicates-last") {
             return Ok(());
         }

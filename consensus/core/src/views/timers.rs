@@ -1,4 +1,4 @@
-//! Timeouts after which members give up a primary (PBFT-13, PBFT-18, PBFT-20, PBFT-24).
+//! Timeouts after which members complain about a primary (PBFT-13, PBFT-18, PBFT-20, PBFT-24, PBFT-26).
 //!
 //! Timeouts never affect safety. The back-off doubles with each failed view, goes back to its base when a
 //! block is committed in the current view, and is capped.
@@ -8,7 +8,7 @@ use synod_types::{UnixMillis, mutant};
 use crate::committee::{Common, Limits, Payload};
 use crate::time::Time;
 
-/// If a transaction waits for this many timeouts although batches had room, the primary is slow or censors
+/// If the first sender in line waits for this many timeouts, the primary is slow or censors
 /// (PBFT-18). An executed block waits at least this many base timeouts for its certificate (PBFT-24).
 const PATIENCE: u64 = 4;
 /// How far a new proposal's time may be ahead of the local clock, in milliseconds.
@@ -24,8 +24,7 @@ pub(crate) struct Timers {
     progress_at: Time,
     /// When the newest certificate arrived.
     certified_at: Time,
-    /// When a batch that may have been full was last accepted.
-    full_at: Time,
+
     /// The number of views that failed in a row.
     failed: u32,
     /// When the view that a quorum wants is given up.
@@ -39,7 +38,7 @@ impl Timers {
             view_began: now,
             progress_at: now,
             certified_at: now,
-            full_at: now,
+
             failed: 0,
             wanted_until: None,
         }
@@ -79,10 +78,6 @@ impl Timers {
         self.certified_at = now;
     }
 
-    pub(crate) fn batch_was_full(&mut self, now: Time) {
-        self.full_at = now;
-    }
-
     /// When this member started.
     pub(crate) fn started(&self) -> Time {
         self.started
@@ -102,7 +97,7 @@ impl Payload {
 }
 
 impl Common {
-    /// When this member gives up the current view, or the one that a quorum wants. `open_since` is the time
+    /// When this member complains about the current view, or the one that a quorum wants. `open_since` is the time
     /// since which the current view's first undecided proposal is known.
     pub(crate) fn view_deadline(
         &self,
@@ -112,10 +107,11 @@ impl Common {
     ) -> Option<Time> {
         let timeout_ms = timers.timeout_ms(&self.config.limits);
         let progress = is_active.then(|| self.stalled_since(timers, open_since)).flatten();
-        let progress = progress.map(|at| at.plus_ms(timeout_ms));
+        let progress = progress.map(|at| at.plus_ms(timeout_ms).plus_ms(self.execution_ms() / 2));
         let patience = self.patience_deadline(timers).filter(|_| is_active);
+        let turn = self.end_of_turn(timers).filter(|_| is_active);
         let certificate = self.certificate_deadline(timers).filter(|_| is_active);
-        [timers.wanted_until, progress, patience, certificate].into_iter().flatten().min()
+        [timers.wanted_until, progress, patience, turn, certificate].into_iter().flatten().min()
     }
 
     /// Whether the view's timer may run: this member votes, has all certified blocks, and the epoch goes on.
@@ -124,21 +120,30 @@ impl Common {
     }
 
     /// The time since which a transaction or a proposal waits without progress. The primary is silent, or its
-    /// instances do not finish.
+    /// instances do not finish. A proposal has a timeout of its own, because its transactions may have reached the
+    /// primary late.
     pub(crate) fn stalled_since(&self, timers: &Timers, open_since: Option<Time>) -> Option<Time> {
-        let waiting = [self.proposing.demand.oldest_since, open_since].into_iter().flatten().min();
+        let waiting = open_since.or(self.proposing.demand.oldest_since).filter(|_| !self.is_executing());
         let waiting = waiting.or_else(|| mutant!("pbft-18-no-lull").then_some(timers.view_began));
         let waiting = waiting.filter(|_| self.may_give_up())?;
         Some(waiting.max(timers.progress_at).max(timers.view_began))
     }
 
-    /// When this member gives up a slow or censoring primary, which had room and time for the oldest
-    /// transaction but left it out (PBFT-18).
+    /// When this member complains about a slow or censoring primary, whose blocks execute nothing of the first sender
+    /// in line (PBFT-18). Full blocks are no excuse: the primary was told whose turn it is.
     fn patience_deadline(&self, timers: &Timers) -> Option<Time> {
+        let patience_ms = timers.timeout_ms(&self.config.limits).saturating_mul(PATIENCE);
+        let due = self.turn_has_waited(patience_ms, timers.view_began);
+        due.filter(|_| self.may_give_up() && !mutant!("pbft-18-patient"))
+    }
+
+    /// When a transaction has waited for a whole turn in this view (PBFT-26). Nothing pauses this timer, so a primary
+    /// that serves one transaction in each period of patience gains a bounded time.
+    fn end_of_turn(&self, timers: &Timers) -> Option<Time> {
         let oldest = self.proposing.demand.oldest_since.filter(|_| self.may_give_up())?;
-        let patience = timers.timeout_ms(&self.config.limits).saturating_mul(PATIENCE);
-        let from = oldest.max(timers.view_began).max(timers.full_at);
-        Some(from.plus_ms(patience)).filter(|_| !mutant!("pbft-18-patient"))
+        let turn_ms =
+            self.limits().turn_ms.max(timers.timeout_ms(self.limits()).saturating_mul(2 * PATIENCE));
+        Some(oldest.max(timers.view_began).plus_ms(turn_ms)).filter(|_| !mutant!("pbft-26-endless-turn"))
     }
 
     /// When this member gives up a view in which its executed blocks get no certificate (PBFT-24).
@@ -153,6 +158,6 @@ impl Common {
         // A member that is only faster than the others must not leave the view alone.
         let patience = timers.timeout_ms(limits).max(limits.base_timeout_ms.saturating_mul(PATIENCE));
         let from = timers.view_began.max(timers.progress_at).max(timers.certified_at);
-        is_owed.then(|| from.plus_ms(patience))
+        (is_owed && !self.is_executing()).then(|| from.plus_ms(patience))
     }
 }

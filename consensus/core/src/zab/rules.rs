@@ -167,11 +167,16 @@ impl Rules for Zab {
         self.announce(cx);
         let last = self.log.last().slot;
         if self.next_zxid().is_some() {
-            self.common.ask_pool(Slot(last.0 + 1), cx);
+            self.common.ask_pool_as_leader(Slot(last.0 + 1), cx);
         } else if self.may_propose() && last <= self.common.delivered && !mutant!("zab-1-epoch-without-end") {
             // The counter is used up, and so is the epoch (ZAB-1).
             self.look(cx);
         }
+    }
+
+    fn proposer(&self) -> Option<MemberIndex> {
+        let Role::Following(following) = &self.role else { return None };
+        following.is_active.then_some(following.leader)
     }
 
     fn deadline(&self) -> Option<Time> {

@@ -138,6 +138,22 @@ pub trait Node: Sized {
     fn is_over(&self, transaction: &Self::Transaction) -> bool;
     /// Sums up the pending transactions.
     fn waiting(&mut self) -> Waiting;
+    /// Since when the first sender in line waits for its turn. It is asked after each change of the pool.
+    fn turn_since(&mut self, _now: Time) -> Option<Time> {
+        self.waiting().oldest_since
+    }
+    /// The transaction whose turn it is, to urge the leader with.
+    fn urge_with(&mut self) -> Option<Self::Transaction> {
+        None
+    }
+    /// Takes the transaction that a member urges this leader with.
+    fn urged(&mut self, _member: MemberIndex, transaction: &Self::Transaction, now: Time) {
+        self.hear(transaction, now);
+    }
+    /// Builds a payload without transactions.
+    fn empty_payload(&self, _wanted: Wanted) -> Option<Payload> {
+        None
+    }
     /// Builds a payload from the pool.
     fn assemble(&mut self, wanted: Wanted) -> Option<Payload>;
     /// Releases the transactions of an abandoned payload, so that another payload can include them.

@@ -184,7 +184,7 @@ impl<C: Chain> World<C> {
         self.answer();
     }
 
-    fn answer(&mut self) {
+    pub(super) fn answer(&mut self) {
         while let Some((at, input)) = self.inputs.pop_front() {
             let (now, wall) = (self.scheduler.now(), self.wall(at));
             let Some(replica) = self.processes[at].replica.as_mut() else { continue };
@@ -233,6 +233,7 @@ impl<C: Chain> World<C> {
             Effect::Start(Job::Assemble { max_bytes, max_transactions }) => {
                 self.assemble(at, max_bytes, max_transactions);
             }
+            Effect::Start(Job::Heartbeat) => self.assemble(at, 0, 0),
             Effect::Start(Job::Fetch { certificate }) => self.begin_fetch(at, certificate),
             Effect::Accuse { peer, fault } => self.accused(at, peer, &fault),
             Effect::Tell(event) => self.told(at, event),
@@ -314,7 +315,8 @@ impl<C: Chain> World<C> {
     }
 
     fn post_envelope(&mut self, at: usize, to: usize, envelope: &Rc<Envelope<C::Ordering>>) {
-        if !self.is_heard(at, to) || !self.is_heard(to, at) || self.keeps_back(at, to, envelope) {
+        let is_apart = !self.is_heard(at, to) || !self.is_heard(to, at);
+        if is_apart || self.is_unreadable(at, to, &envelope.packet) || self.keeps_back(at, to, envelope) {
             return;
         }
         if let Some(meter) = &mut self.meter {
@@ -326,6 +328,11 @@ impl<C: Chain> World<C> {
     /// Gives a message to the network.
     pub(super) fn dispatch(&mut self, at: usize, to: usize, envelope: &Rc<Envelope<C::Ordering>>) {
         let now = self.scheduler.now();
+        if let Packet::Protocol(message) = &envelope.packet
+            && let Some(payload) = message.payload()
+        {
+            self.network.load(at, to, payload.bytes().len(), now);
+        }
         for arrival in self.network.send(at, to, now, &mut self.random).into_iter().flatten() {
             let event = Event::Deliver { from: at as u8, to: to as u8, envelope: Rc::clone(envelope) };
             self.scheduler.schedule(arrival, event);
@@ -381,19 +388,33 @@ impl<C: Chain> World<C> {
         let state = &mut self.processes[at];
         if state.syncing.is_none() && !state.written.is_empty() {
             state.syncing = Some(state.written.len());
-            let due = self.scheduler.now().plus_us(state.sync_us);
+            let due =
+                self.scheduler.now().plus_us(state.sync_us + self.execution_us * state.written.len() as u64);
             self.scheduler.schedule(due, Event::BlocksSynced { process: at as u8, run: state.run });
         }
     }
 
-    fn assemble(&mut self, at: usize, max_bytes: usize, max_transactions: usize) {
+    /// Answers a request for a payload. A heartbeat has no room for transactions.
+    pub(super) fn assemble(&mut self, at: usize, max_bytes: usize, max_transactions: usize) {
+        // In a real node, the thread that executes blocks also makes payloads.
+        if self.execution_us > 0 && self.processes[at].syncing.is_some() {
+            let again = Event::Assemble {
+                process: at as u8,
+                run: self.processes[at].run,
+                max_bytes,
+                max_transactions,
+            };
+            return self.scheduler.schedule(self.scheduler.now().plus_us(10_000), again);
+        }
         let wall = self.wall(at);
         let salt = self.random.next_u64();
         let process = &mut self.processes[at];
-        let is_slow = process.liar.as_ref().and_then(Lies::lie) == Some(Fault::SlowPrimary);
+        let lie = process.liar.as_ref().and_then(Lies::lie);
+        let (is_slow, is_empty) =
+            (lie == Some(Fault::SlowPrimary), lie == Some(Fault::Stuffing) || max_bytes == 0);
         let max_transactions = if is_slow { 1 } else { max_transactions };
         let wanted = Wanted { wall, salt, max_bytes, max_transactions, censors: is_slow };
-        let offer = process.node.assemble(wanted);
+        let offer = if is_empty { process.node.empty_payload(wanted) } else { process.node.assemble(wanted) };
         if let (Some(meter), Some(offer)) = (&mut self.meter, &offer) {
             meter.proposed(offer, self.scheduler.now());
         }
@@ -403,7 +424,8 @@ impl<C: Chain> World<C> {
     /// Reports the pool's pending transactions to the machine.
     pub(super) fn pool_changed(&mut self, at: usize) {
         let Waiting { oldest_since, bytes } = self.processes[at].node.waiting();
-        self.inputs.push_back((at, Input::Demand { oldest_since, bytes }));
+        let turn_since = self.processes[at].node.turn_since(self.scheduler.now());
+        self.inputs.push_back((at, Input::Demand { oldest_since, turn_since, bytes }));
     }
 
     /// Collects the events and violations that the node itself reports.
@@ -436,6 +458,7 @@ impl<C: Chain> World<C> {
             Told::LeaderChanged { view, .. } if view <= C::Ordering::FIRST_VIEW => {}
             Told::LeaderChanged { .. } => self.count("view change"),
             Told::Pickup(pickup) => self.processes[at].pickup = pickup,
+            Told::Urge { leader } => self.urge(at, leader),
             Told::Caught(evidence) => {
                 self.count("liar caught");
                 let is_proof = C::Ordering::is_proof(&evidence, &self.processes[at].committee);

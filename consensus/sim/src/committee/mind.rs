@@ -20,6 +20,7 @@ const LIES: &[Fault] = &[
     Fault::Amnesia,
     Fault::Mutation,
     Fault::Impersonation,
+    Fault::Stuffing,
 ];
 
 /// One liar's strategy.

@@ -28,6 +28,9 @@ pub(crate) mod paxos;
 pub(crate) mod pbft;
 mod process;
 pub mod regions;
+#[cfg(feature = "mutants")]
+pub mod strain;
+mod survey;
 mod switching;
 mod sync;
 pub mod twins;
@@ -140,6 +143,7 @@ enum Event<T, P: Protocol> {
     JournalSynced { process: u8, run: u32 },
     BlocksSynced { process: u8, run: u32 },
     Installed { process: u8, run: u32 },
+    Assemble { process: u8, run: u32, max_bytes: usize, max_transactions: usize },
     AskNext { process: u8, run: u32 },
     Restart { process: u8 },
     Rejoin { process: u8 },
@@ -151,6 +155,8 @@ enum Event<T, P: Protocol> {
     Held { from: u8, to: u8, message: Rc<P::Message> },
     Audit,
     Round(usize),
+    Survey,
+    Urged { from: u8, to: u8, member: MemberIndex, transaction: T },
 }
 
 /// One run.
@@ -196,6 +202,8 @@ struct World<C: Chain> {
     wiped: Option<usize>,
     is_over: bool,
     target_blocks: u64,
+    /// How long a ledger takes for each block, apart from its sync, in microseconds.
+    execution_us: u64,
     /// Scripted cuts of the network, instead of random ones.
     script: Option<Script>,
     /// Counts the messages, if this run measures them.
@@ -339,6 +347,7 @@ impl<C: Chain> World<C> {
             wiped: None,
             is_over: false,
             target_blocks: options.blocks.max(1),
+            execution_us: 0,
             script: None,
             meter: None,
             trial: None,
@@ -382,6 +391,7 @@ impl<C: Chain> World<C> {
         self.scheduler.schedule(now.plus_ms(AUDIT_MS), Event::Audit);
         self.scheduler.schedule(now.plus_ms(500), Event::Chaos);
         self.scheduler.schedule(now, Event::Minds);
+        self.scheduler.schedule(now, Event::Survey);
         self.scheduler.schedule(now.plus_ms(5), Event::Submit);
     }
 
@@ -433,6 +443,11 @@ impl<C: Chain> World<C> {
             Event::JournalSynced { process, run } => self.journal_synced(process, run),
             Event::BlocksSynced { process, run } => self.blocks_synced(process, run),
             Event::Installed { process, run } => self.installed(process.into(), run),
+            Event::Assemble { process, run, max_bytes, max_transactions } => {
+                if self.processes[usize::from(process)].run == run {
+                    self.assemble(process.into(), max_bytes, max_transactions);
+                }
+            }
             Event::AskNext { process, run } => {
                 if self.processes[usize::from(process)].run == run {
                     self.ask_next(process.into());
@@ -450,7 +465,26 @@ impl<C: Chain> World<C> {
             }
             Event::Audit => self.audit(),
             Event::Round(round) => self.begin_round(round),
+            Event::Survey => self.survey(),
+            Event::Urged { from, to, member, transaction } => self.urged(from, to, member, &transaction),
         }
+    }
+
+    /// Handles an event of a run that has clients and faults of its own.
+    fn handle_undisturbed(&mut self, event: Event<C::Transaction, C::Ordering>) {
+        if !matches!(event, Event::Submit | Event::Chaos | Event::Minds | Event::Audit) {
+            self.handle(event);
+        }
+    }
+
+    /// Starts all members again, with other limits and disks.
+    fn restart_with(&mut self, limits: Limits, sync_us: u64) {
+        (self.limits, self.meter) = (limits, None);
+        for process in &mut self.processes {
+            process.sync_us = sync_us;
+            process.power_cut(&mut self.random);
+        }
+        (0..self.processes.len()).for_each(|at| self.start(at));
     }
 
     /// The wall clock of a process.

@@ -44,6 +44,12 @@ pub(super) struct ModelNode<R> {
     offered: BTreeSet<Transfer>,
     /// The transactions of each such payload, by its digest.
     offers: BTreeMap<B256, Vec<Transfer>>,
+    /// Each sender's runnable transaction, and since when it is that sender's first.
+    firsts: BTreeMap<u8, (Time, Transfer)>,
+    /// When a block last served the first sender in line.
+    served_at: Time,
+    /// The transaction that a member has last urged this node with.
+    urged: Option<Transfer>,
     complaint: Option<Complaint>,
 }
 
@@ -73,6 +79,9 @@ impl<P: Simulated> Chain for ModelChain<P> {
             pool: BTreeMap::new(),
             offered: BTreeSet::new(),
             offers: BTreeMap::new(),
+            firsts: BTreeMap::new(),
+            served_at: Time(0),
+            urged: None,
             complaint: None,
         }
     }
@@ -128,7 +137,9 @@ impl<R> ModelNode<R> {
                 found.push((turn, *transfer, *since));
             }
         }
-        found.sort_by_key(|(turn, transfer, _)| (*turn, transfer.from));
+        let place =
+            |transfer: &Transfer| (Some(*transfer) != self.urged, self.firsts.get(&transfer.from).copied());
+        found.sort_by_cached_key(|(turn, transfer, _)| (*turn, place(transfer)));
         found.into_iter().map(|(_, transfer, since)| (transfer, since)).collect()
     }
 
@@ -266,11 +277,40 @@ impl<R: Clone> Node for ModelNode<R> {
         Waiting { oldest_since, bytes: (free * TRANSFER) as u64 }
     }
 
+    fn turn_since(&mut self, now: Time) -> Option<Time> {
+        let state = self.ledger.state();
+        if self.firsts.values().min().is_some_and(|(_, first)| state.is_over(first)) {
+            self.served_at = now;
+        }
+        let is_first = |transfer: &Transfer| {
+            transfer.nonce
+                == if transfer.is_change() { state.epoch } else { state.nonces[usize::from(transfer.from)] }
+        };
+        self.firsts.retain(|_, (_, first)| is_first(first) && !state.is_over(first));
+        for first in self.pool.keys().filter(|transfer| is_first(transfer)) {
+            self.firsts.entry(first.from).or_insert((now, *first));
+        }
+        self.firsts.values().min().map(|(since, _)| self.served_at.max(*since))
+    }
+
+    fn urge_with(&mut self) -> Option<Transfer> {
+        self.firsts.values().min().map(|(_, first)| *first)
+    }
+
+    fn urged(&mut self, _: MemberIndex, transfer: &Transfer, now: Time) {
+        self.hear(transfer, now);
+        self.urged = Some(*transfer);
+    }
+
+    fn empty_payload(&self, wanted: Wanted) -> Option<Payload> {
+        Some(payload(wanted.wall, wanted.salt, &[]))
+    }
+
     fn assemble(&mut self, wanted: Wanted) -> Option<Payload> {
         let free = self.executable().into_iter().map(|(transfer, _)| transfer);
         let free = free.filter(|transfer| !self.offered.contains(transfer));
         let free = free.filter(|transfer| !wanted.censors || transfer.from != 0);
-        let chosen: Vec<_> = free.take(wanted.max_transactions).collect();
+        let chosen: Vec<_> = free.take(wanted.max_transactions.min(wanted.max_bytes / TRANSFER)).collect();
         if chosen.is_empty() {
             return None;
         }

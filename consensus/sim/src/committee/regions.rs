@@ -2,7 +2,8 @@
 //! fails, and each message takes half of the round trip between its two regions.
 //!
 //! Each region has a client that submits to its own member, and keeps some payments in flight. A payment ends
-//! when it is certified at that member. Where every member proposes, the others leave it to that member.
+//! when it is certified at that member. The members have the limits and timeouts of real nodes. Where every member
+//! proposes, the others take a payment up after the same wait as real nodes.
 
 use std::collections::VecDeque;
 
@@ -10,13 +11,13 @@ use serde::Serialize;
 
 use super::application::Node;
 use super::figures::undisturbed;
-use super::ledger::Transfer;
+use super::ledger::{Transfer, transfers};
 use super::model::ModelChain;
 use super::ordering::Simulated;
-use super::{Event, World};
+use super::{Event, Packet, World};
 use crate::report::Subject;
 use synod_consensus_core::bpcon::Bpcon;
-use synod_consensus_core::committee::{Limits, Pickup};
+use synod_consensus_core::committee::{CommitteeMessage as _, Limits, Pickup};
 use synod_consensus_core::epaxos::EPaxos;
 use synod_consensus_core::fast_paxos::FastPaxos;
 use synod_consensus_core::paxos::Paxos;
@@ -38,8 +39,7 @@ pub const ROUND_TRIPS_MS: [[u64; 5]; 5] = [
 ];
 /// The duration of every sync to disk, in microseconds.
 const SYNC_US: u64 = 1_000;
-/// The base timeout: several round trips, so that no leader is replaced.
-const TIMEOUT_MS: u64 = 2_000;
+
 /// Payments that are submitted earlier are not counted, because leaders are still being elected.
 const WARM_UP_MS: u64 = 8_000;
 /// A run that takes longer is stuck.
@@ -76,18 +76,28 @@ struct Payment {
     height: Option<u64>,
     /// The members that were given it.
     is_at: [bool; REGIONS.len()],
+    /// When each member last received a proposal of it.
+    proposed_at: [Option<Time>; REGIONS.len()],
 }
 
 impl Payment {
     /// Gives the payment to the members that may propose it now, and notes its block.
     fn follow<P: Simulated>(&mut self, region: usize, world: &mut World<ModelChain<P>>) {
         for (at, is_there) in self.is_at.iter_mut().enumerate().filter(|(_, is_there)| !**is_there) {
-            *is_there = at == region || world.processes[at].pickup == Pickup::AtOnce;
+            let (pickup, now) = (world.processes[at].pickup, world.scheduler.now());
+            let arrival = self.since.plus_ms(ROUND_TRIPS_MS[region][at] / 2);
+            let farthest_ms = ROUND_TRIPS_MS[at].into_iter().max().unwrap_or(0);
+            let (least_ms, range_ms) = pickup.wait_ms(farthest_ms, self.proposed_at[at].is_some());
+            // Each member has its own part of the range.
+            let wait_ms = least_ms + range_ms * at as u64 / REGIONS.len() as u64;
+            *is_there = at == region
+                || pickup == Pickup::AtOnce
+                || now >= self.proposed_at[at].unwrap_or(arrival).plus_ms(wait_ms);
             if *is_there {
-                let due = self.since.plus_ms(ROUND_TRIPS_MS[region][at] / 2).max(world.scheduler.now());
-                world
-                    .scheduler
-                    .schedule(due, Event::Arrive { process: at as u8, transaction: self.transfer });
+                world.scheduler.schedule(
+                    arrival.max(now),
+                    Event::Arrive { process: at as u8, transaction: self.transfer },
+                );
             }
         }
         let node = &world.processes[region].node;
@@ -113,17 +123,11 @@ pub fn measure(subject: Subject, load: Load) -> Option<Result<Measured, String>>
 
 fn run<P: Simulated>(load: Load) -> Result<Measured, String> {
     let mut world = undisturbed::<P>(REGIONS.len());
-    world.meter = None;
+
     // The network has one more node, for runs in which a member runs twice.
     let round_trip_ms = |from: usize, to: usize| ROUND_TRIPS_MS.get(from)?.get(to).copied();
     world.network.take_each(|from, to| 500 * round_trip_ms(from, to).unwrap_or(0));
-    // The members start again with the limits of real nodes, and a timeout that suits the distances.
-    world.limits = Limits { base_timeout_ms: TIMEOUT_MS, ..Limits::default() };
-    for at in 0..REGIONS.len() {
-        world.processes[at].sync_us = SYNC_US;
-        world.processes[at].power_cut(&mut world.random);
-    }
-    (0..REGIONS.len()).for_each(|at| world.start(at));
+    world.restart_with(Limits::default(), SYNC_US);
     let mut clients = Clients { random: Random::new(1), load, waiting: Vec::new(), times_us: Vec::new() };
     for region in 0..REGIONS.len() {
         clients.waiting.push(VecDeque::new());
@@ -133,10 +137,8 @@ fn run<P: Simulated>(load: Load) -> Result<Measured, String> {
     while clients.times_us.iter().any(|times| times.len() < load.payments)
         && let Some(event) = world.scheduler.take()
     {
-        // The clients of ordinary runs, and their faults, have no part in this one.
-        if !matches!(event, Event::Submit | Event::Chaos | Event::Minds | Event::Audit) {
-            world.handle(event);
-        }
+        clients.note_proposal(&event, world.scheduler.now());
+        world.handle_undisturbed(event);
         if let Some(violation) = &world.violation {
             return Err(format!("{}: {}", violation.oracle, violation.message));
         }
@@ -176,7 +178,18 @@ impl Clients {
             since,
             height: None,
             is_at: [false; REGIONS.len()],
+            proposed_at: [None; REGIONS.len()],
         });
+    }
+
+    /// Notes the payments of a payload that reaches a member.
+    fn note_proposal<P: Simulated>(&mut self, event: &Event<Transfer, P>, now: Time) {
+        let Event::Deliver { to, envelope, .. } = event else { return };
+        let Packet::Protocol(message) = &envelope.packet else { return };
+        let Some(proposed) = message.payload().and_then(|payload| transfers(payload.bytes())) else { return };
+        for payment in self.waiting.iter_mut().flatten().filter(|it| proposed.contains(&it.transfer)) {
+            payment.proposed_at[usize::from(*to)] = Some(now);
+        }
     }
 
     /// Ends the payments that are final, and submits as many new ones.

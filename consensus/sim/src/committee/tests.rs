@@ -106,7 +106,7 @@ fn a9_in_the_last_view_nobody_contradicts_itself() {
 /// Multi-Paxos: ordinary runs keep all rules, and contain the expected events (A15).
 #[test]
 fn a1_to_a15_hold_under_paxos_over_some_seeds() {
-    holds_where_members_crash(Subject::Paxos, 40);
+    holds_where_members_crash(Subject::Paxos, 100);
 }
 
 /// Zab: the same.

@@ -306,7 +306,7 @@ impl<L: Ledger> World<'_, L> {
         let wall = self.wall(node);
         if self.nodes[node].replica.is_some() && self.nodes[node].paused_until <= now {
             self.nodes[node].ledger.client(now, wall, &mut self.random);
-            self.feed(node, Input::Demand { oldest_since: Some(now), bytes: 1 });
+            self.feed(node, Input::Demand { oldest_since: Some(now), turn_since: Some(now), bytes: 1 });
         }
         let wait = self.random.between(CLIENT_MS.0, CLIENT_MS.1);
         self.scheduler.schedule(now.plus_ms(wait), Event::Client);

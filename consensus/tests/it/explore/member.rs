@@ -197,7 +197,7 @@ impl<P: Explored> Member<P> {
     /// After every start, transactions wait in its pool.
     fn begin(&mut self, said: &mut Said<P::Message>) {
         let bytes = (0..self.fixed.slots).map(|number| self.fixed.payload(number).bytes().len() as u64).sum();
-        self.carry_out([Input::Demand { oldest_since: None, bytes }].into(), said);
+        self.carry_out([Input::Demand { oldest_since: None, turn_since: None, bytes }].into(), said);
         self.demand_memory();
     }
 
@@ -323,7 +323,7 @@ impl<P: Explored> Member<P> {
                     inputs.extend(self.sync_block());
                 }
             }
-            Effect::Start(Job::Assemble { .. }) => {
+            Effect::Start(Job::Assemble { .. } | Job::Heartbeat) => {
                 let payload = self.assemble();
                 inputs.push_back(Input::Done(Outcome::Assembled(payload)));
             }

@@ -5,7 +5,9 @@
 
 mod network;
 
-pub use self::network::{Answer, Witness, of_network, of_wall_clock};
+use std::collections::BTreeMap;
+
+pub use self::network::{Answer, Witness, of_fork, of_network, of_wall_clock};
 use crate::types::{CommitteeView, Concern, MemberView};
 
 /// A payment that could be in a block may wait this long before it is reported.
@@ -44,6 +46,29 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
         concerns.extend(members.without_vote());
     }
     stops.into_iter().chain(concerns).collect()
+}
+
+/// How many attempts in a row to get a leader have failed, from the facts in a member's status. They do not count
+/// while it has a leader, or while the others keep theirs.
+pub fn failed_leaders(facts: &BTreeMap<String, String>) -> u64 {
+    let is = |name: &str, value: &str| facts.get(name).is_some_and(|fact| fact == value);
+    let is_over = ["alone", "view_active", "ballot_active"].iter().any(|name| is(name, "true"))
+        || is("phase", "leading")
+        || is("phase", "broadcast")
+        || (is("phase", "following") && !is("leader", "none"));
+    // Each ordering has its own name for them.
+    let failed = ["failed_views", "failed_ballots", "failed_attempts"].iter();
+    if is_over { 0 } else { failed.filter_map(|name| facts.get(*name)?.parse::<u64>().ok()).sum() }
+}
+
+/// Whether the member called `name` has left a view that the others keep.
+pub fn of_view(name: &str, facts: &BTreeMap<String, String>) -> Option<Concern> {
+    facts.get("alone").filter(|alone| *alone == "true")?;
+    let sentence = format!(
+        "{name} is alone in a later view than the others: it follows the chain, and votes again when they change their leader"
+    );
+    let hint = "restart the primary, which `synod chain status` names; until then, one failure more means a short pause";
+    Some(Concern::new("alone_in_view", false, sentence, hint))
 }
 
 /// Whether the clock of a node under proof of work is wrong. `ahead_seconds` is how far it is ahead of the
@@ -223,7 +248,9 @@ impl<'a> Members<'a> {
             None if self.lost.len() == 1 => format!("{} does", member.name),
             None => format!("{} do", names(&self.lost)),
         };
-        let sentence = format!("{who} not vote: the record of promises (votes/) is missing or outdated");
+        let sentence = format!(
+            "{who} not vote: the record of promises (votes/) is missing, or outdated as in a restored copy"
+        );
         let hint = format!(
             "`synod validator rejoin {}` starts a new one, once a quorum of the others agrees",
             member.name

@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use synod_types::genesis::Ordering;
+
 use super::{SET_CLOCK, duration, listed};
 use crate::types::{Concern, LinkView, StatusView};
 
@@ -14,10 +16,14 @@ const CLOCKS_APART_SECONDS: u64 = 30;
 const SLOW_ANSWER_MS: u32 = 350;
 /// A single damaged connection may be an accident.
 const DAMAGED: u32 = 2;
+/// A restart replaces a connection once. Two machines with one key do it again and again.
+const REPLACED: u32 = 4;
+/// A block's time may be this far ahead of the clocks.
+const CHAIN_AHEAD_SECONDS: u64 = 60;
 /// How many pairs of nodes a sentence names.
 const PAIRS: usize = 3;
 /// Problems of a node's own machine, which that node names best.
-const OF_A_MACHINE: [&str; 3] = ["disk_full", "disk_low", "disorder"];
+const OF_A_MACHINE: [&str; 4] = ["disk_full", "disk_low", "disorder", "alone_in_view"];
 
 /// One node that was asked for its status.
 #[derive(Debug, Clone)]
@@ -37,6 +43,8 @@ pub enum Answer {
     Silence,
     /// Nothing listens at its address.
     Nobody,
+    /// It has another genesis.
+    Foreign,
 }
 
 /// The problems that the answers show, the worst first. `names` has the names of peers that were not asked, by peer id.
@@ -53,14 +61,106 @@ pub fn of_network(witnesses: &[Witness], names: &BTreeMap<String, String>, now: 
         witnesses.iter().filter(|one| wanted(&one.answer)).map(|one| one.name.as_str()).collect()
     };
     let mut found: Vec<Concern> = Vec::new();
+    found.extend(forked(&answers));
+    found.extend(foreign(&silent(|answer| matches!(answer, Answer::Foreign)), &answers, names));
+    found.extend(twins(&answers, names));
     found.extend(down(&silent(|answer| matches!(answer, Answer::Nobody))));
     found.extend(frozen(&silent(|answer| matches!(answer, Answer::Silence))));
     found.extend(answers.iter().filter_map(|status| of_wall_clock(status, now)));
+    found.extend(chain_ahead(&answers, now));
     let of_machines = answers.iter().flat_map(|status| &status.concerns);
     found.extend(of_machines.filter(|one| OF_A_MACHINE.contains(&one.code.as_str())).cloned());
     found.extend(parted(&answers));
     found.extend(links(&answers, names));
     found
+}
+
+/// The problem of a committee whose members have different blocks at one height. `sides` says who has which.
+pub fn of_fork(height: u64, sides: &str) -> Concern {
+    let sentence = format!("the chain has forked at block {height} or before: {sides}");
+    let hint = "a restart does not help. Keep the chain that most members have. At each other member, move blocks/, \
+certificates/, evidence/, index/, snapshots/ and votes/ to a safe place, start it, and run `synod validator rejoin NAME`. \
+Payments on its branch must be sent again. See \"After a fork\" in docs/consortium.md";
+    Concern::new("fork", true, sentence, hint)
+}
+
+/// Two nodes of a committee whose tips have one height and differ.
+fn forked(answers: &[&StatusView]) -> Option<Concern> {
+    let nodes = || answers.iter().filter(|node| has_committee(node));
+    nodes().find_map(|one| {
+        let other =
+            nodes().find(|other| other.head.height == one.head.height && other.head.hash != one.head.hash)?;
+        Some(of_fork(
+            one.head.height.0,
+            &format!("{} and {} have different blocks there", one.name, other.name),
+        ))
+    })
+}
+
+fn has_committee(status: &StatusView) -> bool {
+    status.ordering != Ordering::Pow.name()
+}
+
+/// The name of a peer, or its id.
+fn called<'a>(peer: &'a str, answers: &[&'a StatusView], names: &'a BTreeMap<String, String>) -> &'a str {
+    let asked = answers.iter().find(|node| node.peer_id == peer).map(|node| &node.name);
+    asked.or_else(|| names.get(peer)).map_or(peer, String::as_str)
+}
+
+/// The names of the peers on whose link something is true at any node.
+fn peers_with<'a>(
+    answers: &[&'a StatusView],
+    names: &'a BTreeMap<String, String>,
+    has: fn(&LinkView) -> bool,
+) -> BTreeSet<&'a str> {
+    let links = answers.iter().flat_map(|node| &node.links).filter(|link| has(link));
+    links.map(|link| called(&link.peer_id, answers, names)).collect()
+}
+
+/// Nodes with another genesis: those that were `asked`, or else those that the others have met.
+fn foreign(asked: &[&str], answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Concern> {
+    let met: Vec<&str> = peers_with(answers, names, |link| link.other_genesis).into_iter().collect();
+    let (foreign, first) = (if asked.is_empty() { &met } else { asked }, answers.first()?);
+    (!foreign.is_empty()).then(|| {
+        let has = if foreign.len() == 1 { "has" } else { "have" };
+        let sentence =
+            format!("{} {has} another genesis than {}, so they never connect", listed(foreign), first.name);
+        let hint = "compare their genesis.json, and give each node an exact copy of the founder's";
+        Concern::new("other_genesis", false, sentence, hint)
+    })
+}
+
+/// Nodes whose folder runs twice.
+fn twins(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Concern> {
+    let mut twins = peers_with(answers, names, |link| link.replaced >= REPLACED);
+    let has_twin = |one: &&&StatusView| {
+        answers.iter().any(|other| other.peer_id == one.peer_id && other.started_at != one.started_at)
+    };
+    twins.extend(answers.iter().filter(has_twin).map(|node| node.name.as_str()));
+    (!twins.is_empty()).then(|| {
+let sentence = format!(
+"the folder of {} runs on two machines: they push each other's connections out, and may vote against each other",
+listed(&twins.into_iter().collect::<Vec<_>>())
+);
+let hint = "stop both now. Delete one copy; in the other, move votes/ away, start it, and run `synod validator \
+rejoin NAME` if it is a member";
+Concern::new("two_machines", false, sentence, hint)
+})
+}
+
+/// Whether a committee's chain is ahead of every clock. A block's time is never below its parent's.
+fn chain_ahead(answers: &[&StatusView], now: u64) -> Option<Concern> {
+    let clock = answers.iter().map(|node| node.clock.seconds()).max()?.max(now);
+    let chain =
+        answers.iter().filter(|node| has_committee(node)).map(|node| node.head.time.seconds()).max()?;
+    let ahead = chain.checked_sub(clock).filter(|ahead| *ahead > CHAIN_AHEAD_SECONDS)?;
+    let sentence = format!(
+        "the chain's time is {} ahead of the clocks, because a leader's clock was wrong: it stands still until they \
+reach it, and contracts see their deadlines pass early",
+        duration(ahead)
+    );
+    let hint = "it cannot be set back: tell the contracts' owners, and keep all clocks right with `timedatectl set-ntp true`";
+    Some(Concern::new("chain_time", false, sentence, hint))
 }
 
 fn down(names: &[&str]) -> Option<Concern> {

@@ -246,6 +246,42 @@ fn each_fault_has_its_sentence_and_its_command() {
     }
 }
 
+#[test]
+fn mistakes_of_operators_are_named() {
+    type Mistake = (fn(&mut Net), &'static str);
+    let rows: [Mistake; 7] = [
+        (|net| net.0[3] = Answer::Foreign, "node3 has another genesis than node0"),
+        (|net| net.link(0, 2).other_genesis = true, "node2 has another genesis than node0"),
+        (|net| net.link(0, 1).replaced = 4, "the folder of node1 runs on two machines"),
+        (
+            |net| *net.status(3) = StatusView { started_at: UnixMillis(1), ..node(2) },
+            "the folder of node2 runs on two",
+        ),
+        (
+            |net| net.status(2).head.hash = BlockHash(B256::repeat_byte(1)),
+            "forked at block 9 or before: node0 and node2",
+        ),
+        (
+            |net| net.status(1).head.time = UnixMillis((NOW + 7_200) * 1_000),
+            "the chain's time is 2 hours ahead",
+        ),
+        (
+            |net| {
+                net.status(1)
+                    .concerns
+                    .extend(crate::diagnosis::of_view("node1", &[("alone".into(), "true".into())].into()))
+            },
+            "node1 is alone in a later view",
+        ),
+    ];
+    for (happens, sentence) in rows {
+        let mut net = Net([0, 1, 2, 3].map(|number| Answer::Status(Box::new(node(number)))));
+        happens(&mut net);
+        let found = net.found();
+        assert!(found.len() == 1 && found[0].sentence.contains(sentence), "{sentence}: {found:?}");
+    }
+}
+
 /// The manual shows the same table, with figures of its own.
 #[test]
 fn the_manual_names_each_fault() {

@@ -51,6 +51,18 @@ pub struct ReadinessView {
     pub members: Vec<ReadyMemberView>,
     /// The members that are proven to have lied, in this epoch or an earlier one.
     pub caught: Vec<CaughtView>,
+    /// The keys with which this node and its peers could vote in the next epoch.
+    #[serde(default)]
+    pub candidates: Vec<CandidateView>,
+}
+
+/// A key that a connected node has proved to have.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CandidateView {
+    /// The key.
+    pub key: PublicKey,
+    /// The height of that node's tip.
+    pub height: Height,
 }
 
 /// One member's answer.

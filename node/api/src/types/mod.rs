@@ -24,8 +24,8 @@ mod transaction;
 pub use account::{AccountView, HistoryItem, HistoryPage, ProofView};
 pub use block::{BlockReference, BlockSummary, BlockTransactions, BlockView, CommitmentView, HeaderView};
 pub use committee::{
-    CaughtView, CertificateView, CommitteeView, ContradictionView, DivergenceView, EvidenceView,
-    MemberAnswer, MemberView, ReadIndexView, ReadinessView, ReadyMemberView, WeakestView,
+    CandidateView, CaughtView, CertificateView, CommitteeView, ContradictionView, DivergenceView,
+    EvidenceView, MemberAnswer, MemberView, ReadIndexView, ReadinessView, ReadyMemberView, WeakestView,
 };
 pub use contract::{
     CallRequest, CallView, CodeView, EstimateView, LogItem, LogsFilter, LogsPage, LogsRequest, StorageView,

@@ -41,4 +41,8 @@ pub struct LinkView {
     pub bytes_per_second: Option<u64>,
     /// Whether the last connection ended because nothing more came from the peer.
     pub fell_silent: bool,
+    /// How often the peer connected again while it was still connected, as two machines with one key do.
+    pub replaced: u32,
+    /// Whether the peer has another genesis.
+    pub other_genesis: bool,
 }

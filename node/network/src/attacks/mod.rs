@@ -157,6 +157,7 @@ impl Attacker {
         let name = |name: &str| StreamProtocol::try_from_owned(name.to_owned()).unwrap();
         let names = Names {
             direct: name(&wire_name(&GENESIS, "vote")),
+            old_direct: name(&wire_name(&GENESIS, "vote")),
             requests: vec![(Subject::Sync, name(second))],
         };
         let gossip = honest_gossip(&GENESIS, true, &mut Registry::default()).unwrap();

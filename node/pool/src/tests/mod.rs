@@ -6,3 +6,4 @@ mod hostile;
 mod model;
 mod properties;
 mod stories;
+mod turns;

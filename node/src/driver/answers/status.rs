@@ -1,5 +1,7 @@
 //! Answers `synod_status`.
 
+use std::collections::BTreeMap;
+
 use synod_ledger::Executed;
 use synod_ledger::disk::Disk;
 use synod_types::{Height, UnixMillis};
@@ -42,7 +44,7 @@ where
         // A node that is behind sees an old state of its committee.
         let mut concerns = match &syncing {
             Some(_) => Vec::new(),
-            None => self.concerns(&head, oldest, clock),
+            None => self.concerns(&head, &facts, oldest, clock),
         };
         concerns.extend(self.own_concerns());
         let stops = concerns.iter().find(|concern| concern.stops).map(|concern| concern.sentence.clone());
@@ -85,30 +87,31 @@ where
     }
 
     /// The node's problems, by the rules that `/ready` and `synod doctor` share.
-    fn concerns(&self, head: &Executed, oldest: Option<UnixMillis>, now: UnixMillis) -> Vec<Concern> {
-        let status = self.ordering.borrow().clone();
-        let fact = |wanted: &str| {
-            let found = status.facts.iter().find(|(name, _)| *name == wanted);
-            found.and_then(|(_, text)| text.parse::<i64>().ok())
-        };
+    fn concerns(
+        &self,
+        head: &Executed,
+        facts: &BTreeMap<String, String>,
+        oldest: Option<UnixMillis>,
+        now: UnixMillis,
+    ) -> Vec<Concern> {
         let Some(side) = self.side.committee() else {
             let limit = self.chain.reader().genesis().pow.future_limit_seconds;
-            let ahead = fact("clock_ahead_seconds");
+            let ahead = facts.get("clock_ahead_seconds").and_then(|text| text.parse().ok());
             return ahead.and_then(|ahead| diagnosis::of_clock(ahead, limit)).into_iter().collect();
         };
         let seconds_since = |time: UnixMillis| now.0.saturating_sub(time.0) / 1_000;
         // Transactions that waited before the node started could not be decided here then.
         let up = seconds_since(self.started_at);
-        // Each ordering has its own name for failed attempts to get a leader.
-        let failed =
-            ["failed_views", "failed_ballots", "failed_attempts"].into_iter().filter_map(fact).sum::<i64>();
-        diagnosis::of_committee(&CommitteeFacts {
+        let waits_for = self.ordering.borrow().waits_for.clone();
+        let mut concerns = diagnosis::of_committee(&CommitteeFacts {
             view: &side.view(&self.peers, head),
             oldest_wait_seconds: oldest.map(|since| seconds_since(since).min(up)),
             head_age_seconds: seconds_since(head.time()).min(up),
-            failed_leaders: u64::try_from(failed).unwrap_or_default(),
-            waits_for: &status.waits_for,
-        })
+            failed_leaders: diagnosis::failed_leaders(facts),
+            waits_for: &waits_for,
+        });
+        concerns.extend(diagnosis::of_view(&self.config.name, facts));
+        concerns
     }
 
     /// Problems of this node's own machine, which stop nothing yet.
@@ -165,6 +168,8 @@ fn link_view(link: LinkInfo) -> LinkView {
         damaged: health.damaged,
         bytes_per_second: health.bytes_per_second,
         fell_silent: health.fell_silent,
+        replaced: health.replaced,
+        other_genesis: health.is_foreign,
     }
 }
 

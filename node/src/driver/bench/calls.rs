@@ -92,7 +92,11 @@ impl Calls {
     /// Reports demand to ordering. The state stays locked meanwhile, so that no older report arrives last.
     fn report(&self, state: &State) {
         let oldest_since = state.waiting.front().map(|call| call.since).or(state.knocked);
-        self.board.write(Demand { oldest_since, bytes: state.waiting_bytes as u64 });
+        self.board.write(Demand {
+            oldest_since,
+            turn_since: oldest_since,
+            bytes: state.waiting_bytes as u64,
+        });
     }
 
     /// Reports demand once more.

@@ -26,6 +26,7 @@ use crate::driver::committee::contacts::Contacts;
 use crate::driver::committee::epoch::{Current, Known, Now};
 use crate::driver::committee::evidence::EvidenceFolder;
 use crate::driver::committee::fetch::QUESTIONS;
+use crate::driver::committee::keys::OwnKeys;
 use crate::driver::committee::vote_journal::{Opened, VoteJournal};
 use crate::driver::committee::wire::{Reader, Writer};
 use crate::driver::intake::TransactionHandler;
@@ -59,7 +60,7 @@ impl Wiring<'_> {
         validator: Option<&SecretKey>,
         events: NetworkEvents,
     ) -> Result<(Front, Vec<JoinHandle<()>>), NodeError> {
-        let Opened { journal, records, signer } =
+        let Opened { journal, records, signer, .. } =
             VoteJournal::open(&self.config.folder, self.config.storage.sync, &committee, validator)?;
         let (certificates, unwritten) = self.open_certificates()?;
         let rules = Rules::new(committee, signer, Arc::new(Framed), &self.genesis.limits)?;
@@ -159,6 +160,7 @@ impl Wiring<'_> {
             contacts,
             kept: EvidenceFolder::of(folder),
             heights: PeerTable::default(),
+            keys: OwnKeys::default(),
             transactions: NoTransactions(self.network.clone()),
             // No thread serves blocks, so questions about them are refused.
             questions: bounded(QUESTIONS).0,

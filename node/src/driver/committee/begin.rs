@@ -9,15 +9,18 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use synod_consensus_core::agreement::{Agreement, Config};
-use synod_consensus_core::committee::{Certificate, Committee, History, Pickup};
+use synod_consensus_core::committee::{Certificate, Committee, History, Limits, Pickup};
 use synod_consensus_core::{Durable, Replica};
 use synod_types::committee::EpochRecord;
-use synod_types::{B256, BlockHash, Genesis, Height, SecretKey, Slot};
+use synod_types::{B256, BlockHash, Genesis, Height, Slot};
 
 use super::certificates::Certificates;
 use super::checked::CheckedPayloads;
 use super::epoch::{Current, Epochs, Now};
-use super::vote_journal::{Opened, VoteJournal};
+use super::keys::OwnKeys;
+use super::restored::Held;
+use super::survey::SyncTimes;
+use super::vote_journal::{Opened, VoteJournal, is_untouched};
 use super::wire::{Payloads, Writer};
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
@@ -25,19 +28,22 @@ use crate::driver::intake::Intake;
 use crate::driver::ordering::{NETWORK_QUEUE, Next, Successor};
 use crate::driver::start::{NodeError, random};
 use crate::driver::storage::disk::NodeDisk;
+use crate::driver::storage::past;
 
 /// Everything that an epoch begins with.
 pub(super) struct Begun {
     pub(super) config: Config,
     pub(super) replica: Replica<Agreement>,
     pub(super) journal: VoteJournal,
+    /// Whether this member has never signed anything.
+    is_unused: bool,
 }
 
 /// Begins epochs.
 pub(super) struct Beginner {
     pub(super) folder: PathBuf,
     pub(super) sync: bool,
-    pub(super) validator: Option<SecretKey>,
+    pub(super) keys: OwnKeys,
     pub(super) genesis: Genesis,
     pub(super) chain: Arc<Chain<NodeDisk>>,
     pub(super) certificates: Certificates<NodeDisk>,
@@ -45,6 +51,9 @@ pub(super) struct Beginner {
     pub(super) intake: Intake,
     pub(super) checked: CheckedPayloads,
     pub(super) clock: Clock,
+    /// The limits of this member's ordering.
+    pub(super) limits: Limits,
+    pub(super) syncs: SyncTimes,
 }
 
 impl Beginner {
@@ -55,6 +64,26 @@ impl Beginner {
             self.chain.certified(certificate.statement.height);
         }
         self.begin(&committee, has_ended)
+    }
+
+    /// What the folder accounts for at the node's start. `None` if no signature could show that it is an older copy.
+    pub(super) fn held(&self, begun: &Begun) -> Result<Option<Held>, NodeError> {
+        let committee = begun.config.committee();
+        let keys: Vec<_> = self.keys.all().iter().map(synod_types::SecretKey::public).collect();
+        let height = if begun.config.signer().is_some() {
+            let may_lack =
+                past::may_lack_signed(&self.folder, self.chain.reader().head().time(), !begun.is_unused)?;
+            (!may_lack).then(|| begun.replica.protocol().highest_known())
+        } else if !keys.is_empty()
+            && keys.iter().all(|key| committee.record().find(key).is_none())
+            && is_untouched(&self.folder)
+        {
+            // It may have become a member since the copy was made.
+            None
+        } else {
+            return Ok(None);
+        };
+        Ok(Some(Held { genesis: committee.genesis(), keys, epoch: committee.epoch(), height }))
     }
 
     fn committee(&self, record: EpochRecord) -> Result<Committee, NodeError> {
@@ -82,15 +111,18 @@ impl Beginner {
 
     /// Opens an epoch's ordering, beginning at the block log's tip.
     fn begin(&self, committee: &Committee, has_ended: bool) -> Result<Begun, NodeError> {
-        let Opened { journal, records, signer } =
-            VoteJournal::open(&self.folder, self.sync, committee, self.validator.as_ref())?;
+        let key = self.keys.for_epoch(committee)?;
+        let Opened { mut journal, records, signer, is_unused } =
+            VoteJournal::open(&self.folder, self.sync, committee, key.as_ref())?;
+        journal.syncs = self.syncs.clone();
         let validity = Payloads {
             signatures: Arc::clone(&self.intake.signatures),
             demand: Arc::clone(&self.intake.demand),
             limits: self.genesis.limits.clone(),
             checked: self.checked.clone(),
         };
-        let config = Config::new(committee.clone(), signer, Arc::new(validity), &self.genesis.limits)?;
+        let (block, own) = (&self.genesis.limits, self.limits.clone());
+        let config = Config::with_limits(committee.clone(), signer, Arc::new(validity), block, own)?;
         let replica = Replica::recover(
             config.clone(),
             records,
@@ -100,7 +132,7 @@ impl Beginner {
             self.clock.now(),
             self.clock.wall(),
         );
-        Ok(Begun { config, replica, journal })
+        Ok(Begun { config, replica, journal, is_unused })
     }
 
     fn history(&self, committee: &Committee, has_ended: bool) -> History {
@@ -140,7 +172,7 @@ impl Beginner {
     ) -> Result<Next<Agreement, VoteJournal>, NodeError> {
         self.certificates.secure(certificate).map_err(NodeError::Certificates)?;
         let (committee, has_ended) = self.standing()?;
-        let Begun { config, replica, journal } = self.begin(&committee, has_ended)?;
+        let Begun { config, replica, journal, .. } = self.begin(&committee, has_ended)?;
         let (sender, network) = crossbeam_channel::bounded(NETWORK_QUEUE);
         tracing::info!(
             epoch = %committee.epoch(), members = committee.len(), votes = config.signer().is_some(),

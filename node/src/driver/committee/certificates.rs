@@ -10,7 +10,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded, select};
-use synod_consensus_core::committee::Certificate;
+use synod_consensus_core::committee::{Certificate, MemberIndex};
 use synod_ledger::disk::Disk;
 use synod_ledger::log::{FrameLog, FrameNumber, LogError, LogOptions, Opened, create, open};
 use synod_types::{Height, codec};
@@ -55,6 +55,8 @@ struct Store<D: Disk> {
     frames: BTreeMap<Height, FrameNumber>,
     recent: VecDeque<Certificate>,
     newest: Option<Certificate>,
+    /// The highest certificate with each member's signature, by its index in that certificate's epoch.
+    by_signer: BTreeMap<MemberIndex, Arc<Certificate>>,
 }
 
 impl<D> Certificates<D>
@@ -84,7 +86,13 @@ where
                 create(disk, options, 0)?
             }
         };
-        let mut store = Store { log, frames: BTreeMap::new(), recent: VecDeque::new(), newest: None };
+        let mut store = Store {
+            log,
+            frames: BTreeMap::new(),
+            recent: VecDeque::new(),
+            newest: None,
+            by_signer: BTreeMap::new(),
+        };
         let mut number = store.log.floor();
         while number < store.log.next_frame() {
             for certificate in read(&store.log, number).unwrap_or_default() {
@@ -139,6 +147,14 @@ where
         self.store().newest.clone()
     }
 
+    /// For each member, the highest certificate with its signature.
+    pub(super) fn newest_of_each_signer(&self) -> Vec<Certificate> {
+        let store = self.store();
+        let distinct: BTreeMap<Height, &Certificate> =
+            store.by_signer.values().map(|one| (one.statement.height, &**one)).collect();
+        distinct.into_values().cloned().collect()
+    }
+
     /// Waits until then for a certificate that covers the block at `height`, and returns the lowest.
     pub(super) fn wait_for(&self, height: Height, until: Instant) -> Option<Certificate> {
         loop {
@@ -175,6 +191,12 @@ impl<D: Disk> Store<D> {
         let is_newer = |known: &Certificate| certificate.statement.height > known.statement.height;
         if self.newest.as_ref().is_none_or(is_newer) {
             self.newest = Some(certificate.clone());
+        }
+        let shared = Arc::new(certificate.clone());
+        for signer in certificate.signatures.members() {
+            if self.by_signer.get(&signer).is_none_or(|known| is_newer(known)) {
+                self.by_signer.insert(signer, Arc::clone(&shared));
+            }
         }
         self.recent.push_back(certificate);
         if self.recent.len() > RECENT {

@@ -75,6 +75,11 @@ impl Now {
 pub(in crate::driver) trait Known: Send + 'static {
     /// The newest certificate.
     fn newest(&self) -> Option<Certificate>;
+    /// For each member, the highest certificate with its signature.
+    fn newest_of_each_signer(&self) -> Vec<Certificate> {
+        self.newest().into_iter().collect()
+    }
+
     /// The tip's height.
     fn tip(&self) -> Height;
     /// The certificate of the last block of an epoch.
@@ -200,6 +205,10 @@ where
 {
     fn newest(&self) -> Option<Certificate> {
         self.certificates.newest()
+    }
+
+    fn newest_of_each_signer(&self) -> Vec<Certificate> {
+        self.certificates.newest_of_each_signer()
     }
 
     fn tip(&self) -> Height {

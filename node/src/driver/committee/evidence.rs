@@ -184,6 +184,15 @@ impl EvidenceFolder {
     }
 }
 
+/// The latest disagreement with the committee for which the node in this folder has stopped.
+pub fn divergence(node: &Path) -> Option<DivergenceView> {
+    let divergences = EvidenceFolder::of(node).all().ok()?.into_iter().filter_map(|view| match view {
+        EvidenceView::Divergence(view) => Some(view),
+        EvidenceView::Contradiction(_) => None,
+    });
+    divergences.max_by_key(|view| view.seen_ms)
+}
+
 fn wall_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)

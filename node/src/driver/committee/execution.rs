@@ -9,6 +9,7 @@ use synod_ledger::Executed;
 use synod_ledger::disk::Disk;
 use synod_ledger::execution::Proposal;
 use synod_ledger::execution::committee::{position_in, unknown_ordering};
+use synod_types::address::address_of;
 use synod_types::committee::EpochRecord;
 use synod_types::transaction::Body;
 use synod_types::{
@@ -16,9 +17,10 @@ use synod_types::{
 };
 
 use super::checked::CheckedPayloads;
+use super::keys::OwnKeys;
 use super::payload::{PayloadError, after, payload_of, payload_room, read_decided};
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
-use crate::driver::liar::Censor;
+use crate::driver::liar::FalseSelection;
 use crate::mempool::BlockRoom;
 
 /// A task that a committee's ordering gives to the ledger.
@@ -39,6 +41,8 @@ pub(in crate::driver) enum Task {
         /// The most transactions.
         max_transactions: usize,
     },
+    /// Make a payload without transactions. The answer is `Assembled`.
+    Heartbeat,
     /// Append fetched blocks that lead to a certificate. The reply comes once they are durable.
     Install { blocks: Vec<Block>, reply: Sender<Result<(), ExecutionError>> },
     /// A fetch ended. The answer is `Installed`.
@@ -47,15 +51,15 @@ pub(in crate::driver) enum Task {
 
 /// The worker under a committee.
 pub(in crate::driver) struct Executor {
-    /// This node's address as a proposer.
-    pub(super) proposer: Address,
-    /// The address for the tips of this node's payloads.
-    pub(super) fee_recipient: Address,
+    /// This node proposes under the address of its present key.
+    pub(super) keys: OwnKeys,
+    /// The address for the tips of this node's payloads, if it is another one.
+    pub(super) reward_to: Option<Address>,
     /// The record of the epoch of the next block.
     pub(super) record: EpochRecord,
     pub(super) checked: CheckedPayloads,
-    /// Only in a member of a test network that censors.
-    pub(super) censor: Option<Censor>,
+    /// Only in a member of a test network that lies.
+    pub(super) lie: Option<FalseSelection>,
 }
 
 type CommitteeContext<D> = LedgerContext<D, Agreement>;
@@ -73,8 +77,19 @@ where
             Task::Append { position, body, digest } => self.append(position, &body, digest, context),
             Task::Assemble { max_bytes, max_transactions } => {
                 let payload = self.assemble(max_bytes, max_transactions, context);
+                let is_given = payload.is_some();
                 context.answer(Input::Done(Outcome::Assembled(payload)));
-                // Ordering subtracts this payload from the last demand that it heard, which may be newer.
+                // Ordering subtracts this payload from the last demand that it heard, which may be newer. Without a
+                // payload, the same demand would only make it ask again.
+                if is_given {
+                    context.intake.demand.report();
+                }
+                Ok(())
+            }
+            Task::Heartbeat => {
+                let (proposer, fee_recipient) = self.addresses();
+                let payload = payload_of(context.clock.wall(), proposer, fee_recipient, &[]);
+                context.answer(Input::Done(Outcome::Assembled(payload)));
                 context.intake.demand.report();
                 Ok(())
             }
@@ -97,6 +112,12 @@ where
 }
 
 impl Executor {
+    /// The proposer of this node's payloads, and who gets their tips.
+    fn addresses(&self) -> (Address, Address) {
+        let proposer = self.keys.public().map(|key| address_of(&key)).unwrap_or_default();
+        (proposer, self.reward_to.unwrap_or(proposer))
+    }
+
     /// Records a new tip. Ordering hears of an epoch's last block before it is durable, and what it appends
     /// after that block is void.
     fn extended<D>(&mut self, block: &Executed, context: &CommitteeContext<D>)
@@ -154,7 +175,7 @@ impl Executor {
         self.extended(&extended.executed, context);
         context.appended(&extended.executed, Some(position));
         if let Some(digest) = digest {
-            context.intake.pool.offer_ended(digest);
+            context.decided(digest);
         }
         Ok(())
     }
@@ -212,13 +233,13 @@ impl Executor {
         let whole = BlockRoom::of(context.ledger.genesis());
         let room = payload_room(whole, max_bytes, max_transactions);
         let mut selected = context.intake.demand.select_beyond_offers(room, base_fee);
-        if let Some(censor) = &mut self.censor {
-            censor.leave_out(&mut selected);
+        if let Some(lie) = &mut self.lie {
+            lie.change(&mut selected);
         }
         if selected.is_empty() {
             return None;
         }
-        let (proposer, fee_recipient) = (self.proposer, self.fee_recipient);
+        let (proposer, fee_recipient) = self.addresses();
         let payload = payload_of(time, proposer, fee_recipient, &selected)?;
         context.intake.pool.offered(payload.digest(), &selected);
         self.checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions: selected });

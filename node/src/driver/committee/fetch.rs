@@ -6,9 +6,10 @@
 //! executes it. One honest peer is enough. A peer that sends something wrong is not asked again in this
 //! fetch, and its score falls.
 //!
-//! A node that is far behind, or whose peers no longer have the blocks that it lacks, first takes a snapshot
-//! ([`super::snapshot_sync`]) and restarts from it.
+//! An empty node that is far behind first takes a snapshot ([`super::snapshot_sync`]) and restarts from it. A node with
+//! blocks does so only if no peer has those that it lacks, and keeps its own in `history/`.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -24,6 +25,8 @@ use synod_types::codec::{self, BLOCK_LIMIT};
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::runtime::Handle;
 
+use super::certificates::Certificates;
+use super::evidence::EvidenceFolder;
 use super::execution::Task;
 use super::snapshot_sync::{Offer, Servers, fetch_snapshot};
 use crate::config::SyncConfig;
@@ -31,6 +34,7 @@ use crate::driver::chain::Chain;
 use crate::driver::execution::Command;
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
+use crate::driver::storage::past;
 use crate::network::{Demerit, Network, PeerName, Reply};
 
 /// The most headers in one answer.
@@ -210,6 +214,13 @@ pub(super) struct Fetching<D: Disk> {
     pub(super) snapshots: Arc<Snapshots<D>>,
     /// The settings that decide about a snapshot.
     pub(super) sync: SyncConfig,
+    /// Whether the node had no blocks at its start.
+    pub(super) began_empty: bool,
+    pub(super) certificates: Certificates<D>,
+    /// The node's folder.
+    pub(super) folder: PathBuf,
+    /// Where a divergence is noted.
+    pub(super) kept: EvidenceFolder,
     /// Runs the requests.
     pub(super) runtime: Handle,
     /// Ends the node.
@@ -285,12 +296,16 @@ where
         let _ = self.commands.send(Command::Task(Task::FetchEnded));
     }
 
-    /// Whether the network is far enough ahead for a snapshot. Peers may lie about their heights, but that
+    /// Whether this node is empty, and far enough behind for a snapshot. Peers may lie about their heights, but that
     /// only decides whether they are asked.
     fn is_far_behind(&self, from: Height, goal: Height) -> bool {
         let told = self.network.peers().into_iter().filter_map(|peer| self.heights.height(peer.name)).max();
         let ahead = told.unwrap_or(goal).max(goal).0.saturating_sub(from.0);
-        !self.sync.full_history && ahead >= self.sync.snapshot_beyond
+        // Its ordering may have decided the first slots again meanwhile, but nobody certifies these any more.
+        let has_certified =
+            || self.certificates.covering(Height(1)).is_some_and(|first| first.statement.height <= from);
+        let is_empty = self.began_empty && !has_certified();
+        is_empty && !self.sync.full_history && ahead >= self.sync.snapshot_beyond
     }
 
     /// Takes a snapshot that saves at least `spared` blocks, and restarts the node from it.
@@ -299,7 +314,11 @@ where
         match fetch_snapshot(self, &self.snapshots, self.chain.reader().genesis(), lowest) {
             Ok(Some(manifest)) => {
                 tracing::info!(height = %manifest.height(), "fetched a snapshot: the node restarts from it");
-                self.stop.again();
+                let base = self.chain.reader().base();
+                match (from > base).then(|| past::plan_move(&self.folder, base, from)) {
+                    Some(Err(error)) => self.stop.fail(error.to_string()),
+                    _ => self.stop.again(),
+                }
                 true
             }
             Ok(None) => self.stop.is_stopping(),
@@ -322,9 +341,13 @@ where
         }
         let (hashes, base) = self.hashes(goal.height, goal.block_hash, head.height(), &mut askable)?;
         if base != head.hash {
+            let (ours, theirs) = (format!("block {}", head.hash), format!("block {base}"));
+            if let Err(error) = self.kept.divergence(head.commitment.position, head.height(), ours, theirs) {
+                tracing::error!(%error, "the evidence could not be written to evidence/");
+            }
             return Err(Ended::Diverged(format!(
                 "at height {} this node has block {}, but the committee certified {base}: this member stops; \
-                 compare the two with `synod chain diff`",
+                 compare the two with `synod chain diff`, and see \"After a fork\" in docs/consortium.md",
                 head.height(),
                 head.hash
             )));

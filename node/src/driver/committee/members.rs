@@ -8,13 +8,17 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::{Committee, MemberIndex, Signer};
 use synod_types::{Epoch, Signature};
 
+use super::survey::Claims;
 use crate::network::PeerName;
 
+/// A member may urge its leader this often. Honest ones do so after half of their timeout at the earliest.
+const URGING_PAUSE: Duration = Duration::from_millis(40);
 /// The domain tag of an introduction.
 const TAG: &[u8] = b"synod/introduction/v1";
 
@@ -52,6 +56,10 @@ pub(in crate::driver) struct Members {
 struct Table {
     peers: BTreeMap<MemberIndex, PeerName>,
     members: BTreeMap<PeerName, MemberIndex>,
+    /// What each connected member last said about itself.
+    claims: BTreeMap<PeerName, Claims>,
+    /// When each member last urged this one.
+    urged_at: BTreeMap<MemberIndex, Instant>,
 }
 
 /// Why an introduction is refused.
@@ -99,12 +107,36 @@ impl Members {
         let mut table = self.table();
         let member = table.members.remove(&peer)?;
         table.peers.remove(&member);
+        table.claims.remove(&peer);
         Some(member)
     }
 
     /// The member behind a peer.
     pub(super) fn member(&self, peer: PeerName) -> Option<MemberIndex> {
         self.table().members.get(&peer).copied()
+    }
+
+    /// Stores a peer's claims, if it is a member.
+    pub(super) fn claimed(&self, peer: PeerName, claims: Claims) {
+        let mut table = self.table();
+        if table.members.contains_key(&peer) {
+            table.claims.insert(peer, claims);
+        }
+    }
+
+    pub(super) fn claims(&self, peer: PeerName) -> Option<Claims> {
+        self.table().claims.get(&peer).copied()
+    }
+
+    /// The member behind a peer, unless it has just urged this one.
+    pub(super) fn may_urge(&self, peer: PeerName, now: Instant) -> Option<MemberIndex> {
+        let mut table = self.table();
+        let member = *table.members.get(&peer)?;
+        if table.urged_at.get(&member).is_some_and(|at| now < *at + URGING_PAUSE) {
+            return None;
+        }
+        table.urged_at.insert(member, now);
+        Some(member)
     }
 
     /// The peer of a member.

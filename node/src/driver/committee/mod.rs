@@ -12,11 +12,14 @@
 //!   thread. `outlet`: carries out ordering's effects.
 //! - `execution`: turns decided payloads into blocks, and waiting transactions into payloads (`payload`).
 //!   `checked`: payloads that were decoded lately. `footprint`: the accounts that a payload touches.
+//! - `survey`: measures links and disks for the timeout.
 //! - `epoch`: the current committee, shared by all of these. `begin`: how an epoch begins. `vote_journal`: a
 //!   member's promises, on disk.
 //! - `evidence`: proof of members' faults, on disk. `evidence_sync`: asks peers for theirs.
 //! - `reads`: reads that see everything that was final before them. `readiness`: whether the members can change the
 //!   ordering.
+//! - `keys`: this node's validator key, and the next one. `membership`: asks peers who may vote. `restored`: finds out
+//!   whether this folder is an older copy.
 //! - `certificates`: the proofs that blocks are final. `fetch`: fetches blocks from peers, and serves them.
 //! - `snapshots`: makes snapshots of the state. `snapshot_sync`: fetches one from peers. `proof`: proves that a
 //!   snapshot's block is final.
@@ -34,16 +37,20 @@ pub(super) mod fetch;
 #[cfg(test)]
 pub(super) mod fixture;
 mod footprint;
+pub(super) mod keys;
 pub(super) mod members;
+mod membership;
 pub(super) mod outlet;
 mod payload;
 pub(super) mod proof;
 mod readiness;
 mod reads;
+mod restored;
 mod side;
 mod snapshot_sync;
 mod snapshots;
 mod start;
+mod survey;
 pub(super) mod vote_journal;
 pub(super) mod wire;
 

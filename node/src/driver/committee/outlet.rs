@@ -53,6 +53,9 @@ where
                 let task = Task::Assemble { max_bytes, max_transactions };
                 return self.ask(task, || Effect::Start(Job::Assemble { max_bytes, max_transactions }));
             }
+            Effect::Start(Job::Heartbeat) => {
+                return self.ask(Task::Heartbeat, || Effect::Start(Job::Heartbeat));
+            }
             Effect::Start(Job::Fetch { certificate }) => {
                 return self.fetches.try_send(certificate).map_err(|error| {
                     Box::new(Effect::Start(Job::Fetch { certificate: error.into_inner() }))
@@ -115,12 +118,18 @@ where
             }
             Event::LeaderChanged { view, leader } => tracing::info!(view, leader, "a new view began"),
             Event::Pickup(pickup) => self.demand.pick_up(pickup),
+            Event::Urge { leader } => {
+                let first = self.pool.lock().urge_with();
+                if let Some(first) = first {
+                    self.writer.urge(leader, first.transaction().to_bytes().into());
+                }
+            }
             Event::Caught(evidence) => self.caught(&evidence),
             Event::Diverged { position, ours, theirs, height } => {
                 tracing::error!(%position, %ours, %theirs, %height, "THIS MEMBER AND THE COMMITTEE DISAGREE");
                 let reason = format!(
                     "at height {height} this node has {ours} and the committee has {theirs}: this member \
-                     stops; compare the two with `synod chain diff`"
+                     stops; compare the two with `synod chain diff`, and see \"After a fork\" in docs/consortium.md"
                 );
                 let kept = match self.kept.divergence(position, height, ours, theirs) {
                     Ok(name) => format!("the evidence is in evidence/{name}"),

@@ -1,4 +1,4 @@
-//! Whether the members are ready for another ordering: which orderings each one's release knows, whether it
+//! Whether the members are ready for a change: which orderings each one's release knows, whether it
 //! votes and where it stands, and which members it caught in a lie.
 //!
 //! A member may claim anything about itself, and then only its own vote is missing. What it says of others is
@@ -23,9 +23,13 @@ use tokio::time::timeout;
 
 use super::epoch::{Epochs, Known, Now};
 use super::evidence::{Caught, EvidenceFolder, TOLD};
+use super::keys::OwnKeys;
+use super::membership::{Candidate, ask_keys};
 use super::reads::stand;
 use crate::network::{Demerit, Network, PeerName, RequestError, Subject};
-use crate::rpc::types::{CaughtView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView, Refusal};
+use crate::rpc::types::{
+    CandidateView, CaughtView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView, Refusal,
+};
 
 /// The question has no content.
 const QUESTION: &[u8] = &[0];
@@ -70,6 +74,7 @@ pub(super) struct Readiness<D: Disk> {
     epochs: Epochs<D>,
     kept: EvidenceFolder,
     network: Network,
+    keys: OwnKeys,
     /// One client at a time: each question goes to every member.
     place: Semaphore,
 }
@@ -79,8 +84,14 @@ where
     D: Disk + Send + Sync + 'static,
     D::File: Send + Sync,
 {
-    pub(super) fn new(now: Now, epochs: Epochs<D>, kept: EvidenceFolder, network: Network) -> Self {
-        Self { now, epochs, kept, network, place: Semaphore::new(1) }
+    pub(super) fn new(
+        now: Now,
+        epochs: Epochs<D>,
+        kept: EvidenceFolder,
+        network: Network,
+        keys: OwnKeys,
+    ) -> Self {
+        Self { now, epochs, kept, network, keys, place: Semaphore::new(1) }
     }
 
     /// Every member's answer.
@@ -109,6 +120,7 @@ where
                 (member, told)
             });
         }
+        let candidates = self.candidates().await;
         let told: BTreeMap<MemberIndex, Result<Told, MemberAnswer>> =
             answers.join_all().await.into_iter().collect();
         // A node without a vote may have seen a lie, too.
@@ -145,7 +157,24 @@ where
             height: self.epochs.tip(),
             members: told.into_iter().map(member).collect(),
             caught,
+            candidates,
         })
+    }
+
+    /// The keys that this node and its peers prove to have.
+    async fn candidates(&self) -> Vec<CandidateView> {
+        let (genesis, own) = (self.now.current().committee().genesis(), self.network.name());
+        let mut answers = JoinSet::new();
+        for peer in self.network.peers() {
+            let network = self.network.clone();
+            answers.spawn(async move { Some((peer.name, ask_keys(&network, peer.name).await.ok()?)) });
+        }
+        let mut nodes: Vec<(PeerName, Candidate)> = answers.join_all().await.into_iter().flatten().collect();
+        nodes.push((own, Candidate::own(&self.keys, genesis, own, self.epochs.tip())));
+        let proven = nodes.iter().flat_map(|(name, node)| {
+            node.proven(genesis, *name).map(|key| CandidateView { key, height: node.height })
+        });
+        proven.collect()
     }
 
     /// The liars whose proofs hold.

@@ -12,8 +12,7 @@ use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, Recor
 use synod_ledger::Ledger;
 use synod_ledger::log::{LogOptions, Salt};
 use synod_ledger::snapshot::Snapshots;
-use synod_types::address::address_of;
-use synod_types::{Genesis, Height, SecretKey};
+use synod_types::{Genesis, Height};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
@@ -26,21 +25,24 @@ use super::evidence::EvidenceFolder;
 use super::evidence_sync::EvidenceSync;
 use super::execution::{Executor, Task};
 use super::fetch::{Fetching, QUESTIONS, Question, Serving};
+use super::keys::OwnKeys;
 use super::outlet::CommitteeOutlet;
 use super::proof::Proof;
 use super::readiness::Readiness;
 use super::reads::Reads;
+use super::restored::Inquiry;
 use super::side::CommitteeSide;
 use super::snapshots::Making;
+use super::survey::{Survey, SyncTimes};
 use super::vote_journal::VoteJournal;
 use super::wire::{Reader, Writer};
-use crate::attack::Attack;
+
 use crate::config::Config;
 use crate::driver::answers::OrderingSide;
 use crate::driver::chain::Chain;
 use crate::driver::execution::{COMMAND_QUEUE, Command, ExecutionThread};
 use crate::driver::intake::Intake;
-use crate::driver::liar::{self, Censor};
+use crate::driver::liar::{self, FalseSelection};
 use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
 use crate::driver::start::{NodeError, Parts, Running, Shared, Workers, prove_through, random};
 use crate::driver::storage::disk::{NodeDisk, open_disk};
@@ -64,20 +66,27 @@ pub(in crate::driver) fn first_committee(genesis: &Genesis) -> Result<Option<Com
 /// [`NodeError`].
 pub(in crate::driver) fn start(
     parts: Parts<'_>,
-    validator: Option<SecretKey>,
+    keys: OwnKeys,
     inputs: Inputs<Agreement>,
     inbox: Inbox<Agreement>,
 ) -> Result<(Running, Workers), NodeError> {
     let Parts { config, genesis, shared, stores, events, .. } = parts;
     let (certificates, unwritten) = open_certificates(&config.folder, config.storage.sync)?;
     let snapshots = stores.snapshots.ok_or(NodeError::Ordering(genesis.ordering))?;
-    let wiring = Wiring::new(config, genesis, shared, validator, certificates, snapshots)?;
+    let wiring = Wiring::new(config, genesis, shared, keys, certificates, snapshots)?;
 
     let (journal_folder, twin) = liar::prepare(config, &shared.stop)?;
     let beginner = wiring.beginner(journal_folder);
     let begun = beginner.resume()?;
     let now = Now::new(Current::new(begun.config.clone(), inputs.network));
 
+    let inquiry = beginner.held(&begun)?.map(|held| Inquiry {
+        held,
+        folder: config.folder.clone(),
+        now: now.clone(),
+        network: shared.network.clone(),
+        stop: shared.stop.clone(),
+    });
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
     let (fetches, goals) = bounded(1);
     let (questions, asked) = bounded(QUESTIONS);
@@ -90,7 +99,10 @@ pub(in crate::driver) fn start(
 
     let tasks = wiring.spawn_tasks(&side);
     let ordering = match config.p2p.attack {
-        None => ordering.spawn(),
+        None => {
+            let runtime = tokio::runtime::Handle::current();
+            ordering.spawn_after(move || inquiry.is_none_or(|inquiry| runtime.block_on(inquiry.run())))
+        }
         Some(attack) => liar::spawn(ordering, attack),
     };
     let mut threads = vec![
@@ -98,7 +110,7 @@ pub(in crate::driver) fn start(
         ordering.map_err(NodeError::System)?,
         wiring.reader(&side, events, questions).spawn().map_err(NodeError::System)?,
         wiring.serving(asked).spawn().map_err(NodeError::System)?,
-        wiring.fetching(goals, commands.clone()).spawn().map_err(NodeError::System)?,
+        wiring.fetching(goals, commands.clone(), side.kept.clone()).spawn().map_err(NodeError::System)?,
         wiring.certificates.spawn(unwritten, shared.stop.clone()).map_err(NodeError::System)?,
     ];
     threads.extend(twin);
@@ -114,11 +126,13 @@ struct Wiring<'a> {
     config: &'a Config,
     genesis: &'a Genesis,
     shared: &'a Shared,
-    validator: Option<SecretKey>,
+    keys: OwnKeys,
     certificates: Certificates<NodeDisk>,
     snapshots: Arc<Snapshots<NodeDisk>>,
     epochs: Epochs<NodeDisk>,
     checked: CheckedPayloads,
+    syncs: SyncTimes,
+    began_empty: bool,
 }
 
 impl<'a> Wiring<'a> {
@@ -126,14 +140,26 @@ impl<'a> Wiring<'a> {
         config: &'a Config,
         genesis: &'a Genesis,
         shared: &'a Shared,
-        validator: Option<SecretKey>,
+        keys: OwnKeys,
         certificates: Certificates<NodeDisk>,
         snapshots: Arc<Snapshots<NodeDisk>>,
     ) -> Result<Self, NodeError> {
         let inherited = inherited(&shared.chain, &snapshots, &certificates)?;
         let epochs = Epochs::new(Arc::clone(&shared.chain), certificates.clone(), inherited);
-        let checked = CheckedPayloads::default();
-        Ok(Self { config, genesis, shared, validator, certificates, snapshots, epochs, checked })
+        let (checked, syncs) = (CheckedPayloads::default(), SyncTimes::default());
+        let began_empty = shared.chain.reader().head().height() == Height(0);
+        Ok(Self {
+            config,
+            genesis,
+            shared,
+            keys,
+            certificates,
+            snapshots,
+            epochs,
+            checked,
+            syncs,
+            began_empty,
+        })
     }
 
     /// `folder` holds the vote journal.
@@ -141,13 +167,15 @@ impl<'a> Wiring<'a> {
         Beginner {
             folder,
             sync: self.config.storage.sync,
-            validator: self.validator.clone(),
+            keys: self.keys.clone(),
             genesis: self.genesis.clone(),
             chain: Arc::clone(&self.shared.chain),
             certificates: self.certificates.clone(),
             epochs: self.epochs.clone(),
             intake: self.shared.intake.clone(),
             checked: self.checked.clone(),
+            limits: self.config.committee.limits(),
+            syncs: self.syncs.clone(),
             clock: self.shared.clock,
         }
     }
@@ -158,15 +186,14 @@ impl<'a> Wiring<'a> {
         answers: Sender<Input<Agreement>>,
         commands: Receiver<Command<Task>>,
     ) -> Result<ExecutionThread<NodeDisk, Executor>, NodeError> {
-        let proposer = self.validator.as_ref().map(|key| address_of(&key.public())).unwrap_or_default();
         Ok(ExecutionThread {
             context: self.shared.ledger_context(ledger, answers),
             worker: Executor {
-                proposer,
-                fee_recipient: self.config.mining.reward_to.unwrap_or(proposer),
+                keys: self.keys.clone(),
+                reward_to: self.config.mining.reward_to,
                 record: record_at_tip(&self.shared.chain)?,
                 checked: self.checked.clone(),
-                censor: (self.config.p2p.attack == Some(Attack::Censor)).then(Censor::default),
+                lie: self.config.p2p.attack.and_then(FalseSelection::of),
             },
             commands,
             stop: self.shared.stop.clone(),
@@ -217,14 +244,20 @@ impl<'a> Wiring<'a> {
     fn side(&self, now: Now, kept: EvidenceFolder) -> CommitteeSide<NodeDisk> {
         let Shared { chain, network, .. } = self.shared;
         let Config { folder, p2p, .. } = self.config;
-        let own = Own::new(self.validator.as_ref(), p2p, network);
+        let own = Some(Own::new(self.keys.clone(), p2p, network));
         // A lying member connects only to the peers in its settings, which are on this machine.
         let learns = p2p.learn && p2p.attack.is_none();
         let contacts =
             Contacts::open(folder, self.genesis.hash(), own, learns, now.current().committee().record());
         CommitteeSide {
             reads: Reads::new(now.clone(), self.epochs.clone(), Arc::clone(chain), network.clone()),
-            readiness: Readiness::new(now.clone(), self.epochs.clone(), kept.clone(), network.clone()),
+            readiness: Readiness::new(
+                now.clone(),
+                self.epochs.clone(),
+                kept.clone(),
+                network.clone(),
+                self.keys.clone(),
+            ),
             contacts,
             network: network.clone(),
             now,
@@ -252,6 +285,13 @@ impl<'a> Wiring<'a> {
             stop: stop.clone(),
         };
         let writer = Writer { network: network.clone(), now: side.now.clone() };
+        let survey = Survey {
+            writer: writer.clone(),
+            syncs: self.syncs.clone(),
+            timeout_ms: self.config.committee.timeout.ms(),
+            demand: Arc::clone(&self.shared.intake.demand),
+            stop: stop.clone(),
+        };
         let acquainting = tokio::spawn(acquainting.run()).abort_handle();
         let evidence_sync = tokio::spawn(evidence_sync.run()).abort_handle();
         let saying = tokio::spawn(writer.keep_saying(Arc::clone(chain), stop.clone())).abort_handle();
@@ -259,6 +299,11 @@ impl<'a> Wiring<'a> {
             ("the task that exchanges the members' addresses", acquainting),
             ("the task that tells peers how far this node is", saying),
             ("the task that asks peers for evidence", evidence_sync),
+            (
+                "the task that looks for a next key",
+                tokio::spawn(self.keys.clone().watch(stop.clone())).abort_handle(),
+            ),
+            ("the task that measures links and disks", tokio::spawn(survey.run()).abort_handle()),
         ]
     }
 
@@ -274,6 +319,7 @@ impl<'a> Wiring<'a> {
             now: side.now.clone(),
             epochs: self.epochs.clone(),
             shown: BTreeMap::new(),
+            keys: self.keys.clone(),
             contacts: side.contacts.clone(),
             kept: side.kept.clone(),
             heights: self.shared.peers.clone(),
@@ -292,8 +338,17 @@ impl<'a> Wiring<'a> {
         }
     }
 
-    fn fetching(&self, goals: Receiver<Certificate>, commands: Sender<Command<Task>>) -> Fetching<NodeDisk> {
+    fn fetching(
+        &self,
+        goals: Receiver<Certificate>,
+        commands: Sender<Command<Task>>,
+        kept: EvidenceFolder,
+    ) -> Fetching<NodeDisk> {
         Fetching {
+            began_empty: self.began_empty,
+            certificates: self.certificates.clone(),
+            folder: self.config.folder.clone(),
+            kept,
             goals,
             chain: Arc::clone(&self.shared.chain),
             network: self.shared.network.clone(),

@@ -7,6 +7,7 @@
 //! block log has not reached its epoch. The node then follows and does not vote (GEN-3).
 
 use std::path::Path;
+use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::agreement::Record;
@@ -16,14 +17,18 @@ use synod_ledger::disk::DiskError;
 use synod_ledger::log::{LogOptions, Salt};
 use synod_types::{Epoch, SecretKey};
 
+use super::survey::SyncTimes;
 use crate::driver::liar;
 use crate::driver::ordering::RecordJournal;
 use crate::driver::start::{NodeError, random};
-use crate::driver::storage::disk::{NodeDisk, open_disk};
+use crate::driver::storage::disk::{NodeDisk, open_disk, rename_durably};
 use crate::driver::storage::records::DiskRecords;
+use crate::identity::NEXT_VALIDATOR_KEY_FILE;
 
 /// A member's journal in its folder.
 pub(in crate::driver) const VOTES: &str = "votes";
+/// Where it goes when it is found to be an older copy.
+const OUTDATED: &str = "votes.outdated";
 /// The journal of a node without a vote. Nothing depends on it.
 const FOLLOWER: &str = "follower";
 
@@ -47,6 +52,8 @@ enum Kept {
 pub(in crate::driver) struct VoteJournal {
     log: DiskRecords<NodeDisk, Kept>,
     owner: Owner,
+    /// Where the durations of its syncs are noted.
+    pub(super) syncs: SyncTimes,
 }
 
 /// What [`VoteJournal::open`] found.
@@ -56,6 +63,8 @@ pub(in crate::driver) struct Opened {
     pub(in crate::driver) records: Vec<Record>,
     /// Signs this node's votes, if it may vote.
     pub(in crate::driver) signer: Option<Signer>,
+    /// Whether this node votes with a journal that had named no epoch yet. Then it has never signed anything.
+    pub(in crate::driver) is_unused: bool,
 }
 
 /// Why a member must not vote with the journal in its folder.
@@ -65,6 +74,10 @@ enum VoidJournal {
     Lied,
     #[error("votes/ is missing, so this member's promises are unknown")]
     Missing,
+    #[error(
+        "this folder is an older copy, so votes/ lacked promises; `synod validator rejoin NAME` begins a new one"
+    )]
+    Outdated,
     #[error("votes/ does not name its owner")]
     NoOwner,
     #[error(
@@ -101,7 +114,7 @@ fn owner(records: &[Kept]) -> Option<Owner> {
 /// [`NodeError`].
 pub fn begin_member(folder: &Path, incarnation: u32) -> Result<(), NodeError> {
     let (log, _) = open(&folder.join(VOTES), true)?;
-    let mut journal = VoteJournal { log, owner: Owner { incarnation, epoch: None } };
+    let mut journal = VoteJournal::new(log, Owner { incarnation, epoch: None });
     journal.begin()
 }
 
@@ -132,7 +145,35 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
     Ok(owner(&newest(records)).map_or(MemberMemory::Missing, |owner| MemberMemory::Of(owner.incarnation)))
 }
 
+/// Whether a folder has a journal that may count.
+pub(super) fn has_votes(folder: &Path) -> bool {
+    folder.join(VOTES).is_dir() && !liar::has_lied(folder)
+}
+
+/// Whether a folder's journal is as it was made, with the first incarnation. It must be closed.
+pub(super) fn is_untouched(folder: &Path) -> bool {
+    let first = Some(Owner { incarnation: 0, epoch: None });
+    has_votes(folder)
+        && open(&folder.join(VOTES), true).is_ok_and(|(_, records)| owner(&newest(records)) == first)
+}
+
+/// Makes sure that this member never votes with its journal again, or with a next key that it may have used.
+pub(super) fn put_aside(folder: &Path) -> Result<(), NodeError> {
+    let (votes, next, mut aside) =
+        (folder.join(VOTES), folder.join(NEXT_VALIDATOR_KEY_FILE), folder.join(OUTDATED));
+    while aside.exists() {
+        aside.as_mut_os_string().push("+");
+    }
+    if next.exists() {
+        rename_durably(&next, &votes.join(NEXT_VALIDATOR_KEY_FILE))?;
+    }
+    rename_durably(&votes, &aside)
+}
+
 impl VoteJournal {
+    fn new(log: DiskRecords<NodeDisk, Kept>, owner: Owner) -> Self {
+        Self { log, owner, syncs: SyncTimes::default() }
+    }
     /// Opens this node's promises in the committee's epoch. A node that is no member, or whose journal belongs
     /// to another incarnation, gets a follower's journal.
     ///
@@ -147,7 +188,7 @@ impl VoteJournal {
         if let Some(signer) = key.and_then(|key| Signer::new(committee, key.clone())) {
             let incarnation = committee.record().members[usize::from(signer.index().0)].incarnation;
             match Self::open_votes(folder, sync, committee.epoch(), incarnation)? {
-                Ok((journal, records)) => return Ok(Opened { journal, records, signer: Some(signer) }),
+                Ok(opened) => return Ok(Opened { signer: Some(signer), ..opened }),
                 Err(reason) => tracing::error!("{reason}: this node follows the committee and does not vote"),
             }
         } else {
@@ -156,9 +197,9 @@ impl VoteJournal {
             );
         }
         let (log, _) = open(&folder.join(FOLLOWER), sync)?;
-        let mut journal = Self { log, owner: Owner { incarnation: 0, epoch: Some(committee.epoch()) } };
+        let mut journal = Self::new(log, Owner { incarnation: 0, epoch: Some(committee.epoch()) });
         journal.begin()?;
-        Ok(Opened { journal, records: Vec::new(), signer: None })
+        Ok(Opened { journal, records: Vec::new(), signer: None, is_unused: false })
     }
 
     /// The member's own journal, or the reason why it does not count.
@@ -167,13 +208,17 @@ impl VoteJournal {
         sync: bool,
         epoch: Epoch,
         incarnation: u32,
-    ) -> Result<Result<(Self, Vec<Record>), VoidJournal>, NodeError> {
+    ) -> Result<Result<Opened, VoidJournal>, NodeError> {
         let path = folder.join(VOTES);
         if liar::has_lied(folder) {
             return Ok(Err(VoidJournal::Lied));
         }
         if !path.is_dir() {
-            return Ok(Err(VoidJournal::Missing));
+            return Ok(Err(if folder.join(OUTDATED).is_dir() {
+                VoidJournal::Outdated
+            } else {
+                VoidJournal::Missing
+            }));
         }
         let (log, records) = open(&path, sync)?;
         let mut records = newest(records);
@@ -187,7 +232,7 @@ impl VoteJournal {
         if let Some(promised) = found.epoch.filter(|promised| *promised > epoch) {
             return Ok(Err(VoidJournal::LaterEpoch { promised, reached: epoch }));
         }
-        let mut journal = Self { log, owner: Owner { incarnation, epoch: Some(epoch) } };
+        let mut journal = Self::new(log, Owner { incarnation, epoch: Some(epoch) });
         if found.epoch != Some(epoch) {
             journal.begin()?;
             records.clear();
@@ -196,7 +241,8 @@ impl VoteJournal {
             Kept::Said(record) => Some(record),
             Kept::Owner(_) => None,
         };
-        Ok(Ok((journal, records.into_iter().filter_map(said).collect())))
+        let records = records.into_iter().filter_map(said).collect();
+        Ok(Ok(Opened { journal, records, signer: None, is_unused: found.epoch.is_none() }))
     }
 
     /// Writes the owner, and removes everything before it.
@@ -218,7 +264,10 @@ impl RecordJournal<Record> for VoteJournal {
         let owner = frame.restates.then_some(Kept::Owner(self.owner));
         let said = frame.records.iter().cloned().map(Kept::Said);
         let records = owner.into_iter().chain(said).collect();
-        self.log.write(&Frame { number: frame.number, records, restates: frame.restates })
+        let began = Instant::now();
+        self.log.write(&Frame { number: frame.number, records, restates: frame.restates })?;
+        self.syncs.note(began.elapsed());
+        Ok(())
     }
 }
 

@@ -27,10 +27,13 @@ use super::epoch::{Current, Known, Now};
 use super::evidence::EvidenceFolder;
 use super::fetch::Question;
 use super::footprint::footprint_of;
+use super::keys::OwnKeys;
 use super::members::{Introduction, Refused};
+use super::membership;
 use super::payload::check_payload;
 use super::readiness;
 use super::reads::stand;
+use super::survey::Claims;
 use crate::driver::chain::Chain;
 use crate::driver::intake::{DemandReport, SignatureCheck, TransactionHandler};
 use crate::driver::peers::PeerTable;
@@ -52,6 +55,8 @@ const SHORT_WITH_BODY: usize = 1024;
 const SHOWING_PAUSE: Duration = Duration::from_millis(250);
 /// How often this node tells its peers where it is.
 const SAYING_PAUSE: Duration = Duration::from_secs(2);
+/// A gossiped batch of this many bytes is passed on only if a peer may lack it.
+const LARGE_BATCH: usize = 16 * 1024;
 /// A peer that is not a member.
 const STRANGER: Peer = Peer(u64::MAX);
 
@@ -76,6 +81,10 @@ enum Wire {
     /// Transactions that were submitted at the sender and wait there. Only members of the first release send
     /// this and need it. Others ask for them (`intake::pool_sync`).
     Waiting(Vec<Bytes>),
+    /// What the sender says about itself. Older releases cannot read this, or the variants below.
+    Claims(Claims),
+    /// The transaction whose turn it is in the sender's pool, for the leader.
+    Urge(Bytes),
 }
 
 /// Checks whether a member may vote for a payload: it decodes, fits into a block, and all signatures are
@@ -122,6 +131,8 @@ pub(in crate::driver) struct Reader<T, K> {
     pub(in crate::driver) shown: BTreeMap<PeerName, (Epoch, Instant)>,
     /// The members' addresses.
     pub(in crate::driver) contacts: Contacts,
+    /// This node's validator keys.
+    pub(in crate::driver) keys: OwnKeys,
     /// The members that were caught in a lie.
     pub(in crate::driver) kept: EvidenceFolder,
     /// The heights that peers reported.
@@ -164,34 +175,28 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
             NetworkEvent::Message { from, data } => self.direct(from, &data),
             NetworkEvent::Gossip { id, topic: Topic::Blocks, .. } => self.network.report(id, Verdict::Reject),
             NetworkEvent::Gossip { id, topic: Topic::Transactions, from, data } => {
-                self.transactions.gossiped(id, from, data);
+                if data.len() >= LARGE_BATCH && self.reaches_all_peers(from) {
+                    self.transactions.gossiped_to_all(id, from, data);
+                } else {
+                    self.transactions.gossiped(id, from, data);
+                }
             }
             NetworkEvent::Request { from, subject: Subject::Members, data, reply } => {
-                match self.contacts.answer(&data, self.network.is_near(from)) {
-                    Some(answer) => reply.send(answer.into()),
-                    None => {
-                        reply.refuse();
-                        self.network.demote(from, Demerit::Invalid);
-                    }
-                }
+                self.answer(
+                    from,
+                    reply,
+                    self.contacts.answer(&data, self.network.is_near(from)).map(Bytes::from),
+                );
             }
             NetworkEvent::Request { from, subject: Subject::Readiness, data, reply } => {
-                match readiness::answer(&data, &self.now, &self.epochs, &self.kept) {
-                    Some(answer) => reply.send(answer),
-                    None => {
-                        reply.refuse();
-                        self.network.demote(from, Demerit::Invalid);
-                    }
-                }
+                self.answer(from, reply, readiness::answer(&data, &self.now, &self.epochs, &self.kept));
+            }
+            NetworkEvent::Request { from, subject: Subject::Membership, data, reply } => {
+                let (genesis, name) = (self.now.current().committee().genesis(), self.network.name());
+                self.answer(from, reply, membership::answer(&data, &self.keys, genesis, name, &self.epochs));
             }
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
-                match self.transactions.asked(&data) {
-                    Some(answer) => reply.send(answer),
-                    None => {
-                        reply.refuse();
-                        self.network.demote(from, Demerit::Invalid);
-                    }
-                }
+                self.answer(from, reply, self.transactions.asked(&data));
             }
             NetworkEvent::Request { subject: Subject::Probe, reply, .. } => reply.refuse(),
             NetworkEvent::Request { from, subject: Subject::Sync, data, reply } => {
@@ -208,13 +213,28 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
                             reply.refuse();
                         }
                     }
-                    None => {
-                        reply.refuse();
-                        self.network.demote(from, Demerit::Invalid);
-                    }
+                    None => self.answer(from, reply, None),
                 }
             }
         }
+    }
+
+    /// Sends an answer. Without one, the question was malformed.
+    fn answer(&self, from: PeerName, reply: Reply, answer: Option<Bytes>) {
+        let Some(answer) = answer else {
+            reply.refuse();
+            return self.network.demote(from, Demerit::Invalid);
+        };
+        reply.send(answer);
+    }
+
+    /// Whether a member says that it is connected to all peers of this node. On narrow links, passing its batches on
+    /// would take the room of the payloads. If it lies, its peers fetch them from each other's pools.
+    fn reaches_all_peers(&self, from: PeerName) -> bool {
+        let current = self.now.current();
+        let all = current.committee().len() as u64;
+        current.members.claims(from).is_some_and(|claims| claims.reaches >= all)
+            && self.network.peers().iter().all(|peer| current.members.member(peer.name).is_some())
     }
 
     fn introduce_to(&self, peer: PeerName) {
@@ -258,6 +278,12 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
             }
             Ok(Wire::Where { epoch, height }) => self.located(from, epoch, height, &current),
             Ok(Wire::Waiting(batch)) => self.transactions.pushed(from, batch),
+            Ok(Wire::Claims(claims)) => current.members.claimed(from, claims),
+            Ok(Wire::Urge(transaction)) => {
+                if let Some(member) = current.members.may_urge(from, Instant::now()) {
+                    self.transactions.urged(from, member.0, &transaction);
+                }
+            }
             Err(error) => {
                 tracing::warn!(peer = %from, %error, "malformed message");
                 self.network.demote(from, Demerit::Invalid);
@@ -408,18 +434,40 @@ impl Writer {
         let current = self.now.current();
         let member = u8::try_from(to.0).ok().map(MemberIndex);
         if let Some(peer) = member.and_then(|member| current.members.peer(member)) {
-            let epoch = current.epoch();
-            send(&self.network, peer, class(&message), &Wire::Ordering { epoch, message });
+            self.post(&[peer], current.epoch(), message);
         }
     }
 
     /// Sends to every other member.
     pub(in crate::driver) fn broadcast(&self, message: Message) {
-        let (current, class) = (self.now.current(), class(&message));
-        let epoch = current.epoch();
+        let current = self.now.current();
+        self.post(&current.members.peers(), current.epoch(), message);
+    }
+
+    fn post(&self, peers: &[PeerName], epoch: Epoch, message: Message) {
+        let (is_new, class) = (message.is_complaint(), class(&message));
         let bytes = Bytes::from(codec::encode(&Wire::Ordering { epoch, message }));
-        for peer in current.members.peers() {
-            self.network.send(peer, class, bytes.clone());
+        for peer in peers {
+            match is_new {
+                true => self.network.send_new(*peer, bytes.clone()),
+                false => self.network.send(*peer, class, bytes.clone()),
+            };
+        }
+    }
+
+    /// Tells the other members about this one.
+    pub(super) fn claim(&self, claims: Claims) {
+        let bytes = Bytes::from(codec::encode(&Wire::Claims(claims)));
+        for peer in self.now.current().members.peers() {
+            self.network.send_new(peer, bytes.clone());
+        }
+    }
+
+    /// Asks the leader to serve a transaction first. One of an older release only takes it into its pool.
+    pub(super) fn urge(&self, leader: MemberIndex, transaction: Bytes) {
+        let Some(peer) = self.now.current().members.peer(leader) else { return };
+        if !self.network.send_new(peer, codec::encode(&Wire::Urge(transaction.clone())).into()) {
+            self.network.send(peer, Class::Transaction, waiting_message(vec![transaction]));
         }
     }
 

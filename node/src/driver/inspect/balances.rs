@@ -2,8 +2,8 @@
 //! old one can no longer decide anything.
 //!
 //! The blocks are executed and checked as at every start of a node, and the committees are followed from the
-//! genesis to the certificate. So nothing depends on trusting the folder. Blocks above the certified one are
-//! left out, because nobody can tell any more whether they were decided.
+//! genesis to the certificate. A block is in the log only once it was decided. Its certificate is written up to
+//! 100 ms later, when a payment in it may have been reported as final. So the blocks above the last certificate count.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::driver::storage::disk::open_disk;
 use crate::driver::storage::history::{BLOCKS, HeaderChain};
 use crate::home::{Home, HomeError};
 
-/// The last state that a quorum signed.
+/// The last state that the committee decided.
 #[derive(Debug)]
 pub struct CertifiedBalances {
     /// The network.
@@ -34,9 +34,9 @@ pub struct CertifiedBalances {
     pub height: Height,
     /// Its hash.
     pub block_hash: BlockHash,
-    /// How many members signed that it is final.
+    /// How many members signed the last certificate.
     pub signers: usize,
-    /// How many blocks without a certificate are above it here.
+    /// How many of the last blocks were decided, and have no certificate here.
     pub uncertified: u64,
     /// Each account's balance, by address.
     pub accounts: Vec<(Address, U256)>,
@@ -97,19 +97,25 @@ pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesEr
     let ends = inherited(&chain, snapshots, &certificates)?;
     let epochs = Epochs::new(Arc::clone(&chain), certificates.clone(), ends);
 
-    let tip = chain.reader().head().height();
-    let certificate = certificates.newest().ok_or(BalancesError::OnlyGenesis)?;
-    let (height, block_hash) = (certificate.statement.height, certificate.statement.block_hash);
-    let unproven = || BalancesError::Unproven(height);
-    let signers = certificate.signatures.members().count();
-    let ends = epochs.successions(certificate.statement.position.epoch).ok_or_else(unproven)?;
-    let ordering = ends.last().map_or(genesis.ordering.name(), |end| &end.next.ordering).to_owned();
-    let proof = Proof { ends, certificate, headers: Vec::new() };
-    let is_here = chain.is_best(height, block_hash);
-    if !(is_here && proof.proves(&genesis, height, block_hash)) {
-        return Err(unproven());
+    let head = chain.reader().head();
+    let (height, block_hash) = (head.height(), head.hash);
+    let (mut certified, mut signers, mut ordering) = (Height(0), 0, genesis.ordering.name().to_owned());
+    if let Some(certificate) = certificates.newest() {
+        let statement = certificate.statement;
+        let unproven = || BalancesError::Unproven(statement.height);
+        (certified, signers) = (statement.height, certificate.signatures.count());
+        let ends = epochs.successions(statement.position.epoch).ok_or_else(unproven)?;
+        ordering = ends.last().map_or(ordering, |end| end.next.ordering.clone());
+        let proof = Proof { ends, certificate, headers: Vec::new() };
+        if !(chain.is_best(certified, statement.block_hash)
+            && proof.proves(&genesis, certified, statement.block_hash))
+        {
+            return Err(unproven());
+        }
+    } else if height == Height(0) {
+        return Err(BalancesError::OnlyGenesis);
     }
-    let view = chain.reader().view_at(height).map_err(|_| unproven())?;
+    let view = chain.reader().view_at(height).map_err(|_| BalancesError::Unproven(height))?;
     let (mut accounts, mut contracts) = (Vec::new(), Vec::new());
     for (address, account) in view.entries().accounts {
         let side = if account.has_code() { &mut contracts } else { &mut accounts };
@@ -117,6 +123,6 @@ pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesEr
             side.push((address, account.balance));
         }
     }
-    let uncertified = tip.0.saturating_sub(height.0);
+    let uncertified = height.0.saturating_sub(certified.0);
     Ok(CertifiedBalances { genesis, ordering, height, block_hash, signers, uncertified, accounts, contracts })
 }

@@ -51,7 +51,7 @@ impl DemandReport {
     pub(super) fn new(pool: Arc<SharedPool>, board: DemandBoard, clock: Clock) -> std::io::Result<Self> {
         let mut salt = [0; 8];
         getrandom::fill(&mut salt).map_err(std::io::Error::other)?;
-        let waits = Waits { pickup: Pickup::AtOnce, salt: u64::from_be_bytes(salt) };
+        let waits = Waits { pickup: Pickup::AtOnce, salt: u64::from_be_bytes(salt), round_trip_ms: 0 };
         Ok(Self { pool, board, last: Mutex::default(), waits: Mutex::new(waits), clock })
     }
 
@@ -90,6 +90,11 @@ impl DemandReport {
     pub(in crate::driver) fn pick_up(&self, pickup: Pickup) {
         self.waits().pickup = pickup;
         self.report();
+    }
+
+    /// Notes the longest round trip to a member, which lengthens the wait before such a proposal.
+    pub(in crate::driver) fn measured(&self, round_trip_ms: u64) {
+        self.waits().round_trip_ms = round_trip_ms;
     }
 
     /// Selects transactions for a block on the current tip.
@@ -145,11 +150,13 @@ impl DemandReport {
         let mut pool = self.pool.lock();
         pool.ask(self.pool.base_fee(), self.clock.wall());
         let bytes = pool.bytes().saturating_sub(self.pool.offers().bytes()) as u64;
-        let oldest = pool.oldest_executable();
-        let age = oldest.map(|since| self.clock.wall().0.saturating_sub(since.0));
-        let now = self.clock.now();
-        let since = age.map(|age_ms| Time(now.0.saturating_sub(age_ms.saturating_mul(1_000))));
-        Demand { oldest_since: since, bytes: if since.is_some() { bytes } else { 0 } }
+        let (wall, now) = (self.clock.wall(), self.clock.now());
+        let monotonic = |since: UnixMillis| {
+            Time(now.0.saturating_sub(wall.0.saturating_sub(since.0).saturating_mul(1_000)))
+        };
+        let oldest_since = pool.oldest_executable().map(monotonic);
+        let bytes = if oldest_since.is_some() { bytes } else { 0 };
+        Demand { oldest_since, turn_since: pool.turn_since().map(monotonic), bytes }
     }
 
     fn last(&self) -> MutexGuard<'_, LastDemand> {

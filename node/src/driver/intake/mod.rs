@@ -137,6 +137,12 @@ pub(super) trait TransactionHandler: Send + 'static {
     /// A batch came by gossip. The implementation reports a verdict for `id`.
     fn gossiped(&self, id: GossipId, from: PeerName, data: Bytes);
 
+    /// The same, for a batch that its sender has given to all peers of this node. It need not be passed on.
+    fn gossiped_to_all(&self, id: GossipId, from: PeerName, data: Bytes) {
+        self.gossiped(id, from, data);
+    }
+    /// A member of the committee asks this leader to serve a transaction first.
+    fn urged(&self, _from: PeerName, _member: u8, _transaction: &[u8]) {}
     /// A peer asks about this pool. `None` when the question is malformed.
     fn asked(&self, question: &[u8]) -> Option<Bytes>;
 
@@ -146,7 +152,15 @@ pub(super) trait TransactionHandler: Send + 'static {
 
 impl TransactionHandler for Intake {
     fn gossiped(&self, id: GossipId, from: PeerName, data: Bytes) {
-        self.signatures.take_gossiped(id, from, &data);
+        self.signatures.take_gossiped(id, from, &data, false);
+    }
+
+    fn gossiped_to_all(&self, id: GossipId, from: PeerName, data: Bytes) {
+        self.signatures.take_gossiped(id, from, &data, true);
+    }
+
+    fn urged(&self, from: PeerName, member: u8, transaction: &[u8]) {
+        self.signatures.take_urged(from, member, transaction);
     }
 
     fn asked(&self, question: &[u8]) -> Option<Bytes> {

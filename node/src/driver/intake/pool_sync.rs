@@ -6,6 +6,9 @@
 //! MiB, once the previous one is in its pool. Transactions that it could not take (its chain may lag) are
 //! offered again in the next round through that peer's pool.
 //!
+//! On a narrow link, gossip may be seconds behind. So a node begins to fetch only if nothing that it lacks arrives by itself for a
+//! moment.
+//!
 //! Peers of the first release do not answer these questions. They are sent what was submitted here, in pieces
 //! of the same size, and again after a while.
 //!
@@ -39,6 +42,8 @@ const ASKED: usize = 1_024;
 const ANSWER_LIMIT: usize = 2 * PIECE_BYTES;
 /// How long gossip has to deliver a transaction before it is listed, in milliseconds.
 const GRACE_MS: u64 = 1_000;
+/// How long a node watches whether gossip still brings what it lacks.
+const WATCH: Duration = Duration::from_millis(400);
 /// How many peers are asked at a time.
 const TURNS: usize = 3;
 /// How often the list of connected peers is read.
@@ -197,6 +202,8 @@ struct Talk {
     round: Duration,
     /// Whether this round has brought anything.
     has_brought: bool,
+    /// Whether the last piece was needed whole, so that gossip does not bring these transactions.
+    is_fruitful: bool,
 }
 
 /// The result of one question.
@@ -240,6 +247,7 @@ impl Talk {
             round_ends: now + ROUND,
             round: ROUND,
             has_brought: false,
+            is_fruitful: false,
         }
     }
 
@@ -252,6 +260,7 @@ impl Talk {
     fn note(&mut self, turn: &Turn, now: Instant) {
         self.place = turn.place;
         self.has_brought |= turn.taken > 0;
+        self.is_fruitful = turn.taken > 0 && turn.taken == turn.fetched && !turn.is_through;
         let pause = match turn {
             Turn { is_through: true, .. } => PAUSE,
             Turn { taken: 1.., .. } => Duration::ZERO,
@@ -327,8 +336,10 @@ impl PoolSync {
                 talk.is_asked = true;
                 let (intake, network, peer, place) =
                     (self.intake.clone(), self.network.clone(), *peer, talk.place);
-                let under_way = under_way.clone();
-                turns.spawn(async move { (peer, turn(&intake, &network, &under_way, peer, place).await) });
+                let (under_way, is_eager) = (under_way.clone(), talk.is_fruitful);
+                turns.spawn(async move {
+                    (peer, turn(&intake, &network, &under_way, peer, place, is_eager).await)
+                });
             }
         }
     }
@@ -396,18 +407,25 @@ fn note(talk: &mut Talk, turn: Result<Turn, RequestError>) {
 }
 
 /// Asks a peer which transactions stand after a place, and fetches the next piece of those that are lacking
-/// here.
+/// here. With `is_eager`, it does not wait for gossip first.
 async fn turn(
     intake: &Intake,
     network: &Network,
     under_way: &UnderWay,
     peer: PeerName,
     after: u64,
+    is_eager: bool,
 ) -> Result<Turn, RequestError> {
     let listing: Listing = ask(network, peer, &Question::List { after }).await?;
     let lacking = intake.pool.lacking(&listing.entries);
     if lacking.is_empty() {
         return Ok(Turn::of_known(&listing, after));
+    }
+    if !is_eager {
+        tokio::time::sleep(WATCH).await;
+        if intake.pool.lacking(&lacking).len() < lacking.len() {
+            return Ok(Turn { place: after, fetched: 0, taken: 0, is_through: false });
+        }
     }
     let claim = under_way.claim(&lacking, Instant::now());
     if claim.ids.is_empty() {

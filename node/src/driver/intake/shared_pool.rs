@@ -113,6 +113,13 @@ impl SharedPool {
         (inserted, is_news.then(|| pool.bytes().saturating_sub(before)))
     }
 
+    /// Takes a transaction that a member urges this leader with. Returns whether its sender is now served first.
+    pub(super) fn urged(&self, member: u8, transaction: &VerifiedTransaction) -> bool {
+        let (now, mut pool) = (self.clock.wall(), self.lock());
+        let view = self.head().view.clone();
+        pool.urged(member, transaction, now, &TipAccounts(&view)).is_ok()
+    }
+
     /// Brings the pool to a new tip. If transactions have returned to it, the caller reports the new demand.
     pub(in crate::driver) fn reset(
         &self,

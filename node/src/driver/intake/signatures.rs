@@ -51,9 +51,30 @@ impl SignatureCheck {
         self.admit(self.verify(transactions), Origin::Local)
     }
 
-    /// Takes a gossiped batch without waiting, and reports a verdict for `id`.
-    pub(super) fn take_gossiped(self: &Arc<Self>, id: GossipId, from: PeerName, data: &[u8]) {
-        if let Err(verdict) = self.queue_gossiped(id, from, data) {
+    /// Takes a transaction that a member urges this leader with, without waiting. If the checking threads are busy, it
+    /// is dropped, and the member sends it again.
+    pub(super) fn take_urged(self: &Arc<Self>, from: PeerName, member: u8, bytes: &[u8]) {
+        let Ok(transaction) = Transaction::from_bytes(bytes) else {
+            return self.network.demote(from, Demerit::Invalid);
+        };
+        let check = Arc::clone(self);
+        let take = move |verdicts: Verdicts| match verdicts.first() {
+            Some(Ok(verified)) if check.pool.urged(member, verified) => check.demand.report(),
+            Some(Err(_)) => check.network.demote(from, Demerit::Invalid),
+            _ => {}
+        };
+        let _ = self.verifier.offer(vec![transaction], take);
+    }
+
+    /// Takes a gossiped batch without waiting, and reports a verdict for `id`. With `is_everywhere`, it is not passed on.
+    pub(super) fn take_gossiped(
+        self: &Arc<Self>,
+        id: GossipId,
+        from: PeerName,
+        data: &[u8],
+        is_everywhere: bool,
+    ) {
+        if let Err(verdict) = self.queue_gossiped(id, from, data, is_everywhere) {
             self.network.report(id, verdict);
         }
     }
@@ -77,7 +98,13 @@ impl SignatureCheck {
         is_valid.then_some(count)
     }
 
-    fn queue_gossiped(self: &Arc<Self>, id: GossipId, from: PeerName, data: &[u8]) -> Result<(), Verdict> {
+    fn queue_gossiped(
+        self: &Arc<Self>,
+        id: GossipId,
+        from: PeerName,
+        data: &[u8],
+        is_everywhere: bool,
+    ) -> Result<(), Verdict> {
         let batch: Vec<Bytes> = codec::decode::<_, BATCH_LIMIT>(data).map_err(|_| Verdict::Reject)?;
         let transactions = read_batch(&batch)?;
         let check = Arc::clone(self);
@@ -86,7 +113,8 @@ impl SignatureCheck {
             if verdict == Verdict::Reject {
                 check.network.demote(from, Demerit::Invalid);
             }
-            check.network.report(id, verdict);
+            let is_spared = is_everywhere && verdict == Verdict::Accept;
+            check.network.report(id, if is_spared { Verdict::Ignore } else { verdict });
         };
         self.verifier.offer(transactions, judge).map_err(|Busy| Verdict::Ignore)
     }

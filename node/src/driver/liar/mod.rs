@@ -8,15 +8,15 @@
 //! ```
 //!
 //! - `words`: the false form of each ordering's messages, signed with the member's own key.
-//! - `outlet`: sends them. `censor`: leaves out a sender's payments. [`falsified`]: wrong answers to nodes that
+//! - `outlet`: sends them. `selection`: leaves out payments. [`falsified`]: wrong answers to nodes that
 //!   catch up.
 //! - `twin`: a second node with the member's key.
 //! - `votes`: the vote journal of a member that has lied. It never votes with that journal as an honest member.
 //!
 //! A node that does not lie runs none of this.
 
-mod censor;
 mod outlet;
+mod selection;
 #[cfg(test)]
 mod tests;
 mod twin;
@@ -32,8 +32,8 @@ use alloy_primitives::Bytes;
 use synod_consensus_core::agreement::{Agreement, Message};
 use synod_consensus_core::committee::{Limits, MemberIndex};
 
-pub(super) use self::censor::Censor;
 use self::outlet::LyingOutlet;
+pub(super) use self::selection::FalseSelection;
 pub use self::votes::{has_lied, is_lying, void_votes};
 use self::words::{Lies as _, Voice, falsify};
 use crate::attack::Attack;
@@ -132,7 +132,12 @@ impl Liar {
             Attack::ViewChanges => {
                 [Some(honest()), self.demand(voice, to, message, now_ms)].into_iter().flatten().collect()
             }
-            Attack::Selective | Attack::Slow | Attack::Censor | Attack::LyingSync | Attack::Twins => {
+            Attack::Selective
+            | Attack::Slow
+            | Attack::Censor
+            | Attack::Stuffing
+            | Attack::LyingSync
+            | Attack::Twins => {
                 vec![honest()]
             }
         }

@@ -133,7 +133,7 @@ impl Stage {
 
     /// Something always waits, and the oldest payment since now.
     fn demand(&self) -> Input<Agreement> {
-        Input::Demand { oldest_since: Some(self.now), bytes: 1_000 }
+        Input::Demand { oldest_since: Some(self.now), turn_since: Some(self.now), bytes: 1_000 }
     }
 
     fn advance(&mut self) {
@@ -296,12 +296,12 @@ fn a_censor_leaves_out_one_sender() {
     use synod_ledger::testing::{genesis, key, transfer};
     let rules = synod_ledger::execution::Rules::from(&genesis());
     let pay = |from: u64, nonce| transfer(&rules, &key(from), nonce, key(9).public(), 1);
-    let mut censor = Censor::default();
+    let mut censor = super::FalseSelection::Censor(None);
     let mut selected = vec![pay(1, 0), pay(2, 0), pay(1, 1)];
-    censor.leave_out(&mut selected);
+    censor.change(&mut selected);
     assert_eq!(selected, [pay(2, 0)]);
     let mut selected = vec![pay(2, 1), pay(1, 0)];
-    censor.leave_out(&mut selected);
+    censor.change(&mut selected);
     assert_eq!(selected, [pay(2, 1)], "it is the same sender every time");
 }
 

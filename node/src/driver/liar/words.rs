@@ -131,7 +131,7 @@ impl Lies for pbft::Message {
             Self::NewView(new_view) => new_view.signature = wrong(new_view.signature),
             Self::Decided(decision) => decision.commits = all_wrong(&decision.commits),
             Self::Certified(known) => known.signatures = all_wrong(&known.signatures),
-            Self::AskBody { .. } | Self::Body(_) | Self::Standing(_) => {}
+            Self::AskBody { .. } | Self::Body(_) | Self::Standing(_) | Self::Complaint(_) => {}
         }
         message
     }
@@ -175,7 +175,7 @@ impl Lies for bpcon::Message {
             Self::Promise(promise) => promise.signature = wrong(promise.signature),
             Self::NewBallot(new_ballot) => new_ballot.signature = wrong(new_ballot.signature),
             Self::Certified(known) => known.signatures = all_wrong(&known.signatures),
-            Self::AskBody { .. } | Self::Body(_) | Self::Standing(_) => {}
+            Self::AskBody { .. } | Self::Body(_) | Self::Standing(_) | Self::Complaint(_) => {}
         }
         message
     }

@@ -17,9 +17,9 @@
 //! | `twin` | a lying member of a test network | runs a second node with the member's key |
 //!
 //! The network, the RPC, the web server and the server for miners are tokio tasks. So are the pool sync, the probes
-//! of links, and the reader of a test network's fault switches. A committee adds three tasks: they exchange the
-//! members' addresses, ask peers for evidence, and tell peers this node's height. [`crate::run`] has the threads of
-//! the process itself.
+//! of links, and the reader of a test network's fault switches. A committee adds five tasks: they exchange the
+//! members' addresses, ask peers for evidence, tell peers this node's height, measure links and disks, and look for a
+//! next key. [`crate::run`] has the threads of the process itself.
 //!
 //! - [`opening`]: opens or repairs the block log. [`stores`]: opens the ledger. [`progress`]: how far these are.
 //! - [`parts`]: what an ordering starts with. [`servers`]: the RPC and the server for miners.

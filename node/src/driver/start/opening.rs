@@ -10,8 +10,10 @@ use synod_types::{Genesis, Header, SecretKey};
 use super::progress::Progress;
 use super::{NodeError, random};
 use crate::config::Config;
+use crate::driver::clock::Clock;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::driver::storage::history::{BLOCKS, HeaderChain};
+use crate::driver::storage::past;
 use crate::driver::storage::repair::{Repair, cut};
 use crate::home::Home;
 use crate::network::{NetworkConfig, NetworkKey, NetworkLimits, PeerAddress};
@@ -59,7 +61,16 @@ impl Opening<'_> {
         let (config, has_committee) = (self.config, self.genesis.ordering.has_committee());
         let (folders, folder) = (RealFolders(config.folder.clone()), config.folder.join(BLOCKS));
         finish_replacement(&folders, BLOCKS)?;
+        past::move_if_planned(&config.folder)?;
+        let note_loss = || match has_committee {
+            true => past::note_loss(&config.folder, Clock::start().wall()),
+            false => Ok(()),
+        };
         loop {
+            // Before opening mends the log: after that, nothing would show the loss.
+            if std::fs::read_dir(&folder).map_or(true, |mut files| files.next().is_none()) {
+                note_loss()?;
+            }
             let options = LogOptions::blocks(Salt(random()?));
             let (disk, mut headers) = (open_disk(&folder, config.storage.sync)?, HeaderChain::default());
             let mut reading = progress.reading(&folder);
@@ -70,6 +81,9 @@ impl Opening<'_> {
             match opened {
                 OpenedBlocks::Whole(log, report) => {
                     tracing::info!(?report, "the block log is whole");
+                    if report.torn.is_some() || report.rolled_back_from.is_some() || report.marker_rebuilt {
+                        note_loss()?;
+                    }
                     match has_committee {
                         true => cut::forget_when_as_high(config, &log, options)?,
                         false => forget_replaced(&folders, BLOCKS)?,
@@ -77,6 +91,7 @@ impl Opening<'_> {
                     return Ok((log, headers.finish()?));
                 }
                 OpenedBlocks::Damaged(damaged) if has_committee => {
+                    note_loss()?;
                     cut::cut_before_damage(config, damaged, options)?;
                 }
                 OpenedBlocks::Damaged(damaged) => {

@@ -19,6 +19,7 @@ use crate::config::Config;
 use crate::driver::answers::{OrderingSide, Prove};
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
+use crate::driver::committee::keys::OwnKeys;
 use crate::driver::execution::{Command, Group, LedgerContext};
 use crate::driver::intake::Intake;
 use crate::driver::ordering::{self, DemandBoard, Inbox, Inputs};
@@ -27,7 +28,7 @@ use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::history::SharedBlocks;
 use crate::driver::{committee, pow};
-use crate::identity::{self, Password};
+use crate::identity::Password;
 use crate::network::{Network, NetworkEvents};
 
 /// Everything that is needed to start ordering.
@@ -130,9 +131,8 @@ impl OrderingQueues {
         match self {
             Self::Pow(inputs, inbox) => pow::start(parts, inputs, inbox),
             Self::Committee(inputs, inbox) => {
-                let validator =
-                    identity::open_validator(&parts.config.folder, parts.genesis.testnet, password)?;
-                committee::start(parts, validator, inputs, inbox)
+                let keys = OwnKeys::open(parts.config.folder.clone(), parts.genesis.testnet, password)?;
+                committee::start(parts, keys, inputs, inbox)
             }
         }
     }

@@ -69,7 +69,7 @@ pub(super) fn replay(
     Ok(Stores { ledger, blocks, snapshots })
 }
 
-/// Opens the snapshots. If one is above the block log's tip, the log begins at it.
+/// Opens the snapshots. A log without blocks begins at the highest one.
 fn open_snapshots(
     config: &Config,
     genesis: &Genesis,
@@ -91,7 +91,8 @@ fn open_snapshots(
         }
         return Ok(snapshots);
     }
-    if let Some(begun) = begin_above(&snapshots, log)? {
+    let has_no_blocks = log.tip().is_none() || log.tip() == log.base()?;
+    if has_no_blocks && let Some(begun) = begin_above(&snapshots, log)? {
         headers.clear();
         tracing::info!(height = %begun.height(), block = %begun.hash(), "this node's chain begins at a \
                                                                          snapshot");

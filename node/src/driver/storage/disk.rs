@@ -139,3 +139,19 @@ impl DiskFile for NodeFile {
         }
     }
 }
+
+/// Renames a file or a folder, and syncs the folders on both sides.
+///
+/// # Errors
+/// The disk failed.
+pub(in crate::driver) fn rename_durably(
+    from: &Path,
+    to: &Path,
+) -> Result<(), crate::driver::start::NodeError> {
+    let sync = |path: &Path| std::fs::File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all();
+    let renamed = std::fs::rename(from, to).and_then(|()| sync(to)).and_then(|()| sync(from));
+    renamed.map_err(|error| crate::driver::start::NodeError::Folder {
+        path: from.to_owned(),
+        problem: error.to_string(),
+    })
+}

@@ -2,6 +2,7 @@
 //!
 //! - [`disk`]: a locked folder, with the faults that a test network may switch on.
 //! - [`history`]: the block log, shared by the ledger and its readers.
+//! - [`past`]: blocks that have left a committee's log.
 //! - [`records`]: ordering's journal.
 //! - [`repair`]: mends a block log that is damaged in its middle, before the node starts.
 //! - [`space`]: waits while the disk is full.
@@ -10,6 +11,7 @@
 
 pub(super) mod disk;
 pub(super) mod history;
+pub(super) mod past;
 pub(super) mod records;
 pub(super) mod repair;
 pub(super) mod space;

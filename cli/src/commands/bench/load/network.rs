@@ -99,6 +99,7 @@ pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<O
         hash_rate: 1e6,
         spacing_seconds: 2,
         roomy: true,
+        heartbeat: synod_node::config::Span::default(),
     })
 }
 

@@ -334,7 +334,8 @@ impl Lies<Bpcon> for Liar {
 
     /// A slow primary delays its proposals until shortly before the timeout (S-B10).
     fn holds_back(&self, message: &Message) -> bool {
-        self.mind.lie == Some(Fault::SlowPrimary) && matches!(message, Message::PrePrepare { .. })
+        matches!(self.mind.lie, Some(Fault::SlowPrimary | Fault::Stuffing))
+            && matches!(message, Message::PrePrepare { .. })
     }
 
     fn spoil_blocks(&mut self, bodies: &mut Vec<Bytes>, random: &mut Random) {

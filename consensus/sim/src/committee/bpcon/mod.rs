@@ -77,6 +77,7 @@ impl Simulated for Bpcon {
             Message::Attestation(_) => "attestation",
             Message::Certified(_) => "certificate",
             Message::Promise(_) | Message::NewBallot(_) => "change of ballot",
+            Message::Complaint(_) => "complaint",
             _ => "catching up",
         }
     }

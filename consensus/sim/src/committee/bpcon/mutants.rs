@@ -119,4 +119,10 @@ pub const MUTANTS: &[Mutant] = &[
         "PBFT-24",
         a_ballot_without_certificates_is_left
     ),
+    drilled!(
+        "bpx-4-restart-skips",
+        "after a restart, a primary skips slots of earlier ballots",
+        "BPX-4",
+        a_restart_leaves_no_gap
+    ),
 ];

@@ -31,7 +31,7 @@ fn holds_among(members: usize, until: u64, contain: &[&str]) {
 fn a1_to_a15_hold_under_bpcon_among_four() {
     let contain =
         ["view change", "healed", "crash", "partition", "null slot", "blocks fetched", "liar caught"];
-    holds_among(4, seeds(10), &contain);
+    holds_among(4, seeds(20), &contain);
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! Deliberate bugs in EPaxos, in the parts that it shares with other committees, and in the replica around
 //! it.
 
-use crate::mutants::{Caught, Mutant, running};
+use crate::committee::strain;
+use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::epaxos as drills;
 
 /// A deliberate bug that the drill of this name catches.
@@ -69,5 +70,11 @@ pub const MUTANTS: &[Mutant] = &[
         "a cut covers what depends on instances above it",
         "EPX-32",
         a_cut_depends_on_nothing_above_it
+    ),
+    caught_by!(
+        "epx-36-without-quorum",
+        "a member without a quorum begins instances",
+        "EPX-36",
+        strain::one_member_with_a_quorum_is_enough
     ),
 ];

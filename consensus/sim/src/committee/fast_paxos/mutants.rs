@@ -1,7 +1,8 @@
 //! Deliberate bugs in Fast Paxos, in the parts that it shares with other committees, and in the replica
 //! around it.
 
-use crate::mutants::{Caught, Mutant, running};
+use crate::committee::strain;
+use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::fast_paxos as drills;
 
 /// A deliberate bug that the drill of this name catches.
@@ -52,5 +53,11 @@ pub const MUTANTS: &[Mutant] = &[
         "a member waits for the first payload that it heard of, even if nobody has it",
         "FPX-12",
         the_no_op_replaces_a_missing_payload
+    ),
+    caught_by!(
+        "fpx-13-stays-open",
+        "without a fast quorum, every slot waits for a timer",
+        "FPX-13",
+        strain::without_a_fast_quorum_rounds_are_classic
     ),
 ];

@@ -1,8 +1,10 @@
 //! Deliberate bugs in Multi-Paxos, in the parts that it shares with other committees, and in the replica
 //! around it.
 
-use crate::mutants::{Caught, Mutant, running};
+use crate::committee::strain;
+use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::paxos as drills;
+use synod_consensus_core::paxos::Paxos;
 
 /// A deliberate bug that the drill of this name catches.
 macro_rules! drilled {
@@ -104,5 +106,23 @@ pub const MUTANTS: &[Mutant] = &[
         "a leader that no quorum follows continues",
         "MPX-12",
         a_leader_without_followers_steps_down
+    ),
+    caught_by!(
+        "gen-15-whole-batches",
+        "payloads are not sized by what the links have carried",
+        "GEN-15",
+        strain::narrow_links_carry_each_payload_once::<Paxos>
+    ),
+    caught_by!(
+        "gen-17-no-heartbeat",
+        "an idle chain makes no block for its heartbeat",
+        "GEN-17",
+        strain::an_idle_chain_has_its_heartbeat::<Paxos>
+    ),
+    caught_by!(
+        "gen-17-any-interval",
+        "the time between proposals may exceed the timeout",
+        "GEN-17",
+        strain::the_block_interval_is_capped::<Paxos>
     ),
 ];

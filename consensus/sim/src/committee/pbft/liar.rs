@@ -163,7 +163,7 @@ impl Liar {
         };
         let content = CarriedOver { view, stable: None, prepared: Vec::new() };
         let change = ViewChange::new(&self.committee, &self.signer, content);
-        vec![Message::ViewChange(change)]
+        vec![Message::ViewChange(change), Message::Complaint(View(view.0 - 1))]
     }
 
     /// Damages certificates (S-B5), and begins views with proposals that do not follow from the view changes

@@ -76,6 +76,7 @@ impl Simulated for Pbft {
             Message::Commit(_) => "commit",
             Message::Attestation(_) => "attestation",
             Message::ViewChange(_) | Message::NewView(_) => "view change",
+            Message::Complaint(_) => "complaint",
             _ => "catching up",
         }
     }
@@ -225,7 +226,8 @@ impl Lies<Pbft> for Liar {
 
     /// A slow primary delays its proposals until shortly before the timeout (S-B10).
     fn holds_back(&self, message: &Message) -> bool {
-        self.mind.lie == Some(Fault::SlowPrimary) && matches!(message, Message::PrePrepare { .. })
+        matches!(self.mind.lie, Some(Fault::SlowPrimary | Fault::Stuffing))
+            && matches!(message, Message::PrePrepare { .. })
     }
 
     fn spoil_blocks(&mut self, bodies: &mut Vec<Bytes>, random: &mut Random) {

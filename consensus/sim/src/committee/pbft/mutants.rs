@@ -3,8 +3,11 @@
 //! Ordinary runs catch most of them. Drills catch those that only cost time in a run, or need a rare sequence
 //! of events.
 
-use crate::mutants::{Caught, Mutant, running};
+use crate::committee::strain;
+use crate::mutants::{Caught, Mutant, caught_by, running};
+use synod_consensus_core::drills::pace;
 use synod_consensus_core::drills::pbft as drills;
+use synod_consensus_core::pbft::Pbft;
 
 /// A deliberate bug that the drill of this name catches.
 macro_rules! drilled {
@@ -202,5 +205,89 @@ pub const MUTANTS: &[Mutant] = &[
         "members wait for ever for the certificate of a block that they executed",
         "PBFT-24",
         a_view_without_certificates_is_left
+    ),
+    caught_by!(
+        "gen-14-fixed-timeout",
+        "the timeout ignores links and disks",
+        "GEN-14",
+        strain::far_members_keep_their_leader::<Pbft>
+    ),
+    caught_by!(
+        "gen-14-timers-run-on",
+        "timers run while the ledger executes a heavy block",
+        "GEN-14",
+        strain::heavy_blocks_depose_nobody::<Pbft>
+    ),
+    caught_by!(
+        "gen-14-slowest-member",
+        "one slow member stretches the timeout",
+        "GEN-14",
+        pace::one_slow_member_stretches_nothing
+    ),
+    caught_by!(
+        "gen-14-leader-stretches",
+        "a slow primary stretches the timeout without a bound",
+        "GEN-14",
+        pace::a_slow_leader_doubles_the_timeout_at_most
+    ),
+    caught_by!(
+        "gen-15-asks-at-once",
+        "a payload in transit is asked for again",
+        "GEN-15",
+        pace::a_payload_in_transit_is_not_asked_for
+    ),
+    caught_by!(
+        "gen-15-one-small-payload",
+        "a small payload waits for the instance before it",
+        "GEN-15",
+        strain::small_payloads_overlap::<Pbft>
+    ),
+    caught_by!(
+        "gen-15-proposes-beside-carried",
+        "a new primary proposes the transactions of carried slots again",
+        "GEN-15",
+        pace::carried_slots_come_first
+    ),
+    caught_by!(
+        "gen-16-no-urge",
+        "the primary is deposed for a transaction that it does not have",
+        "GEN-16",
+        strain::the_leader_is_urged::<Pbft>
+    ),
+    caught_by!(
+        "pbft-22-restart-skips",
+        "after a restart, a primary skips slots of earlier views",
+        "PBFT-22",
+        pace::a_restart_leaves_no_gap
+    ),
+    caught_by!(
+        "pbft-25-leaves-alone",
+        "a member leaves its view without a quorum's complaints",
+        "PBFT-25",
+        strain::a_member_that_was_cut_off_stays::<Pbft>
+    ),
+    caught_by!(
+        "pbft-25-never-forgets",
+        "old complaints add up to a quorum",
+        "PBFT-25",
+        strain::a_member_that_was_cut_off_stays::<Pbft>
+    ),
+    caught_by!(
+        "pbft-25-join-off",
+        "a member does not join f + 1 complaints",
+        "PBFT-25",
+        pace::f_plus_one_complaints_are_joined
+    ),
+    caught_by!(
+        "pbft-25-old-are-content",
+        "members wait for complaints that an older release never sends",
+        "PBFT-25",
+        pace::old_members_count_as_complaining
+    ),
+    caught_by!(
+        "pbft-26-endless-turn",
+        "a primary that serves one transaction at a time stays for ever",
+        "PBFT-26",
+        strain::a_turn_ends::<Pbft>
     ),
 ];

@@ -100,7 +100,7 @@ impl Contacts {
 
     /// Whether this node has the member's key, with or without its memory.
     pub(in crate::driver::committee) fn is_own(&self, member: &PublicKey) -> bool {
-        self.0.own.as_ref().is_some_and(|own| own.key.public() == *member)
+        self.0.own.as_ref().is_some_and(|own| own.keys.public() == Some(*member))
     }
 
     /// Removes the contacts of former members. If this node is a member, it also updates its own contact.
@@ -109,10 +109,9 @@ impl Contacts {
         let before = state.known.len();
         state.known.retain(|member, _| record.find(member).is_some());
         state.is_unsaved |= state.known.len() != before;
-        let Some(own) = self.0.own.as_ref().filter(|own| record.find(&own.key.public()).is_some()) else {
-            return;
-        };
-        let member = own.key.public();
+        let Some(own) = &self.0.own else { return };
+        let Some(key) = own.keys.present().filter(|key| record.find(&key.public()).is_some()) else { return };
+        let member = key.public();
         let mut contact = Contact::new(member, own.peer, own.addresses.clone(), votes, links);
         let last = state.known.get(&member).map(|known| &known.signed.contact);
         if last.is_some_and(|last| last.says_what(&contact)) {
@@ -121,7 +120,7 @@ impl Contacts {
         // After this machine lost its disk, others may still have a newer contact of this node.
         contact.counter = last.map_or(0, |last| last.counter.saturating_add(1)).max(now_ms);
         state.is_unsaved |= last.is_none_or(|last| !last.is_where(&contact));
-        let signed = SignedContact::new(contact, &own.key, self.0.genesis);
+        let signed = SignedContact::new(contact, &key, self.0.genesis);
         state.known.insert(member, Known { signed, is_near: true });
     }
 
@@ -200,7 +199,7 @@ impl Contacts {
         if !self.0.learns {
             return Vec::new();
         }
-        let is_member = self.0.own.as_ref().is_some_and(|own| record.find(&own.key.public()).is_some());
+        let is_member = record.members.iter().any(|member| self.is_own(&member.key));
         let state = self.state();
         let others = state.known.values().filter(|known| !self.is_own(&known.signed.contact.member));
         let mut peers: Vec<LearntPeer> = others

@@ -22,30 +22,30 @@ mod tests;
 use std::collections::BTreeSet;
 
 use synod_consensus_core::committee::MemberIndex;
+use synod_types::B256;
 use synod_types::committee::EpochRecord;
-use synod_types::{B256, SecretKey};
 
 pub(in crate::driver) use book::Contacts;
 pub(super) use task::Acquainting;
 
 use super::epoch::Current;
+use super::keys::OwnKeys;
 use crate::config::P2pConfig;
 use crate::network::{Endpoint, Network, PeerName};
 use statement::{ADDRESSES, Links};
 
 /// The parts of this node's own contact.
 pub(in crate::driver) struct Own {
-    key: SecretKey,
+    keys: OwnKeys,
     peer: PeerName,
     addresses: Vec<String>,
 }
 
 impl Own {
-    /// `None` without a validator key.
-    pub(super) fn new(key: Option<&SecretKey>, config: &P2pConfig, network: &Network) -> Option<Self> {
+    pub(super) fn new(keys: OwnKeys, config: &P2pConfig, network: &Network) -> Self {
         let places = if config.learn { announced(config, network) } else { Vec::new() };
         let addresses = places.iter().map(ToString::to_string).collect();
-        Some(Self { key: key?.clone(), peer: network.name(), addresses })
+        Self { keys, peer: network.name(), addresses }
     }
 }
 

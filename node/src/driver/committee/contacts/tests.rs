@@ -11,6 +11,7 @@ use synod_types::{B256, Epoch, PublicKey, SecretKey};
 use super::statement::{Contact, Links, SignedContact};
 use super::{Contacts, Own};
 use crate::driver::committee::fixture::Four;
+use crate::driver::committee::keys::OwnKeys;
 use crate::network::PeerName;
 
 const GENESIS: B256 = B256::repeat_byte(1);
@@ -31,7 +32,7 @@ fn record() -> EpochRecord {
 
 /// The contacts of the node with this key, which listens at `address`.
 fn book(folder: &Path, seed: u8, address: &str) -> Contacts {
-    let own = Own { key: key(seed), peer: peer(seed), addresses: vec![address.to_owned()] };
+    let own = Own { keys: OwnKeys::of(key(seed)), peer: peer(seed), addresses: vec![address.to_owned()] };
     Contacts::open(folder, GENESIS, Some(own), true, &record())
 }
 

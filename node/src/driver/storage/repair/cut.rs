@@ -7,11 +7,8 @@
 //! `votes/`, which is not touched. So it votes on nothing at or below the newest certificate that it knew,
 //! and never contradicts its votes above it (GEN-3).
 //!
-//! If one of the node's own snapshots is above what is left, the log begins there instead, and the blocks
-//! below are pruned (unless `sync.full_history` is set).
-//!
 //! The damaged log is kept as `blocks.aside` until a start finds the new log as high as the old one was.
-//! Until then it may hold blocks that no other node has.
+//! Until then, or after a jump to a snapshot, it may hold blocks that no other node has.
 
 use synod_ledger::disk::RealFolders;
 use synod_ledger::log::LogOptions;
@@ -23,6 +20,7 @@ use crate::config::Config;
 use crate::driver::start::NodeError;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::driver::storage::history::BLOCKS;
+use crate::driver::storage::past;
 
 /// Replaces the log with a copy of the chain below the damage.
 ///
@@ -71,7 +69,7 @@ pub(in crate::driver) fn forget_when_as_high(
             return Ok(());
         }
     };
-    if height(log.tip()) < had {
+    if height(log.tip()) < had || past::has_moved(&config.folder) {
         tracing::info!(had, "blocks.aside is kept until the chain is as high again");
         return Ok(());
     }

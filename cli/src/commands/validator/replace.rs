@@ -1,0 +1,134 @@
+//! `synod validator replace`: another key for a member, in one change that keeps its name and the committee's size.
+//!
+//! A running member finds the new key in its folder as `validator.next.key`, and changes over when the epoch begins.
+
+use std::fmt;
+use std::path::Path;
+
+use clap::Args;
+use serde::Serialize;
+use synod_files::write::{Existing, write_private};
+use synod_node::config::Config;
+use synod_node::home::read_genesis;
+use synod_node::identity::{self, NEXT_VALIDATOR_KEY_FILE, NODE_KEY_FILE};
+use synod_types::committee::Member;
+use synod_types::{PublicKey, SecretKey};
+
+use super::change::{self, Standing};
+use super::{ChangeOptions, parse_key};
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+use crate::output::shown;
+use crate::wallet::keystore::{random_secret, seal};
+use crate::wallet::password::PasswordSource;
+
+/// Replace the key of a member that lost or leaked it
+///
+/// The member keeps its name, and the committee its size. The member may be down. If its node still has its folder,
+/// `synod validator key FOLDER --next` makes the new key there, and a running node changes over without a pause.
+/// Otherwise `synod init FOLDER --genesis genesis.json` makes a new folder, and prints its key.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod validator replace node3\n  synod validator replace acme --key 3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29 --out change.json"
+)]
+pub(crate) struct Replace {
+    /// The member's name; 3 is short for node3
+    name: String,
+    /// The new public key, 64 hex digits [default on a test network: a new key in the local node's folder]
+    #[arg(long, value_name = "KEY", value_parser = parse_key)]
+    key: Option<PublicKey>,
+    #[command(flatten)]
+    options: ChangeOptions,
+}
+
+/// A member's next key.
+#[derive(Debug, Serialize)]
+struct NextKey {
+    folder: String,
+    key: PublicKey,
+    #[serde(skip)]
+    name: String,
+}
+
+impl Replace {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let standing = Standing::ask(context)?;
+        let at = standing.find(&self.name)?;
+        let mut members = standing.record.members.clone();
+        let name = members[at].name.clone();
+        let key = match self.key {
+            Some(key) => key,
+            None => {
+                let local = change::folder_of_node(context, &name).ok().filter(|folder| {
+                    read_genesis(folder).is_ok_and(|genesis| genesis.hash() == standing.genesis())
+                });
+                let folder = local.ok_or_else(|| {
+                    Failure::usage(
+                        "key_needed",
+                        format!("give the new key of {} with --key KEY", shown(&name)),
+                    )
+                    .hint("on the member's machine, `synod validator key FOLDER --next` makes one")
+                })?;
+                next_key(&folder, &PasswordSource::from_file(None))?
+            }
+        };
+        if let Some(owner) = members.iter().find(|member| member.key == key) {
+            return Err(Failure::usage(
+                "is_member",
+                format!("this is the present key of {}", shown(&owner.name)),
+            )
+            .hint("on the member's machine, `synod validator key FOLDER --next` makes a new one"));
+        }
+        members[at] = Member::new(name.as_str(), key);
+        let change = standing.change(members)?;
+        self.options.pursue(context, standing, change, &format!("replace the key of {}", shown(&name)))
+    }
+}
+
+/// `synod validator key --next`.
+pub(super) fn show_next_key(context: &Context, folder: &Path, password: &PasswordSource) -> Outcome<()> {
+    let key = next_key(folder, password)?;
+    let name =
+        Config::read(&folder.join("node.toml")).map_or_else(|_| "NAME".to_owned(), |config| config.name);
+    context.output.result(&NextKey { folder: folder.display().to_string(), key, name });
+    Ok(())
+}
+
+/// The next key in a node's folder. It is made if there is none, and protected as the node's other keys are.
+fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<PublicKey> {
+    let failed = |error: identity::IdentityError| Failure::failed("validator_key", error.to_string());
+    let genesis = read_genesis(folder).ok().filter(|_| folder.join(NODE_KEY_FILE).exists()).ok_or_else(|| {
+        Failure::usage("no_folder", format!("{} is not a node's folder", folder.display()))
+            .hint("if the member has lost it, `synod init FOLDER --genesis genesis.json` makes a new one with a new key")
+    })?;
+    let is_sealed = identity::needs_password(folder).map_err(failed)?;
+    let password =
+        is_sealed.then(|| password.ask(&format!("the keys in {}", folder.display()))).transpose()?;
+    // The node opens the new key with the password of its other keys.
+    identity::open(folder, genesis.testnet, &[0; 32], password.as_ref()).map_err(failed)?;
+    if let Some(key) =
+        identity::open_next_validator(folder, genesis.testnet, password.as_ref()).map_err(failed)?
+    {
+        return Ok(key.public());
+    }
+    let (path, seed) = (folder.join(NEXT_VALIDATOR_KEY_FILE), random_secret()?);
+    match &password {
+        Some(password) => write_private(&path, seal(&seed, password)?.to_json().as_bytes(), Existing::Keep)
+            .map_err(|error| Failure::file(&path, &error))?,
+        None => identity::write_plain(&path, &seed).map_err(failed)?,
+    }
+    Ok(SecretKey::from_seed(&seed).public())
+}
+
+impl fmt::Display for NextKey {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { folder, key, name } = self;
+        writeln!(formatter, "✓ the member's next key is in {folder}; back it up")?;
+        writeln!(formatter, "  key   {key}")?;
+        write!(
+            formatter,
+            "  next  synod validator replace {} --key {key} --out change.json --member {folder}",
+            shown(name)
+        )
+    }
+}

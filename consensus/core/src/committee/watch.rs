@@ -1,0 +1,107 @@
+//! Watches whether the leader serves the sender whose turn it is in this member's pool (PBFT-18, GEN-16).
+//!
+//! Pools differ, in their order and in their content. So a member that has waited for half a timeout sends the leader
+//! that sender's transaction, and the leader proposes it next. Only then can a longer wait be blamed on the leader.
+//! The wait pauses while this member executes a heavy block.
+
+use synod_types::mutant;
+
+use super::common::Common;
+use super::{CommitteeProtocol, Event, MemberIndex};
+use crate::effects::Context;
+use crate::time::Time;
+
+/// The times of this member's ledger, and of its requests to the leader.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Watch {
+    /// When a slot was last passed to the ledger, or executed.
+    pub(super) moved_at: Time,
+    /// Since when the ledger works on its present blocks.
+    busy_since: Time,
+    /// How long it took for the last ones, in milliseconds.
+    busy_ms: u64,
+    /// No wait counts from before this time. Heavy blocks move it.
+    excused_until: Time,
+    /// The leader, and since when this member knows it.
+    leader: Option<(MemberIndex, Time)>,
+    urged_at: Option<Time>,
+    /// When the leader is urged next.
+    pub(super) due: Option<Time>,
+}
+
+impl Common {
+    /// Whether the ledger has slots that are not durable yet.
+    pub(crate) fn is_executing(&self) -> bool {
+        self.delivered > self.executed && !mutant!("gen-14-timers-run-on")
+    }
+
+    /// How long the ledger took for its last blocks. The leader's needs about as long, and only then proposes again.
+    pub(crate) fn execution_ms(&self) -> u64 {
+        self.watch.busy_ms
+    }
+
+    /// Notes that a slot is passed to the ledger.
+    pub(super) fn watch_delivery(&mut self, now: Time) {
+        if self.delivered == self.executed {
+            (self.watch.busy_since, self.watch.busy_ms) = (now, 0);
+            if let Some(oldest) = self.proposing.demand.oldest_since {
+                self.pace.decided_after(now.ms_since(oldest.max(self.watch.moved_at)), now);
+            }
+        }
+        self.watch.moved_at = now;
+    }
+
+    /// Notes that a delivered slot is durable.
+    pub(super) fn watch_execution(&mut self, now: Time) {
+        let took_ms = now.ms_since(self.watch.busy_since);
+        if took_ms >= self.heavy_ms() && !mutant!("gen-14-timers-run-on") {
+            let from = self.turn_since().unwrap_or(now);
+            self.watch.excused_until = from.plus_ms(took_ms).min(now);
+            self.watch.busy_ms = took_ms.min(self.limits().timeout_cap_ms);
+        }
+        (self.watch.busy_since, self.watch.moved_at) = (now, now);
+    }
+
+    /// Blocks that take this long are heavy. Lighter ones excuse nothing, because a liar can make empty blocks for free.
+    fn heavy_ms(&self) -> u64 {
+        (self.limits().base_timeout_ms / 4).max(1)
+    }
+
+    fn turn_since(&self) -> Option<Time> {
+        self.proposing.demand.turn_since.map(|since| since.max(self.watch.excused_until))
+    }
+
+    /// When the first sender in line will have waited for `ms` under a leader that began at `began`. `None` if no
+    /// sender waits, or if a heavy block pauses the wait before then.
+    pub(crate) fn turn_has_waited(&self, ms: u64, began: Time) -> Option<Time> {
+        let due = self.turn_since()?.max(began).plus_ms(ms);
+        let is_paused = self.is_executing() && self.watch.busy_since.plus_ms(self.heavy_ms()) <= due;
+        (!is_paused).then_some(due)
+    }
+
+    /// Urges the leader after half a timeout, and again after each whole one.
+    pub(super) fn urge<P: CommitteeProtocol>(
+        &mut self,
+        leader: Option<MemberIndex>,
+        cx: &mut Context<'_, P>,
+    ) {
+        let (now, timeout_ms) = (cx.now(), self.limits().base_timeout_ms.max(1));
+        self.watch.due = None;
+        let is_asked = self.votes() && self.ended_at.is_none() && !mutant!("gen-16-no-urge");
+        let Some(leader) = leader.filter(|leader| is_asked && Some(*leader) != self.me()) else {
+            self.watch.leader = None;
+            return;
+        };
+        self.watch.leader.take_if(|(known, _)| *known != leader);
+        let (_, began) = *self.watch.leader.get_or_insert((leader, now));
+        let Some(first) = self.turn_has_waited(timeout_ms / 2, began) else { return };
+        let again = self.watch.urged_at.filter(|at| *at >= first).map(|at| at.plus_ms(timeout_ms));
+        let mut due = again.unwrap_or(first);
+        if due <= now {
+            cx.tell(Event::Urge { leader });
+            self.watch.urged_at = Some(now);
+            due = now.plus_ms(timeout_ms);
+        }
+        self.watch.due = Some(due);
+    }
+}

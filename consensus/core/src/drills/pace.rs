@@ -1,0 +1,119 @@
+//! Drills of the timeout, of payloads in transit, and of complaints. The member runs PBFT. Each returns whether its
+//! rule holds.
+
+use crate::committee::stage::body;
+use crate::committee::{MemberIndex, Outcome, Reach, Surroundings};
+use crate::pbft::messages::Phase;
+use crate::pbft::stage::{Stage, choice};
+use crate::pbft::{Message, View};
+use crate::protocol::Input;
+
+/// Member 1, whose driver has measured the members 0, 2 and 3.
+fn among(others: [fn(MemberIndex) -> Reach; 3]) -> Stage {
+    let mut stage = Stage::new(1);
+    let members =
+        [0, 2, 3].into_iter().zip(others).map(|(member, reach)| reach(MemberIndex(member))).collect();
+    stage.step(Input::Done(Outcome::Measured(Surroundings { sync_ms: 0, members })));
+    stage
+}
+
+fn near(member: MemberIndex) -> Reach {
+    Reach::new(member, 1)
+}
+
+fn far(member: MemberIndex) -> Reach {
+    Reach::new(member, 300)
+}
+
+fn old(member: MemberIndex) -> Reach {
+    Reach { is_old: true, ..near(member) }
+}
+
+fn wait_for_a_block(stage: &mut Stage) {
+    stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 10 });
+}
+
+/// The timeout follows a quorum's links. One member that answers late, or claims a slow disk, does not stretch it.
+pub fn one_slow_member_stretches_nothing() -> bool {
+    let slow = |member| Reach { sync_ms: u64::MAX, ..Reach::new(member, u64::MAX) };
+    among([slow, near, near]).fact("timeout_ms") == "400"
+        && among([slow, far, near]).fact("timeout_ms") == "1400"
+}
+
+/// A primary that always decides just in time doubles the timeout, and no more. It shrinks again afterwards.
+pub fn a_slow_leader_doubles_the_timeout_at_most() -> bool {
+    let mut stage = among([near; 3]);
+    for slot in 1..=8 {
+        wait_for_a_block(&mut stage);
+        stage.pass_ms(stage.fact("timeout_ms").parse().unwrap_or(0) * 9 / 10);
+        stage.decide_next(slot);
+    }
+    let stretched = stage.fact("timeout_ms");
+    stage.step(Input::Demand { oldest_since: None, turn_since: None, bytes: 0 });
+    stage.pass_ms(5_000);
+    let soon: u64 = stage.fact("timeout_ms").parse().unwrap_or(0);
+    stage.pass_ms(30_000);
+    stretched == "800" && (700..800).contains(&soon) && stage.fact("timeout_ms") == "400"
+}
+
+/// On a slow network, a member does not ask at once for a payload that the others have decided: it is on its way.
+pub fn a_payload_in_transit_is_not_asked_for() -> bool {
+    let mut stage = among([far; 3]);
+    for member in [0, 2, 3] {
+        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, choice(0, 1, &body("one")))));
+    }
+    let mut asked_within = |ms| {
+        stage.pass_ms(ms);
+        stage.take_said().iter().filter(|said| matches!(said, Message::AskBody { .. })).count()
+    };
+    (asked_within(400), asked_within(400)) == (0, 1)
+}
+
+/// A new primary takes nothing from its pool until the slot that it has carried over is executed.
+pub fn carried_slots_come_first() -> bool {
+    let (mut stage, payload) = (Stage::new(1), body("one"));
+    stage.propose(choice(0, 1, &payload), payload.clone());
+    stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 1 << 20 });
+    for member in [2, 3] {
+        let carried = vec![stage.prepared(choice(0, 1, &payload))];
+        stage.hear(member, Message::ViewChange(stage.change(member, 1, carried)));
+    }
+    let early = stage.jobs.len();
+    for member in [0, 2, 3] {
+        stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, choice(1, 1, &payload))));
+    }
+    stage.execute(1);
+    (early, stage.jobs.len()) == (0, 1)
+}
+
+/// A primary that restarts from a compacted journal proposes for the first free slot of its view, although it had
+/// accepted a later one in an earlier view.
+pub fn a_restart_leaves_no_gap() -> bool {
+    let mut stage = Stage::with(1, crate::pbft::Limits { journal_bytes: 1, ..Default::default() });
+    stage.propose(choice(0, 3, &body("three")), body("three"));
+    for member in [2, 3] {
+        stage.hear(member, Message::ViewChange(stage.change(member, 1, Vec::new())));
+    }
+    stage.restart(crate::committee::History::default());
+    stage.offer(&body("one"));
+    stage.has_said(|said| matches!(said, Message::PrePrepare { vote, .. } if vote.choice.slot.0 == 1))
+}
+
+/// One complaint moves nobody. A member joins two, and then a quorum of four complains.
+pub fn f_plus_one_complaints_are_joined() -> bool {
+    let mut stage = among([near; 3]);
+    stage.hear(2, Message::Complaint(View(0)));
+    let is_calm = !stage.has_said(|said| matches!(said, Message::Complaint(_) | Message::ViewChange(_)));
+    stage.hear(3, Message::Complaint(View(0)));
+    is_calm && stage.fact("view") == "1"
+}
+
+/// Two members of an older release depose nobody by being old. They complete the quorum of a member that complains.
+pub fn old_members_count_as_complaining() -> bool {
+    let mut stage = among([near, old, old]);
+    stage.pass_ms(5_000);
+    let idle = stage.fact("view");
+    wait_for_a_block(&mut stage);
+    stage.pass_ms(401);
+    idle == "0" && stage.fact("view") == "1"
+}

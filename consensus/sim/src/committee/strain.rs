@@ -1,0 +1,307 @@
+//! Committees under strain, with the limits and timeouts of real nodes: far members, slow disks, heavy blocks, narrow
+//! links, and primaries that only seem to work. Nothing is random here, and each scene returns whether its rule holds.
+
+use synod_types::codec;
+
+use super::application::Node;
+use super::figures::undisturbed;
+use super::ledger::{TRANSFER, Transfer};
+use super::model::ModelChain;
+use super::ordering::{Lies, Simulated};
+use super::{Event, Packet, World};
+use crate::swarm::{Fault, Swarm};
+use synod_consensus_core::committee::{CommitteeMessage as _, Limits, Pickup};
+use synod_consensus_core::epaxos::EPaxos;
+use synod_consensus_core::fast_paxos::FastPaxos;
+use synod_consensus_core::protocol::{Input, Peer};
+
+/// Leaders are elected, and links measured, within this many milliseconds.
+const WARM_UP_MS: u64 = 5_000;
+/// A scene that takes longer is stuck.
+const LONGEST_MS: u64 = 120_000;
+
+/// One run.
+struct Scene<P: Simulated> {
+    world: World<ModelChain<P>>,
+    /// The members that are not down for good.
+    running: Vec<usize>,
+    /// The bytes of the messages with payloads that have arrived.
+    carried: usize,
+}
+
+impl<P: Simulated> Scene<P> {
+    /// A committee whose messages take `delay_ms`, once it has a leader.
+    fn new(members: usize, delay_ms: u64, limits: Limits) -> Self {
+        Self::with(members, delay_ms, limits, |_| {})
+    }
+
+    fn with(
+        members: usize,
+        delay_ms: u64,
+        limits: Limits,
+        prepare: impl FnOnce(&mut World<ModelChain<P>>),
+    ) -> Self {
+        let mut world = undisturbed::<P>(members);
+        world.network.take_exactly(delay_ms * 1_000);
+        world.restart_with(limits, 1_000);
+        prepare(&mut world);
+        let mut scene = Self { world, running: (0..members).collect(), carried: 0 };
+        scene.pass_ms(WARM_UP_MS);
+        scene.world.coverage.clear();
+        scene
+    }
+
+    /// The same on a fast network, where the first primary tells this lie for ever.
+    fn with_liar(lie: Fault) -> Self {
+        let mut scene = Self::new(4, 1, Limits::default());
+        let mut liar = scene.world.liar(&scene.world.processes[0].voice, &Swarm::only(&[]));
+        liar.conspire(Some(lie), 0);
+        scene.world.processes[0].liar = Some(liar);
+        scene
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.world.scheduler.now().0 / 1_000
+    }
+
+    /// Runs until `is_over`, and returns how many milliseconds that took.
+    fn run_until(&mut self, is_over: impl Fn(&Self) -> bool) -> u64 {
+        let began = self.now_ms();
+        while !is_over(self) && self.now_ms() < began + LONGEST_MS {
+            let Some(event) = self.world.scheduler.take() else { break };
+            if let Event::Deliver { envelope, .. } = &event
+                && let Packet::Protocol(message) = &envelope.packet
+            {
+                self.carried += message.payload().map_or(0, |payload| codec::encode(payload).len());
+            }
+            self.world.handle_undisturbed(event);
+        }
+        self.now_ms() - began
+    }
+
+    fn pass_ms(&mut self, ms: u64) {
+        let end = self.now_ms() + ms;
+        self.run_until(|scene| scene.now_ms() >= end);
+    }
+
+    /// Submits a payment at a member. It reaches the others at once, unless they leave it to that member.
+    fn submit(&mut self, account: u8, member: usize) -> Transfer {
+        let transfer = self.world.chain.pay(account, 0, 0);
+        let hears = |at: &usize| *at == member || self.world.processes[*at].pickup == Pickup::AtOnce;
+        for at in (0..self.world.processes.len()).filter(hears).collect::<Vec<usize>>() {
+            self.world.arrive(at, &transfer);
+        }
+        transfer
+    }
+
+    /// The milliseconds until all running members have executed these payments.
+    fn wait_for(&mut self, transfers: &[Transfer]) -> u64 {
+        self.run_until(|scene| {
+            let mut nodes = scene.running.iter().map(|at| &scene.world.processes[*at].node);
+            nodes.all(|node| transfers.iter().all(|transfer| node.is_over(transfer)))
+        })
+    }
+
+    /// Makes lone payments at each running member in turn, and returns the longest wait.
+    fn pay_in_turn(&mut self, payments: usize) -> u64 {
+        let members: Vec<usize> = self.running.iter().copied().cycle().take(payments).collect();
+        let pay = |member| {
+            let transfer = self.submit(1, member);
+            let waited = self.wait_for(&[transfer]);
+            self.pass_ms(1_000);
+            waited
+        };
+        members.into_iter().map(pay).max().unwrap_or(0)
+    }
+
+    /// Whether no rule was broken, and no member has changed its leader since the warm-up.
+    fn is_steady(&self) -> bool {
+        self.world.violation.is_none() && !self.world.coverage.contains_key("view change")
+    }
+
+    /// Cuts the link between two members, or restores it. They do not notice.
+    fn cut(&mut self, one: usize, other: usize, is_cut: bool) {
+        self.world.network.cut(one, other, is_cut);
+        self.world.network.cut(other, one, is_cut);
+    }
+
+    fn follower(&self) -> usize {
+        self.world.leader().map_or(1, |leader| (usize::from(leader.0) + 1) % self.running.len())
+    }
+}
+
+/// GEN-14: members that are 250 ms apart keep their leader.
+pub fn far_members_keep_their_leader<P: Simulated>() -> bool {
+    let mut scene = Scene::<P>::new(4, 250, Limits::default());
+    scene.pay_in_turn(6) < 4_000 && scene.is_steady()
+}
+
+/// GEN-14: members whose disks sync in 250 ms keep their leader.
+pub fn slow_disks_depose_nobody<P: Simulated>() -> bool {
+    let slow = |world: &mut World<_>| world.processes.iter_mut().for_each(|it| it.sync_us = 250_000);
+    let mut scene = Scene::<P>::with(4, 1, Limits::default(), slow);
+    scene.pay_in_turn(6) < 4_000 && scene.is_steady()
+}
+
+/// GEN-14, PBFT-18: each transaction fills a block with its gas, and takes the ledger 4 s.
+pub fn heavy_blocks_depose_nobody<P: Simulated>() -> bool {
+    let mut scene = Scene::<P>::new(4, 30, Limits { batch_transactions: 1, ..Limits::default() });
+    scene.world.execution_us = 4_000_000;
+    let transfers: Vec<Transfer> = (0..6)
+        .map(|account| {
+            scene.pass_ms(400);
+            scene.submit(account, 0)
+        })
+        .collect();
+    scene.pass_ms(30_000);
+    scene.wait_for(&transfers) == 0 && scene.is_steady()
+}
+
+/// GEN-15: a burst of 8 MiB over links of 10 Mbit/s changes no leader, travels once to each member, and takes less
+/// than twice as long as the link needs. A byte of the model stands for a KiB.
+pub fn narrow_links_carry_each_payload_once<P: Simulated>() -> bool {
+    const BYTES: usize = 8_192;
+    const US_PER_BYTE: u64 = 820;
+    let limits = Limits { batch_bytes: 2_048, least_batch_bytes: 132, eager_bytes: 256, ..Limits::default() };
+    let mut scene = Scene::<P>::new(4, 75, limits);
+    scene.world.network.narrow(US_PER_BYTE);
+    let member = scene.follower();
+    let transfers: Vec<Transfer> =
+        (0..BYTES / TRANSFER).map(|number| scene.submit((number % 8) as u8, member)).collect();
+    let took_ms = scene.wait_for(&transfers[transfers.len() - 8..]);
+    took_ms < 2 * BYTES as u64 * US_PER_BYTE / 1_000 && scene.carried < 3 * BYTES * 5 / 4 && scene.is_steady()
+}
+
+/// GEN-15: between far members, a payment does not wait for the instance before it.
+pub fn small_payloads_overlap<P: Simulated>() -> bool {
+    let mut scene = Scene::<P>::new(4, 100, Limits::default());
+    let lone_ms = scene.pay_in_turn(1);
+    scene.submit(2, 0);
+    scene.pass_ms(50);
+    let second = scene.submit(3, 0);
+    scene.wait_for(&[second]) < lone_ms + 100
+}
+
+/// GEN-16: a transaction that only the followers have reaches the leader, who stays.
+pub fn the_leader_is_urged<P: Simulated>() -> bool {
+    let mut scene = Scene::<P>::new(4, 1, Limits::default());
+    let (transfer, leader) = (scene.world.chain.pay(1, 0, 0), scene.world.leader());
+    for at in (0..4).filter(|at| leader.is_none_or(|leader| leader.0 != *at)) {
+        scene.world.arrive(at.into(), &transfer);
+    }
+    scene.wait_for(&[transfer]) < 400 && scene.is_steady()
+}
+
+/// GEN-17: an idle chain makes one block for each heartbeat, and none without.
+pub fn an_idle_chain_has_its_heartbeat<P: Simulated>() -> bool {
+    let blocks = |idle_block_ms| {
+        let mut scene = Scene::<P>::new(4, 1, Limits { idle_block_ms, ..Limits::default() });
+        let before = scene.world.processes[1].node.length();
+        scene.pass_ms(10_000);
+        (scene.world.processes[1].node.length() - before, scene.is_steady())
+    };
+    matches!((blocks(Some(2_000)), blocks(None)), ((4..=5, true), (0, true)))
+}
+
+/// GEN-17: a long interval between proposals is capped, so that it deposes nobody.
+pub fn the_block_interval_is_capped<P: Simulated>() -> bool {
+    let mut scene = Scene::<P>::new(4, 1, Limits { block_interval_ms: 5_000, ..Limits::default() });
+    let mut last = scene.submit(1, 0);
+    for _ in 0..20 {
+        scene.pass_ms(100);
+        last = scene.submit(1, 0);
+    }
+    let (waited_ms, blocks) = (scene.wait_for(&[last]), scene.world.processes[1].node.length());
+    waited_ms <= 300 && (9..=15).contains(&blocks) && scene.is_steady()
+}
+
+/// PBFT-18: a primary that decides blocks which execute nothing is replaced after the members' patience.
+pub fn empty_blocks_are_no_progress<P: Simulated>() -> bool {
+    let mut scene = Scene::<P>::with_liar(Fault::Stuffing);
+    let transfer = scene.submit(1, 1);
+    (1_600..4_000).contains(&scene.wait_for(&[transfer])) && scene.world.processes[1].node.length() > 3
+}
+
+/// PBFT-26: a primary that serves one transaction at a time, just fast enough, is replaced after one turn.
+pub fn a_turn_ends<P: Simulated>() -> bool {
+    let mut scene = Scene::<P>::with_liar(Fault::SlowPrimary);
+    let transfers: Vec<Transfer> = (0..130).map(|_| scene.submit(1, 1)).collect();
+    (30_000..32_000).contains(&scene.wait_for(&transfers[129..]))
+}
+
+/// PBFT-25: one backup after the other is cut off for 3 s while a payment waits at it. All stay in the view, and vote.
+pub fn a_member_that_was_cut_off_stays<P: Simulated>() -> bool {
+    let mut scene = Scene::<P>::new(4, 1, Limits::default());
+    let view = scene.world.processes[0].replica.as_ref().and_then(|replica| replica.protocol().leadership());
+    for alone in 1..4 {
+        // Its complaints still leave.
+        (0..4).for_each(|other| scene.world.network.cut(other, alone, true));
+        let transfer = scene.submit(1, alone);
+        scene.pass_ms(3_000);
+        (0..4).for_each(|other| scene.cut(other, alone, false));
+        scene.wait_for(&[transfer]);
+        scene.pass_ms(2_000);
+    }
+    let mut replicas = scene.world.processes.iter().flat_map(|process| &process.replica);
+    replicas.all(|replica| replica.protocol().leadership() == view) && scene.is_steady()
+}
+
+/// FPX-13: with one of three members down, a payment takes a few message delays, and waits for no timer.
+pub fn without_a_fast_quorum_rounds_are_classic() -> bool {
+    let mut scene = Scene::<FastPaxos>::new(3, 1, Limits::default());
+    let down = scene.follower();
+    scene.world.processes[down].power_cut(&mut scene.world.random);
+    scene.running.retain(|at| *at != down);
+    scene.pass_ms(2_000);
+    scene.pay_in_turn(4) < 20
+}
+
+/// EPX-36: four of five members reach only the fifth. It orders their clients' payments without waiting for recoveries.
+pub fn one_member_with_a_quorum_is_enough() -> bool {
+    let mut scene = Scene::<EPaxos>::new(5, 1, Limits::default());
+    for (one, other) in (0..4).flat_map(|one| (0..4).map(move |other| (one, other))) {
+        scene.cut(one, other, true);
+        scene.world.feed(one, Input::Disconnected(Peer(other as u64)));
+    }
+    let mut pay = |_| {
+        let transfers = [0, 1].map(|member| scene.submit(member, member.into()));
+        scene.pass_ms(100);
+        transfers.iter().for_each(|transfer| scene.world.arrive(4, transfer));
+        scene.wait_for(&transfers)
+    };
+    (0..3).all(|round| pay(round) < 100)
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_consensus_core::bpcon::Bpcon;
+    use synod_consensus_core::paxos::Paxos;
+    use synod_consensus_core::pbft::Pbft;
+    use synod_consensus_core::zab::Zab;
+
+    use super::*;
+
+    macro_rules! hold {
+        ($($scene:ident: $($ordering:ident)+;)+) => {$(
+            #[test]
+            fn $scene() {
+                let held = [$((stringify!($ordering), super::$scene::<$ordering>())),+];
+                assert!(held.iter().all(|(_, holds)| *holds), "{held:?}");
+            }
+        )+};
+    }
+
+    hold! {
+        far_members_keep_their_leader: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        slow_disks_depose_nobody: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        heavy_blocks_depose_nobody: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        narrow_links_carry_each_payload_once: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        small_payloads_overlap: Pbft Bpcon Paxos;
+        the_leader_is_urged: Pbft Bpcon Paxos Zab;
+        an_idle_chain_has_its_heartbeat: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        the_block_interval_is_capped: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        empty_blocks_are_no_progress: Pbft Bpcon;
+        a_turn_ends: Bpcon;
+        a_member_that_was_cut_off_stays: Pbft Bpcon;
+    }
+}

@@ -1,0 +1,72 @@
+//! Measures links and disks for the members, as the node's driver does, and carries their urgings to the leader.
+
+use super::application::{Chain, Node};
+use super::ordering::Simulated;
+use super::{Event, MessageOf, Packet, World};
+use crate::swarm::Fault;
+use synod_consensus_core::committee::{MemberIndex, Outcome, Reach, Surroundings};
+use synod_consensus_core::protocol::Input;
+
+/// Milliseconds between two measurements.
+const SURVEY_MS: u64 = 500;
+
+impl<C: Chain> World<C> {
+    pub(super) fn survey(&mut self) {
+        for at in 0..self.processes.len() {
+            let (process, now) = (&self.processes[at], self.scheduler.now());
+            if process.replica.is_none() || process.paused_until > now {
+                continue;
+            }
+            let others = process.committee.indexes().filter(|member| *member != process.member);
+            let members = others.filter_map(|member| self.reach(at, member)).collect();
+            let surroundings = Surroundings { sync_ms: process.sync_us / 1_000, members };
+            self.feed(at, Input::Done(Outcome::Measured(surroundings)));
+        }
+        self.scheduler.schedule(self.scheduler.now().plus_ms(SURVEY_MS), Event::Survey);
+    }
+
+    fn reach(&self, at: usize, member: MemberIndex) -> Option<Reach> {
+        let other = usize::from(member.0);
+        let there = Some(&self.processes[other]).filter(|there| there.replica.is_some())?;
+        Some(Reach {
+            sync_ms: there.sync_us / 1_000,
+            // An old member leaves a view without asking, like a new one among old ones.
+            is_old: self.is_old(at) || self.is_old(other),
+            ..Reach::new(member, self.network.round_trip_us(at, other) / 1_000)
+        })
+    }
+
+    /// Whether a process runs a release without complaints (S-C7). The seed's bits say which ones do.
+    fn is_old(&self, at: usize) -> bool {
+        self.swarm.has(Fault::OldRelease) && self.seed >> (self.processes[at].member.0 % 8) & 1 == 1
+    }
+
+    /// Whether a packet is a complaint, and one end of its link cannot read it.
+    pub(super) fn is_unreadable(&self, at: usize, to: usize, packet: &Packet<C::Ordering>) -> bool {
+        let is_complaint = |message: &MessageOf<C>| C::Ordering::kind(message) == "complaint";
+        (self.is_old(at) || self.is_old(to))
+            && matches!(packet, Packet::Protocol(message) if is_complaint(message))
+    }
+
+    /// Sends the transaction whose turn it is at a process to its leader.
+    pub(super) fn urge(&mut self, at: usize, leader: MemberIndex) {
+        let Some(transaction) = self.processes[at].node.urge_with() else { return };
+        let (member, to) = (self.processes[at].member, usize::from(leader.0));
+        for arrival in self.network.send(at, to, self.scheduler.now(), &mut self.random).into_iter().flatten()
+        {
+            let transaction = transaction.clone();
+            self.scheduler
+                .schedule(arrival, Event::Urged { from: at as u8, to: leader.0, member, transaction });
+        }
+    }
+
+    pub(super) fn urged(&mut self, from: u8, to: u8, member: MemberIndex, transaction: &C::Transaction) {
+        let at = usize::from(to);
+        if self.network.arrive(from.into(), at) && self.processes[at].replica.is_some() {
+            self.count("leader urged");
+            self.processes[at].node.urged(member, transaction, self.scheduler.now());
+            self.pool_changed(at);
+            self.answer();
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Whose turn it is, and pools that a user has made to differ. Each rule fails with its mutant.
+
+use synod_types::{Gas, UnixMillis, VerifiedTransaction, mutant};
+
+use crate::fixture::{Accounts, NOW, ROOM, TIP, Terms, pool, verified};
+use crate::{BlockRoom, Changed, NewTip, Origin, Pool, PoolLimits};
+
+/// Room for one transfer.
+const ONE: BlockRoom = BlockRoom { gas: Gas(21_000), ..ROOM };
+
+struct Member {
+    pool: Pool,
+    accounts: Accounts,
+}
+
+fn at(ms: u64) -> UnixMillis {
+    UnixMillis(NOW.0 + ms)
+}
+
+fn of(sender: u8, nonce: u64) -> Terms {
+    Terms { sender, nonce, ..Terms::default() }
+}
+
+impl Member {
+    fn with(limits: PoolLimits, waiting: impl IntoIterator<Item = Terms>) -> Self {
+        let mut member = Self { pool: pool(limits), accounts: Accounts::rich() };
+        waiting.into_iter().for_each(|terms| member.hear(&terms, 0));
+        member
+    }
+
+    fn new(waiting: impl IntoIterator<Item = Terms>) -> Self {
+        Self::with(PoolLimits::default(), waiting)
+    }
+
+    fn hear(&mut self, terms: &Terms, ms: u64) {
+        self.pool.insert(verified(terms), Origin::Network, at(ms), &self.accounts).unwrap();
+    }
+
+    fn execute(&mut self, block: &[VerifiedTransaction], ms: u64) {
+        let included: Vec<_> = block.iter().map(|one| (one.sender(), one.id())).collect();
+        block.iter().for_each(|one| self.accounts.0.get_mut(&one.sender()).unwrap().nonce += 1);
+        let (view, changed, reverted) = (&self.accounts, Changed::Unknown, Vec::new());
+        self.pool.reset(NewTip { tip: TIP, view, changed, included: &included, reverted, now: at(ms) });
+    }
+
+    /// Whether the leader's next block serves the sender that this member waits for, once it was urged.
+    fn is_served_by(&mut self, leader: &mut Self) -> bool {
+        let first = self.pool.urge_with().unwrap();
+        let _ = leader.pool.urged(1, &first, at(200), &leader.accounts);
+        self.execute(&leader.pool.select(ONE, TIP.base_fee), 300);
+        self.pool.turn_since().is_none_or(|since| since == at(300))
+    }
+}
+
+fn holds_unless(id: &str, rule: impl Fn() -> bool) {
+    assert!(rule(), "{id}");
+    assert!(!mutant::with(id, rule), "{id} lives");
+}
+
+#[test]
+fn pbft_18_only_a_block_that_serves_the_first_sender_restarts_the_wait() {
+    holds_unless("pbft-18-any-block-serves", || {
+        let mut member = Member::new([of(1, 0), of(1, 1), of(2, 0), of(3, 0)]);
+        let mut after = |block: &[VerifiedTransaction], ms| {
+            member.execute(block, ms);
+            member.pool.turn_since()
+        };
+        let waits = [after(&[], 100), after(&[verified(&of(3, 0))], 200), after(&[verified(&of(1, 0))], 300)];
+        waits == [0, 0, 300].map(|ms| Some(at(ms))) && member.pool.urge_with() == Some(verified(&of(2, 0)))
+    });
+}
+
+#[test]
+fn pbft_26_a_wait_counts_from_when_the_transaction_became_runnable() {
+    holds_unless("pbft-26-counts-from-arrival", || {
+        let mut member = Member::new([of(1, 1), of(1, 2)]);
+        let behind_a_gap = member.pool.oldest_executable();
+        member.hear(&of(1, 0), 60_000);
+        member.execute(&[verified(&of(1, 0))], 61_000);
+        member.execute(&[verified(&of(1, 1))], 62_000);
+        (behind_a_gap, member.pool.oldest_executable()) == (None, Some(at(60_000)))
+    });
+}
+
+#[test]
+fn gen_16_a_leader_whose_line_has_the_opposite_order_serves_the_urged_sender_next() {
+    holds_unless("gen-16-urge-ignored", || {
+        let mut leader = Member::new((1..30).rev().map(|sender| of(sender, 0)));
+        Member::new((1..30).map(|sender| of(sender, 0))).is_served_by(&mut leader)
+    });
+}
+
+#[test]
+fn gen_16_neither_a_rival_that_cannot_run_nor_a_full_pool_keeps_the_urged_transaction_out() {
+    holds_unless("gen-16-rival-stays", || {
+        let priced_out = Terms { max_fee: 20, max_tip: 20, ..of(1, 0) };
+        Member::new([of(1, 0)]).is_served_by(&mut Member::new([priced_out]))
+    });
+    holds_unless("gen-16-rival-stays", || {
+        let limits = PoolLimits {
+            bytes: 3 * verified(&of(1, 0)).transaction().encoded_length(),
+            ..PoolLimits::default()
+        };
+        let dearer = (2..5).map(|sender| Terms { max_fee: 1_000, ..of(sender, 0) });
+        Member::new([of(1, 0)]).is_served_by(&mut Member::with(limits, dearer))
+    });
+}
+
+#[test]
+fn gen_16_a_member_has_one_place_at_the_front_however_often_it_urges() {
+    let mut leader = Member::new((1..6).map(|sender| of(sender, 0)));
+    for (member, sender) in [(2, 5), (1, 4), (2, 3)] {
+        leader.pool.urged(member, &verified(&of(sender, 0)), NOW, &leader.accounts).unwrap();
+    }
+    assert_eq!(
+        leader.pool.select(ROOM, TIP.base_fee),
+        [4, 3, 1, 2, 5].map(|sender| verified(&of(sender, 0)))
+    );
+}

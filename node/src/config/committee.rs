@@ -1,0 +1,124 @@
+//! `[committee]`: a member's timeout, and its policy as a proposer. Members need not agree on these.
+
+use serde::{Deserialize, Serialize};
+use synod_consensus_core::committee::Limits;
+
+use super::{ConfigError, Span};
+
+const LONGEST_TIMEOUT: Span = Span::from_ms(10_000);
+const SHORTEST_HEARTBEAT: Span = Span::from_ms(100);
+
+/// `[committee]`. A key at its default is not written, because older releases refuse it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct CommitteeConfig {
+    /// The least time for which members wait for their leader. Slow links and disks lengthen it.
+    #[serde(skip_serializing_if = "is_usual_timeout")]
+    pub timeout: Span,
+    /// The time without a block after which the proposer makes an empty one; 0 makes none.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub heartbeat: Span,
+    /// The least time between two proposals.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub block_interval: Span,
+}
+
+impl Default for CommitteeConfig {
+    fn default() -> Self {
+        let (timeout, zero) = (Span::from_ms(Limits::USUAL_TIMEOUT_MS), Span::default());
+        Self { timeout, heartbeat: zero, block_interval: zero }
+    }
+}
+
+impl CommitteeConfig {
+    /// The heartbeat of a new network.
+    pub const NEW_HEARTBEAT: Span = Span::from_ms(30_000);
+
+    pub(super) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Why a time is no heartbeat.
+    pub fn heartbeat_problem(heartbeat: Span) -> Option<String> {
+        let is_short = !is_zero(&heartbeat) && heartbeat < SHORTEST_HEARTBEAT;
+        is_short.then(|| format!("must be at least {SHORTEST_HEARTBEAT}, or 0 for none"))
+    }
+
+    pub(super) fn check(&self) -> Result<(), ConfigError> {
+        let least = Span::from_ms(Limits::LEAST_TIMEOUT_MS);
+        let timeout = (!(least..=LONGEST_TIMEOUT).contains(&self.timeout))
+            .then(|| format!("is {}, and must be from {least} to {LONGEST_TIMEOUT}", self.timeout));
+        let interval = (self.block_interval.0 > self.timeout.0 / 2).then(|| {
+            format!(
+                "is {}, and must be at most half of committee.timeout, which is {}: raise that at all members",
+                self.block_interval, self.timeout
+            )
+        });
+        let problems = [
+            ("committee.timeout", timeout),
+            ("committee.heartbeat", Self::heartbeat_problem(self.heartbeat)),
+            ("committee.block_interval", interval),
+        ];
+        let first = problems.into_iter().find_map(|(key, problem)| Some((key, problem?)));
+        first.map_or(Ok(()), |(key, problem)| Err(ConfigError::Value { key, problem }))
+    }
+
+    /// The limits of this member's ordering.
+    pub(crate) fn limits(&self) -> Limits {
+        let usual = Limits::default();
+        Limits {
+            base_timeout_ms: self.timeout.ms(),
+            timeout_cap_ms: usual.timeout_cap_ms.max(self.timeout.ms().saturating_mul(8)),
+            idle_block_ms: Some(self.heartbeat.ms()).filter(|ms| *ms > 0),
+            block_interval_ms: self.block_interval.ms(),
+            ..usual
+        }
+    }
+}
+
+fn is_usual_timeout(timeout: &Span) -> bool {
+    timeout.ms() == Limits::USUAL_TIMEOUT_MS
+}
+
+fn is_zero(span: &Span) -> bool {
+    span.0.is_zero()
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use crate::config::Config;
+
+    fn read(line: &str) -> Result<Config, String> {
+        let config: Config =
+            toml::from_str(&format!("[committee]\n{line}")).map_err(|error| error.to_string())?;
+        config.check().map(|()| config).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn times_reach_the_ordering_and_only_chosen_ones_are_written() {
+        assert!(!Config::default().to_toml().contains("committee"));
+        let config = read("heartbeat = 30").unwrap();
+        assert!(config.to_toml().contains("[committee]\nheartbeat = \"30s\"\n\n"), "{}", config.to_toml());
+        assert_eq!(config.committee.limits().idle_block_ms, Some(30_000));
+        let limits = read("timeout = '2s'\nblock_interval = '1s'\nheartbeat = 0").unwrap().committee.limits();
+        assert_eq!(
+            (limits.base_timeout_ms, limits.block_interval_ms, limits.idle_block_ms),
+            (2_000, 1_000, None)
+        );
+    }
+
+    #[test]
+    fn a_time_that_cannot_work_is_refused_with_the_reason() {
+        for (line, told) in [
+            ("timeout = 400", "is 400s, and must be from 100ms to 10s"),
+            ("timeout = 'soon'", "write a time such as"),
+            ("heartbeat = '5ms'", "at least 100ms"),
+            ("heartbeat = -1", "write a time such as"),
+            ("block_interval = '1s'", "at most half of committee.timeout, which is 400ms"),
+        ] {
+            let error = read(line).unwrap_err();
+            assert!(error.contains(told), "{line}: {error}");
+        }
+    }
+}

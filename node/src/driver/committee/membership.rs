@@ -1,0 +1,122 @@
+//! Questions about who may vote. They have a protocol name of their own, which older releases do not offer.
+//!
+//! - Before a change of the committee: which keys could a peer vote with? It signs its own name with each.
+//! - At a member's start: which certificates do the members' newest signatures stand in (`restored`)?
+
+use std::time::Duration;
+
+use alloy_primitives::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use synod_consensus_core::committee::Certificate;
+use synod_types::signature::{self, Signature};
+use synod_types::{B256, Height, PublicKey, codec};
+
+use super::epoch::Known;
+use super::keys::OwnKeys;
+use crate::network::{Network, PeerName, RequestError, Subject};
+
+/// The domain tag of a key's proof.
+const TAG: &[u8] = b"synod/candidate/v1";
+/// The longest answer: a certificate of the largest committee for each of its members.
+const ANSWER_LIMIT: usize = 512 * 1024;
+/// A node has a present and a next key.
+const KEYS: usize = 2;
+/// The most members of a committee.
+const MEMBERS: usize = 64;
+/// How long a peer may take.
+const PATIENCE: Duration = Duration::from_secs(4);
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+enum Question {
+    /// The answer is a [`Candidate`].
+    Keys,
+    /// The answer is a list of certificates.
+    Signed,
+}
+
+/// A node that could vote.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Candidate {
+    /// Each key, and its signature of the node's name.
+    keys: Vec<(PublicKey, Signature)>,
+    /// The height of its tip.
+    pub(super) height: Height,
+}
+
+impl Candidate {
+    /// This node, which its peers know as `name`.
+    pub(super) fn own(keys: &OwnKeys, genesis: B256, name: PeerName, height: Height) -> Self {
+        let signed = signed_bytes(genesis, name);
+        Self { keys: keys.usable().iter().map(|key| (key.public(), key.sign(&signed))).collect(), height }
+    }
+
+    /// The keys that the peer has proved to have.
+    pub(super) fn proven(&self, genesis: B256, name: PeerName) -> impl Iterator<Item = PublicKey> {
+        let signed = signed_bytes(genesis, name);
+        let valid =
+            self.keys.iter().take(KEYS).filter(move |(key, proof)| signature::verify(key, &signed, proof));
+        valid.map(|(key, _)| *key)
+    }
+}
+
+fn signed_bytes(genesis: B256, name: PeerName) -> Vec<u8> {
+    [TAG, genesis.as_slice(), name.as_bytes()].concat()
+}
+
+/// The answer to a peer. `None` when the question is malformed.
+pub(super) fn answer(
+    question: &[u8],
+    keys: &OwnKeys,
+    genesis: B256,
+    name: PeerName,
+    epochs: &impl Known,
+) -> Option<Bytes> {
+    let answer = match codec::decode::<Question, 16>(question).ok()? {
+        Question::Keys => codec::encode(&Candidate::own(keys, genesis, name, epochs.tip())),
+        Question::Signed => codec::encode(&epochs.newest_of_each_signer()),
+    };
+    Some(answer.into())
+}
+
+/// Asks a peer for its keys.
+pub(super) async fn ask_keys(network: &Network, peer: PeerName) -> Result<Candidate, RequestError> {
+    ask(network, peer, Question::Keys).await
+}
+
+/// Asks a peer for the newest certificate that each member has signed. They are not checked.
+pub(super) async fn ask_signed(network: &Network, peer: PeerName) -> Result<Vec<Certificate>, RequestError> {
+    let mut certificates: Vec<Certificate> = ask(network, peer, Question::Signed).await?;
+    certificates.truncate(MEMBERS);
+    Ok(certificates)
+}
+
+async fn ask<T: Serialize + DeserializeOwned>(
+    network: &Network,
+    peer: PeerName,
+    question: Question,
+) -> Result<T, RequestError> {
+    let asking = network.request_about(peer, Subject::Membership, codec::encode(&question).into());
+    let answer = tokio::time::timeout(PATIENCE, asking).await.unwrap_or(Err(RequestError::TimedOut))?;
+    codec::decode::<T, ANSWER_LIMIT>(&answer).map_err(|error| RequestError::Broken(error.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_types::SecretKey;
+
+    use super::*;
+
+    #[test]
+    fn a_proof_of_a_key_counts_only_for_the_peer_and_the_network_that_it_names() {
+        let (key, name, other) =
+            (SecretKey::from_seed(&[1; 32]), PeerName::from_bytes([2; 32]), PeerName::from_bytes([3; 32]));
+        let candidate = Candidate {
+            keys: vec![(key.public(), key.sign(&signed_bytes(B256::ZERO, name)))],
+            height: Height(1),
+        };
+        assert_eq!(candidate.proven(B256::ZERO, name).collect::<Vec<_>>(), [key.public()]);
+        assert_eq!(candidate.proven(B256::ZERO, other).count(), 0);
+        assert_eq!(candidate.proven(B256::repeat_byte(1), name).count(), 0);
+    }
+}
