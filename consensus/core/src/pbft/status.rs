@@ -100,7 +100,9 @@ impl Pbft {
                 None => "transactions".to_owned(),
             };
         };
-        let count = |votes: &Votes<Phase>| votes.values().filter(|vote| vote.choice.view == view).count();
+        let proposed = state.in_view(view).map(|vote| vote.choice);
+        let count =
+            |votes: &Votes<Phase>| votes.values().filter(|vote| Some(vote.choice) == proposed).count();
         format!(
             "votes for slot {slot} ({} of {} prepares, {} of {quorum} commits)",
             count(&state.prepares),
