@@ -120,6 +120,7 @@ fn a_reader_follows_the_chain_pays_and_checks_a_proof() {
 
     browser.click("nav a", "Ordering");
     browser.until_text("leads view 0");
+    browser.until_text("The leader has not changed");
     browser.until("document.querySelectorAll('tbody .vote.signed').length >= 6");
 
     browser.shrink(360);

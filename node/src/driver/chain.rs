@@ -12,6 +12,7 @@ use synod_ledger::history::HistoryError;
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::sync::watch;
 
+use super::recent::Recent;
 use super::storage::history::SharedBlocks;
 use crate::rpc::backend::Tips;
 use crate::rpc::changes::BlockTree;
@@ -33,6 +34,8 @@ pub(super) struct Chain<D: Disk> {
     /// arrive last.
     publishing: Mutex<()>,
     settling: Settling,
+    /// The last changes of leader, and the last blocks that left the chain.
+    pub(super) recent: Recent,
 }
 
 /// When a block counts as settled.
@@ -66,6 +69,7 @@ impl<D: Disk> Chain<D> {
             tips: watch::channel(Tips { head: start, settled: start }).0,
             publishing: Mutex::default(),
             settling,
+            recent: Recent::default(),
         };
         chain.publish();
         chain

@@ -39,6 +39,7 @@ mod liar;
 mod ordering;
 mod peers;
 mod pow;
+mod recent;
 mod start;
 mod stop;
 mod storage;

@@ -30,8 +30,8 @@ use tokio::sync::{broadcast, watch};
 use super::types::{
     AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView, CommitteeView,
     Cursor, EstimateView, Event, EvidenceView, FeesView, HistoryPage, LogsFilter, LogsPage, LogsRequest,
-    PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, Refusal, SolveView, StatusView, StorageView,
-    SubmitView, TemplateView, TraceView, TransactionStatusView,
+    PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal, SolveView, StatusView,
+    StorageView, SubmitView, TemplateView, TraceView, TransactionStatusView,
 };
 
 /// The ends of the chain that subscribers follow.
@@ -182,6 +182,11 @@ pub trait Backend: Send + Sync + 'static {
     /// `unavailable` under proof of work, `internal` when the disk cannot be read.
     fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {
         Err(Refusal::no_committee())
+    }
+
+    /// The last changes of leader and of branch, since the node started.
+    fn recent(&self) -> RecentView {
+        RecentView::default()
     }
 
     /// The account at a block, the tip by default.

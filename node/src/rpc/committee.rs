@@ -16,6 +16,10 @@ pub(super) async fn evidence<B: Backend>(call: Call<'_, B>) -> Answer {
     call.read(|backend| backend.evidence()).await
 }
 
+pub(super) async fn recent<B: Backend>(call: Call<'_, B>) -> Answer {
+    call.read(|backend| Ok(backend.recent())).await
+}
+
 pub(super) async fn readiness<B: Backend>(call: Call<'_, B>) -> Answer {
     call.context()?.backend.readiness().await.map(|view| json(&view))
 }

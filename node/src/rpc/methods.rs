@@ -125,6 +125,8 @@ methods! {
         "the signatures that make a block final";
     "synod_evidence" [] => committee::evidence,
         "members that contradicted themselves, with both statements";
+    "synod_recent" [] => committee::recent,
+        "the last changes of leader with their reasons, and the last blocks that left the chain";
     "synod_readIndex" [] => committee::read_index,
         "the height from which on a read misses nothing that was final when you asked";
     "synod_readiness" [] => committee::readiness,

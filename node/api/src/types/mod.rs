@@ -17,6 +17,7 @@ mod mining;
 mod node;
 mod peer;
 mod pool;
+mod recent;
 mod refusal;
 pub mod text;
 mod transaction;
@@ -36,6 +37,7 @@ pub use mining::{SolveOutcome, SolveView, TemplateView};
 pub use node::{Concern, FeesView, MempoolSummary, MiningView, StatusView, SyncView};
 pub use peer::{LinkView, PeerView};
 pub use pool::{PoolEntry, PoolView, SubmitOutcome, SubmitView};
+pub use recent::{LeaderChange, LeaderReason, LostBlock, RecentView};
 pub use refusal::{ErrorCode, Refusal};
 pub use transaction::{
     AccessView, LogView, ReceiptView, TransactionStatus, TransactionStatusView, TransactionView,

@@ -37,8 +37,8 @@ use crate::rpc::changes;
 use crate::rpc::types::{
     AccountView, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView, ErrorCode,
     EstimateView, Event, EventKind, EvidenceView, FeesView, HistoryItem, HistoryPage, LogsPage, LogsRequest,
-    PeerView, PoolEntry, PoolView, ProofView, ReadIndexView, ReadinessView, Refusal, SolveView, StatusView,
-    StorageView, SubmitOutcome, SubmitView, TemplateView, TraceView, TransactionStatus,
+    PeerView, PoolEntry, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal, SolveView,
+    StatusView, StorageView, SubmitOutcome, SubmitView, TemplateView, TraceView, TransactionStatus,
     TransactionStatusView,
 };
 
@@ -158,6 +158,15 @@ where
 
     async fn readiness(&self) -> Result<ReadinessView, Refusal> {
         self.committee()?.readiness().await
+    }
+
+    fn recent(&self) -> RecentView {
+        let mut recent = self.chain.recent.view();
+        // A branch may win again.
+        recent.lost.retain(|lost| {
+            self.chain.cursor_at(lost.block.height).is_none_or(|it| it.hash != lost.block.hash)
+        });
+        recent
     }
 
     fn evidence(&self) -> Result<Vec<EvidenceView>, Refusal> {

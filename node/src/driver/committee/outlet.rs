@@ -95,6 +95,7 @@ where
     fn caught(&self, evidence: &Evidence) {
         let current = self.writer.now.current();
         let Some(proves) = proves(evidence, current.committee()) else { return };
+        self.chain.recent.caught(evidence.member);
         tracing::error!(
             member = %evidence.member, %proves,
             "A MEMBER CONTRADICTED ITSELF: `synod chain evidence` shows the proof"
@@ -116,7 +117,12 @@ where
                 self.pool.offer_ended(digest);
                 self.demand.report();
             }
-            Event::LeaderChanged { view, leader } => tracing::info!(view, leader, "a new view began"),
+            Event::LeaderChanged { view, leader } => {
+                tracing::info!(view, leader, "a new view began");
+                let current = self.writer.now.current();
+                let is_there = |it| current.config.me() == Some(it) || current.members.peer(it).is_some();
+                self.chain.recent.led(current.committee().record(), view, leader, is_there);
+            }
             Event::Pickup(pickup) => self.demand.pick_up(pickup),
             Event::Urge { leader } => {
                 let first = self.pool.lock().urge_with();

@@ -12,6 +12,7 @@ use synod_types::{Address, Block, BlockHash, Height, Position, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
 use super::templates::{Templates, pays};
+use crate::driver::answers::views;
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
 use crate::driver::storage::history::SharedBlocks;
 use crate::mempool::BlockRoom;
@@ -116,6 +117,7 @@ where
     let rewound = context.ledger.rewind(&to)?;
     let height = context.ledger.head().height();
     tracing::info!(%to, %height, blocks = rewound.blocks.len(), replayed = rewound.replayed, "rewound");
+    context.chain.recent.lost(rewound.blocks.iter().map(views::summary), context.clock.wall());
     let mut reverted = Vec::new();
     for block in rewound.blocks.into_iter().rev() {
         let verdicts = context.intake.signatures.verify(block.transactions);

@@ -15,7 +15,7 @@ use crate::rpc::stream::Outbox;
 use crate::serving::slots::Slot;
 
 /// The page's methods. None of them changes anything.
-const READING: [&str; 18] = [
+const READING: [&str; 19] = [
     "synod_status",
     "synod_fees",
     "synod_account",
@@ -32,6 +32,7 @@ const READING: [&str; 18] = [
     "synod_validators",
     "synod_certificate",
     "synod_evidence",
+    "synod_recent",
     "synod_subscribe",
     "synod_unsubscribe",
 ];

@@ -1,6 +1,6 @@
 // What all views share: the node's status, the newest blocks, the committee, and the changes of its leader.
 
-import { setClock } from "./time.js";
+import { now, setClock } from "./time.js";
 
 /** How many blocks are kept. */
 export const KEPT = 200;
@@ -21,10 +21,10 @@ export class Chain extends EventTarget {
   blocks = [];
   /** The highest settled height; under a committee, what is final. */
   settled = 0;
-  /** Blocks that left the chain while this page was open, the newest first. */
+  /** The last blocks that left the chain, as the node remembers them, the newest first. */
   left = [];
-  /** Each leader and its round since this page was opened, the newest first. */
-  rounds = [];
+  /** The last leaders, as the node remembers them, the newest first. */
+  leaders = [];
 
   constructor(node) {
     super();
@@ -71,17 +71,12 @@ export class Chain extends EventTarget {
     setClock(status.clock);
     this.status = status;
     this.settled = status.settled_height;
-    if (this.hasCommittee && this.#polls++ % 2 === 0)
-      this.committee = await this.#node.call("synod_validators");
-    if (this.hasCommittee) this.#noteRound(leadership(status));
+    if (this.#polls++ % 2 === 0) {
+      const { leaders, lost } = await this.#node.call("synod_recent");
+      [this.leaders, this.left] = [leaders, lost];
+      if (this.hasCommittee) this.committee = await this.#node.call("synod_validators");
+    }
     this.dispatchEvent(new Event("status"));
-  }
-
-  #noteRound(round) {
-    const [last] = this.rounds;
-    if (last && last.round === round.round && last.leader === round.leader)
-      last.failed = Math.max(last.failed, round.failed);
-    else this.rounds = [{ ...round, at: Date.now() }, ...this.rounds].slice(0, 50);
   }
 
   async #follow() {
@@ -115,8 +110,9 @@ export class Chain extends EventTarget {
   #hear({ kind, block }) {
     if (kind === "block") this.blocks = [block, ...this.blocks].slice(0, KEPT);
     else {
-      this.blocks = this.blocks.filter((one) => one.hash !== block.hash);
-      this.left = [{ ...block, at: Date.now() }, ...this.left].slice(0, KEPT);
+      const isOther = (one) => one.hash !== block.hash;
+      this.blocks = this.blocks.filter(isOther);
+      this.left = [{ ...block, at: now() }, ...this.left.filter(isOther)].slice(0, KEPT);
     }
     this.#tell();
   }

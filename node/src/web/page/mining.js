@@ -152,8 +152,8 @@ function tree() {
   const { side_headers: known } = chain.status.facts;
   const note =
     left.length === 0
-      ? "No block left the chain since this page was opened."
-      : `${counted(left.length, "block")} left the chain since this page was opened.`;
+      ? "No block has left the chain since this node started."
+      : `${counted(left.length, "block")} left the chain lately.`;
   return [
     picture,
     make(

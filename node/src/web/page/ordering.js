@@ -168,39 +168,35 @@ function strip(columns, index) {
   return make("span", { class: "strip", "aria-hidden": "true" }, cells);
 }
 
-/** The leaders since this page was opened. EPaxos has none. */
+/** Why the leader before was replaced, by the `reason` of `synod_recent`. */
+const REASONS = {
+  first: () => "the first since this node started",
+  new_epoch: () => "the committee changed",
+  renewed: () => "it began a new round itself",
+  lied: (before) => [before, " was caught in a lie"],
+  disconnected: (before) => [before, " was not connected"],
+  no_progress: (before) => [before, " was silent or made no progress in time"],
+};
+
+/** The last leaders. EPaxos has none. */
 function leaders() {
-  if (chain.committee.ordering === "epaxos") return [];
-  const { members } = chain.committee;
-  const name = (leader) =>
-    members[leader] ? make("bdi", { class: "name" }, plain(members[leader].name, 40)) : "nobody";
-  const rows = chain.rounds.map(({ leader, name: kind, round, at, failed }, place) => {
-    const skipped = Number(round) - Number(chain.rounds[place + 1]?.round) - 1;
+  if (chain.leaders.length === 0 && chain.committee.ordering === "epaxos") return [];
+  const name = (text) => make("bdi", { class: "name" }, plain(text, 40));
+  const rows = chain.leaders.map(({ name: leader, ordering, round, at, reason, before, skipped }) => {
+    const kind = { pbft: "view", zab: "epoch" }[ordering] ?? "ballot";
     return make(
       "li",
       null,
       name(leader),
       ` in ${kind} ${round}, `,
       since(at),
+      make("span", { class: "quiet" }, ": ", REASONS[reason](name(before ?? ""))),
       skipped > 0 &&
-        make(
-          "span",
-          { class: "bad" },
-          `, after ${counted(skipped, `${kind} that failed`, `${kind}s that failed`)}`,
-        ),
-      failed > 0 && make("span", { class: "quiet" }, `, ${counted(failed, "failed attempt")}`),
+        make("span", { class: "bad" }, `; ${counted(skipped, kind)} in between did not begin here`),
     );
   });
-  const [{ name: kind, round }] = chain.rounds;
-  // PBFT counts the views of an epoch from 0, and each ends because its leader failed or was slow.
-  const earlier =
-    kind === "view" &&
-    Number(round) > 0 &&
-    ` Before, ${counted(Number(round), "view")} of this epoch failed.`;
-  const only =
-    rows.length === 1 &&
-    make("p", { class: "quiet" }, "The leader did not change since this page was opened.", earlier);
-  return [make("h2", null, "Leaders"), only || make("ol", { class: "plain" }, rows)];
+  const none = make("p", { class: "quiet" }, "The leader has not changed since this node started.");
+  return [make("h2", null, "Leaders"), rows.length === 0 ? none : make("ol", { class: "plain" }, rows)];
 }
 
 /** What members did wrong, with both of their statements. */

@@ -1,0 +1,147 @@
+//! Remembers the last changes of leader and the last lost blocks, for `synod_recent`. Nothing here is durable.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use synod_consensus_core::committee::{EpochRecord, FaultModel, MemberIndex};
+use synod_types::{Epoch, UnixMillis};
+
+use super::clock::Clock;
+use crate::rpc::types::{BlockSummary, LeaderChange, LeaderReason, LostBlock, RecentView};
+
+/// The length of each list.
+const KEPT: usize = 50;
+
+#[derive(Debug, Default)]
+pub(super) struct Recent(Mutex<Known>);
+
+#[derive(Debug, Default)]
+struct Known {
+    view: RecentView,
+    /// The members that were caught in a lie under the current leader.
+    liars: BTreeSet<u8>,
+}
+
+impl Recent {
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn view(&self) -> RecentView {
+        self.known().view.clone()
+    }
+
+    /// Notes the blocks that a reorganisation undid.
+    pub(super) fn lost(&self, blocks: impl Iterator<Item = BlockSummary>, at: UnixMillis) {
+        let mut newest: Vec<LostBlock> = blocks.map(|block| LostBlock { block, at }).collect();
+        newest.sort_by_key(|lost| std::cmp::Reverse(lost.block.height));
+        let lost = &mut self.known().view.lost;
+        lost.retain(|old| newest.iter().all(|new| new.block.hash != old.block.hash));
+        lost.splice(..0, newest);
+        lost.truncate(KEPT);
+    }
+
+    /// Notes a member that contradicted itself.
+    pub(super) fn caught(&self, member: MemberIndex) {
+        self.known().liars.insert(member.0);
+    }
+
+    /// Notes that a round began. `is_there` says whether a member is this node, or connected to it.
+    pub(super) fn led(
+        &self,
+        record: &EpochRecord,
+        round: u64,
+        leader: u64,
+        is_there: impl Fn(MemberIndex) -> bool,
+    ) {
+        let Ok(leader) = u8::try_from(leader) else { return };
+        // Under EPaxos the event means that a member recovers one instance.
+        let Some(member) = record.members.get(usize::from(leader)).filter(|_| record.ordering != "epaxos")
+        else {
+            return;
+        };
+        let mut known = self.known();
+        let liars = std::mem::take(&mut known.liars);
+        let leaders = &mut known.view.leaders;
+        let in_epoch = leaders.first().filter(|last| Epoch(last.epoch) == record.epoch);
+        // Primaries take turns, and no event announces the first.
+        let by_turn = round.checked_sub(1).filter(|_| record.model == FaultModel::Byzantine);
+        let by_turn = by_turn.map(|round| (round, (round % record.members.len() as u64) as u8));
+        let last = in_epoch.map(|last| (last.round, last.leader)).or(by_turn);
+        let reason = match last {
+            None if leaders.is_empty() => LeaderReason::First,
+            None => LeaderReason::NewEpoch,
+            Some(last) if last == (round, leader) => return,
+            Some((_, old)) if old == leader => LeaderReason::Renewed,
+            Some((_, old)) if liars.contains(&old) => LeaderReason::Lied,
+            Some((_, old)) if !is_there(MemberIndex(old)) => LeaderReason::Disconnected,
+            Some(_) => LeaderReason::NoProgress,
+        };
+        let change = LeaderChange {
+            at: Clock::start().wall(),
+            epoch: record.epoch.0,
+            ordering: record.ordering.clone(),
+            round,
+            leader,
+            name: member.name.clone(),
+            before: last
+                .and_then(|(_, old)| record.members.get(usize::from(old)))
+                .map(|old| old.name.clone()),
+            reason,
+            skipped: last.map_or(0, |(old, _)| round.saturating_sub(old).saturating_sub(1)),
+        };
+        leaders.insert(0, change);
+        leaders.truncate(KEPT);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_consensus_core::committee::Member;
+    use synod_types::{Address, BlockHash, Gas, Height, SecretKey};
+
+    use super::*;
+
+    #[test]
+    fn each_change_of_leader_has_its_reason_and_old_ones_are_forgotten() {
+        let member =
+            |index: u8| Member::new(format!("node{index}"), SecretKey::from_seed(&[index; 32]).public());
+        let record = |epoch, ordering: &str| EpochRecord {
+            epoch: Epoch(epoch),
+            ordering: ordering.to_owned(),
+            model: if ordering == "pbft" { FaultModel::Byzantine } else { FaultModel::Crash },
+            base: Height(0),
+            members: (0..4).map(member).collect(),
+        };
+        let (recent, first) = (Recent::default(), record(0, "pbft"));
+        let led = |round: u64| recent.led(&first, round, round % 4, |member| member.0 != 1);
+        [1, 1, 2].into_iter().for_each(led);
+        recent.caught(MemberIndex(2));
+        [4, 8].into_iter().for_each(led);
+        recent.led(&record(1, "epaxos"), 1, 3, |_| true);
+        recent.led(&record(2, "zab"), 1, 3, |_| true);
+        let seen: Vec<_> = recent.view().leaders.iter().rev().map(|it| (it.reason, it.skipped)).collect();
+        use LeaderReason::{Disconnected, Lied, NewEpoch, NoProgress, Renewed};
+        assert_eq!(seen, [(NoProgress, 0), (Disconnected, 0), (Lied, 1), (Renewed, 3), (NewEpoch, 0)]);
+        (10..200).for_each(led);
+        assert_eq!((recent.view().leaders.len(), recent.view().leaders[0].round), (KEPT, 199));
+    }
+
+    #[test]
+    fn a_block_that_is_lost_twice_is_listed_once_and_the_newest_come_first() {
+        let block = |height: u8| BlockSummary {
+            hash: BlockHash([height; 32].into()),
+            height: Height(height.into()),
+            parent: BlockHash::default(),
+            time: UnixMillis(0),
+            transactions: 0,
+            gas_used: Gas(0),
+            fee_recipient: Address::ZERO,
+        };
+        let recent = Recent::default();
+        recent.lost((1..=99).map(block), UnixMillis(1));
+        recent.lost((97..=98).map(block), UnixMillis(2));
+        let lost: Vec<_> = recent.view().lost.iter().map(|it| (it.block.height.0, it.at.0)).collect();
+        assert_eq!((&lost[..4], lost.len()), (&[(98, 2), (97, 2), (99, 1), (96, 1)][..], KEPT));
+    }
+}
