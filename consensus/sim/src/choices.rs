@@ -20,6 +20,11 @@ impl Choices {
         Self { taken: Vec::new(), asked: 0, random: Some(Random::new(seed)) }
     }
 
+    /// Gives these answers, each with its number of options.
+    pub(crate) fn given(taken: Vec<(usize, usize)>) -> Self {
+        Self { taken, asked: 0, random: None }
+    }
+
     /// Calls `run` once for each sequence of answers, and returns the number of runs.
     ///
     /// # Panics

@@ -205,7 +205,7 @@ mod tests {
                 let report = holding(&only(subject, seed, faults));
                 assert_eq!(report.faults, faults, "{}", report.command);
                 let is_fault =
-                    |line: &&String| [" cut [", "parted", "loses power"].iter().any(|it| line.contains(it));
+                    |line: &&String| [" cut ", "parted", "loses power"].iter().any(|it| line.contains(it));
                 assert_eq!(report.trace.iter().find(is_fault), None, "{}", report.command);
             }
         }

@@ -10,6 +10,7 @@
 //! - [`swarm`]: the faults of a run. [`trace`]: a run's events, as a hash. [`report`]: the results.
 //!   [`Options::fitted`]: the options that cannot apply.
 //! - [`committee`]: networks with a committee. [`pow`]: networks under proof of work.
+//! - [`scene`]: short schedules, told message by message. [`words`]: the description of each message.
 //! - [`range`]: runs many seeds. [`mod@shrink`]: shortens a run. `mutants`: the table of deliberate bugs.
 //!
 //! For teaching only. No node runs these:
@@ -33,11 +34,13 @@ pub mod pow;
 pub mod range;
 pub mod register;
 pub mod report;
+pub mod scene;
 pub mod scheduler;
 pub mod shrink;
 pub mod swarm;
 pub mod synchronous;
 pub mod trace;
+pub mod words;
 
 pub use ledger::{Complaint, DiskState, Ledger, ModelLedger, SyncError, Template};
 pub use range::run_range;

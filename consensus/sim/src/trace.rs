@@ -1,9 +1,16 @@
 //! The events of a run, as one hash and, on demand, as text. A seed that is run twice gives equal hashes
 //! (A11).
+//!
+//! A line has the time, and then a message that arrives (`0 -> 1: COMMIT(view 0, slot 1, A)`), the deed of a process
+//! (`1 decides A for slot 1`), or a change of the network. A star marks a liar.
+
+use std::collections::BTreeSet;
 
 use sha2::{Digest, Sha256};
 
 use synod_consensus_core::time::Time;
+
+use crate::words::{Names, Words, list};
 
 /// A rolling SHA-256 over all events, fed in batches.
 pub struct Trace {
@@ -11,6 +18,8 @@ pub struct Trace {
     batch: Vec<u8>,
     lines: Option<Vec<String>>,
     events: u64,
+    names: Names,
+    liars: BTreeSet<usize>,
 }
 
 /// Bytes hashed at a time.
@@ -26,6 +35,8 @@ impl Trace {
             batch: Vec::with_capacity(BATCH + 64),
             lines: with_text.then(Vec::new),
             events: 0,
+            names: Names::default(),
+            liars: BTreeSet::new(),
         }
     }
 
@@ -46,6 +57,53 @@ impl Trace {
         if let Some(lines) = self.lines.as_mut().filter(|lines| lines.len() < LINES) {
             lines.push(format!("{at:>12} {}", line()));
         }
+    }
+
+    /// Adds a message that arrives.
+    pub(crate) fn message(
+        &mut self,
+        at: Time,
+        from: usize,
+        to: usize,
+        words: impl FnOnce(&mut Names) -> Words,
+    ) {
+        let star = self.star(to);
+        self.deed(at, from, |names| format!("-> {to}{star}: {}", words(names)));
+    }
+
+    /// Adds a clause whose subject is a process.
+    pub(crate) fn deed(&mut self, at: Time, process: usize, clause: impl FnOnce(&mut Names) -> String) {
+        if self.lines.is_some() {
+            let (star, clause) = (self.star(process), clause(&mut self.names));
+            self.line(at, || format!("{process}{star} {clause}"));
+        }
+    }
+
+    /// Marks a process as a liar from now on.
+    pub(crate) fn liar(&mut self, at: Time, process: usize, clause: &str) {
+        self.liars.insert(process);
+        self.deed(at, process, |_| clause.to_owned());
+    }
+
+    /// Adds links that were cut, as senders and receivers.
+    pub(crate) fn cut(&mut self, at: Time, directions: &[(usize, usize)]) {
+        self.line(at, || {
+            let receivers = |from| list(directions.iter().filter(|it| it.0 == from).map(|it| it.1));
+            let mut sides: Vec<(Vec<usize>, String)> = Vec::new();
+            for from in directions.iter().map(|it| it.0).collect::<BTreeSet<_>>() {
+                match sides.iter_mut().find(|(_, to)| *to == receivers(from)) {
+                    Some((side, _)) => side.push(from),
+                    None => sides.push((vec![from], receivers(from))),
+                }
+            }
+            let sides: Vec<_> =
+                sides.iter().map(|(from, to)| format!(" from {} to {to}", list(from))).collect();
+            format!("cut{}", if sides.is_empty() { " nowhere".to_owned() } else { sides.join(";") })
+        });
+    }
+
+    fn star(&self, process: usize) -> &'static str {
+        if self.liars.contains(&process) { "*" } else { "" }
     }
 
     /// How many events there were.

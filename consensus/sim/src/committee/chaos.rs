@@ -89,7 +89,7 @@ impl<C: Chain> World<C> {
             self.network.cut(*from, *to, true);
         }
         let now = self.scheduler.now();
-        self.trace.line(now, || format!("cut {directions:?}"));
+        self.trace.cut(now, &directions);
         self.scheduler.schedule(now.plus_ms(lasts_ms), Event::Mend(directions));
     }
 
@@ -117,7 +117,7 @@ impl<C: Chain> World<C> {
             return;
         }
         self.count("crash");
-        self.trace.line(self.scheduler.now(), || format!("{at} loses power"));
+        self.trace.deed(self.scheduler.now(), at, |_| "loses power".to_owned());
         self.processes[at].power_cut(&mut self.random);
         let down = self.random.between(20, 5_000);
         self.scheduler.schedule(self.scheduler.now().plus_ms(down), Event::Restart { process: at as u8 });
@@ -213,6 +213,8 @@ impl<C: Chain> World<C> {
                 liar.conspire(lie, victims);
             }
             let said = liar.volunteer(view.map_or(0, |((view, _), _)| view), &mut self.random);
+            self.trace
+                .deed(now, at, |_| format!("lies now: {}", liar.lie().map_or("not at all", Fault::name)));
             if let Some(lie) = liar.lie() {
                 self.coverage.entry(lie.name()).and_modify(|count| *count += 1).or_insert(1);
             }

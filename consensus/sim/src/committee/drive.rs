@@ -11,6 +11,7 @@ use super::ordering::{Lies, Simulated};
 use super::{BASE_TIMEOUT_MS, Envelope, Event, FaultOf, MessageOf, Packet, World};
 use crate::ledger::Complaint;
 use crate::swarm::Fault;
+use crate::words::{Spoken as _, Words, committee_event, short};
 use synod_consensus_core::committee::{CommitteeMessage as _, Event as Told, Job, MemberIndex, Outcome};
 use synod_consensus_core::effects::Effect;
 use synod_consensus_core::protocol::{Input, Peer, Protocol};
@@ -59,6 +60,7 @@ impl<C: Chain> World<C> {
         self.trace.event(self.scheduler.now(), 6, at, 0);
         let is_left_broken = self.healed_at.is_some() && !self.core.contains(&at);
         if self.processes[at].replica.is_none() && (!is_left_broken || !self.processes[at].is_honest()) {
+            self.trace.deed(self.scheduler.now(), at, |_| "starts again from its disk".to_owned());
             self.start(at);
         }
     }
@@ -78,7 +80,14 @@ impl<C: Chain> World<C> {
         if let Some(delayed) = &mut self.delayed {
             delayed.steps += 1;
         }
-        self.trace.line(now, || format!("{from} -> {to}: {:?}", envelope.packet));
+        self.trace.message(now, from.into(), at, |names| match &envelope.packet {
+            Packet::Protocol(message) => message.words(names),
+            Packet::AskBlocks { from } => Words::new("ASK-BLOCKS", format!("from {from} on")),
+            Packet::Blocks { from, bodies } => {
+                Words::new("BLOCKS", format!("{} from {from} on", bodies.len()))
+            }
+            Packet::Where => Words::new("EPOCH", envelope.epoch.to_string()),
+        });
         match &envelope.packet {
             Packet::AskBlocks { from } => self.serve_blocks(at, envelope.from, *from),
             Packet::Blocks { from, bodies } => self.take_blocks(at, *from, bodies),
@@ -367,7 +376,9 @@ impl<C: Chain> World<C> {
         };
         self.ask_node(at);
         self.trace.event(now, 7, at, position.slot.0);
-        self.trace.line(now, || format!("{at} appends {} bytes at {position}: {hash}", body.len()));
+        self.trace.deed(now, at, |names| {
+            format!("decides {} for slot {}: block {}", names.body(body), position.slot, short(hash))
+        });
         if body.is_empty() {
             self.count("null slot");
         }
@@ -441,7 +452,7 @@ impl<C: Chain> World<C> {
     }
 
     fn told(&mut self, at: usize, event: Told) {
-        self.trace.line(self.scheduler.now(), || format!("{at}: {event:?}"));
+        self.trace.deed(self.scheduler.now(), at, |names| committee_event(&event, names));
         match event {
             Told::Certified(certificate) => {
                 self.check_certificate(at, &certificate);
@@ -476,7 +487,7 @@ impl<C: Chain> World<C> {
 
     /// An honest member must never accuse another honest member (A9).
     fn accused(&mut self, at: usize, peer: Peer, fault: &FaultOf<C>) {
-        self.trace.line(self.scheduler.now(), || format!("{at}: accuses {peer}: {fault}"));
+        self.trace.deed(self.scheduler.now(), at, |_| format!("accuses {peer}: it {fault}"));
         let Some(member) = self.committee.member(peer) else { return };
         // A liar's accusations need not be true.
         if self.processes[at].is_honest() && self.is_honest(member) {

@@ -383,6 +383,14 @@ impl<C: Chain> World<C> {
             }
             self.twins = Some((first, [u64::MAX; 2]));
         }
+        for (at, process) in self.processes.iter().enumerate().filter(|(_, process)| !process.is_honest()) {
+            let twin = format!("is a second copy of {}, with the same key", process.member);
+            self.trace.liar(
+                Time(0),
+                at,
+                if at < signers.len() { "is a liar; a star marks it" } else { &twin },
+            );
+        }
         for index in 0..self.processes.len() {
             self.draw_clock(index);
             self.start(index);

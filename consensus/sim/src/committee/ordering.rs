@@ -9,6 +9,7 @@ use synod_types::Epoch;
 
 use crate::report::Subject;
 use crate::swarm::{Fault, Swarm};
+use crate::words::Spoken;
 use synod_consensus_core::committee::{
     Committee, CommitteeProtocol, Evidence, FaultModel, MemberIndex, Payload, Signer,
 };
@@ -22,7 +23,7 @@ pub type Broken = Vec<(&'static str, String)>;
 pub use self::Simulated as Ordering;
 
 /// An ordering that can be simulated.
-pub trait Simulated: CommitteeProtocol + 'static {
+pub trait Simulated: CommitteeProtocol<Message: Spoken> + 'static {
     /// Its name on the command line.
     const SUBJECT: Subject;
     /// The first view or ballot. Any later one means that the leader has changed.

@@ -86,7 +86,7 @@ impl<L: Ledger> World<'_, L> {
         for (from, to) in &directions {
             self.network.cut(*from, *to, true);
         }
-        self.trace.line(self.scheduler.now(), || format!("cut {directions:?}"));
+        self.trace.cut(self.scheduler.now(), &directions);
         let lasts = self.random.between(PARTITION_MS.0, PARTITION_MS.1);
         self.scheduler.schedule(self.scheduler.now().plus_ms(lasts), Event::Mend(Mend::Join(directions)));
     }

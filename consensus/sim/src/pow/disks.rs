@@ -56,7 +56,7 @@ impl<L: Ledger> World<'_, L> {
             return;
         }
         self.count("disk full");
-        self.trace.line(self.scheduler.now(), || format!("the disk of {node} is full"));
+        self.trace.line(self.scheduler.now(), || format!("{node} has a full disk"));
         self.nodes[node].is_full = true;
         self.nodes[node].ledger.set_disk(DiskState::Full);
         let lasts = self.random.between(FULL_MS.0, FULL_MS.1);

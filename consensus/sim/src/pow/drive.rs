@@ -8,6 +8,7 @@ use synod_types::{BlockHash, UnixMillis, mutant};
 use super::node::NodeInput;
 use super::{EPOCH_MS, Event, World, grind, recipient, short};
 use crate::ledger::{Ledger, Template};
+use crate::words::{Spoken as _, mining_event};
 use synod_consensus_core::effects::Effect;
 use synod_consensus_core::pow::{Body, Event as Told, Fault, Job, Message, Outcome, ProofOfWork};
 use synod_consensus_core::protocol::{Input, Peer, Protocol};
@@ -23,6 +24,9 @@ impl<L: Ledger> World<'_, L> {
     /// Starts a node and connects it to all its peers.
     pub(super) fn start(&mut self, node: usize) {
         let (seed, now, wall) = (self.random.next_u64(), self.scheduler.now(), self.wall(node));
+        if self.nodes[node].run > 0 {
+            self.trace.deed(now, node, |_| "starts again from its disk".to_owned());
+        }
         let config = self.config.clone();
         self.nodes[node].start(config, seed, now, wall);
         self.check_kept(node);
@@ -55,7 +59,7 @@ impl<L: Ledger> World<'_, L> {
         if !arrived || is_of_another_life {
             return;
         }
-        self.trace.line(now, || format!("{from} -> {to}: {message:?}"));
+        self.trace.message(now, from.into(), index, |names| message.words(names));
         if index >= self.nodes.len() {
             return self.attacker_hears(from, message);
         }
@@ -99,8 +103,9 @@ impl<L: Ledger> World<'_, L> {
         if let Some(body) = solved {
             state.search = None;
             self.facts.add(&body, true);
-            self.trace
-                .line(now, || format!("{index} solves block {} at height {}", body.hash(), body.height()));
+            self.trace.deed(now, index, |names| {
+                format!("finds block {}", names.block_at(body.hash(), body.height()))
+            });
             self.attacker_sees(&body);
             self.block_was_found();
             return self.feed(index, Input::Done(Outcome::Solved(body)));
@@ -250,7 +255,7 @@ impl<L: Ledger> World<'_, L> {
         body: &alloy_primitives::Bytes,
     ) {
         self.trace.event(self.scheduler.now(), 7, node, short(hash));
-        self.trace.line(self.scheduler.now(), || format!("{node} appends {hash} at {position}"));
+        self.trace.deed(self.scheduler.now(), node, |names| format!("makes {} its tip", names.block(hash)));
         let parent = self.facts.parent(hash);
         if parent != self.nodes[node].ledger.tip() {
             if self.facts.get(parent).is_none_or(|fact| fact.valid) {
@@ -289,7 +294,6 @@ impl<L: Ledger> World<'_, L> {
 
     fn rewind(&mut self, node: usize, to: BlockHash) {
         self.trace.event(self.scheduler.now(), 8, node, short(to));
-        self.trace.line(self.scheduler.now(), || format!("{node} rewinds to {to}"));
         let before = self.nodes[node].ledger.tip();
         if let Err(reason) = self.nodes[node].ledger.rewind(to) {
             return self.violate("A1", || format!("node {node} cannot rewind: {reason}"));
@@ -334,7 +338,7 @@ impl<L: Ledger> World<'_, L> {
     }
 
     fn told(&mut self, node: usize, event: &Told) {
-        self.trace.line(self.scheduler.now(), || format!("{node}: {event:?}"));
+        self.trace.deed(self.scheduler.now(), node, |names| mining_event(event, names));
         match event {
             Told::Reorganised { depth, .. } => {
                 self.count("reorg");
@@ -354,7 +358,7 @@ impl<L: Ledger> World<'_, L> {
     }
 
     pub(super) fn accused(&mut self, node: usize, peer: Peer, fault: &Fault) {
-        self.trace.line(self.scheduler.now(), || format!("{node}: accuses {peer}: {fault}"));
+        self.trace.deed(self.scheduler.now(), node, |_| format!("accuses {peer}: it {fault}"));
         let is_soft = matches!(fault, Fault::TimedOut(_) | Fault::EmptyPromise);
         if (peer.0 as usize) < self.nodes.len() && !is_soft {
             self.violate("A9", || format!("node {node} accuses the honest node {peer}: {fault}"));

@@ -113,7 +113,10 @@ impl<L: Ledger> World<'_, L> {
         self.count("parted for a reorganisation");
         let mut sides: Vec<bool> = (0..=self.nodes.len()).map(|_| self.random.chance(500_000)).collect();
         (sides[0], sides[1]) = (true, false);
-        self.trace.line(since, || format!("parted: {sides:?}"));
+        self.trace.line(since, || {
+            let side = (0..sides.len()).filter(|node| sides[*node] == sides[0]);
+            format!("parted: {} from the others", crate::words::list(side))
+        });
         self.network.part(Some(sides.clone()));
         self.sides = sides;
         self.stage = Stage::Parted { since };

@@ -172,6 +172,7 @@ impl<'a, L: Ledger> World<'a, L> {
             self.scheduler.schedule(now.plus_ms(700), Event::Client);
         }
         if self.attacker.is_some() {
+            self.trace.liar(now, self.nodes.len(), "is an attacker; a star marks it");
             self.scheduler.schedule(now.plus_ms(500), Event::Attack);
             self.scheduler.schedule(now.plus_ms(100), Event::AttackerMines);
         }
@@ -282,7 +283,7 @@ impl<'a, L: Ledger> World<'a, L> {
 }
 
 /// The address that gets a node's rewards.
-fn recipient(node: usize) -> Address {
+pub(crate) fn recipient(node: usize) -> Address {
     Address::repeat_byte(node as u8 + 1)
 }
 
@@ -292,7 +293,7 @@ fn short(hash: BlockHash) -> u64 {
 }
 
 /// Tries nonces until the block's header has enough work; `None` after `tries` hashes.
-fn grind(block: &mut synod_types::Block, first: u32, tries: u32) -> Option<Body> {
+pub(crate) fn grind(block: &mut synod_types::Block, first: u32, tries: u32) -> Option<Body> {
     let target = synod_consensus_core::pow::Target::from_compact(block.header.bits).ok()?;
     let mut bytes = block.header.to_bytes();
     for nonce in first..first.saturating_add(tries) {

@@ -1,13 +1,12 @@
 //! Every interleaving of a few processes, operation by operation.
 //!
-//! An algorithm's next operation depends only on the earlier answers of memory. So a process is the list of these answers.
-//! To take a step, the algorithm runs again on the list, performs one more operation, and is cut off. A process that
-//! crashes takes no further step.
+//! [`Step`] lets a process perform one operation. A process that crashes takes no further step.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::assignment::Assign;
 use super::memory::{Answer, Memory, Operation, Stopped};
+use super::step::Step;
 
 /// The code of a process. It must depend on nothing but the answers.
 pub(super) type Algorithm<'a> = Box<dyn Fn(&mut Step<'_>) -> Answer + 'a>;
@@ -34,7 +33,7 @@ impl World {
     pub(super) fn step(&mut self, algorithms: &[Algorithm<'_>], who: usize) {
         let Process { answers, decided } = &mut self.processes[who];
         assert_eq!(*decided, None, "process {who} has ended");
-        let mut step = Step { words: &mut self.words, answers, replayed: 0, is_taken: false };
+        let mut step = Step::new(&mut self.words, answers);
         match algorithms[who](&mut step) {
             Ok(value) => *decided = Some(value),
             Err(Stopped::Crashed) => {}
@@ -138,49 +137,6 @@ pub(super) fn delay(algorithms: &[Algorithm<'_>], limit: usize) -> usize {
         (last, world) = (who, next);
     }
     limit
-}
-
-/// Memory as one process sees it during one step.
-pub(super) struct Step<'a> {
-    words: &'a mut BTreeMap<usize, u64>,
-    answers: &'a mut Vec<u64>,
-    replayed: usize,
-    is_taken: bool,
-}
-
-impl Step<'_> {
-    fn answer(&mut self, perform: impl FnOnce(&mut BTreeMap<usize, u64>) -> u64) -> Answer {
-        if self.replayed == self.answers.len() {
-            if self.is_taken {
-                return Err(Stopped::Crashed);
-            }
-            self.is_taken = true;
-            self.answers.push(perform(self.words));
-        }
-        self.replayed += 1;
-        Ok(self.answers[self.replayed - 1])
-    }
-}
-
-impl Memory for Step<'_> {
-    fn apply(&mut self, word: usize, operation: Operation) -> Answer {
-        self.answer(|words| {
-            let word = words.entry(word).or_default();
-            let held = *word;
-            match operation {
-                Operation::Read => {}
-                Operation::Write(value) => {
-                    *word = value;
-                    return 0;
-                }
-                Operation::Swap(value) => *word = value,
-                Operation::FetchAdd(value) => *word = held.wrapping_add(value),
-                Operation::CompareAndSwap { expected, new } if held == expected => *word = new,
-                Operation::CompareAndSwap { .. } => {}
-            }
-            held
-        })
-    }
 }
 
 /// Memory for algorithms that wait: a compare-and-swap that failed is forgotten, since the process tries it again as if

@@ -43,6 +43,7 @@ pub mod lock;
 pub mod many_writers;
 mod memory;
 pub mod reused;
+pub(crate) mod step;
 #[cfg(test)]
 mod tests;
 pub mod two;

@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use synod_types::mutant;
 
-use super::explore::{Algorithm, Explored, Step, Waiting, World, delay, explore};
+use super::explore::{Algorithm, Explored, Waiting, World, delay, explore};
 use super::memory::{Answer, Memory, Operation, Shared, Stopped};
+use super::step::Step;
 use super::{assignment, coin, compare_and_swap, lock, many_writers, reused, two, versioned};
 use synod_consensus_core::Random;
 

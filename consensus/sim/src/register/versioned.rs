@@ -109,6 +109,12 @@ pub fn torn(memory: &mut dyn Memory, number: u64, proposal: u64) -> Answer {
     Ok(proposal)
 }
 
+/// The highest number that came to a register, and its value.
+pub(crate) fn version_and_value(word: u64) -> (u16, u32) {
+    let Register { promised, value, .. } = word.into();
+    (promised, value)
+}
+
 impl From<u64> for Register {
     fn from(word: u64) -> Self {
         Self { promised: (word >> 48) as u16, accepted: (word >> 32) as u16, value: word as u32 }

@@ -79,6 +79,11 @@ impl Member {
         self.decided.map(|decision| decision.what().0)
     }
 
+    /// The vote of its newest certificate.
+    pub(crate) fn lock(&self) -> Option<Vote> {
+        self.lock.map(|lock| *lock.what())
+    }
+
     /// Its input.
     pub fn input(&self) -> Value {
         self.input

@@ -28,10 +28,10 @@ pub struct Network {
 /// One message between two members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sent {
-    from: Name,
-    to: Name,
-    message: Message,
-    is_late: bool,
+    pub(crate) from: Name,
+    pub(crate) to: Name,
+    pub(crate) message: Message,
+    pub(crate) is_late: bool,
 }
 
 impl Network {
@@ -51,6 +51,15 @@ impl Network {
             proposal: None,
             late,
         }
+    }
+
+    /// The same network, in which one message of this phase may be late.
+    pub(crate) fn late_in(&self, phase: Phase) -> Self {
+        Self { late: Some(phase), ..self.clone() }
+    }
+
+    pub(crate) fn leader(&self) -> Option<Name> {
+        self.leader
     }
 
     /// The honest members.

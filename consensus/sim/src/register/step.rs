@@ -1,0 +1,56 @@
+//! One operation of a process.
+//!
+//! An algorithm's next operation depends only on the earlier answers of memory. So a process is the list of these answers.
+//! To take a step, the algorithm runs again on the list, performs one more operation, and is cut off. A process that
+//! crashes takes no further step.
+
+use std::collections::BTreeMap;
+
+use super::memory::{Answer, Memory, Operation, Stopped};
+
+/// Memory as one process sees it during one step.
+pub(crate) struct Step<'a> {
+    words: &'a mut BTreeMap<usize, u64>,
+    pub(super) answers: &'a mut Vec<u64>,
+    replayed: usize,
+    is_taken: bool,
+}
+
+impl<'a> Step<'a> {
+    pub(crate) fn new(words: &'a mut BTreeMap<usize, u64>, answers: &'a mut Vec<u64>) -> Self {
+        Self { words, answers, replayed: 0, is_taken: false }
+    }
+
+    pub(super) fn answer(&mut self, perform: impl FnOnce(&mut BTreeMap<usize, u64>) -> u64) -> Answer {
+        if self.replayed == self.answers.len() {
+            if self.is_taken {
+                return Err(Stopped::Crashed);
+            }
+            self.is_taken = true;
+            self.answers.push(perform(self.words));
+        }
+        self.replayed += 1;
+        Ok(self.answers[self.replayed - 1])
+    }
+}
+
+impl Memory for Step<'_> {
+    fn apply(&mut self, word: usize, operation: Operation) -> Answer {
+        self.answer(|words| {
+            let word = words.entry(word).or_default();
+            let held = *word;
+            match operation {
+                Operation::Read => {}
+                Operation::Write(value) => {
+                    *word = value;
+                    return 0;
+                }
+                Operation::Swap(value) => *word = value,
+                Operation::FetchAdd(value) => *word = held.wrapping_add(value),
+                Operation::CompareAndSwap { expected, new } if held == expected => *word = new,
+                Operation::CompareAndSwap { .. } => {}
+            }
+            held
+        })
+    }
+}

@@ -1,0 +1,302 @@
+//! Replicas, and the messages between them. Nothing moves unless the script says so.
+//!
+//! Disks are instant, and housekeeping arrives at once. There is one clock, but a member's timers fire only in its
+//! `timeout` and `repeat` steps. Repetitions are lost if nobody needs them, or during a `timeout`. An asynchronous
+//! system allows all of this.
+
+mod steps;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use synod_consensus_core::{Durable, Effect, Input, Peer, Protocol, Replica, Time};
+use synod_types::UnixMillis;
+
+use super::Stage;
+use super::script::{self, Line};
+use super::story::{Kind, Log, State, Ticket};
+use crate::journal::ModelJournal;
+use crate::pow::EPOCH_MS;
+use crate::words::{Fact, Names, Spoken, Vertex, Written, is_housekeeping};
+
+/// The most inputs in one step. Members that answer each other for ever end here.
+const INPUTS: usize = 20_000;
+
+type MessageOf<H> = <<H as Host>::Ordering as Protocol>::Message;
+
+/// The nodes below the replicas: their pools and ledgers.
+pub(super) trait Host: Sized {
+    type Ordering: Protocol<Message: Spoken, Record: Written>;
+    /// What a member is called.
+    const MEMBER: &'static str;
+    /// Whether a member's status says why it takes no step.
+    const TELLS_WAITS: bool = true;
+
+    /// What a replica starts from.
+    fn start(&mut self, at: usize) -> (Config<Self>, <Self::Ordering as Protocol>::History);
+    /// Carries out an effect that is no message.
+    fn carry_out(network: &mut Network<Self>, at: usize, effect: Effect<Self::Ordering>, log: &mut Log);
+    /// Carries out a line that is not about the network.
+    fn perform(network: &mut Network<Self>, line: &Line, log: &mut Log) -> Result<(), String>;
+    /// Examples of such lines, for a member that is up.
+    fn possible(&self, at: usize) -> Vec<String>;
+    /// Adds what the journal does not say.
+    fn describe(&self, at: usize, state: &mut State);
+    fn graph(&self) -> Vec<Vertex> {
+        Vec::new()
+    }
+    fn lies(&self, _at: usize) -> bool {
+        false
+    }
+    /// The messages that leave instead of this one.
+    fn alter(&mut self, _at: usize, _to: usize, message: MessageOf<Self>) -> Vec<MessageOf<Self>> {
+        vec![message]
+    }
+    /// A liar's own answers to a message.
+    fn echo(&mut self, _at: usize, _heard: &MessageOf<Self>) -> Vec<MessageOf<Self>> {
+        Vec::new()
+    }
+}
+
+pub(super) type Config<H> = <<H as Host>::Ordering as Protocol>::Config;
+
+struct Member<P: Protocol> {
+    /// `None` while it is down.
+    running: Option<(Replica<P>, P::Config)>,
+    journal: ModelJournal<P::Record>,
+    facts: Vec<Fact>,
+}
+
+/// A message on its way.
+struct Flight<M> {
+    from: usize,
+    to: usize,
+    message: M,
+    text: String,
+    /// `None` if it is not told.
+    ticket: Option<Ticket>,
+    is_delayed: bool,
+}
+
+/// The repetitions that are lost in a step.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Lost {
+    All,
+    Needless,
+    None,
+}
+
+enum Work<P: Protocol> {
+    Input(usize, Input<P>),
+    Deliver(Flight<P::Message>),
+}
+
+pub(super) struct Network<H: Host> {
+    pub(super) host: H,
+    pub(super) names: Names,
+    pub(super) now: Time,
+    members: Vec<Member<H::Ordering>>,
+    flights: Vec<Flight<MessageOf<H>>>,
+    work: VecDeque<Work<H::Ordering>>,
+    cuts: BTreeSet<(usize, usize)>,
+    /// Every message so far, and whether it has arrived.
+    sent: BTreeMap<(usize, usize, String), bool>,
+    /// Whether a message that is no housekeeping has left in this step.
+    has_news: bool,
+    lost_repeats: Lost,
+}
+
+impl<H: Host + 'static> Network<H> {
+    pub(super) fn open(host: H, names: Names, count: usize, log: &mut Log) -> Result<Box<dyn Stage>, String> {
+        let member = |_| Member { running: None, journal: ModelJournal::default(), facts: Vec::new() };
+        let mut network = Self {
+            host,
+            names,
+            now: Time(0),
+            members: (0..count).map(member).collect(),
+            flights: Vec::new(),
+            work: VecDeque::new(),
+            cuts: BTreeSet::new(),
+            sent: BTreeMap::new(),
+            has_news: false,
+            lost_repeats: Lost::Needless,
+        };
+        (0..count).for_each(|at| network.start(at, log));
+        network.settle(log)?;
+        Ok(Box::new(network))
+    }
+}
+
+impl<H: Host> Network<H> {
+    pub(super) fn count(&self) -> usize {
+        self.members.len()
+    }
+
+    pub(super) fn wall(&self) -> UnixMillis {
+        UnixMillis(EPOCH_MS + self.now.0 / 1000)
+    }
+
+    /// The members that these words name, if all of them are up.
+    pub(super) fn running(&self, words: &[&str]) -> Result<Vec<usize>, String> {
+        let members = script::members(words, self.count())?;
+        match members.iter().find(|at| self.members[**at].running.is_none()) {
+            Some(down) => Err(format!("{} {down} is down", H::MEMBER)),
+            None => Ok(members),
+        }
+    }
+
+    /// The members that this one is connected to.
+    pub(super) fn peers(&self, at: usize) -> Vec<usize> {
+        let is_linked =
+            |other: &usize| self.members[*other].running.is_some() && !self.cuts.contains(&(at, *other));
+        (0..self.count()).filter(|other| *other != at).filter(is_linked).collect()
+    }
+
+    pub(super) fn feed(&mut self, at: usize, input: Input<H::Ordering>) {
+        self.work.push_back(Work::Input(at, input));
+    }
+
+    /// Handles all inputs, and all housekeeping that follows from them.
+    pub(super) fn settle(&mut self, log: &mut Log) -> Result<(), String> {
+        for _ in 0..INPUTS {
+            match self.work.pop_front() {
+                None => return Ok(()),
+                Some(Work::Input(at, input)) => self.step(at, input, log),
+                Some(Work::Deliver(flight)) => self.receive(flight, log),
+            }
+        }
+        Err(format!("the members do not come to rest within {INPUTS} messages"))
+    }
+
+    fn start(&mut self, at: usize, log: &mut Log) {
+        let (config, history) = self.host.start(at);
+        let (now, wall, member) = (self.now, self.wall(), &mut self.members[at]);
+        let (records, proof) = (member.journal.records(), Durable::proven_by(&member.journal));
+        let replica = Replica::recover(config.clone(), records, history, &proof, at as u64, now, wall);
+        member.running = Some((replica, config));
+        self.carry_out(at, log);
+        for other in self.peers(at) {
+            self.link(at, other, Input::Connected);
+        }
+    }
+
+    fn link(&mut self, one: usize, other: usize, input: fn(Peer) -> Input<H::Ordering>) {
+        self.feed(one, input(Peer(other as u64)));
+        self.feed(other, input(Peer(one as u64)));
+    }
+
+    fn step(&mut self, at: usize, input: Input<H::Ordering>, log: &mut Log) {
+        let wall = self.wall();
+        if let Some((replica, _)) = &mut self.members[at].running {
+            let led = leads(replica);
+            replica.step(input, self.now, wall);
+            if leads(replica) != led {
+                log.note(Kind::Know, at, if led { "leads no more" } else { "leads now" });
+            }
+            self.carry_out(at, log);
+        }
+    }
+
+    fn carry_out(&mut self, at: usize, log: &mut Log) {
+        let Member { running: Some((replica, _)), journal, facts } = &mut self.members[at] else { return };
+        if let Some(frame) = replica.take_frame() {
+            for fact in frame.records.iter().filter_map(|record| record.fact(&mut self.names)) {
+                if !facts.contains(&fact) && !self.host.lies(at) {
+                    log.note(Kind::Write, at, format!("{} = {}", fact.subject, fact.value));
+                }
+                match facts.iter_mut().find(|known| known.subject == fact.subject) {
+                    Some(known) => *known = fact,
+                    None => facts.push(fact),
+                }
+            }
+            journal.write(frame);
+            replica.durable(&journal.sync());
+        }
+        let effects: Vec<_> = std::iter::from_fn(|| replica.next_effect()).collect();
+        for effect in effects {
+            match effect {
+                Effect::Send { to, message } => self.say(at, to.0 as usize, message, log),
+                Effect::Broadcast(message) => {
+                    (0..self.count()).for_each(|to| self.say(at, to, message.clone(), log));
+                }
+                Effect::Accuse { peer, fault } => {
+                    log.note(Kind::Object, at, format!("accuses {peer}: it {fault}"));
+                }
+                other => H::carry_out(self, at, other, log),
+            }
+        }
+    }
+
+    fn say(&mut self, from: usize, to: usize, message: MessageOf<H>, log: &mut Log) {
+        if self.peers(from).contains(&to) {
+            for message in self.host.alter(from, to, message) {
+                self.post(from, to, message, log);
+            }
+        }
+    }
+
+    fn post(&mut self, from: usize, to: usize, message: MessageOf<H>, log: &mut Log) {
+        let words = message.words(&mut self.names);
+        let text = words.to_string();
+        let is_chore = is_housekeeping(words.name);
+        let is_lost = match self.sent.get(&(from, to, text.clone())) {
+            Some(true) => self.lost_repeats != Lost::None,
+            Some(false) => self.lost_repeats == Lost::All,
+            None => false,
+        };
+        if self.flights.iter().any(|it| (it.from, it.to, &it.message) == (from, to, &message)) {
+            // The same message is still on its way.
+            self.has_news |= !is_lost;
+            return;
+        }
+        let ticket = (log.is_all() || !(is_chore || is_lost)).then(|| log.send(from, to, text.clone()));
+        if ticket.is_some() && !self.host.lies(from) {
+            log.because(words.why);
+        }
+        let flight = Flight { from, to, message, text, ticket, is_delayed: false };
+        if is_lost {
+            flight.mark(Kind::Lose, log);
+        } else if is_chore {
+            self.work.push_back(Work::Deliver(flight));
+        } else {
+            self.has_news = true;
+            self.sent.insert((from, to, flight.text.clone()), false);
+            self.flights.push(flight);
+        }
+    }
+
+    fn receive(&mut self, flight: Flight<MessageOf<H>>, log: &mut Log) {
+        flight.mark(Kind::Receive, log);
+        let Flight { from, to, message, text, ticket, .. } = flight;
+        self.sent.entry((from, to, text.clone())).and_modify(|has_arrived| *has_arrived = true);
+        let before = log.events().len();
+        let Some((_, config)) = &self.members[to].running else { return };
+        let (echoes, peer) = (self.host.echo(to, &message), Peer(from as u64));
+        if H::Ordering::awaits(config, &message) {
+            match H::Ordering::check(config, peer, message) {
+                Ok(message) => self.step(to, Input::Message { from: peer, message }, log),
+                Err(fault) => log.note(Kind::Object, to, format!("refuses it: {from} {fault}")),
+            }
+        }
+        for echo in echoes {
+            self.post(to, from, echo, log);
+        }
+        if ticket.is_none() {
+            log.reveal(before, from, to, text);
+        }
+    }
+}
+
+/// Whether a member's status says that it leads, in a view or ballot that has begun.
+fn leads<P: Protocol>(replica: &Replica<P>) -> bool {
+    let facts = replica.status().facts;
+    let says = |names: [&str; 2], value| facts.iter().any(|(name, is)| names.contains(name) && is == value);
+    says(["is_leader", "is_primary"], "true") && !says(["view_active", "ballot_active"], "false")
+}
+
+impl<M> Flight<M> {
+    fn mark(&self, kind: Kind, log: &mut Log) {
+        if let Some(ticket) = &self.ticket {
+            log.mark(kind, ticket);
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! Turns the events of a step into sentences. Members that do the same share a paragraph.
+
+use std::collections::BTreeSet;
+
+use super::story::{Act, Event, Kind, Paragraph};
+use crate::words::list;
+
+/// Events of one member that differ only in their peer.
+struct Clause<'a> {
+    event: &'a Event,
+    peers: Vec<usize>,
+}
+
+/// What some members do, each by itself.
+struct Group<'a> {
+    members: Vec<usize>,
+    clauses: Vec<Clause<'a>>,
+}
+
+/// `in_order` keeps the order of all events. Otherwise each member's events are told together.
+pub(super) fn tell(cast: &[String], events: &[Event], in_order: bool) -> Vec<Paragraph> {
+    // A message that arrives in the step in which it leaves is told once.
+    let sent: BTreeSet<_> = events.iter().filter(|it| it.kind == Kind::Send).map(|it| it.message).collect();
+    let is_told = |event: &&Event| in_order || event.kind != Kind::Receive || !sent.contains(&event.message);
+    let (fates, deeds): (Vec<&Event>, Vec<&Event>) =
+        events.iter().filter(is_told).partition(|event| matches!(event.kind, Kind::Lose | Kind::Delay));
+    let mut reasons: Vec<&Event> = events.iter().filter(|event| event.why.is_some()).collect();
+    let deeds = joined(by_member(&deeds, in_order), in_order);
+    let mut told: Vec<Paragraph> = deeds.iter().map(|group| group.paragraph(cast, &mut reasons)).collect();
+    for group in joined(by_member(&fates, false), false) {
+        for clause in &group.clauses {
+            let fate = if clause.event.kind == Kind::Lose { "lost" } else { "delayed" };
+            let (from, to) = (named(cast, &group.members), group.peers(clause, cast));
+            let head = format!("{} from {from} to {to} is {fate}", clause.event.text);
+            told.push(Paragraph { head, lines: Vec::new() });
+        }
+    }
+    told
+}
+
+fn joined(singles: Vec<Group<'_>>, in_order: bool) -> Vec<Group<'_>> {
+    let mut groups: Vec<Group<'_>> = Vec::new();
+    for group in singles {
+        let first = if in_order { groups.len().saturating_sub(1) } else { 0 };
+        match groups[first..].iter_mut().find(|known| known.is_like(&group)) {
+            Some(known) => known.members.extend(group.members),
+            None => groups.push(group),
+        }
+    }
+    groups
+}
+
+fn by_member<'a>(events: &[&'a Event], in_order: bool) -> Vec<Group<'a>> {
+    let mut groups: Vec<Group<'a>> = Vec::new();
+    for event in events {
+        let first = if in_order { groups.len().saturating_sub(1) } else { 0 };
+        // In lock-step rounds all members send first, and then decide.
+        let is_over =
+            |group: &Group<'_>| event.kind == Kind::Decide && group.clauses[0].event.kind == Kind::Send;
+        let known =
+            groups[first..].iter().position(|group| group.members == [event.member] && !is_over(group));
+        let at = known.map_or(groups.len(), |at| first + at);
+        if known.is_none() {
+            groups.push(Group { members: vec![event.member], clauses: Vec::new() });
+        }
+        let clauses = &mut groups[at].clauses;
+        match clauses.iter_mut().find(|it| it.event.kind == event.kind && it.event.text == event.text) {
+            Some(clause) if event.peer.is_some() => clause.peers.extend(event.peer),
+            _ => clauses.push(Clause { event, peers: event.peer.into_iter().collect() }),
+        }
+    }
+    for clause in groups.iter_mut().flat_map(|group| &mut group.clauses) {
+        clause.peers.sort_unstable();
+        clause.peers.dedup();
+    }
+    if !in_order {
+        groups.iter_mut().for_each(Group::put_causes_first);
+    }
+    groups
+}
+
+impl Group<'_> {
+    /// Messages that arrive together are told before all that follows from them.
+    fn put_causes_first(&mut self) {
+        if self.clauses[0].event.kind == Kind::Receive {
+            self.clauses.sort_by_key(|clause| clause.event.kind != Kind::Receive);
+        }
+    }
+
+    /// Whether one member does the same as these, with the same peers apart from itself.
+    fn is_like(&self, other: &Self) -> bool {
+        let is_same = |(ours, theirs): (&Clause<'_>, &Clause<'_>)| {
+            let with = |peers: &[usize], member: usize| {
+                let mut all = [peers, &[member]].concat();
+                all.sort_unstable();
+                all
+            };
+            let are_mutual = with(&ours.peers, self.members[0]) == with(&theirs.peers, other.members[0]);
+            (ours.event.kind, &ours.event.text) == (theirs.event.kind, &theirs.event.text)
+                && (ours.peers == theirs.peers || are_mutual)
+        };
+        !self.members.contains(&other.members[0])
+            && self.clauses.len() == other.clauses.len()
+            && self.clauses.iter().zip(&other.clauses).all(is_same)
+    }
+
+    /// A reason stands at the first paragraph that it fits.
+    fn paragraph(&self, cast: &[String], reasons: &mut Vec<&Event>) -> Paragraph {
+        let mut lines = Vec::new();
+        for clause in &self.clauses {
+            let text = &clause.event.text;
+            lines.push(match clause.event.kind {
+                Kind::Receive => format!("gets {text} from {}", self.peers(clause, cast)),
+                Kind::Send => format!("sends {text} to {}", self.peers(clause, cast)),
+                Kind::Operate => format!("runs {text}"),
+                Kind::Write => format!("writes to disk: {text}"),
+                _ => text.clone(),
+            });
+            let fitting = reasons.extract_if(.., |it| it.kind == clause.event.kind && it.text == *text);
+            lines.extend(fitting.filter_map(|it| it.why.as_ref()).map(|why| format!("because {why}")));
+        }
+        let mut members = self.members.clone();
+        members.sort_unstable();
+        let subject = match members[..] {
+            [one] => capital(&cast[one]),
+            _ => format!("Each of {}", named(cast, &members)),
+        };
+        Paragraph { head: format!("{subject} {}", lines.remove(0)), lines }
+    }
+
+    fn peers(&self, clause: &Clause<'_>, cast: &[String]) -> String {
+        let is_mutual = self.members.iter().any(|member| clause.peers.contains(member));
+        if clause.peers.len() + 1 == cast.len() && clause.peers.len() > 1 {
+            "all others".to_owned()
+        } else if is_mutual {
+            let mut all = [&clause.peers[..], &self.members[..1]].concat();
+            all.sort_unstable();
+            match all.len() {
+                2 => "the other".to_owned(),
+                _ if all.iter().all(|member| self.members.contains(member)) => "the others".to_owned(),
+                _ => format!("the others among {}", named(cast, &all)),
+            }
+        } else {
+            named(cast, &clause.peers)
+        }
+    }
+}
+
+/// Members by their numbers alone: `member 1` is `1`.
+fn named(cast: &[String], members: &[usize]) -> String {
+    list(members.iter().map(|member| cast[*member].rsplit(' ').next().unwrap_or_default()))
+}
+
+fn capital(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
+}
+
+/// What the honest members have decided in the end.
+pub(super) fn result(act: &Act) -> String {
+    let states = act.steps.last().map_or(&[][..], |step| &step.states);
+    let mut groups: Vec<(&Vec<String>, Vec<usize>)> = Vec::new();
+    for (member, state) in states.iter().enumerate().filter(|(_, state)| state.role != "lies") {
+        let Some(decided) = &state.decided else { continue };
+        match groups.iter_mut().find(|(known, _)| *known == decided) {
+            Some((_, members)) => members.push(member),
+            None => groups.push((decided, vec![member])),
+        }
+    }
+    let told = groups.iter().map(|(decided, members)| {
+        let decided = if decided.is_empty() { "nothing".to_owned() } else { decided.join(", ") };
+        let verb = match (act.protocol == "pow", members.len()) {
+            (false, _) => "decided",
+            (true, 1) => "has the chain",
+            (true, _) => "have the chain",
+        };
+        format!("{} {verb} {decided}", named(&act.cast, members))
+    });
+    let conflict = |one: &Vec<String>, other: &Vec<String>| one.iter().zip(other).any(|(a, b)| a != b);
+    let is_split = groups.iter().any(|(one, _)| groups.iter().any(|(other, _)| conflict(one, other)));
+    format!("{}.{}", told.collect::<Vec<_>>().join("; "), if is_split { " They disagree." } else { "" })
+}

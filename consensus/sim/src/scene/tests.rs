@@ -1,0 +1,114 @@
+//! Each scene is a test of its point, and fails under a mutant of its protocol.
+
+use synod_consensus_core::Random;
+use synod_types::mutant;
+
+use super::{Kind, SCENES, Story, play};
+use crate::report::{Options, Subject};
+use crate::swarm::Fault;
+
+fn script(name: &str) -> &'static str {
+    SCENES.iter().find(|scene| scene.name == name).unwrap().script
+}
+
+/// The line that is refused, or the expectations that are not met.
+fn failures(script: &str, all: bool) -> Vec<String> {
+    let (story, refusal) = play("test", script, all);
+    story.unmet.into_iter().chain(refusal.map(|refusal| refusal.to_string())).collect()
+}
+
+#[test]
+fn every_scene_shows_its_point_with_and_without_housekeeping() {
+    for scene in SCENES {
+        assert!(scene.script.contains("\nexpect "), "{} tests nothing", scene.name);
+        for all in [false, true] {
+            assert_eq!(failures(scene.script, all), [""; 0], "{}", scene.name);
+        }
+        assert_eq!(play("", scene.script, false), play("", scene.script, false));
+    }
+}
+
+#[test]
+fn a_mutant_fails_the_scene_about_its_rule() {
+    for (name, wrong) in [
+        ("lock", "shm-2-look-then-lock"),
+        ("versions", "versioned-late-write"),
+        ("versions", "versioned-own-value"),
+        ("late-message", "add-1-small-quorum"),
+        ("generals", "lsp-1-tie-is-mine"),
+        ("paxos", "mpx-2-greater"),
+        ("paxos-duel", "mpx-2-greater"),
+        ("paxos-leader-dies", "mpx-2-greater"),
+        ("flp", "mpx-6-recovered-is-chosen"),
+        ("fast-paxos-collision", "fpx-6-mixed-rounds"),
+        ("epaxos-conflict", "epx-6-replies-agree"),
+        ("zab", "zab-10-one-fewer"),
+        ("zab-recovery", "zab-2-worst-history"),
+        ("pbft", "pbft-3-commit-short"),
+        ("pbft-equivocation", "pbft-7-carry-nothing"),
+        ("bpcon", "bpx-3-few"),
+        ("bpcon-wrong-value", "bpx-4-not-forced"),
+        ("pow-fork", "pow-11-stale-template"),
+        ("pow-double-spend", "pow-9-rewind-too-little"),
+    ] {
+        assert!(!mutant::with(wrong, || failures(script(name), false)).is_empty(), "{wrong} passes {name}");
+    }
+}
+
+#[test]
+fn a_lost_message_is_sent_again_and_answered_again() {
+    let lost = "protocol paxos\ntimeout 0\nrun\nsubmit A to 0\ndeliver ACCEPT\ndrop ACCEPTED\nrun\n\
+                expect all decided nothing\nrepeat 0\nrun\nexpect all decided A";
+    assert_eq!(failures(lost, false), [""; 0]);
+}
+
+#[test]
+fn a_promise_outlives_a_crash() {
+    let restart = "protocol paxos\ncut 0 from 2\ntimeout 0\nrun\nsubmit A to 0\ndrop ACCEPT\ntimeout 2\nrun\n\
+                   crash 1 2\nrestart 1\nrun\nexpect 1 never sent ACCEPTED\nexpect 1 sent REFUSED";
+    assert_eq!(failures(restart, false), [""; 0]);
+    assert!(!mutant::with("mpx-2-forget-promised", || failures(restart, false)).is_empty());
+}
+
+#[test]
+fn a_step_that_cannot_happen_is_refused_with_those_that_can() {
+    let (story, refusal) = play("", "protocol paxos\n\n# phase 1\ntimeout 0\ndeliver PROMISE", false);
+    let refusal = refusal.unwrap();
+    assert_eq!((refusal.line, refusal.possible[0].as_str()), (5, "deliver PREPARE from 0 to 1 and 2"));
+    assert_eq!(story.acts[0].steps.len(), 2);
+    for wrong in ["", "run", "protocol raft", "protocol pbft with 3 members", "protocol zab\ncrash 3"] {
+        assert!(play("", wrong, false).1.is_some(), "{wrong}");
+    }
+}
+
+/// A random walk through each protocol, by the hints of its refusals alone.
+#[test]
+fn every_step_that_a_refusal_offers_can_happen() {
+    let mut random = Random::new(1);
+    for mut script in play("", "", false).1.unwrap().possible {
+        for _ in 0..12 {
+            let refusal = play("", &format!("{script}\nnonsense"), false).1.unwrap();
+            assert_eq!(refusal.line, script.lines().count() + 1, "{refusal} in\n{script}");
+            let Some(next) = random.pick(&refusal.possible) else { break };
+            script = format!("{script}\n{next}");
+        }
+    }
+}
+
+#[test]
+fn a_trace_is_in_words_and_becomes_a_story_that_knows_the_liar() {
+    for subject in Subject::ALL {
+        let liars = matches!(subject, Subject::Pbft | Subject::Bpcon).then_some(1);
+        let only = Some(liars.map(|_| Fault::Equivocate).into_iter().collect());
+        let options = Options { trace: true, blocks: 3, byzantine: liars, only, ..Options::of(*subject, 7) };
+        let report = crate::run(&options);
+        assert_eq!(report.trace_hash, crate::run(&Options { trace: false, ..options }).trace_hash);
+        assert_eq!(report.trace.iter().find(|line| line.len() > 160 || line.contains('{')), None);
+        let steps = &Story::of_run(&report, false).acts[0].steps;
+        let lying = steps[0].states.iter().filter(|state| state.role == "lies").count();
+        assert_eq!(lying, liars.unwrap_or(0), "{subject:?}");
+        for kind in [Kind::Receive, Kind::Decide] {
+            assert!(steps.iter().flat_map(|step| &step.events).any(|it| it.kind == kind), "{subject:?}");
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! The words of EPaxos. Instance 2.1 is the first of member 2.
+
+use synod_consensus_core::epaxos::messages::{Command, Id, Kind, Phase, Value};
+use synod_consensus_core::epaxos::{Message, Record, Vector};
+
+use super::{
+    Fact, Names, Spoken, Vertex, Words, Written, ask_payload, attestation, certificate, fact, few, payload,
+    standing,
+};
+
+fn instance(id: Id) -> String {
+    format!("{}.{}", id.at.member, id.at.number)
+}
+
+/// The last instance that it covers in each row.
+fn covered(vector: &Vector) -> Vec<String> {
+    let rows = vector.iter().filter(|(_, number)| *number > 0);
+    rows.map(|(member, number)| format!("{member}.{number}")).collect()
+}
+
+fn command(command: &Command, names: &mut Names) -> String {
+    match command {
+        Command::Nop => names.payload(None),
+        Command::Payload(digest) => names.payload(*digest),
+        Command::Seal(cut) => format!("cut at {}", few(covered(cut))),
+    }
+}
+
+fn value(value: &Value, names: &mut Names) -> String {
+    format!("{}, depends on {}", command(&value.command, names), few(covered(&value.deps)))
+}
+
+fn phase(phase: Phase) -> &'static str {
+    match phase {
+        Phase::Unknown => "unknown",
+        Phase::PreAccepted => "pre-accepted",
+        Phase::Accepted => "accepted",
+        Phase::Committed => "committed",
+    }
+}
+
+/// A message about an instance. Seals run through the same steps as payloads, under one name.
+fn about(name: &'static str, id: Id, detail: &str, why: &'static str) -> Words {
+    let detail = format!("instance {}, {detail}", instance(id));
+    match id.kind {
+        Kind::Payload => Words::new(name, detail).because(why),
+        Kind::Seal => Words::new("SEAL", format!("{name}, {detail}")),
+    }
+}
+
+impl Spoken for Message {
+    fn words(&self, names: &mut Names) -> Words {
+        match self {
+            Self::PreAccept { id, initial, .. } => about(
+                "PRE-ACCEPT",
+                *id,
+                &value(initial, names),
+                "every member proposes for its own clients, in its own row of instances",
+            ),
+            Self::PreAccepted { id, deps } => about(
+                "PRE-ACCEPTED",
+                *id,
+                &format!("depends on {}", few(covered(deps))),
+                "it adds every instance that it knows to touch the same accounts",
+            ),
+            Self::Accept { id, value: it, .. } => about(
+                "ACCEPT",
+                *id,
+                &value(it, names),
+                "the first exchange did not settle the dependencies, so a majority must accept them",
+            ),
+            Self::Accepted { id, ballot } => about(
+                "ACCEPTED",
+                *id,
+                &format!("ballot {}", ballot.round),
+                "it has promised no higher ballot for this instance",
+            ),
+            Self::Commit { id, value: it } => about(
+                "COMMIT",
+                *id,
+                &value(it, names),
+                "all members but one named the same dependencies, or a majority accepted them",
+            ),
+            Self::Recover { id, ballot } => {
+                about("RECOVER", *id, &format!("ballot {ballot}"), "the coordinator did not finish in time")
+            }
+            Self::Report { id, state, .. } => {
+                let known = state.value.as_ref().map(|it| format!(" {}", value(it, names)));
+                let detail = format!("{}{}", phase(state.phase), known.unwrap_or_default());
+                about("REPORT", *id, &detail, "it has promised no higher ballot for this instance")
+            }
+            Self::Refused { id, promised } => {
+                about("REFUSED", *id, &format!("promised {promised}"), "it has promised a higher ballot")
+            }
+            Self::Ask(ids) => Words::new("ASK", few(ids.iter().map(|id| instance(*id)))),
+            Self::AskCut { last } => Words::new("SEAL", format!("ASK-CUT, slot {last}")),
+            Self::Cut(cut) => {
+                let payloads = few(cut.payloads.iter().map(|digest| names.payload(*digest)));
+                Words::new("SEAL", format!("CUT, {payloads} from slot {} on", cut.first))
+            }
+            Self::AskBody { digest } => ask_payload(*digest, names),
+            Self::Body(body) => payload(body, names),
+            Self::Attestation(it) => attestation(it),
+            Self::Certified(it) => certificate(it),
+            Self::Standing(it) => standing(it.executed, it.certified),
+        }
+    }
+}
+
+impl Written for Record {
+    fn fact(&self, names: &mut Names) -> Option<Fact> {
+        match self {
+            Self::Instance { id, state } if id.kind == Kind::Payload => {
+                let known = state.value.as_ref()?;
+                let vertex = Vertex {
+                    id: instance(*id),
+                    label: command(&known.command, names),
+                    column: id.at.number,
+                    row: id.at.member.0.into(),
+                    after: covered(&known.deps),
+                    is_firm: state.phase == Phase::Committed,
+                };
+                let value = format!("{} {}", phase(state.phase), value(known, names));
+                Some(Fact { subject: format!("instance {}", vertex.id), value, vertex: Some(vertex) })
+            }
+            Self::Cut(cut) if !cut.payloads.is_empty() => {
+                let order: Vec<String> = cut.payloads.iter().map(|digest| names.payload(*digest)).collect();
+                fact("agreed cut", order.join(", then "))
+            }
+            Self::Instance { .. } | Self::Cut(_) | Self::Body { .. } | Self::Stable(_) => None,
+        }
+    }
+}
