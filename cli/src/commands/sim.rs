@@ -4,6 +4,7 @@ mod generals;
 mod models;
 mod processor;
 mod regions;
+mod show;
 #[cfg(feature = "mutants")]
 mod table;
 
@@ -34,7 +35,7 @@ const REPORT_LIMIT: usize = 256 << 20;
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 #[command(
-    after_help = "Examples:\n  synod sim --protocol pow --seed 7 --trace\n  synod sim --protocol pbft --nodes 4 --byzantine 1 --seed 7 --trace\n  synod sim --protocol paxos --nodes 3 --seeds 0..1000\n  synod sim --protocol paxos --seed 7 --only none --trace\n  synod sim --protocol zab --nodes 5 --seed 7 --trace\n  synod sim --protocol pow --seeds 0..1000000 --for 30m --jobs 2 --report report.json"
+    after_help = "Examples:\n  synod sim --protocol pow --seed 7 --trace\n  synod sim --protocol pbft --nodes 4 --byzantine 1 --seed 7 --trace\n  synod sim --protocol paxos --nodes 3 --seeds 0..1000\n  synod sim --protocol paxos --seed 7 --only none --trace\n  synod sim --protocol zab --nodes 5 --seed 7 --html run.html\n  synod sim --protocol pow --seeds 0..1000000 --for 30m --jobs 2 --report report.json"
 )]
 pub(crate) struct Sim {
     #[command(subcommand)]
@@ -81,6 +82,8 @@ pub(crate) struct Sim {
     /// Print every event
     #[arg(long)]
     trace: bool,
+    #[command(flatten)]
+    pictures: show::Pictures,
     /// If the run breaks a rule, search for a shorter run that does
     #[arg(long, requires = "seed")]
     shrink: bool,
@@ -111,6 +114,7 @@ fn fault_or_none() -> Choice<NamedFault> {
 /// What can be learnt from the simulator.
 #[derive(Debug, Subcommand)]
 enum Lesson {
+    Show(show::Show),
     Generals(generals::Generals),
     Table(models::Models),
     Regions(regions::Regions),
@@ -134,11 +138,13 @@ impl Sim {
     /// Exit code 7 for a violation.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         match self.lesson {
+            Some(Lesson::Show(show)) => return show.run(context),
             Some(Lesson::Generals(generals)) => return generals.run(context),
             Some(Lesson::Table(models)) => return models.run(context),
             Some(Lesson::Regions(regions)) => return regions.run(context),
             None => {}
         }
+        self.pictures.check(self.seed.is_some() && !self.twins)?;
         if self.protocol.is_of_crashes() && self.byzantine.is_some_and(|liars| liars > 0) {
             let told = format!(
                 "{} assumes that members may crash but do not lie: leave out --byzantine",
@@ -252,6 +258,10 @@ impl Sim {
         let mut report = with_mutant(self.mutant.as_deref(), || simulate(&options));
         if self.shrink && report.violation.is_some() {
             report = with_mutant(self.mutant.as_deref(), || sim::shrink(&report, &simulate, 200));
+        }
+        if self.pictures.are_wanted() {
+            let traced = Options { trace: true, ..report.options.clone() };
+            self.pictures.draw_run(&with_mutant(self.mutant.as_deref(), || simulate(&traced)), context)?;
         }
         let violation = report.violation.clone();
         warnings.extend(self.blocks.and_then(|_| other_length(&report)));

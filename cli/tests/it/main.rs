@@ -24,6 +24,7 @@ mod payments;
 mod peers;
 mod process;
 mod restore;
+mod show;
 mod sim;
 mod snapshots;
 #[path = "../support/mod.rs"]

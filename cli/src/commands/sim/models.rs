@@ -31,6 +31,8 @@ pub(super) struct Models {
     /// Show this run of a single cell, event by event
     #[arg(long, requires = "only")]
     seed: Option<u64>,
+    #[command(flatten)]
+    pictures: super::show::Pictures,
 }
 
 impl Models {
@@ -39,6 +41,7 @@ impl Models {
     /// # Errors
     /// Exit code 7 when theory and simulator disagree.
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        self.pictures.check(self.seed.is_some())?;
         let begins = self.only.unwrap_or_default();
         let cells: Vec<Cell> = cells().into_iter().filter(|cell| cell.name().starts_with(&begins)).collect();
         if cells.is_empty() {
@@ -55,7 +58,9 @@ impl Models {
                 let message = format!("{} cells have names that begin with {begins}", cells.len());
                 return Err(Failure::usage("only", message).hint("--seed needs the name of one cell"));
             };
-            context.output.result(&One { report: cell.run_seed(seed, true).0, warnings: Vec::new() });
+            let (report, _) = cell.run_seed(seed, true);
+            self.pictures.draw_run(&report, context)?;
+            context.output.result(&One { report, warnings: Vec::new() });
             return Ok(());
         }
         let progress = context.output.progress("running the table");

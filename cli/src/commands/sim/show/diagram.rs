@@ -1,0 +1,191 @@
+//! A story as a sequence diagram in SVG. A message is drawn where it arrives, or where it is lost or delayed.
+
+use synod_consensus::sim::scene::{Act, Event, Kind, Step, Story};
+
+use super::wrapped;
+use crate::output::shown;
+
+/// Sizes in pixels. `LETTER` is a generous mean, because the reader's fonts are not known.
+const LETTER: usize = 7;
+const LINE: usize = 16;
+const MARGIN: usize = 16;
+const LEAST_WIDTH: usize = 760;
+const LEAST_COLUMN: usize = 170;
+
+const STYLE: &str = "\
+svg{font:12.5px system-ui,sans-serif}text{fill:#1c2330}.paper{fill:#fff}.title{font-size:17px;font-weight:600}\
+.name{font-weight:600}.life{stroke:#c6ccd6}.band{fill:#eef1f6}.act{fill:#fff;stroke:#8a94a6}.write{fill:#fdf1d3}\
+.decide{fill:#cdeed8}.object{fill:#fbdcd9}.arrow{stroke:#2857b8;fill:#2857b8;stroke-width:1.5}\
+.lost{stroke:#c0362c;fill:#c0362c;stroke-width:1.5}.broken{stroke-dasharray:5 4}\
+@media(prefers-color-scheme:dark){text{fill:#e4e8ef}.paper,.act{fill:#12161d}.life{stroke:#3c4554}.band{fill:#222936}\
+.write{fill:#493b17}.decide{fill:#1b4a2e}.object{fill:#5c2420}.arrow{stroke:#86aefc;fill:#86aefc}\
+.lost{stroke:#ff8b80;fill:#ff8b80}}";
+
+/// The events of a step that share a row: one message with several ends, or the same deed of several members.
+struct Row<'a> {
+    event: &'a Event,
+    from: Vec<usize>,
+    to: Vec<usize>,
+}
+
+struct Canvas {
+    shapes: String,
+    width: usize,
+    column: usize,
+    y: usize,
+}
+
+pub(super) fn draw(story: &Story) -> String {
+    let most = story.acts.iter().map(|act| act.cast.len()).max().unwrap_or(1);
+    let width = LEAST_WIDTH.max(most * LEAST_COLUMN + 2 * MARGIN);
+    let mut canvas = Canvas { shapes: String::new(), width, column: 0, y: MARGIN };
+    for line in wrapped(&story.title, (width - 2 * MARGIN) / 10) {
+        canvas.text("title", MARGIN, "start", &line);
+        canvas.y += LINE + 6;
+    }
+    story.acts.iter().for_each(|act| canvas.act(act));
+    canvas.band(&if story.unmet.is_empty() { story.shows.clone() } else { story.unmet.join("; ") });
+    let (height, title, shapes) = (canvas.y + MARGIN, escaped(&story.title), canvas.shapes);
+    format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" \
+         viewBox=\"0 0 {width} {height}\" role=\"img\">\n<title>{title}</title>\n<style>{STYLE}</style>\n\
+         <rect class=\"paper\" width=\"{width}\" height=\"{height}\"/>\n{shapes}</svg>\n"
+    )
+}
+
+/// Text stays text. XML has no way to write the last two characters.
+fn escaped(text: &str) -> String {
+    let text = shown(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    text.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
+}
+
+/// A step's rows: what the script does, then the messages, then their effects.
+fn rows(step: &Step) -> Vec<Row<'_>> {
+    let mut rows: Vec<Row<'_>> = Vec::new();
+    for event in step.events.iter().filter(|event| !matches!(event.kind, Kind::Send | Kind::Know)) {
+        let (from, to) = match event.peer {
+            Some(peer) if event.kind == Kind::Receive => (peer, Some(event.member)),
+            peer => (event.member, peer),
+        };
+        let is_alike = |row: &&mut Row<'_>| {
+            (row.event.kind, &row.event.text) == (event.kind, &event.text)
+                && (to.is_none() || row.from == [from])
+        };
+        match rows.iter_mut().find(is_alike) {
+            Some(row) if to.is_none() => row.from.push(from),
+            Some(row) => row.to.extend(to),
+            None => rows.push(Row { event, from: vec![from], to: Vec::from_iter(to) }),
+        }
+    }
+    rows.sort_by_key(|row| (row.event.kind != Kind::Act, row.to.is_empty()));
+    rows
+}
+
+impl Canvas {
+    fn x(&self, member: usize) -> usize {
+        MARGIN + member * self.column + self.column / 2
+    }
+
+    fn text(&mut self, class: &str, x: usize, anchor: &str, text: &str) {
+        let (y, text) = (self.y + 12, escaped(text));
+        let class = if class.is_empty() { String::new() } else { format!(" class=\"{class}\"") };
+        self.shapes += &format!("<text{class} x=\"{x}\" y=\"{y}\" text-anchor=\"{anchor}\">{text}</text>\n");
+    }
+
+    fn rectangle(&mut self, class: &str, x: usize, width: usize, height: usize) {
+        let y = self.y;
+        self.shapes += &format!(
+            "<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" rx=\"4\"/>\n"
+        );
+    }
+
+    fn act(&mut self, act: &Act) {
+        self.column = (self.width - 2 * MARGIN) / act.cast.len();
+        self.y += 8;
+        for (member, name) in act.cast.iter().enumerate() {
+            self.text("name", self.x(member), "middle", name);
+        }
+        self.y += LINE + 4;
+        let (top, behind) = (self.y, self.shapes.len());
+        self.y += 6;
+        for step in &act.steps {
+            self.band(&step.note);
+            for row in rows(step) {
+                if row.to.is_empty() { self.boxes(&row) } else { self.arrows(&row) }
+            }
+        }
+        let lines: String =
+            (0..act.cast.len()).map(|at| format!("M{} {top}V{}", self.x(at), self.y)).collect();
+        self.shapes.insert_str(behind, &format!("<path class=\"life\" d=\"{lines}\"/>\n"));
+        self.band(&format!("Result: {}", act.result));
+    }
+
+    /// A text across the whole width.
+    fn band(&mut self, text: &str) {
+        let lines = wrapped(text, (self.width - 3 * MARGIN) / LETTER);
+        if lines.is_empty() {
+            return;
+        }
+        self.rectangle("band", MARGIN, self.width - 2 * MARGIN, lines.len() * LINE + 8);
+        self.y += 4;
+        for line in lines {
+            self.text("", MARGIN + 8, "start", &line);
+            self.y += LINE;
+        }
+        self.y += 10;
+    }
+
+    fn boxes(&mut self, row: &Row<'_>) {
+        let (class, before) = match row.event.kind {
+            Kind::Write => ("write", "disk: "),
+            Kind::Decide => ("decide", ""),
+            Kind::Object => ("object", ""),
+            _ => ("act", ""),
+        };
+        let lines = wrapped(&format!("{before}{}", row.event.text), (self.column - 14) / LETTER);
+        let width = lines.iter().map(|line| line.chars().count()).max().unwrap_or(0) * LETTER + 10;
+        let top = self.y;
+        for member in &row.from {
+            self.y = top;
+            self.rectangle(class, self.x(*member) - width / 2, width, lines.len() * LINE + 6);
+            self.y += 3;
+            for line in &lines {
+                self.text("", self.x(*member), "middle", line);
+                self.y += LINE;
+            }
+        }
+        self.y += 9;
+    }
+
+    fn arrows(&mut self, row: &Row<'_>) {
+        let (class, dashes, fate) = match row.event.kind {
+            Kind::Lose => ("lost", " broken", " is lost"),
+            Kind::Delay => ("arrow", " broken", " is delayed"),
+            _ => ("arrow", "", ""),
+        };
+        let from = self.x(row.from[0]);
+        let ends: Vec<usize> = row.to.iter().map(|to| self.x(*to)).collect();
+        let left = ends.iter().copied().fold(from, usize::min);
+        for line in wrapped(&format!("{}{fate}", row.event.text), (self.width - 2 * MARGIN) / LETTER) {
+            let width = line.chars().count() * LETTER;
+            let x = (left + 8).min(self.width - MARGIN - width);
+            self.rectangle("paper", x, width, LINE);
+            self.text("", x, "start", &line);
+            self.y += LINE;
+        }
+        let y = self.y + 5;
+        self.shapes += &format!("<circle class=\"{class}\" cx=\"{from}\" cy=\"{y}\" r=\"3\"/>\n");
+        for end in ends {
+            // A message that does not arrive stops short of its receiver.
+            let gap = if fate.is_empty() { 1 } else { 30 };
+            let (x, back) = if end > from { (end - gap, -8) } else { (end + gap, 8) };
+            let head = match row.event.kind {
+                Kind::Lose => format!("M{x} {y}m-4-4l8 8m0-8l-8 8"),
+                _ => format!("M{x} {y}l{back} -3v6z"),
+            };
+            self.shapes += &format!("<path class=\"{class}{dashes}\" d=\"M{from} {y}H{x}\"/>");
+            self.shapes += &format!("<path class=\"{class}\" d=\"{head}\"/>\n");
+        }
+        self.y += 14;
+    }
+}

@@ -1,0 +1,140 @@
+//! `synod sim show`: scripts as people save them, the pictures, and the player in a browser.
+
+use std::io::Write;
+use std::path::Path;
+
+use serde_json::json;
+
+use crate::support::Home;
+use crate::support::browser::Browser;
+
+fn file(home: &Home, name: &str) -> String {
+    home.folder().join(name).to_str().unwrap().to_owned()
+}
+
+#[test]
+fn a_printed_script_plays_the_same_however_it_was_saved() {
+    let (home, name) = (Home::new(), "paxos-leader-dies");
+    let (told, script) =
+        (home.run(&["sim", "show", name]), home.run(&["sim", "show", name, "--script"]).stdout);
+    assert!(told.code == 0 && told.stdout.contains("PROMISE(ballot 2.2, accepted A"), "{told:?}");
+    assert!(
+        !told.stdout.contains("PROBE") && home.run(&["sim", "show", name, "--all"]).stdout.contains("PROBE")
+    );
+    let (windows, path) = (format!("\u{feff}{}", script.replace('\n', "\r\n")), file(&home, "mine.scene"));
+    for saved in [
+        windows.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        windows.into_bytes(),
+        script.replace('\n', " \r").into_bytes(),
+        script
+            .replace("deliver ", "\tDeliver\u{a0}\u{200b}")
+            .replace("ACCEPT to 1", "accept to 1 # late")
+            .into_bytes(),
+    ] {
+        std::fs::write(&path, saved).unwrap();
+        assert_eq!(home.run(&["sim", "show", &path]).stdout, told.stdout);
+    }
+    assert_eq!(home.run(&["sim", "show", &path, "--svg", &path]).code, 2, "the script is not overwritten");
+    std::fs::write(&path, "# comment\n".repeat(10_000)).unwrap();
+    assert_eq!(home.run(&["sim", "show", &path, "--json"]).error_code(1), "file");
+}
+
+#[test]
+fn a_changed_script_has_another_end_or_is_refused_at_its_line() {
+    let home = Home::new();
+    let script = home.run(&["sim", "show", "pbft", "--script"]).stdout;
+    let lost = script.replace("deliver COMMIT from 0", "drop COMMIT from 0");
+    let told = home.run_with_input(&["sim", "show", "-"], &lost);
+    assert!(told.code == 0 && told.stdout.contains("member 1 has decided nothing"), "{told:?}");
+    assert!(!told.stdout.contains("shows  "), "the author's point no longer holds");
+    let early = "protocol pbft\nsubmit A to 0\ndeliver COMMIT";
+    let error = home.run_with_input(&["sim", "show", "-", "--json"], early).error(2).to_string();
+    assert!(
+        error.contains("line 3") && error.contains("deliver PRE-PREPARE from 0 to 1, 2 and 3"),
+        "{error}"
+    );
+    assert!(home.run(&["sim", "show", "zab-recover"]).stderr.contains("zab-recovery"));
+}
+
+#[test]
+fn a_run_and_a_cell_of_the_table_are_drawn() {
+    let home = Home::new();
+    let svg = file(&home, "run.svg");
+    let drawn = |line: &str| {
+        let ran = home.run(&line.split(' ').chain(["--svg", &svg]).collect::<Vec<_>>());
+        assert_eq!(ran.code, 0, "{ran:?}");
+        std::fs::read_to_string(&svg).unwrap()
+    };
+    let run = drawn("sim --protocol paxos --seed 7 --only none --blocks 2");
+    assert!(run.contains("ACCEPT(ballot 1.0, slot 1, A)") && !run.contains("HEARTBEAT"));
+    assert!(drawn("sim table --only pbft-3-of-7-stop-synchronous --seed 1").contains("A6 is broken"));
+    assert_eq!(home.run(&["sim", "--seeds", "0..2", "--svg", &svg]).code, 2);
+}
+
+/// With `SYNOD_REWRITE_DOCS`, this draws the manual's pictures again.
+#[test]
+fn the_manual_has_every_scene_and_current_pictures() {
+    let (home, docs) = (Home::new(), Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs"));
+    let course = std::fs::read_to_string(docs.join("course.md")).unwrap();
+    for scene in home.run(&["sim", "show", "--json"]).json()["scenes"].as_array().unwrap() {
+        assert!(course.contains(&format!("`{}`", scene["name"].as_str().unwrap())), "{scene}");
+    }
+    for entry in std::fs::read_dir(docs.join("scenes")).unwrap() {
+        let path = entry.unwrap().path();
+        let rewrites = std::env::var_os("SYNOD_REWRITE_DOCS").is_some();
+        let drawn = if rewrites { path.to_str().unwrap().to_owned() } else { file(&home, "drawn.svg") };
+        let name = path.file_stem().unwrap().to_str().unwrap();
+        assert_eq!(home.run(&["sim", "show", name, "--svg", &drawn]).code, 0, "{name}");
+        assert!(
+            std::fs::read(&drawn).unwrap() == std::fs::read(&path).unwrap(),
+            "docs/scenes/{name}.svg is not what its scene shows; this draws it again:\n\
+             SYNOD_REWRITE_DOCS=1 cargo test -p synod-cli --test it show::the_manual"
+        );
+    }
+}
+
+#[test]
+fn a_student_steps_through_the_player_and_text_stays_text() {
+    let home = Home::new();
+    let [all, page, svg] = ["all.html", "mine.html", "mine.svg"].map(|name| file(&home, name));
+    let markup = "</script><img src=x> & ]]> /* stories */ <!--";
+    let script =
+        format!("title {markup}\nsay {markup}\u{1}\u{ffff}\nprotocol pbft\nsubmit A to 0 touching <b>");
+    assert_eq!(home.run_with_input(&["sim", "show", "-", "--html", &page, "--svg", &svg], &script).code, 0);
+    assert_eq!(home.run(&["sim", "show", "--html", &all]).code, 0);
+    let Some(mut browser) = Browser::open(&format!("file://{all}#pbft/0")) else {
+        let told = "\n*** SKIPPED: without `chromium` on the PATH, nobody clicked through the player ***\n";
+        return std::io::stderr().write_all(told.as_bytes()).unwrap();
+    };
+    browser.click("#next", "Next");
+    browser.press("ArrowRight", 39, "");
+    browser.until_text("sends PRE-PREPARE(view 0, slot 1, A) to 1 and 2");
+    let chips = "[...document.querySelectorAll('.chip')].map((chip) => chip.textContent)";
+    assert_eq!(browser.look(chips), json!(["PRE-PREPARE A", "PRE-PREPARE A"]));
+    browser.press("ArrowLeft", 37, "");
+    assert_eq!(browser.look(chips), json!([]));
+    browser.press(" ", 32, " ");
+    browser.until("location.hash === '#pbft/2' && document.querySelector('#play').textContent === 'Pause'");
+    browser.press("End", 35, "");
+    assert_eq!(browser.look("document.querySelectorAll('.decided').length"), 3);
+
+    browser.shrink(360);
+    for (scene, vertices, edges) in [("epaxos-conflict", 2, 2), ("pow-fork", 4, 3), ("too-few", 0, 0)] {
+        browser.look(&format!("void (location.hash = '#{scene}/99')"));
+        browser.until(&format!("document.querySelector('#scenes').value === '{scene}'"));
+        let counts = "['#graph rect', '#graph .tip'].map((all) => document.querySelectorAll(all).length)";
+        assert_eq!(browser.look(counts), json!([vertices, edges]), "{scene}");
+        assert_eq!(
+            browser.look("document.documentElement.scrollWidth"),
+            360,
+            "{scene} is wider than a phone"
+        );
+    }
+
+    for path in [page, svg] {
+        browser.look(&format!("void (location.href = 'file://{path}')"));
+        browser.until(&format!("document.title === {}", json!(markup)));
+        assert_eq!(browser.look("document.querySelectorAll('img, parsererror').length"), 0);
+    }
+    assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+}
