@@ -132,7 +132,7 @@ fn a_member_that_was_away_keeps_its_blocks_also_when_it_must_jump_to_a_snapshot(
     pay_up_to(17);
     net.until("a later snapshot", || has_snapshot(16));
     all("stop", &["1"]);
-    for lost in ["blocks", "index", "certificates", "snapshots"] {
+    for lost in ["blocks", "index", "certificates", "snapshots", "votes"] {
         std::fs::remove_dir_all(folder(&net, 1).join(lost)).unwrap();
     }
     all("start", &["1"]);

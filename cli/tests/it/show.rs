@@ -132,7 +132,8 @@ fn a_student_steps_through_the_player_and_text_stays_text() {
     }
 
     for path in [page, svg] {
-        browser.look(&format!("void (location.href = 'file://{path}')"));
+        assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+        browser = Browser::open(&format!("file://{path}")).unwrap();
         browser.until(&format!("document.title === {}", json!(markup)));
         assert_eq!(browser.look("document.querySelectorAll('img, parsererror').length"), 0);
     }
