@@ -10,6 +10,7 @@ use synod_types::{Slot, mutant};
 use super::coordinate::{pick, tally};
 use super::messages::{Ballot, Round, Vote};
 use super::{Cx, FastPaxos, Open};
+use crate::Time;
 use crate::ballots::ByBallots as _;
 
 /// The heat at which only the leader proposes. A collision adds four, and a decision in a fast round
@@ -68,6 +69,7 @@ impl FastPaxos {
     /// Begins a ballot with coordinated recovery. Its phase 1 finishes the slots that are stuck.
     fn fall_back(&mut self, ballot: Ballot, cx: &mut Cx<'_>) {
         self.misses_a_member = true;
+        self.calm_until.1 = self.calm_until.1.max(self.far_calm_until(cx));
         self.prepare(self.leadership.next_ballot(ballot.member), cx);
     }
 
@@ -77,10 +79,14 @@ impl FastPaxos {
         self.heat += 4;
         if self.heat >= HOT {
             self.heat = 0;
-            let calm_ms = self.common.pace.distance_ms().unwrap_or(0) * CALM_ROUND_TRIPS;
-            self.calm_until = (Slot(self.common.delivered.0.saturating_add(CALM)), cx.now().plus_ms(calm_ms));
+            self.calm_until = (Slot(self.common.delivered.0.saturating_add(CALM)), self.far_calm_until(cx));
             self.prepare(self.leadership.next_ballot(ballot.member), cx);
         }
+    }
+
+    /// Until when a leader proposes alone after a fast round has failed. Between near members, that is now.
+    fn far_calm_until(&self, cx: &Cx<'_>) -> Time {
+        cx.now().plus_ms(self.common.pace.distance_ms().unwrap_or(0) * CALM_ROUND_TRIPS)
     }
 
     pub(super) fn note_decision(&mut self, round: Round) {
