@@ -59,8 +59,21 @@ fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Erro
     match error.kind() {
         ErrorKind::UnknownArgument => attempt(amount::join_units(&words, |_| true)),
         ErrorKind::InvalidSubcommand => Err(with_places(error, command)),
+        ErrorKind::MissingRequiredArgument => {
+            without_function(command).try_get_matches_from(words).or(Err(error))
+        }
         _ => Err(error),
     }
+}
+
+/// Lets `contract call` run without its function, so that its own error can list the contract's functions.
+fn without_function(command: &Command) -> Command {
+    let relax = |argument: clap::Arg| {
+        if argument.get_id() == "function" { argument.required(false) } else { argument }
+    };
+    command
+        .clone()
+        .mut_subcommand("contract", |contract| contract.mut_subcommand("call", |call| call.mut_args(relax)))
 }
 
 /// Adds the places at which an unknown subcommand exists: `synod wallet send` for `synod send`.

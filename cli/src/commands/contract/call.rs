@@ -27,7 +27,8 @@ use crate::failure::{Exit, Failure, Outcome};
 pub(crate) struct CallCommand {
     #[command(flatten)]
     target: Target,
-    /// The function, by name, by signature, or as Solidity declares it; raw call data as 0x…; leave it out to see all
+    /// The function, by name, by signature, or as Solidity declares it; raw call data as 0x…
+    #[arg(required = true)]
     function: Option<String>,
     /// The function's arguments: names, 12e18, 1.5syn, 0x…, '[1, 2]', '(alice, true)'
     #[arg(allow_negative_numbers = true)]
