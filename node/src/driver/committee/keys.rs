@@ -30,8 +30,8 @@ struct Inner {
     testnet: bool,
     password: Option<Password>,
     keys: Mutex<Keys>,
-    /// When the next key's file was written, as last read. It stays locked while the file is decrypted.
-    read_at: Mutex<Option<SystemTime>>,
+    /// The time and length of the next key's file, as last read. It stays locked while the file is decrypted.
+    read_at: Mutex<Option<(SystemTime, u64)>>,
 }
 
 #[derive(Default)]
@@ -94,8 +94,9 @@ impl OwnKeys {
     fn read_next(&self) {
         let Inner { folder, testnet, password, read_at, .. } = &*self.0;
         let mut read_at = read_at.lock().unwrap_or_else(PoisonError::into_inner);
-        let written_at =
-            std::fs::metadata(folder.join(NEXT_VALIDATOR_KEY_FILE)).and_then(|file| file.modified()).ok();
+        let written_at = std::fs::metadata(folder.join(NEXT_VALIDATOR_KEY_FILE))
+            .and_then(|file| Ok((file.modified()?, file.len())))
+            .ok();
         if std::mem::replace(&mut *read_at, written_at) == written_at {
             return;
         }
@@ -126,7 +127,7 @@ impl OwnKeys {
             begin_member(folder, record.members[place].incarnation)?;
             let present = folder.join(VALIDATOR_KEY_FILE);
             if let Some(old) = &keys.present {
-                let kept = format!("validator.{}.key", &old.public().to_string()[..8]);
+                let kept = format!("validator.{}.key", &old.public().to_string()[2..10]);
                 rename_durably(&present, &folder.join(kept))?;
             }
             rename_durably(&folder.join(NEXT_VALIDATOR_KEY_FILE), &present)?;
