@@ -269,7 +269,7 @@ fn mistakes_of_operators_are_named() {
             |net| {
                 net.status(1)
                     .concerns
-                    .extend(crate::diagnosis::of_view("node1", &[("alone".into(), "true".into())].into()))
+                    .extend(crate::diagnosis::of_view("node1", &[("alone".into(), "true".into())].into()));
             },
             "node1 is alone in a later view",
         ),
