@@ -107,7 +107,7 @@ impl Obstacle {
 }
 
 impl Queue {
-    /// What keeps a transaction out of every block: a missing nonce, or the fee or cost of it or of an earlier one.
+    /// Finds why no block takes a transaction: a missing nonce, or the fee or cost of it or of an earlier one.
     fn obstacle(&self, own: &Unsigned) -> Option<Obstacle> {
         let sender = format_address(&own.sender);
         let gwei = |wei: u128| format_gwei(U256::from(wei));

@@ -57,7 +57,7 @@ pub(crate) struct Record {
 pub(crate) struct Purpose {
     /// The command's arguments, in a fixed form.
     pub(crate) request: String,
-    /// What the transaction does, as text.
+    /// A description of the transaction.
     pub(crate) action: String,
 }
 

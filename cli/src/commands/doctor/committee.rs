@@ -100,7 +100,7 @@ fn liars(
     view.members.iter().filter_map(caught).collect()
 }
 
-/// What to do about a liar. Its key is never trusted again.
+/// The advice about a liar. Its key is never trusted again.
 fn against(view: &CommitteeView, liar: &str) -> String {
     let model = Ordering::from_name(&view.ordering).and_then(fault_model);
     let replace = format!("`synod validator replace {liar}` gives its place to a new key");

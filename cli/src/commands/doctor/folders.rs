@@ -1,4 +1,4 @@
-//! What the folders of the local network's nodes tell, and their nodes cannot.
+//! Reads evidence of forks and lies from the folders of the local network's nodes.
 
 use synod_api::diagnosis::of_fork;
 use synod_api::types::{Concern, StatusView};

@@ -9,7 +9,7 @@ use crate::choices::Choices;
 use crate::generals::{Army, Decisions, General, Order, oral};
 use crate::words::list;
 
-/// What a traitor can say, in the order of `oral`'s choices.
+/// The possible words of a traitor, in the order of `oral`'s choices.
 const ORDERS: [&str; 3] = ["attack", "retreat", "nothing"];
 
 pub(super) struct Generals {

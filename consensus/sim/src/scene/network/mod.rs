@@ -26,7 +26,7 @@ type MessageOf<H> = <<H as Host>::Ordering as Protocol>::Message;
 /// The nodes below the replicas: their pools and ledgers.
 pub(super) trait Host: Sized {
     type Ordering: Protocol<Message: Spoken, Record: Written>;
-    /// What a member is called.
+    /// The word for a member.
     const MEMBER: &'static str;
     /// Whether a member's status says why it takes no step.
     const TELLS_WAITS: bool = true;
