@@ -2,7 +2,7 @@
 //! node shows phases, epochs and zxids.
 
 use crate::support::majority;
-use crate::support::net::Net;
+use crate::support::net::{Net, PAY};
 
 /// Zab's epoch and the counter in it, of the newest transaction of a node's log.
 fn zxid(net: &Net, node: usize) -> (u64, u64) {
@@ -23,15 +23,16 @@ fn two_of_three_go_on_without_their_leader_in_a_later_epoch() {
     assert!(begun >= 3, "{begun}");
     net.until("one log", || (1..3).all(|node| zxid(&net, node) == zxid(&net, 0)));
 
-    net.pay(0);
+    // The wallet would take an equal payment for the one that timed out, and the new epoch would have no transaction.
+    net.pay_by(0, &[&PAY[..], &["--again"]].concat());
     net.agree(&[0, 1, 2]);
     // A leader that the machine was too slow for is followed by another.
     net.until("a leader that says so", || {
         let leader = majority::leader(&net, 0);
-        let (epoch, counter) = zxid(&net, leader);
+        let (epoch, (began_in, counter)) = (net.fact(leader, "current_epoch"), zxid(&net, leader));
         let said = net.synod(&["chain", "status", "--rpc", &net.rpc(leader)]);
         String::from_utf8_lossy(&said.stdout).contains(&format!(
-            "zab: epoch {epoch}, zxid {epoch}:{counter}, leader member {leader}, which is this node; broadcast"
+            "zab: epoch {epoch}, zxid {began_in}:{counter}, leader member {leader}, which is this node; broadcast"
         ))
     });
 }
