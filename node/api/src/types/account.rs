@@ -39,10 +39,60 @@ pub struct AccountView {
     pub block_hash: BlockHash,
 }
 
-/// One transaction that touched an account.
+/// Which items `synod_history` lists.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HistoryKinds {
+    /// The transactions that the account sent, or that were sent to it.
+    #[default]
+    Transactions,
+    /// These, and everything else that changed its balance. They sum to the balance, with the immature rewards.
+    Balance,
+    /// Only the ERC-20 and ERC-721 transfers from or to it.
+    Tokens,
+    /// Changes of the balance, and tokens.
+    All,
+}
+
+/// The kind of an item in an account's history.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HistoryKind {
+    /// A transaction that the account sent, or that was sent to it.
+    #[default]
+    Transaction,
+    /// A payment inside a transaction: `sender` is the contract that paid. The first balance of a new contract is one, too.
+    Contract,
+    /// The reward for a mined block.
+    Reward,
+    /// The tips of a block.
+    Tips,
+    /// The balance in the genesis.
+    Genesis,
+    /// The balance at the node's first block, where it lacks the blocks before.
+    Opening,
+    /// An ERC-20 transfer: `value` is in the token's smallest unit.
+    Token,
+    /// An ERC-721 transfer: `value` is the token's number.
+    Nft,
+}
+
+impl HistoryKind {
+    fn is_transaction(&self) -> bool {
+        *self == Self::Transaction
+    }
+}
+
+/// One transaction that touched an account, or another change of its balance or its tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryItem {
-    /// The transaction; `null` for a change without one. Mining rewards show in the balance and are not listed.
+    /// Its kind. Absent for a transaction.
+    #[serde(default, skip_serializing_if = "HistoryKind::is_transaction")]
+    pub kind: HistoryKind,
+    /// The token's contract, for a transfer of tokens.
+    #[serde(default, with = "text::checksummed::option", skip_serializing_if = "Option::is_none")]
+    pub token: Option<Address>,
+    /// The transaction; `null` for a change without one.
     #[serde(with = "text::option")]
     pub id: Option<TransactionId>,
     /// The height of its block.
@@ -70,6 +120,17 @@ pub struct HistoryItem {
     pub succeeded: bool,
     /// 1 in the tip.
     pub depth: u64,
+}
+
+impl HistoryItem {
+    /// The wei that `account` gained by this item, and those that it lost, with the fee.
+    pub fn gained_and_lost(&self, account: Address) -> (U256, U256) {
+        let moves_wei = self.succeeded && !matches!(self.kind, HistoryKind::Token | HistoryKind::Nft);
+        let moved = if moves_wei { self.value } else { U256::ZERO };
+        let gained = if self.to == Some(account) { moved } else { U256::ZERO };
+        let lost = if self.sender == Some(account) { moved.saturating_add(self.fee) } else { U256::ZERO };
+        (gained, lost)
+    }
 }
 
 /// `synod_history`: a page, newest first.

@@ -22,7 +22,7 @@ mod refusal;
 pub mod text;
 mod transaction;
 
-pub use account::{AccountView, HistoryItem, HistoryPage, ProofView};
+pub use account::{AccountView, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, ProofView};
 pub use block::{BlockReference, BlockSummary, BlockTransactions, BlockView, CommitmentView, HeaderView};
 pub use committee::{
     CandidateView, CaughtView, CertificateView, CommitteeView, ContradictionView, DivergenceView,

@@ -138,6 +138,8 @@ pub(super) fn history_item(
 ) -> HistoryItem {
     let one = transaction.body();
     HistoryItem {
+        kind: Default::default(),
+        token: None,
         id: Some(receipt.transaction),
         height,
         block_hash,
