@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, Command};
+use synod_types::ForkName;
 use synod_types::genesis::Ordering;
 
 /// Reads one of several values by its name. Help texts, errors and completions list the names.
@@ -26,6 +27,11 @@ pub(crate) fn word_of(words: impl IntoIterator<Item = &'static str>) -> Choice<S
 /// A choice among all orderings.
 pub(crate) fn orderings() -> Choice<Ordering> {
     one_of(Ordering::ALL, Ordering::name)
+}
+
+/// A choice among the forks of the virtual machine.
+pub(crate) fn forks() -> Choice<ForkName> {
+    one_of(ForkName::ALL, ForkName::name)
 }
 
 /// A choice among the orderings that have a committee.

@@ -90,8 +90,8 @@ impl BlockOverride {
             gas_limit: self.gas_limit.unwrap_or(block.gas_limit),
             base_fee: self.base_fee.unwrap_or(block.base_fee),
             prev_randao: self.prev_randao.unwrap_or(block.prev_randao),
-            chain_id: block.chain_id,
             blob_base_fee: self.blob_base_fee.unwrap_or(block.blob_base_fee),
+            ..*block
         }
     }
 }

@@ -37,6 +37,9 @@ pub fn genesis() -> Genesis {
         limits: Limits::default(),
         pow,
         testnet: true,
+        fork: Default::default(),
+        unprotected_transactions: false,
+        contracts: Default::default(),
     }
 }
 

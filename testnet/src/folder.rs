@@ -447,6 +447,8 @@ mod tests {
             spacing_seconds: 2,
             roomy: false,
             heartbeat: synod_node::config::Span::default(),
+            chain_id: None,
+            fork: None,
         }
     }
 

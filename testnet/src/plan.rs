@@ -14,9 +14,11 @@ use synod_node::config::{
 use synod_node::getwork::{GetworkConfig, Password};
 use synod_node::network::PeerName;
 use synod_types::committee::{Quorums, fault_model};
-use synod_types::genesis::{CHAIN_ID_LIMIT, Fees, Genesis, Limits, Member, Ordering, ProofOfWork};
+use synod_types::genesis::{
+    CHAIN_ID_LIMIT, CREATE2_DEPLOYER, Contract, Fees, Genesis, Limits, Member, Ordering, ProofOfWork,
+};
 use synod_types::hash::sha256;
-use synod_types::{SecretKey, UnixMillis};
+use synod_types::{ForkName, SecretKey, UnixMillis};
 
 use crate::accounts;
 use crate::error::TestnetError;
@@ -59,6 +61,12 @@ pub struct Options {
     /// Under a committee: the time without a block after which an empty one is made; 0 for never.
     #[serde(default)]
     pub heartbeat: Span,
+    /// The chain's id; derived from the salt if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chain_id: Option<u64>,
+    /// The fork; the newest if there is none. Under Cancun the network has no rule that earlier releases lack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fork: Option<ForkName>,
 }
 
 /// The ordering of networks that were made when proof of work was the only one.
@@ -181,7 +189,9 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
     let id_bytes: [u8; 8] = sha256(&[b"synod/testnet/chain-id/v1", salt.as_slice()])[..8]
         .try_into()
         .expect("a hash has 32 bytes");
-    let chain_id = random_chain_id(id_bytes);
+    let chain_id = options.chain_id.unwrap_or_else(|| random_chain_id(id_bytes));
+    let fork = options.fork.unwrap_or(ForkName::NEWEST);
+    let has_new_rules = fork != ForkName::Cancun;
     let mut limits = Limits::default();
     let mut fees = Fees::default();
     if options.roomy {
@@ -204,6 +214,12 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
         limits,
         pow,
         testnet: true,
+        fork,
+        unprotected_transactions: has_new_rules,
+        contracts: has_new_rules
+            .then(|| (CREATE2_DEPLOYER, Contract::create2_deployer()))
+            .into_iter()
+            .collect(),
     }
 }
 
@@ -344,6 +360,8 @@ mod tests {
             spacing_seconds: 2,
             roomy: false,
             heartbeat: Span::default(),
+            chain_id: None,
+            fork: None,
         }
     }
 

@@ -170,6 +170,8 @@ mod tests {
             spacing_seconds: 2,
             roomy: false,
             heartbeat: synod_node::config::Span::default(),
+            chain_id: None,
+            fork: None,
         };
         let plan = Plan::new(&options).expect("free ports");
         let (p2p, link) = (plan.nodes[2].p2p, plan.links[0].listen);

@@ -8,7 +8,7 @@ use alloy_primitives::U256;
 
 /// Added at the first access to an account in a transaction: 2,600 in all (EIP-2929).
 pub const COLD_ACCOUNT: u64 = 2_500;
-/// The whole price of a cold account, for `SELFDESTRUCT`, which charges no warm price first.
+/// The whole price of a cold account, for `SELFDESTRUCT` and delegates, where no warm price is charged first.
 pub const COLD_ACCOUNT_WHOLE: u64 = 2_600;
 /// The first access to a storage slot in a transaction (EIP-2929).
 pub const COLD_SLOT: u64 = 2_100;
@@ -56,6 +56,10 @@ pub const DATA_BYTE: u64 = 16;
 pub const ACCESS_LIST_ADDRESS: u64 = 2_400;
 /// Each slot of an access list.
 pub const ACCESS_LIST_SLOT: u64 = 1_900;
+/// Each authorization (EIP-7702).
+pub const AUTHORIZATION: u64 = 25_000;
+/// Refund for an authorization of an account that exists.
+pub const AUTHORIZATION_REFUND: i64 = 12_500;
 /// Blob gas of one blob (EIP-4844).
 pub const BLOB: u64 = 131_072;
 

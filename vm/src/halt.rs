@@ -15,7 +15,7 @@ pub enum Halt {
     #[error("stack limit reached 1024: the code pushes more than 1,024 items")]
     StackOverflow,
     /// The byte is not an instruction of this fork.
-    #[error("invalid opcode: opcode 0x{0:02x} not defined; compile the contract for the Cancun fork")]
+    #[error("invalid opcode: opcode 0x{0:02x} not defined; compile the contract for this network's fork")]
     UndefinedOpcode(u8),
     /// `INVALID`, which compilers emit for a failed assertion.
     #[error("invalid opcode: INVALID; one of the contract's own assertions failed")]

@@ -1,12 +1,12 @@
-//! Synod's virtual machine (VM): a small EVM for the Cancun fork. It sees the state only through a [`Host`].
+//! Synod's virtual machine (VM): a small EVM for the forks Cancun and Osaka. It sees the state only through a [`Host`].
 //!
 //! It is a pure function: host, block and transaction go in, and an [`Execution`] comes out. All changes to
 //! the state are in a value ([`StateDiff`]), which the ledger applies. The VM uses no clock, no I/O, no
 //! threads, and no hash maps with random order.
 //!
 //! Where to find things:
-//! - [`opcode`]: the table of instructions; `interpreter` runs them (`interpreter/storage.rs` has `SSTORE`);
-//! - [`gas`]: the gas schedule; [`fork`]: the limits that differ between forks, and the current fork;
+//! - [`opcode`]: the tables of instructions; `interpreter` runs them (`interpreter/storage.rs` has `SSTORE`);
+//! - [`gas`]: the gas schedule; [`fork`]: the rules that differ between forks;
 //! - `machine`: runs the frames; `journal`: the state with undo; `memory`: one buffer for all frames;
 //! - [`transaction`]: checks, the payment and refund of gas, fees; `eth_call` and estimation;
 //! - [`precompile`], [`tracer`], and with the feature `state-tests` the runner of the official tests;

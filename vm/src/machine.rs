@@ -5,14 +5,13 @@
 //! contract, or to an account without code, ends at once and needs no frame.
 
 use crate::code::Code;
-use crate::fork::FORK;
 use crate::frame::{Environment, Frame, Input, Scope, Source, Stacks};
 use crate::gas;
 use crate::halt::Halt;
 use crate::interpreter::{self, CallRequest, CreateRequest, Exit};
 use crate::journal::{AccountId, Checkpoint, Journal};
 use crate::memory::Memory;
-use crate::precompile;
+use crate::precompile::Precompile;
 use crate::tracer::{CallEnd, CallKind, CallStart, Tracer};
 use alloy_primitives::{Address, U256};
 use std::sync::Arc;
@@ -168,7 +167,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
         if request.transfers {
             self.journal.transfer(request.payer, request.account, moved);
         }
-        if let Some(precompile) = precompile::at(FORK.precompiles, &request.code_address) {
+        if let Some(precompile) = self.journal.fork().precompile(&request.code_address) {
             return Some(self.call_precompile(precompile, &request, checkpoint));
         }
         if !self.journal.account(request.code_account).has_code() {
@@ -215,7 +214,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
     /// A failing precompiled contract uses up all gas that it was given (EVM-14).
     fn call_precompile(
         &mut self,
-        precompile: precompile::Precompile,
+        precompile: Precompile,
         request: &CallRequest,
         checkpoint: Checkpoint,
     ) -> End {
@@ -379,7 +378,7 @@ fn deploy(journal: &mut Journal<'_>, frame: &Frame, code: &[u8]) -> Result<u64, 
     if code.first() == Some(&0xef) && !synod_types::mutant!("evm-ef-code-allowed") {
         return Err(Halt::CodeBeginsWithEf);
     }
-    if code.len() > FORK.code_limit_bytes {
+    if code.len() > journal.fork().code_limit_bytes {
         return Err(Halt::CodeTooLong);
     }
     let gas_left = gas::charge(frame.gas, code.len() as u64 * gas::CODE_DEPOSIT)?;

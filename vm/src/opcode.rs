@@ -2,7 +2,8 @@
 //!
 //! The interpreter's checks, code analysis, tracers, and the fuzzer's generator and coverage report all read
 //! this one table. The gas in it is always charged; an instruction itself adds the gas that depends on its
-//! operands or the state (see [`crate::gas`]). Yellow Paper, appendix H, as of Cancun.
+//! operands or the state (see [`crate::gas`]). Yellow Paper, appendix H, as of Osaka.
+//! Cancun's table is the same without `CLZ`.
 
 /// The properties of an instruction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,12 +29,12 @@ const WRITES: bool = true;
 macro_rules! opcodes {
     ($($byte:literal $name:ident $inputs:literal $outputs:literal $gas:literal $writes:ident)*) => {
         $(
-            #[doc = concat!("`", stringify!($name), "`, see [`TABLE`].")]
+            #[doc = concat!("`", stringify!($name), "`, see [`OSAKA`].")]
             pub const $name: u8 = $byte;
         )*
 
-        /// The instructions of the fork by opcode byte. `None` is an undefined one, which halts the frame.
-        pub const TABLE: [Option<Opcode>; 256] = {
+        /// Osaka's instructions by opcode byte. `None` is an undefined one, which halts the frame.
+        pub const OSAKA: [Option<Opcode>; 256] = {
             let mut table = [None; 256];
             $(
                 table[$byte] = Some(Opcode {
@@ -79,6 +80,7 @@ opcodes! {
     0x1b SHL              2  1      3  PLAIN
     0x1c SHR              2  1      3  PLAIN
     0x1d SAR              2  1      3  PLAIN
+    0x1e CLZ              1  1      5  PLAIN
 
     0x20 KECCAK256        2  1     30  PLAIN
 
@@ -213,13 +215,20 @@ opcodes! {
     0xff SELFDESTRUCT     1  0   5000  WRITES
 }
 
+/// Cancun's instructions by opcode byte.
+pub const TABLE: [Option<Opcode>; 256] = {
+    let mut table = OSAKA;
+    table[CLZ as usize] = None;
+    table
+};
+
 /// The table's row for a defined opcode.
 ///
 /// # Panics
 ///
 /// For an undefined byte. The interpreter calls it with constants only.
 pub(crate) const fn row(opcode: u8) -> Opcode {
-    match TABLE[opcode as usize] {
+    match OSAKA[opcode as usize] {
         Some(row) => row,
         None => panic!("the opcode is not in the table"),
     }
@@ -227,7 +236,7 @@ pub(crate) const fn row(opcode: u8) -> Opcode {
 
 /// The name of an opcode byte, for traces and reports.
 pub fn name(opcode: u8) -> &'static str {
-    TABLE[opcode as usize].map_or("undefined", |row| row.name)
+    OSAKA[opcode as usize].map_or("undefined", |row| row.name)
 }
 
 /// The number of bytes of push data after an opcode byte.
@@ -243,6 +252,7 @@ mod tests {
     #[test]
     fn the_table_has_the_instructions_of_cancun() {
         assert_eq!(TABLE.iter().flatten().count(), 149);
+        assert_eq!(OSAKA.iter().flatten().count(), 150);
         for n in 1..=32u8 {
             let push = row(PUSH1 + n - 1);
             assert_eq!((push.inputs, push.outputs, push.immediate), (0, 1, n));

@@ -8,9 +8,11 @@ use std::time::{Duration, Instant};
 
 use clap::Subcommand;
 use serde::Serialize;
+use synod_types::ForkName;
 use synod_vm::Vm;
-use synod_vm::state_test::{Summary, run_file};
+use synod_vm::state_test::{Summary, run_fork};
 
+use crate::choice::forks;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 
@@ -21,14 +23,19 @@ const MOST_FILES: usize = 200_000;
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Example:\n  synod vm test vectors/evm")]
 pub(crate) enum VmCommand {
-    /// Run official state tests: all Cancun cases in the JSON files below a folder
-    #[command(after_help = "Example:\n  synod vm test vectors/evm --jobs 2")]
+    /// Run official state tests: all cases of one fork in the JSON files below a folder
+    #[command(
+        after_help = "Examples:\n  synod vm test vectors/evm --jobs 2\n  synod vm test vectors/evm --fork osaka"
+    )]
     Test {
         /// A folder of state tests, or one file
         path: PathBuf,
         /// Number of threads [default: one per core]
         #[arg(long)]
         jobs: Option<usize>,
+        /// The fork whose cases run
+        #[arg(long, value_parser = forks(), default_value = "cancun")]
+        fork: ForkName,
     },
 }
 
@@ -38,7 +45,7 @@ impl VmCommand {
     /// # Errors
     /// Exit code 6 when a case fails.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
-        let Self::Test { path, jobs } = self;
+        let Self::Test { path, jobs, fork } = self;
         let mut files = Vec::new();
         collect(&path, &mut files).map_err(|error| Failure::file(&path, &error))?;
         if files.is_empty() {
@@ -50,7 +57,7 @@ impl VmCommand {
         files.sort();
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let begun = Instant::now();
-        let tested = run_all(&path, files, jobs.unwrap_or(cores).clamp(1, 256), context);
+        let tested = run_all(fork, &path, files, jobs.unwrap_or(cores).clamp(1, 256), context);
         let failed = tested.summary.failed() + tested.unreadable.len();
         context.output.result(&Tested::new(&tested, begun.elapsed()));
         if failed > 0 {
@@ -89,13 +96,13 @@ struct All {
     unreadable: Vec<String>,
 }
 
-fn run_all(root: &Path, files: Vec<PathBuf>, jobs: usize, context: &Context) -> All {
+fn run_all(fork: ForkName, root: &Path, files: Vec<PathBuf>, jobs: usize, context: &Context) -> All {
     let progress = context.output.progress("running state tests");
     let (count, done) = (files.len(), AtomicUsize::new(0));
     let queue = Mutex::new(files.into_iter());
     let mut all = All::default();
     std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(|| work(root, &queue, &done))).collect();
+        let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(|| work(fork, root, &queue, &done))).collect();
         while !workers.iter().all(std::thread::ScopedJoinHandle::is_finished) {
             progress.say(format!("{} of {count} files", done.load(Ordering::Relaxed)));
             std::thread::sleep(Duration::from_millis(50));
@@ -113,14 +120,14 @@ fn run_all(root: &Path, files: Vec<PathBuf>, jobs: usize, context: &Context) -> 
     all
 }
 
-fn work(root: &Path, queue: &Mutex<std::vec::IntoIter<PathBuf>>, done: &AtomicUsize) -> All {
+fn work(fork: ForkName, root: &Path, queue: &Mutex<std::vec::IntoIter<PathBuf>>, done: &AtomicUsize) -> All {
     let (mut all, mut vm) = (All::default(), Vm::new());
     loop {
         let Some(path) = queue.lock().expect("no thread panics with the queue").next() else { return all };
         let relative = path.strip_prefix(root).unwrap_or(&path);
         let tested = std::fs::read_to_string(&path)
             .map_err(|error| error.to_string())
-            .and_then(|text| run_file(&mut vm, &text).map_err(|error| error.to_string()));
+            .and_then(|text| run_fork(&mut vm, fork, &text).map_err(|error| error.to_string()));
         match tested {
             Ok(reports) => {
                 let folder = relative.parent().unwrap_or(Path::new("")).display().to_string();

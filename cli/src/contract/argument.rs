@@ -116,7 +116,9 @@ impl Reader<'_> {
                 }
                 DynSolValue::FixedArray(items)
             }
-            DynSolType::Tuple(types) => DynSolValue::Tuple(self.members(types, components, trimmed, depth)?),
+            DynSolType::Tuple(types) | DynSolType::CustomStruct { tuple: types, .. } => {
+                DynSolValue::Tuple(self.members(types, components, trimmed, depth)?)
+            }
         })
     }
 

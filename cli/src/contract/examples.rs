@@ -35,9 +35,10 @@ fn written(value: &DynSolValue) -> Value {
         DynSolValue::FixedBytes(word, length) => json!(hex::encode_prefixed(&word[..*length])),
         DynSolValue::Bytes(bytes) => json!(hex::encode_prefixed(bytes)),
         DynSolValue::String(text) => json!(text),
-        DynSolValue::Array(items) | DynSolValue::FixedArray(items) | DynSolValue::Tuple(items) => {
-            items.iter().map(written).collect()
-        }
+        DynSolValue::Array(items)
+        | DynSolValue::FixedArray(items)
+        | DynSolValue::Tuple(items)
+        | DynSolValue::CustomStruct { tuple: items, .. } => items.iter().map(written).collect(),
     }
 }
 

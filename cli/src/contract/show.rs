@@ -74,7 +74,9 @@ pub(crate) fn json(value: &DynSolValue, components: &[Param]) -> Value {
         DynSolValue::Array(items) | DynSolValue::FixedArray(items) => {
             items.iter().map(|item| json(item, components)).collect()
         }
-        DynSolValue::Tuple(members) => object(components, members),
+        DynSolValue::Tuple(members) | DynSolValue::CustomStruct { tuple: members, .. } => {
+            object(components, members)
+        }
     }
 }
 

@@ -115,6 +115,7 @@ impl Unsigned {
                     value,
                     data,
                     access_list,
+                    authorizations: Vec::new(),
                 };
                 Ok(Transaction::Ethereum(request.sign(key)))
             }

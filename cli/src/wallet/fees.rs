@@ -133,6 +133,8 @@ mod tests {
             next_base_fee: 2 * GWEI,
             suggested_tip: GWEI,
             gas_target_per_second: 50_000_000,
+            fork: Default::default(),
+            transaction_gas: None,
             height: Height(1),
         }
     }

@@ -114,7 +114,7 @@ impl Record {
     fn read(raw: Bytes, created_at: u64, network: &Network) -> Outcome<Self> {
         let invalid = |error: &dyn std::fmt::Display| Failure::failed("malformed", error.to_string());
         let transaction = Transaction::from_bytes(&raw).map_err(|error| invalid(&error))?;
-        let chain = Chain { id: network.chain_id, genesis: network.genesis_hash, takes_ethereum: true };
+        let chain = Chain { takes_ethereum: true, ..Chain::native(network.chain_id, network.genesis_hash) };
         let verified = transaction.verify(&chain).map_err(|error| invalid(&error))?;
         Ok(Self {
             id: verified.id(),

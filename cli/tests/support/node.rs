@@ -216,6 +216,9 @@ pub fn genesis(testnet: bool, salt: u8) -> Genesis {
         limits: Default::default(),
         pow: ProofOfWork::testnet(0x207f_ffff),
         testnet,
+        fork: Default::default(),
+        unprotected_transactions: false,
+        contracts: BTreeMap::new(),
     }
 }
 
@@ -281,6 +284,8 @@ fn answer(request: &Value, shared: &Shared) -> Answer {
             next_base_fee: GWEI,
             suggested_tip: GWEI,
             gas_target_per_second: 50_000_000,
+            fork: Default::default(),
+            transaction_gas: None,
             height: Height(state.height),
         }),
         "synod_history" => serde_json::to_value(HistoryPage {

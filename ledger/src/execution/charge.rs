@@ -5,9 +5,10 @@
 //!
 //! **Gas** before any code runs: 21,000; 4 for each zero byte of data and 16 for each other one (EIP-2028);
 //! 2,400 for each declared address and 1,900 for each declared slot (EIP-2930); for a creation 32,000, and 2
-//! for each word of its code (EIP-3860). A transfer to an account without code uses only this and does not
-//! run in the VM. Data that is sent to such an account is paid for and has no effect. Code that runs costs
-//! more, and at most a fifth of all gas is refunded ([`super::contract`]).
+//! for each word of its code (EIP-3860); 25,000 for each authorization (EIP-7702). A transfer to an account
+//! without code uses only this and does not run in the VM. Data that is sent to such an account is paid for and
+//! has no effect. Code that runs costs more, and at most a fifth of all gas is refunded ([`super::contract`]).
+//! In Osaka, no transaction uses less than the floor for its data (EIP-7623).
 //!
 //! **Price** (EIP-1559): the base fee is burnt. The tip goes to the fee recipient. It is the offered tip, or
 //! what `max_fee` leaves above the base fee if that is less.
@@ -18,7 +19,7 @@ use synod_types::transaction::Body;
 use synod_types::{
     Address, Bytes, Gas, Height, Position, Receipt, TransactionId, U256, UnixMillis, VerifiedTransaction,
 };
-use synod_vm::fork::FORK;
+use synod_vm::fork::{CANCUN, Fork};
 use synod_vm::tracer::{NoTracer, Tracer};
 use synod_vm::{Execution, Vm, gas};
 
@@ -26,8 +27,8 @@ use super::contract::{self, BlockHost};
 use super::{Parent, Rules, committee};
 use crate::state::{DiffBuilder, StateRead};
 
-/// The longest code for creating a contract, in bytes (EIP-3860).
-pub const INIT_CODE_LIMIT: usize = FORK.init_code_limit_bytes;
+/// The longest code for creating a contract, in bytes (EIP-3860). It is the same in all forks so far.
+pub const INIT_CODE_LIMIT: usize = CANCUN.init_code_limit_bytes;
 
 /// Why a transaction is left out of a block. It stays in the pool.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -78,6 +79,17 @@ pub enum LeftOut {
         /// Its gas limit.
         limit: Gas,
     },
+    /// Its gas limit is above the network's cap (EIP-7825).
+    #[error("its gas limit is {limit}, and one transaction may have at most {cap}: lower the limit")]
+    GasAboveCap {
+        /// Its gas limit.
+        limit: Gas,
+        /// The cap.
+        cap: Gas,
+    },
+    /// It has authorizations (EIP-7702), and the block's fork does not know them.
+    #[error("it sets an account's code (EIP-7702), which this block's fork does not allow")]
+    NoDelegation,
     /// Its highest fee is below the base fee.
     #[error("it pays at most {max_fee} wei for a unit of gas, and the base fee is {base_fee}: raise its fee")]
     FeeTooLow {
@@ -125,6 +137,8 @@ impl LeftOut {
             Self::Expired { .. } => "expired",
             Self::InitCodeTooLong { .. } => "init_code_too_long",
             Self::GasTooLow { .. } => "gas_too_low",
+            Self::GasAboveCap { .. } => "gas_too_high",
+            Self::NoDelegation => "no_delegation",
             Self::FeeTooLow { .. } => "fee_too_low",
             Self::NonceTooLow { .. } => "nonce_too_low",
             Self::NonceTooHigh { .. } => "nonce_too_high",
@@ -140,11 +154,12 @@ impl LeftOut {
             Self::FeeTooLow { .. } | Self::NonceTooHigh { .. } | Self::Unaffordable { .. } => true,
             Self::Expired { .. } | Self::InitCodeTooLong { .. } | Self::GasTooLow { .. } => false,
             Self::NonceTooLow { .. } | Self::SenderIsContract => false,
+            Self::GasAboveCap { .. } | Self::NoDelegation => false,
         }
     }
 }
 
-/// The gas that a transaction costs before any code runs. This is all that a plain transfer uses.
+/// The gas that a transaction costs before any code runs. A plain transfer uses this, or the floor for its data.
 pub fn intrinsic_gas(transaction: &Body<'_>) -> Gas {
     let zeros = transaction.data.iter().filter(|&&byte| byte == 0).count() as u64;
     let others = transaction.data.len() as u64 - zeros;
@@ -154,6 +169,7 @@ pub fn intrinsic_gas(transaction: &Body<'_>) -> Gas {
         others.saturating_mul(gas::DATA_BYTE),
         (transaction.access_list.len() as u64).saturating_mul(gas::ACCESS_LIST_ADDRESS),
         (slots as u64).saturating_mul(gas::ACCESS_LIST_SLOT),
+        (transaction.authorizations.len() as u64).saturating_mul(gas::AUTHORIZATION),
         if transaction.to.is_none() { creation_gas(transaction.data) } else { 0 },
     ];
     Gas(parts.into_iter().fold(gas::TRANSACTION, u64::saturating_add))
@@ -166,6 +182,7 @@ fn creation_gas(init_code: &Bytes) -> u64 {
 /// A block that is being filled.
 pub(super) struct Room<'a> {
     rules: &'a Rules,
+    fork: &'static Fork,
     parent: Parent<'a>,
     height: Height,
     /// The epoch's record.
@@ -194,6 +211,7 @@ impl<'a> Room<'a> {
         let height = parent.height.next().expect("no chain is 2^64 blocks long");
         Self {
             rules,
+            fork: rules.fork_at(height),
             parent: *parent,
             height,
             record,
@@ -242,7 +260,7 @@ impl<'a> Room<'a> {
             let verdict = self.change_committee(body, changes);
             self.pay(body, &transaction.sender(), gas, tip, U256::ZERO, changes);
             self.receipt_of_change(transaction.id(), gas, tip, verdict)
-        } else if contract::runs_code(body.to.as_ref(), changes) {
+        } else if contract::runs_code(self.fork, body, changes) {
             let execution = self.watch(vm, transaction, changes, &mut NoTracer);
             contract::take_over(&execution, changes);
             contract::receipt(transaction.id(), execution, self.base_fee + tip)
@@ -257,7 +275,7 @@ impl<'a> Room<'a> {
         Ok(receipt)
     }
 
-    /// Checks whether a transaction can be charged. Returns its length and its intrinsic gas.
+    /// Checks whether a transaction can be charged. Returns its length, and the gas that it uses without code.
     pub(super) fn check<S: StateRead + ?Sized>(
         &self,
         transaction: &VerifiedTransaction,
@@ -267,8 +285,22 @@ impl<'a> Room<'a> {
         let bytes = transaction.transaction().encoded_length();
         self.check_room(body, bytes)?;
         let gas = self.check_form(body)?;
-        check_sender(body, changes.account(&transaction.sender()))?;
+        let sender = changes.account(&transaction.sender()).clone();
+        check_sender(body, &sender, self.is_contract(&sender, transaction, changes))?;
         Ok((bytes, gas))
+    }
+
+    /// Whether the sender has code that forbids it to sign (EIP-3607). An account of Ethereum's kind may delegate
+    /// (EIP-7702). A native one can get such code only from a genesis, and then counts as a contract.
+    fn is_contract<S: StateRead + ?Sized>(
+        &self,
+        sender: &crate::state::Account,
+        transaction: &VerifiedTransaction,
+        changes: &DiffBuilder<'_, S>,
+    ) -> bool {
+        let Some(hash) = &sender.code_hash else { return false };
+        let delegates = changes.code(hash).is_some_and(|code| self.fork.delegate(&code).is_some());
+        !delegates || transaction.transaction().public_key().is_some()
     }
 
     /// Runs a checked transaction in the VM. The state is unchanged.
@@ -298,17 +330,23 @@ impl<'a> Room<'a> {
         Ok(())
     }
 
-    /// Checks the transaction's own fields. Returns its intrinsic gas.
+    /// Checks the transaction's own fields. Returns the gas that it uses without code.
     fn check_form(&self, body: &Body<'_>) -> Result<u64, LeftOut> {
         if let Some(valid_until) = body.valid_until.filter(|&last| last < self.height) {
             return Err(LeftOut::Expired { valid_until, height: self.height });
         }
-        let (length, limit) = (body.data.len(), INIT_CODE_LIMIT);
+        let (length, limit) = (body.data.len(), self.fork.init_code_limit_bytes);
         if body.to.is_none() && length > limit {
             return Err(LeftOut::InitCodeTooLong { length, limit });
         }
+        if let Some(cap) = self.rules.limits.transaction_gas.filter(|&cap| body.gas_limit > cap) {
+            return Err(LeftOut::GasAboveCap { limit: body.gas_limit, cap });
+        }
+        if !body.authorizations.is_empty() && !self.fork.has_delegation {
+            return Err(LeftOut::NoDelegation);
+        }
         let change = if committee::is_change(self.rules, body) { committee::CHANGE_GAS } else { 0 };
-        let needed = Gas(intrinsic_gas(body).0.saturating_add(change));
+        let needed = Gas(intrinsic_gas(body).0.saturating_add(change).max(self.fork.data_floor(body.data)));
         if body.gas_limit < needed {
             return Err(LeftOut::GasTooLow { needed, limit: body.gas_limit });
         }
@@ -390,7 +428,7 @@ impl<'a> Room<'a> {
 pub(super) const MONEY_FITS: &str = "all money together is below 2^192";
 
 /// Checks the sender's nonce, and that its balance covers the highest possible cost.
-fn check_sender(body: &Body<'_>, sender: &crate::state::Account) -> Result<(), LeftOut> {
+fn check_sender(body: &Body<'_>, sender: &crate::state::Account, is_contract: bool) -> Result<(), LeftOut> {
     let (expected, found) = (sender.nonce, body.nonce);
     if found < expected {
         return Err(LeftOut::NonceTooLow { expected, found });
@@ -398,7 +436,7 @@ fn check_sender(body: &Body<'_>, sender: &crate::state::Account) -> Result<(), L
     if found > expected || found == u64::MAX {
         return Err(LeftOut::NonceTooHigh { expected, found });
     }
-    if sender.has_code() {
+    if is_contract {
         return Err(LeftOut::SenderIsContract);
     }
     let gas = U512::from(body.gas_limit.0) * U512::from(body.max_fee);

@@ -23,9 +23,10 @@ pub const CHANGE_GAS: u64 = 500_000;
 /// The slot with the record's hash.
 const RECORD_SLOT: B256 = B256::ZERO;
 
-/// Whether the transaction is a change of the committee, on a chain that has one.
+/// Whether the transaction is a change of the committee, on a chain that has one. One with authorizations is not: only
+/// the VM applies those.
 pub(super) fn is_change(rules: &Rules, body: &Body<'_>) -> bool {
-    rules.committee.is_some() && body.to == Some(COMMITTEE_ADDRESS)
+    rules.committee.is_some() && body.to == Some(COMMITTEE_ADDRESS) && body.authorizations.is_empty()
 }
 
 /// The record of the epoch of the next block on `state`. `None` under proof of work.

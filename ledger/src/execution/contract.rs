@@ -1,4 +1,4 @@
-//! Transactions that run code: creations, and calls of contracts and precompiled contracts.
+//! Transactions that run code: creations, calls of contracts and precompiled contracts, and those with authorizations.
 //!
 //! The virtual machine reads the current state of the block through a [`BlockHost`], and returns its changes
 //! as a value. These are then added to the block's diff. Money that leaves circulation (the base fee, and
@@ -8,8 +8,8 @@
 //! the fee recipient. `PREVRANDAO` is the SHA-256 of a tag and the parent's hash, and so predictable.
 //! `BLOCKHASH` gives the last 256 blocks of this chain. The blob base fee is 1.
 //!
-//! **Deleting a contract never leaves storage behind.** Only contracts have storage, and their nonce is at
-//! least 1. A contract can be deleted only in the transaction that created it (EIP-6780), so its storage
+//! **Deleting a contract never leaves storage behind.** An account with storage has code or a nonce, and a
+//! genesis is checked for that. A contract can be deleted only in the transaction that created it (EIP-6780), so its storage
 //! never reached the state.
 
 use synod_types::hash::sha256;
@@ -17,8 +17,8 @@ use synod_types::transaction::Body;
 use synod_types::{
     Address, B256, BlockHash, Bytes, Gas, Height, Log, Receipt, TransactionId, U256, UnixMillis,
 };
-use synod_vm::fork::FORK;
-use synod_vm::{Execution, Host, Status, Transaction, precompile};
+use synod_vm::fork::Fork;
+use synod_vm::{Execution, Host, Status, Transaction};
 
 use super::Rules;
 use crate::state::{Account, DiffBuilder, StateRead};
@@ -42,12 +42,14 @@ impl Ancestors for () {
     }
 }
 
-/// Whether a transaction to `to` may run code. All others are plain transfers.
+/// Whether a transaction needs the VM. All others are plain transfers. An account that delegates has code.
 pub(super) fn runs_code<S: StateRead + ?Sized>(
-    to: Option<&Address>,
+    fork: &Fork,
+    body: &Body<'_>,
     changes: &mut DiffBuilder<'_, S>,
 ) -> bool {
-    to.is_none_or(|to| changes.account(to).has_code() || precompile::at(FORK.precompiles, to).is_some())
+    !body.authorizations.is_empty()
+        || body.to.is_none_or(|to| changes.account(&to).has_code() || fork.precompile(&to).is_some())
 }
 
 /// The data that a contract can read about the block at `height` on `parent`.
@@ -68,6 +70,8 @@ pub fn environment(
         prev_randao: prev_randao(parent),
         chain_id: rules.chain_id,
         blob_base_fee: U256::ONE,
+        fork: rules.forks.at(height),
+        transaction_gas_cap: rules.limits.transaction_gas.map(|gas| gas.0),
     }
 }
 
@@ -90,6 +94,7 @@ pub(crate) fn for_machine(body: &Body<'_>, sender: Address) -> Transaction {
         max_tip_per_gas: U256::from(body.max_tip),
         access_list: body.access_list.iter().map(|item| (item.address, listed(&item.slots))).collect(),
         blobs: None,
+        authorizations: (!body.authorizations.is_empty()).then(|| body.authorizations.to_vec()),
     }
 }
 
@@ -128,7 +133,7 @@ impl<S: StateRead + ?Sized> Host for BlockHost<'_, '_, S> {
         self.changes.slot(address, &B256::from(*slot))
     }
 
-    /// An account with storage always has a nonce, which the VM checks first.
+    /// An account with storage always has code or a nonce, which the VM checks first.
     fn has_storage(&self, _: &Address) -> bool {
         false
     }

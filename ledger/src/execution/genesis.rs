@@ -1,5 +1,6 @@
 //! The state and the block of a genesis.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use synod_types::block::{FORMAT_VERSION, HEADER_VERSION, transactions_root};
@@ -8,7 +9,7 @@ use synod_types::{
     Address, B256, Block, BlockHash, Bloom, Commitment, Gas, Genesis, Header, Height, Position,
 };
 
-use crate::state::{Account, Entries, System, leaves};
+use crate::state::{Account, Entries, Record, RecordKey, System, leaves};
 use crate::trie::Trie;
 
 /// A genesis and its block. The block is computed only when it is needed, because hashing the whole first
@@ -36,13 +37,29 @@ impl Beginning {
     }
 }
 
-/// The first state: the allocated balances, and the fee meter with the initial base fee.
+/// The first state: the allocated balances, the contracts, and the fee meter with the initial base fee.
 pub fn genesis_entries(genesis: &Genesis) -> Entries {
     let funded = genesis.alloc.iter().filter(|(_, balance)| !balance.is_zero());
+    let mut accounts: BTreeMap<_, _> =
+        funded.map(|(address, balance)| (*address, Account::funded(*balance))).collect();
+    let (mut records, mut code) = (Vec::new(), BTreeMap::new());
+    for (address, contract) in &genesis.contracts {
+        let account = accounts.entry(*address).or_default();
+        account.nonce = contract.nonce;
+        if !contract.code.is_empty() {
+            let hash = synod_vm::code::code_hash(&contract.code);
+            account.code_hash = Some(Box::new(hash));
+            code.insert(hash, contract.code.clone());
+        }
+        let filled = contract.storage.iter().filter(|(_, value)| !value.is_zero());
+        records.extend(
+            filled.map(|(slot, value)| (RecordKey::Slot(*address, *slot), Record::Slot((*value).into()))),
+        );
+    }
     Entries {
-        accounts: funded.map(|(address, balance)| (*address, Account::funded(*balance))).collect(),
-        records: Vec::new(),
-        code: Vec::new(),
+        accounts: accounts.into_iter().filter(|(_, account)| !account.is_empty()).collect(),
+        records,
+        code: code.into_iter().collect(),
         system: System { base_fee: u128::from(genesis.fees.initial_base_fee), ..System::default() },
     }
 }

@@ -11,8 +11,8 @@
 //! transaction, the block is invalid. One that can be charged is included, pays, and uses its nonce, even if
 //! it fails.
 //!
-//! **Contracts.** A transaction that creates or calls a contract runs in the virtual machine ([`contract`]).
-//! All others are transfers, and do not.
+//! **Contracts.** A transaction that creates or calls a contract, or has authorizations, runs in the virtual
+//! machine ([`contract`]). All others are transfers, and do not.
 //!
 //! **Committees.** A transaction to one special address changes the committee, if a quorum signed the change
 //! ([`committee`]).
@@ -42,12 +42,14 @@ pub use draft::Draft;
 pub use genesis::{Beginning, genesis_block, genesis_entries};
 pub use seal::{Difference, Roots, compare, receipts_root, seal};
 use synod_types::committee::EpochRecord;
+use synod_types::fork::Forks;
 use synod_types::genesis::{Fees, Limits, Ordering, ProofOfWork};
 use synod_types::transaction::Chain;
 use synod_types::{
     Address, B256, BlockHash, Gas, Genesis, Height, Position, Receipt, U256, UnixMillis, VerifiedTransaction,
 };
 use synod_vm::Vm;
+use synod_vm::fork::Fork;
 pub use trace::{Traced, trace};
 
 use crate::state::{Diff, DiffBuilder, StateRead};
@@ -63,6 +65,10 @@ pub struct Rules {
     pub genesis_time: UnixMillis,
     /// Whether transactions of Ethereum's tools are valid.
     pub ethereum_transactions: bool,
+    /// Whether those may lack a chain id.
+    pub unprotected_transactions: bool,
+    /// The forks of the virtual machine, by height.
+    pub forks: Forks,
     /// The ordering of the chain; it decides which rules for rewards and committees hold.
     pub ordering: Ordering,
     /// The first epoch's record; `None` under proof of work.
@@ -82,6 +88,8 @@ impl From<&Genesis> for Rules {
             genesis: genesis.hash(),
             genesis_time: genesis.time,
             ethereum_transactions: genesis.ethereum_transactions,
+            unprotected_transactions: genesis.unprotected_transactions,
+            forks: genesis.forks(),
             ordering: genesis.ordering,
             committee: EpochRecord::first(genesis),
             fees: genesis.fees.clone(),
@@ -94,7 +102,18 @@ impl From<&Genesis> for Rules {
 impl Rules {
     /// The chain that transactions must be signed for.
     pub fn chain(&self) -> Chain {
-        Chain { id: self.chain_id, genesis: self.genesis, takes_ethereum: self.ethereum_transactions }
+        Chain {
+            id: self.chain_id,
+            genesis: self.genesis,
+            takes_ethereum: self.ethereum_transactions,
+            takes_unprotected: self.unprotected_transactions,
+            takes_authorizations: self.forks.take_authorizations(),
+        }
+    }
+
+    /// The virtual machine's rules in the block at `height`.
+    pub fn fork_at(&self, height: Height) -> &'static Fork {
+        Fork::named(self.forks.at(height))
     }
 }
 

@@ -37,6 +37,7 @@ fn request(kind: EthereumKind, nonce: u64, to: Option<Address>) -> EthereumReque
         value: U256::from(1_000),
         data: Bytes::new(),
         access_list: Vec::new(),
+        authorizations: Vec::new(),
     }
 }
 

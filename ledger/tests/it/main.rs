@@ -9,6 +9,7 @@ mod ethereum_vectors;
 mod index;
 mod on_disk;
 mod oracle;
+mod osaka;
 mod programs;
 mod random_chains;
 mod readers;

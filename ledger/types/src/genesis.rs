@@ -3,6 +3,8 @@
 //! The document is JSON. Its hash identifies the network and is part of every signature and handshake. The
 //! hash is over the canonical encoding, so spaces and the order of keys do not matter.
 
+mod contracts;
+
 use std::collections::BTreeMap;
 
 use alloy_primitives::{Address, B256, U256};
@@ -11,14 +13,18 @@ use serde::{Deserialize, Serialize};
 use crate::address::{format_address, parse_address};
 use crate::amount::{GWEI, SYN};
 use crate::codec::{self, fixed};
+use crate::fork::{ForkName, Forks};
 use crate::hash::sha256;
 use crate::keys::PublicKey;
 use crate::number::{Gas, UnixMillis};
+pub use contracts::{CREATE2_DEPLOYER, Contract};
 
 /// The domain tag of the genesis hash.
 const GENESIS_TAG: &[u8] = b"synod/genesis/v1";
 /// Below this limit, JSON numbers represent chain ids exactly.
 pub const CHAIN_ID_LIMIT: u64 = 1 << 52;
+/// The lowest cap on a transaction's gas. A change of the committee must fit below it.
+const LEAST_TRANSACTION_GAS: u64 = 1_000_000;
 
 /// The genesis document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,6 +58,21 @@ pub struct Genesis {
     pub pow: ProofOfWork,
     /// Whether this is a test network. Then well-known keys may be funded, and keys may be in plain files.
     pub testnet: bool,
+    /// The fork of the virtual machine. A genesis without the field has Cancun.
+    #[serde(default, skip_serializing_if = "ForkName::is_default", serialize_with = "named::fork")]
+    pub fork: ForkName,
+    /// Whether legacy transactions without a chain id (before EIP-155) are valid. Anybody can repeat such a transaction
+    /// of another chain here, and one of this chain elsewhere.
+    #[serde(
+        default,
+        skip_serializing_if = "std::ops::Not::not",
+        serialize_with = "named::unprotected_transactions"
+    )]
+    pub unprotected_transactions: bool,
+    /// The accounts that begin with code, storage or a nonce.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(serialize_with = "named::contracts", deserialize_with = "contracts::each_key_once")]
+    pub contracts: BTreeMap<Address, Contract>,
 }
 
 /// A member of the first committee.
@@ -153,6 +174,9 @@ pub struct Limits {
     pub block_bytes: u32,
     /// The largest number of transactions.
     pub block_transactions: u32,
+    /// The highest gas limit of one transaction (EIP-7825). Without it, a transaction may have a whole block's gas.
+    #[serde(default, skip_serializing_if = "Option::is_none", serialize_with = "named::transaction_gas")]
+    pub transaction_gas: Option<Gas>,
 }
 
 /// The parameters of proof of work.
@@ -229,7 +253,12 @@ impl Default for Fees {
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { block_gas: Gas(100_000_000), block_bytes: 4 * 1024 * 1024, block_transactions: 10_000 }
+        Self {
+            block_gas: Gas(100_000_000),
+            block_bytes: 4 * 1024 * 1024,
+            block_transactions: 10_000,
+            transaction_gas: None,
+        }
     }
 }
 
@@ -271,6 +300,11 @@ impl Genesis {
         sha256(&[GENESIS_TAG, &codec::encode(self)])
     }
 
+    /// The forks of the virtual machine, by height.
+    pub fn forks(&self) -> Forks {
+        Forks::beginning_with(self.fork)
+    }
+
     /// The sum of all initial balances, in wei.
     pub fn supply(&self) -> U256 {
         self.alloc.values().fold(U256::ZERO, |sum, balance| sum.saturating_add(*balance))
@@ -291,6 +325,12 @@ impl Genesis {
             "time",
             "must be below 2^32 seconds, because headers have 32 bits for it",
         )?;
+        demand(
+            self.ethereum_transactions || !self.unprotected_transactions,
+            "unprotected_transactions",
+            "needs ethereum_transactions",
+        )?;
+        self.contracts.iter().try_for_each(|(address, contract)| contract.check(address))?;
         self.check_fees(demand)?;
         self.check_members(demand)?;
         self.check_pow(demand)
@@ -341,6 +381,13 @@ impl Genesis {
             "must be from 21000 to 10^12",
         )?;
         demand(
+            limits
+                .transaction_gas
+                .is_none_or(|gas| (LEAST_TRANSACTION_GAS..=limits.block_gas.0).contains(&gas.0)),
+            "limits.transaction_gas",
+            "must be from 1000000 to limits.block_gas",
+        )?;
+        demand(
             (1024..=4 * 1024 * 1024).contains(&limits.block_bytes),
             "limits.block_bytes",
             "must be from 1024 to 4194304",
@@ -376,6 +423,25 @@ impl Genesis {
         demand((1..=100_000).contains(&pow.settled_depth), "pow.settled_depth", "must be from 1 to 100000")?;
         demand(pow.reward < 1 << 120, "pow.reward", "must be below 2^120 wei")
     }
+}
+
+/// Rules that a genesis may leave out. The canonical encoding has a rule's name before its value, so no two sets of
+/// rules have the same bytes.
+mod named {
+    use serde::{Serialize, Serializer};
+
+    macro_rules! named {
+        ($($name:ident)*) => {$(
+            pub(super) fn $name<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
+                if serializer.is_human_readable() {
+                    return value.serialize(serializer);
+                }
+                (stringify!($name), value).serialize(serializer)
+            }
+        )*};
+    }
+
+    named!(fork unprotected_transactions contracts transaction_gas);
 }
 
 /// A `u128` as a decimal string in JSON.
@@ -491,6 +557,9 @@ mod tests {
             limits: Limits::default(),
             pow: ProofOfWork::testnet(0x1f00_ffff),
             testnet: true,
+            fork: Default::default(),
+            unprotected_transactions: false,
+            contracts: Default::default(),
         }
     }
 
@@ -536,6 +605,58 @@ mod tests {
     }
 
     #[test]
+    fn each_rule_for_contracts_makes_another_network_and_is_left_out_when_absent() {
+        let old = Genesis { ethereum_transactions: true, ..sample() };
+        for field in ["fork", "unprotected", "contracts", "transaction_gas"] {
+            assert!(!old.to_json().contains(field), "older nodes read it");
+        }
+        let named = old.to_json().replacen('{', r#"{"fork": "cancun","#, 1);
+        assert_eq!(Genesis::from_json(&named).expect("valid").hash(), old.hash());
+        let storage = [(B256::ZERO, B256::repeat_byte(1))].into();
+        let contracts = [(CREATE2_DEPLOYER, Contract { storage, ..Contract::create2_deployer() })].into();
+        let limits = Limits { transaction_gas: Some(Gas(1 << 24)), ..Limits::default() };
+        let (fork, unprotected_transactions) = (ForkName::Osaka, true);
+        let all = Genesis { fork, unprotected_transactions, contracts, limits, ..old.clone() };
+        let each = [
+            Genesis { fork, ..old.clone() },
+            Genesis { unprotected_transactions, ..old.clone() },
+            Genesis { contracts: all.contracts.clone(), ..old.clone() },
+            Genesis { limits: all.limits.clone(), ..old.clone() },
+            all.clone(),
+            old,
+        ];
+        for genesis in &each {
+            assert_eq!(Genesis::from_json(&genesis.to_json()).as_ref(), Ok(genesis));
+        }
+        assert_eq!(
+            each.iter().map(Genesis::hash).collect::<std::collections::BTreeSet<_>>().len(),
+            each.len()
+        );
+        assert_eq!(
+            all.hash().to_string(),
+            "0x5101820292e722c23a27839ac82f29e70795127d5c338ec6a362b4442d0d8c1a"
+        );
+    }
+
+    #[test]
+    fn contracts_that_the_ledger_cannot_hold_are_refused_by_address() {
+        let (address, plain) = (Address::repeat_byte(0x11), Contract::create2_deployer());
+        let storage = [(B256::ZERO, B256::repeat_byte(1))].into();
+        for (address, contract) in [
+            (crate::committee::COMMITTEE_ADDRESS, plain.clone()),
+            (address, Contract { code: vec![0; 24_577].into(), ..plain.clone() }),
+            (address, Contract { nonce: u64::MAX, ..plain }),
+            (address, Contract { storage, ..Contract::default() }),
+        ] {
+            let refused = Genesis { contracts: [(address, contract)].into(), ..sample() }.check();
+            assert!(refused.expect_err("refused").to_string().contains(&format_address(&address)));
+        }
+        let twice = format!(r#"{{"contracts": {{"{address}": {{}}, "{address}": {{}}}},"#);
+        let refused = Genesis::from_json(&sample().to_json().replacen('{', &twice, 1));
+        assert!(refused.expect_err("refused").to_string().contains("listed twice"));
+    }
+
+    #[test]
     fn accounts_that_stand_there_twice_and_amounts_without_digits_are_refused_by_name() {
         const ACCOUNT: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
         let read = |entries: &str| {
@@ -574,7 +695,9 @@ mod tests {
     #[test]
     fn impossible_values_are_refused_by_name() {
         type Spoil = fn(&mut Genesis);
-        let cases: [(Spoil, &str); 6] = [
+        let cases: [(Spoil, &str); 8] = [
+            (|genesis| genesis.limits.transaction_gas = Some(Gas(100_000_001)), "limits.transaction_gas"),
+            (|genesis| genesis.unprotected_transactions = true, "unprotected_transactions"),
             (|genesis| genesis.chain_id = 0, "chain_id"),
             (|genesis| genesis.alloc = [(Address::ZERO, U256::from(1) << 128)].into(), "alloc"),
             (|genesis| genesis.fees.period_ms = 0, "fees.period_ms"),

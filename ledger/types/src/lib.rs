@@ -10,6 +10,7 @@
 //! - [`address`], [`amount`]: accounts and money as text.
 //! - [`transaction`], [`receipt`], [`block`], [`genesis`]: the ledger's data.
 //! - [`ethereum`]: transactions as Ethereum's tools sign them, and their keys.
+//! - [`fork`]: the forks of the virtual machine, by height.
 //! - [`committee`]: the members by epoch, and how one committee follows another.
 //! - [`number`]: separate types for heights, slots, epochs, gas and times.
 //! - [`hostile`]: hostile inputs for the tests of every crate.
@@ -21,6 +22,7 @@ pub mod codec;
 pub mod committee;
 mod deprecated;
 pub mod ethereum;
+pub mod fork;
 pub mod genesis;
 pub mod hash;
 pub mod hostile;
@@ -36,6 +38,7 @@ pub mod version;
 
 pub use alloy_primitives::{Address, B256, Bloom, Bytes, U256};
 pub use block::{Block, BlockHash, Commitment, Header, Payload};
+pub use fork::ForkName;
 pub use genesis::Genesis;
 pub use keys::{PublicKey, SecretKey};
 #[doc(hidden)]

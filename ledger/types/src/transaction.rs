@@ -20,7 +20,7 @@ use crate::address::{address_of, addresses_of};
 use crate::codec::{self, DecodeError, TRANSACTION_LIMIT, fixed};
 #[allow(deprecated)]
 pub use crate::deprecated::UnverifiedTransaction;
-use crate::ethereum::{EthereumError, EthereumTransaction};
+use crate::ethereum::{Authorization, EthereumError, EthereumTransaction};
 use crate::genesis::Genesis;
 use crate::hash::{sha256, sha256_each};
 use crate::keys::{PublicKey, SecretKey};
@@ -132,6 +132,7 @@ impl NativeTransaction {
             value: self.value,
             data: &self.data,
             access_list: &self.access_list,
+            authorizations: &[],
             valid_until: self.valid_until,
         }
     }
@@ -157,6 +158,8 @@ pub struct Body<'a> {
     pub data: &'a Bytes,
     /// The declared accesses.
     pub access_list: &'a [AccessListItem],
+    /// The authorizations that set accounts' code (EIP-7702). Native transactions have none.
+    pub authorizations: &'a [Authorization],
     /// The last height at which a block may include the transaction; `None` for no limit.
     pub valid_until: Option<Height>,
 }
@@ -189,18 +192,28 @@ pub struct Chain {
     pub genesis: B256,
     /// Whether it accepts transactions of Ethereum's tools.
     pub takes_ethereum: bool,
+    /// Whether those may lack a chain id (before EIP-155).
+    pub takes_unprotected: bool,
+    /// Whether those may have authorizations (EIP-7702).
+    pub takes_authorizations: bool,
 }
 
 impl Chain {
     /// A chain that accepts only native transactions.
-    pub fn native(id: u64, genesis: B256) -> Self {
-        Self { id, genesis, takes_ethereum: false }
+    pub const fn native(id: u64, genesis: B256) -> Self {
+        Self { id, genesis, takes_ethereum: false, takes_unprotected: false, takes_authorizations: false }
     }
 }
 
 impl From<&Genesis> for Chain {
     fn from(genesis: &Genesis) -> Self {
-        Self { id: genesis.chain_id, genesis: genesis.hash(), takes_ethereum: genesis.ethereum_transactions }
+        Self {
+            id: genesis.chain_id,
+            genesis: genesis.hash(),
+            takes_ethereum: genesis.ethereum_transactions,
+            takes_unprotected: genesis.unprotected_transactions,
+            takes_authorizations: genesis.forks().take_authorizations(),
+        }
     }
 }
 
@@ -340,12 +353,18 @@ impl Transaction {
         let signed_for = match self {
             Self::Native(signed) => signed.transaction.chain_id,
             Self::Ethereum(_) if !chain.takes_ethereum => return Err(TransactionError::NativeOnly),
-            Self::Ethereum(signed) => signed.request().chain_id.ok_or(TransactionError::NoChain(chain.id))?,
+            Self::Ethereum(signed) => {
+                let named = signed.request().chain_id.or(chain.takes_unprotected.then_some(chain.id));
+                named.ok_or(TransactionError::NoChain(chain.id))?
+            }
         };
         if signed_for != chain.id {
             return Err(TransactionError::WrongChain { theirs: signed_for, ours: chain.id });
         }
-        let Body { max_tip: tip, max_fee: fee, .. } = self.body();
+        let Body { max_tip: tip, max_fee: fee, authorizations, .. } = self.body();
+        if !authorizations.is_empty() && !chain.takes_authorizations {
+            return Err(EthereumError::SetCode.into());
+        }
         if tip > fee {
             return Err(TransactionError::TipAboveFee { tip, fee });
         }

@@ -1,8 +1,8 @@
 //! Admits transactions. The checks have a fixed order: known or not, cheap limits, nonce, funds, replacement,
 //! room.
 
-use synod_types::{TransactionId, U256, UnixMillis, VerifiedTransaction};
-use synod_vm::fork::FORK;
+use synod_types::{Gas, TransactionId, U256, UnixMillis, VerifiedTransaction};
+use synod_vm::fork::Fork;
 
 use super::queue::{Entry, cost};
 use super::{AccountState, AccountView, Arrival, Insertion, Origin, Pool, Rejection};
@@ -96,10 +96,14 @@ impl Pool {
         if body.gas_limit > self.rules.block_gas {
             return Err(Rejection::GasTooHigh { limit: body.gas_limit, block: self.rules.block_gas });
         }
-        if body.to.is_none() && body.data.len() > FORK.init_code_limit_bytes {
-            return Err(Rejection::TooLarge { bytes: body.data.len(), limit: FORK.init_code_limit_bytes });
+        if let Some(cap) = self.rules.transaction_gas.filter(|&cap| body.gas_limit > cap) {
+            return Err(Rejection::GasAboveCap { limit: body.gas_limit, cap });
         }
-        let needed = (self.rules.intrinsic_gas)(&body);
+        let fork = Fork::named(self.rules.forks.at(self.next_height()));
+        if body.to.is_none() && body.data.len() > fork.init_code_limit_bytes {
+            return Err(Rejection::TooLarge { bytes: body.data.len(), limit: fork.init_code_limit_bytes });
+        }
+        let needed = (self.rules.intrinsic_gas)(&body).max(Gas(fork.data_floor(body.data)));
         if body.gas_limit < needed {
             return Err(Rejection::GasTooLow { limit: body.gas_limit, needed });
         }

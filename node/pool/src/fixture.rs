@@ -13,7 +13,8 @@ use synod_types::{
 use crate::{AccountState, AccountView, BlockRoom, ChainRules, Pool, PoolLimits, Tip};
 
 pub const GENESIS: B256 = B256::repeat_byte(0xaa);
-pub const CHAIN: Chain = Chain { id: 7, genesis: GENESIS, takes_ethereum: true };
+pub const CHAIN: Chain =
+    Chain { takes_ethereum: true, takes_authorizations: true, ..Chain::native(7, GENESIS) };
 pub const NOW: UnixMillis = UnixMillis(1_700_000_000_000);
 
 /// The parts of a transaction that tests vary.
@@ -83,12 +84,12 @@ pub struct Accounts(pub BTreeMap<Address, AccountState>);
 impl Accounts {
     /// The senders 0 to 31 with this balance and nonce 0.
     pub fn rich() -> Self {
-        let state = AccountState { nonce: 0, balance: U256::from(u128::MAX) };
+        let state = AccountState { nonce: 0, balance: U256::from(u128::MAX), has_code: false };
         Self((0..32).map(|sender| (address(sender), state)).collect())
     }
 
     pub fn set(&mut self, sender: u8, nonce: u64, balance: u128) {
-        self.0.insert(address(sender), AccountState { nonce, balance: U256::from(balance) });
+        self.0.insert(address(sender), AccountState { nonce, balance: U256::from(balance), has_code: false });
     }
 }
 
@@ -107,6 +108,8 @@ pub fn rules() -> ChainRules {
         block_gas: Gas(10_000_000),
         block_bytes: 4 << 20,
         fee_floor: FLOOR,
+        transaction_gas: None,
+        forks: Default::default(),
         intrinsic_gas: |_| Gas(21_000),
     }
 }

@@ -5,6 +5,8 @@
 //!   least 10 % more, in both fee and tip.
 //! - Senders are served round robin, each by nonce. A sender whose transaction entered a block goes to the
 //!   end of the line. A higher fee does not bring an earlier turn. Only a committee's member can ask for one (`turns`).
+//! - An account that delegates (EIP-7702) has one transaction in a block at a time. Its code can spend its money, so
+//!   nothing says that it can pay for a second one.
 //! - Fees decide which transactions stay when the pool is full. The cheapest last transaction of a queue
 //!   leaves first, and those that could not be in the next block leave before all others.
 //! - The pool after a new tip depends only on the tip and the pool before it (POW-10). Transactions of
@@ -70,6 +72,8 @@ pub struct AccountState {
     pub nonce: u64,
     /// The amount that it can spend, in wei.
     pub balance: U256,
+    /// Whether it has code. A sender with code delegates (EIP-7702).
+    pub has_code: bool,
 }
 
 /// The accounts at the tip.

@@ -1,6 +1,7 @@
 //! The pool's limits, and the chain's rules that it needs.
 
 use synod_types::codec::TRANSACTION_LIMIT;
+use synod_types::fork::Forks;
 use synod_types::transaction::Body;
 use synod_types::{Gas, Genesis};
 
@@ -27,6 +28,10 @@ impl Default for PoolLimits {
 pub struct ChainRules {
     /// A block's gas limit. A transaction with a higher one fits into no block.
     pub block_gas: Gas,
+    /// The highest gas limit of one transaction, if the genesis has such a cap (EIP-7825).
+    pub transaction_gas: Option<Gas>,
+    /// The forks of the virtual machine, by height.
+    pub forks: Forks,
     /// The most bytes of transactions in a block.
     pub block_bytes: usize,
     /// The lowest possible base fee, in wei for each unit of gas.
@@ -40,6 +45,8 @@ impl ChainRules {
     pub fn of(genesis: &Genesis, intrinsic_gas: fn(&Body<'_>) -> Gas) -> Self {
         Self {
             block_gas: genesis.limits.block_gas,
+            transaction_gas: genesis.limits.transaction_gas,
+            forks: genesis.forks(),
             block_bytes: genesis.limits.block_bytes as usize,
             fee_floor: u128::from(genesis.fees.base_fee_floor),
             intrinsic_gas,

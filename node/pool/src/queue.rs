@@ -120,10 +120,12 @@ impl Queue {
     }
 
     /// The entries that a block could take now, if the base fee is low enough: all from the account's nonce
-    /// up to the first gap, as far as the balance covers the highest cost of each and all before it.
+    /// up to the first gap, as far as the balance covers the highest cost of each and all before it. Of an account with
+    /// code, only the first.
     pub(super) fn executable(&self) -> impl Iterator<Item = &Entry> {
         let mut left = self.account.balance;
-        self.entries.iter().zip(self.account.nonce..).map_while(move |(entry, expected)| {
+        let most = if self.account.has_code { 1 } else { usize::MAX };
+        self.entries.iter().take(most).zip(self.account.nonce..).map_while(move |(entry, expected)| {
             left = left.checked_sub(entry.cost)?;
             (entry.nonce == expected).then_some(entry)
         })

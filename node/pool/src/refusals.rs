@@ -64,6 +64,9 @@ fn explain(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value
         Rejection::GasTooHigh { block, .. } => {
             (ErrorCode::TooLarge, "lower the gas limit", json!({ "block_gas": block.0.to_string() }))
         }
+        Rejection::GasAboveCap { cap, .. } => {
+            (ErrorCode::TooLarge, "lower the gas limit, or split the work", json!({ "transaction_gas": cap }))
+        }
         Rejection::TooLarge { limit, .. } => {
             (ErrorCode::TooLarge, "split it into smaller transactions", json!({ "limit": limit }))
         }

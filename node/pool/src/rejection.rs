@@ -91,6 +91,14 @@ pub enum Rejection {
         /// A block's gas limit.
         block: Gas,
     },
+    /// The gas limit is above the network's cap for one transaction (EIP-7825).
+    #[error("the gas limit of {limit} is above {cap}, the most for one transaction on this network")]
+    GasAboveCap {
+        /// The transaction's gas limit.
+        limit: Gas,
+        /// The cap.
+        cap: Gas,
+    },
     /// The transaction, or a new contract's code, is too long.
     #[error("{bytes} bytes are too long: at most {limit} are allowed")]
     TooLarge {

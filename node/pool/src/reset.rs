@@ -64,6 +64,7 @@ impl Pool {
         self.expire(&mut report);
         for sender in self.senders_of(new.changed) {
             let account = new.view.account(&sender);
+            let before = self.queues.get(&sender).map_or(account.nonce, |queue| queue.account.nonce);
             self.move_up(sender, account.nonce, new.now);
             for entry in self.refresh(sender, account) {
                 if included.contains(&entry.id) {
@@ -71,7 +72,7 @@ impl Pool {
                     continue;
                 }
                 report.left(&entry, account.nonce);
-                if let Some(rival) = rivals.find(&entry, account.nonce) {
+                if let Some(rival) = rivals.find(&entry, before, account.nonce) {
                     self.replaced.note(entry.id, rival);
                 }
             }
@@ -159,8 +160,9 @@ impl<'a> Rivals<'a> {
 
     /// The included transaction that used the entry's nonce. A sender's last included transaction has the
     /// nonce just below the account's, the one before it the next lower one, and so on, because blocks
-    /// contain a sender's nonces without gaps.
-    fn find(&mut self, entry: &Entry, account_nonce: u64) -> Option<TransactionId> {
+    /// contain a sender's nonces without gaps. Authorizations and delegated code use nonces too (EIP-7702). If the
+    /// nonce has risen from `before` by more than the sender's transactions explain, the rival is unknown.
+    fn find(&mut self, entry: &Entry, before: u64, account_nonce: u64) -> Option<TransactionId> {
         let from_the_end = usize::try_from(account_nonce.checked_sub(entry.nonce)?).ok()?;
         let by_sender = self.by_sender.get_or_insert_with(|| {
             let mut by_sender = BTreeMap::<_, Vec<_>>::new();
@@ -170,6 +172,9 @@ impl<'a> Rivals<'a> {
             by_sender
         });
         let ids = by_sender.get(&entry.transaction.sender())?;
+        if account_nonce.saturating_sub(before) > ids.len() as u64 {
+            return None;
+        }
         let rival = *ids.get(ids.len().checked_sub(from_the_end)?)?;
         (rival != entry.id).then_some(rival)
     }

@@ -43,6 +43,9 @@ fn genesis() -> Genesis {
         limits: Limits::default(),
         pow: ProofOfWork { spacing_seconds: 1, half_life_seconds: 4, ..ProofOfWork::testnet(0x1e0f_ffff) },
         testnet: true,
+        fork: Default::default(),
+        unprotected_transactions: false,
+        contracts: Default::default(),
     }
 }
 
@@ -100,6 +103,7 @@ impl Tool {
             value: U256::from(value),
             data,
             access_list: Vec::new(),
+            authorizations: Vec::new(),
         };
         let raw = alloy_primitives::hex::encode_prefixed(request.sign(&key()).raw());
         let hash = self.ask("eth_sendRawTransaction", json!([raw])).await;

@@ -36,7 +36,7 @@ struct Accounts(View);
 impl AccountView for Accounts {
     fn account(&self, address: &Address) -> AccountState {
         let account = self.0.account(address);
-        AccountState { nonce: account.nonce, balance: account.balance }
+        AccountState { nonce: account.nonce, balance: account.balance, has_code: account.has_code() }
     }
 }
 

@@ -33,6 +33,9 @@ fn genesis() -> Genesis {
         limits: Limits::default(),
         pow: ProofOfWork { spacing_seconds: 1, half_life_seconds: 4, ..ProofOfWork::testnet(0x1f0f_ffff) },
         testnet: true,
+        fork: Default::default(),
+        unprotected_transactions: false,
+        contracts: Default::default(),
     }
 }
 

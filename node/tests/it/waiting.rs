@@ -42,6 +42,9 @@ fn genesis() -> Genesis {
             ..ProofOfWork::of_new_network(Ordering::Pow, 0x1f0f_ffff)
         },
         testnet: true,
+        fork: Default::default(),
+        unprotected_transactions: false,
+        contracts: Default::default(),
     }
 }
 

@@ -53,7 +53,7 @@ struct Accounts<'a>(&'a View);
 impl AccountView for Accounts<'_> {
     fn account(&self, address: &Address) -> AccountState {
         let account = self.0.account(address);
-        AccountState { nonce: account.nonce, balance: account.balance }
+        AccountState { nonce: account.nonce, balance: account.balance, has_code: account.has_code() }
     }
 }
 

@@ -43,6 +43,6 @@ pub fn push(code: &mut Vec<u8>, value: U256) {
 }
 
 fn byte(name: &str) -> u8 {
-    let found = (0..=255).find(|&byte| opcode::TABLE[byte as usize].is_some_and(|row| row.name == name));
+    let found = (0..=255).find(|&byte| opcode::OSAKA[byte as usize].is_some_and(|row| row.name == name));
     found.unwrap_or_else(|| panic!("no instruction {name}"))
 }

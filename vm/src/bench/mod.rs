@@ -12,7 +12,7 @@ mod measure;
 #[cfg(feature = "beside-revm")]
 pub mod revm;
 
-use crate::fork::FORK;
+use crate::fork::{CANCUN, ForkName};
 use crate::state_test::{self, FixtureError};
 use crate::transaction::{Block, Transaction};
 use crate::world::World;
@@ -51,12 +51,12 @@ pub fn official(stem: &str, text: &str) -> Result<Vec<Program>, FixtureError> {
     for test in json.as_object_mut().into_iter().flat_map(|tests| tests.values_mut()) {
         let Some(posts) = test["post"].as_object_mut() else { continue };
         if let Some(cases) = posts.values().next().cloned() {
-            posts.insert(FORK.name.to_owned(), cases);
+            posts.insert(CANCUN.name.to_owned(), cases);
         }
     }
     let cases = state_test::cases(&json.to_string())?;
     let program = |case: state_test::Case| {
-        let block = Block { blob_base_fee: U256::ONE, ..case.block };
+        let block = Block { blob_base_fee: U256::ONE, fork: ForkName::NEWEST, ..case.block };
         let name = format!("{stem} {}", case.index);
         Some(Program { name, world: case.pre, block, transaction: case.transaction? })
     };
@@ -78,6 +78,7 @@ fn block() -> Block {
         coinbase: Address::with_last_byte(0xcb),
         chain_id: 1,
         blob_base_fee: U256::ONE,
+        fork: ForkName::NEWEST,
         ..Default::default()
     }
 }

@@ -1,11 +1,14 @@
-//! Runs revm 43 on the same worlds, blocks and transactions, with the Cancun fork.
+//! Runs revm 43 on the same worlds, blocks and transactions, with the block's fork.
 
+use crate::fork::ForkName;
 use crate::host::Account;
 use crate::transaction::{Block, Transaction};
 use crate::world::World;
 use ::revm::context::result::{EVMError, ExecutionResult, ResultAndState};
+use ::revm::context::transaction::SignedAuthorization;
 use ::revm::context::{BlockEnv, CfgEnv, TxEnv};
 use ::revm::context_interface::block::BlobExcessGasAndPrice;
+use ::revm::context_interface::either::Either;
 use ::revm::database::{CacheDB, EmptyDB};
 use ::revm::handler::MainnetEvm;
 use ::revm::primitives::TxKind;
@@ -13,6 +16,7 @@ use ::revm::primitives::hardfork::SpecId;
 use ::revm::state::{AccountInfo, Bytecode, EvmState};
 use ::revm::{Context, ExecuteEvm, Journal, MainBuilder, MainContext};
 use alloy_primitives::{Address, Bytes, Log, U256};
+use synod_types::ethereum::Authorization;
 
 /// The state, converted for revm.
 pub type Database = CacheDB<EmptyDB>;
@@ -44,7 +48,7 @@ pub struct Outcome {
     pub logs: Vec<Log>,
 }
 
-/// revm with a world and a block, for the Cancun fork.
+/// revm with a world and a block.
 pub fn evm(world: &World, block: &Block) -> Evm {
     let environment = BlockEnv {
         number: U256::from(block.number),
@@ -60,20 +64,29 @@ pub fn evm(world: &World, block: &Block) -> Evm {
         }),
         ..Default::default()
     };
-    let mut cfg = CfgEnv::new_with_spec(SpecId::CANCUN).with_chain_id(block.chain_id);
-    cfg.tx_gas_limit_cap = Some(u64::MAX);
-    Context::mainnet().with_db(database(world)).with_cfg(cfg).with_block(environment).build_mainnet()
+    let spec = match block.fork {
+        ForkName::Cancun => SpecId::CANCUN,
+        ForkName::Osaka => SpecId::OSAKA,
+    };
+    let mut cfg = CfgEnv::new_with_spec(spec).with_chain_id(block.chain_id);
+    cfg.tx_gas_limit_cap = Some(block.transaction_gas_cap.unwrap_or(u64::MAX));
+    Context::mainnet().with_db(database(world, block)).with_cfg(cfg).with_block(environment).build_mainnet()
 }
 
-fn database(world: &World) -> Database {
+fn database(world: &World, block: &Block) -> Database {
     let mut database = CacheDB::new(EmptyDB::default());
     for (&address, account) in &world.accounts {
+        let code = world.code_of(&address);
         let info = AccountInfo {
             balance: account.balance,
             nonce: account.nonce,
             code_hash: account.code_hash,
-            // As plain code, whatever its first bytes: 0xEF01 has no meaning in this fork.
-            code: Some(Bytecode::new_legacy(world.code_of(&address))),
+            code: Some(
+                block
+                    .rules()
+                    .delegate(&code)
+                    .map_or_else(|| Bytecode::new_legacy(code), Bytecode::new_eip7702),
+            ),
             ..Default::default()
         };
         database.insert_account_info(address, info);
@@ -93,8 +106,13 @@ pub fn transaction(transaction: &Transaction, chain_id: u64) -> TxEnv {
             address: *address,
             storage_keys: slots.iter().map(|slot| (*slot).into()).collect(),
         });
+    let signed = |&Authorization { chain_id, address, nonce, y_parity, r, s }| {
+        let content = ::revm::context::transaction::Authorization { chain_id, address, nonce };
+        Either::Left(SignedAuthorization::new_unchecked(content, y_parity, r, s))
+    };
     TxEnv {
-        tx_type: 2,
+        tx_type: if transaction.authorizations.is_some() { 4 } else { 2 },
+        authorization_list: transaction.authorizations.iter().flatten().map(signed).collect(),
         caller: transaction.sender,
         gas_limit: transaction.gas_limit,
         gas_price: transaction.max_fee_per_gas.to(),

@@ -1,8 +1,9 @@
 //! The call family: `CALL`, `CALLCODE`, `DELEGATECALL`, `STATICCALL`.
 //!
 //! An instruction charges for the call and describes it. Then [`crate::machine`] runs it and pushes the
-//! result. The charges are, in order: a cold account (EIP-2929), memory for input and output, value, a new
-//! account, and the forwarded gas, which is at most all but a 64th of the rest (EIP-150, EVM-2).
+//! result. The charges are, in order: memory for input and output, a cold account (EIP-2929), the account to which
+//! it delegates (EIP-7702), value, a new account, and the forwarded gas, which is at most all but a 64th of the rest
+//! (EIP-150, EVM-2).
 
 use super::data::range;
 use super::environment::address;
@@ -16,8 +17,9 @@ use alloy_primitives::{Address, U256};
 /// A call that is paid for and ready to run.
 pub(crate) struct CallRequest {
     pub(crate) kind: CallKind,
-    /// The account whose code runs.
+    /// The account that the call names for its code.
     pub(crate) code_address: Address,
+    /// The account whose code runs: the named one, or the one to which it delegates.
     pub(crate) code_account: AccountId,
     /// The account that pays the value.
     pub(crate) payer: AccountId,
@@ -62,7 +64,7 @@ pub(super) fn call<T>(
         return Err(Halt::WriteInStaticFrame);
     }
     let (mut gas, request) = price(scope, frame, gas, &operands)?;
-    if !operands.value.is_zero() && scope.journal.account(request.code_account).is_empty() {
+    if !operands.value.is_zero() && scope.journal.account(request.account).is_empty() {
         gas = gas::charge(gas, gas::NEW_ACCOUNT)?;
     }
     forward(gas, &operands, request)
@@ -138,8 +140,13 @@ fn price<T>(scope: &mut Scope<'_, '_, T>, frame: &Frame, gas: u64, operands: &Op
     let [input_offset, input_len, output_offset, output_len] = operands.ranges;
     let (gas, input_offset, input_len) = range(scope.memory, gas, input_offset, input_len)?;
     let (gas, output_offset, output_len) = range(scope.memory, gas, output_offset, output_len)?;
-    let (code_account, was_cold) = scope.journal.access(&operands.address);
+    let (account, was_cold) = scope.journal.access(&operands.address);
     let gas = if was_cold { gas::charge(gas, gas::COLD_ACCOUNT)? } else { gas };
+    let (gas, code_account) = match scope.journal.access_delegate(account) {
+        None => (gas, account),
+        Some((delegate, true)) => (gas::charge(gas, gas::COLD_ACCOUNT_WHOLE)?, delegate),
+        Some((delegate, false)) => (gas::charge(gas, gas::WARM)?, delegate),
+    };
     let gas = if operands.value.is_zero() { gas } else { gas::charge(gas, gas::CALL_VALUE)? };
     let start = scope.memory.base() + input_offset;
     let request = CallRequest {
@@ -147,7 +154,7 @@ fn price<T>(scope: &mut Scope<'_, '_, T>, frame: &Frame, gas: u64, operands: &Op
         code_address: operands.address,
         code_account,
         payer: frame.account,
-        account: code_account,
+        account,
         caller: frame.address,
         value: operands.value,
         transfers: true,

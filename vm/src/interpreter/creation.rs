@@ -2,7 +2,6 @@
 
 use super::data::range;
 use super::environment::address;
-use crate::fork::FORK;
 use crate::frame::{Frame, Input, Scope, Source};
 use crate::gas;
 use crate::halt::Halt;
@@ -81,7 +80,7 @@ fn init_code<T>(
     len: &U256,
 ) -> Result<(u64, Input), Halt> {
     let (gas, offset, len) = range(scope.memory, gas, offset, len)?;
-    if len > FORK.init_code_limit_bytes && !synod_types::mutant!("evm-init-code-limit-off") {
+    if len > scope.journal.fork().init_code_limit_bytes && !synod_types::mutant!("evm-init-code-limit-off") {
         return Err(Halt::InitCodeTooLong);
     }
     let gas = gas::charge(gas, gas::per_word(len, gas::INIT_CODE_WORD))?;

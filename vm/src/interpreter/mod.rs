@@ -243,6 +243,9 @@ pub(crate) fn run<T: Tracer>(frame: &mut Frame, stack: &mut Stack, scope: &mut S
             op::SHL => binary!(SHL, arithmetic::shl),
             op::SHR => binary!(SHR, arithmetic::shr),
             op::SAR => binary!(SAR, arithmetic::sar),
+            op::CLZ if scope.journal.fork().opcodes[op::CLZ as usize].is_some() => {
+                unary!(CLZ, |a: &U256| U256::from(a.leading_zeros()));
+            }
 
             op::KECCAK256 => instruction!(KECCAK256, {
                 let (left, hash) = attempt!(data::keccak256(scope.memory, gas, &item!(1), &item!(2)));

@@ -3,9 +3,7 @@
 use super::undo::Undo;
 use super::{AccountId, Entry, Journal};
 use crate::code::{Code, code_hash};
-use crate::fork::FORK;
 use crate::host::Account;
-use crate::precompile;
 use alloy_primitives::{Address, B256, KECCAK256_EMPTY, U256};
 use std::sync::Arc;
 
@@ -23,7 +21,7 @@ impl Journal<'_> {
             current: original.unwrap_or_default(),
             code: None,
             // Precompiled contracts are always warm (EVM-5).
-            warm: precompile::at(FORK.precompiles, address).is_some(),
+            warm: self.fork.precompile(address).is_some(),
             touched: false,
             created: false,
             destroyed: false,

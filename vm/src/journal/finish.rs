@@ -3,6 +3,7 @@
 use super::{AccountId, Entry, Journal, SlotId};
 use crate::diff::{AccountDiff, StateDiff};
 use crate::host::Account;
+use crate::tracer::{Accessed, AccessedAccount};
 use alloy_primitives::{Log, U256};
 use std::collections::BTreeMap;
 
@@ -33,6 +34,22 @@ impl Journal<'_> {
         Finished { diff, logs: std::mem::take(&mut self.tables.logs), burnt }
     }
 
+    /// All accounts and slots that the transaction has loaded, as they were before it.
+    pub(crate) fn accessed(&self) -> Accessed {
+        let before = |entry: &Entry| {
+            let code =
+                entry.original.filter(Account::has_code).map(|account| self.host.code(&account.code_hash));
+            let (account, code) = (entry.original, code.unwrap_or_default());
+            (entry.address, AccessedAccount { account, code, slots: BTreeMap::new() })
+        };
+        let mut accounts: BTreeMap<_, _> = self.tables.accounts.iter().map(before).collect();
+        for (&(account, key), &SlotId(id)) in &self.tables.slot_index {
+            let slots = &mut accounts.entry(self.address(account)).or_default().slots;
+            slots.insert(key, self.tables.slots[id as usize].original);
+        }
+        Accessed { accounts }
+    }
+
     fn ids(&self) -> impl Iterator<Item = AccountId> + use<> {
         (0..self.tables.accounts.len() as u32).map(AccountId)
     }
@@ -57,8 +74,9 @@ impl Journal<'_> {
         if entry.original == after && storage.is_empty() && !entry.destroyed {
             return;
         }
-        if let (Some(code), Some(account), true) = (&entry.code, after, entry.created)
+        if let (Some(code), Some(account)) = (&entry.code, after)
             && account.has_code()
+            && entry.original.is_none_or(|original| original.code_hash != account.code_hash)
         {
             diff.code.insert(account.code_hash, code.bytes().clone());
         }

@@ -7,6 +7,7 @@
 //! refund (EVM-4, EVM-5). The maps are ordered, so nothing depends on hashing.
 
 mod accounts;
+mod delegation;
 mod finish;
 mod storage;
 mod undo;
@@ -14,6 +15,7 @@ mod undo;
 pub(crate) use undo::Checkpoint;
 
 use crate::code::{Code, CodeCache};
+use crate::fork::Fork;
 use crate::host::{Account, Host};
 use alloy_primitives::{Address, Log, U256};
 use std::collections::BTreeMap;
@@ -31,6 +33,7 @@ struct SlotId(u32);
 /// The state of one transaction over a host.
 pub(crate) struct Journal<'h> {
     host: &'h dyn Host,
+    fork: &'static Fork,
     code_cache: &'h mut CodeCache,
     tables: &'h mut Tables,
 }
@@ -79,9 +82,20 @@ struct Slot {
 
 impl<'h> Journal<'h> {
     /// Starts a transaction on `host`.
-    pub(crate) fn new(host: &'h dyn Host, code_cache: &'h mut CodeCache, tables: &'h mut Tables) -> Self {
+    pub(crate) fn new(
+        host: &'h dyn Host,
+        fork: &'static Fork,
+        code_cache: &'h mut CodeCache,
+        tables: &'h mut Tables,
+    ) -> Self {
         tables.reset();
-        Self { host, code_cache, tables }
+        Self { host, fork, code_cache, tables }
+    }
+
+    /// The rules of the transaction's block.
+    #[inline(always)]
+    pub(crate) fn fork(&self) -> &'static Fork {
+        self.fork
     }
 
     /// Adds to the refund counter; `refund` may be negative.

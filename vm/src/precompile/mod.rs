@@ -1,17 +1,19 @@
-//! The precompiled contracts, addresses 1 to 10 in Cancun (EVM-14).
+//! The precompiled contracts, addresses 1 to 10 in Cancun. Osaka adds 11 to 17, and 256 (EVM-14).
 //!
 //! Each one is a function of input and gas. It charges before it computes. If it refuses the input, all
 //! forwarded gas is lost. The curves and hashes come from well-maintained crates in pure Rust.
 
 mod blake2;
+mod bls12_381;
 mod bn254;
 mod hashes;
 mod modexp;
 mod point_evaluation;
 mod recover;
+mod secp256r1;
 
 use crate::halt::Halt;
-use alloy_primitives::Address;
+use alloy_primitives::{Address, address};
 
 /// A precompiled contract. It takes the input, the gas and an empty buffer for the output, and returns the
 /// gas left.
@@ -31,7 +33,32 @@ pub const CANCUN: [Precompile; 10] = [
     point_evaluation::verify,
 ];
 
-/// Finds the precompiled contract at an address.
+/// The set in Osaka, without [`P256_VERIFY`].
+pub const OSAKA: [Precompile; 17] = [
+    recover::ecrecover,
+    hashes::sha256,
+    hashes::ripemd160,
+    hashes::identity,
+    modexp::bounded,
+    bn254::add,
+    bn254::multiply,
+    bn254::pairing,
+    blake2::compress,
+    point_evaluation::verify,
+    bls12_381::add::<bls12_381::G1>,
+    bls12_381::sum_of_multiples::<bls12_381::G1>,
+    bls12_381::add::<bls12_381::G2>,
+    bls12_381::sum_of_multiples::<bls12_381::G2>,
+    bls12_381::pairing,
+    bls12_381::map::<bls12_381::G1>,
+    bls12_381::map::<bls12_381::G2>,
+];
+
+/// The check of P-256 signatures in Osaka, with its address.
+pub const P256_VERIFY: (Address, Precompile) =
+    (address!("0000000000000000000000000000000000000100"), secp256r1::verify);
+
+/// Finds the precompiled contract at an address in one of these sets. [`crate::fork::Fork::precompile`] knows all.
 #[inline]
 pub fn at(set: &[Precompile], address: &Address) -> Option<Precompile> {
     let (zeros, last) = address.as_slice().split_at(19);

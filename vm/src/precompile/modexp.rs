@@ -1,4 +1,5 @@
-//! 5: modular exponentiation of big numbers (EIP-198), at EIP-2565's price.
+//! 5: modular exponentiation of big numbers (EIP-198), at EIP-2565's price. Osaka has EIP-7823's bounds and
+//! EIP-7883's price.
 
 use super::padded;
 use crate::gas::charge;
@@ -6,19 +7,43 @@ use crate::halt::Halt;
 use alloy_primitives::U256;
 
 const HEADER_BYTES: usize = 96;
-const LEAST_GAS: u64 = 200;
+/// The longest number in Osaka, in bytes.
+const LONGEST_BYTES: usize = 1024;
+
+/// The lengths of base, exponent and modulus, in bytes.
+type Lengths = [usize; 3];
 
 /// The input has the lengths of base, exponent and modulus as words, then the three numbers. The result has
 /// the modulus's length. For modulus zero it is zero.
 pub(super) fn modexp(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
-    let lengths = [0, 32, 64].map(|at| U256::from_be_bytes(padded::<32>(input, at)));
-    let [base_len, exponent_len, modulus_len] = lengths.map(|length| length.saturating_to::<usize>());
-    let rest = input.get(HEADER_BYTES..).unwrap_or_default();
-    let left = charge(gas, price(rest, base_len, exponent_len, modulus_len))?;
+    let (lengths, rest) = split(input);
+    let left = charge(gas, price(rest, lengths))?;
+    compute(rest, lengths, output);
+    Ok(left)
+}
+
+/// The same in Osaka.
+pub(super) fn bounded(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+    let (lengths, rest) = split(input);
+    if lengths.iter().any(|length| *length > LONGEST_BYTES) {
+        return Err(Halt::PrecompileFailed);
+    }
+    let left = charge(gas, bounded_price(rest, lengths))?;
+    compute(rest, lengths, output);
+    Ok(left)
+}
+
+/// The lengths, and the input after them.
+fn split(input: &[u8]) -> (Lengths, &[u8]) {
+    let lengths = [0, 32, 64].map(|at| U256::from_be_bytes(padded::<32>(input, at)).saturating_to());
+    (lengths, input.get(HEADER_BYTES..).unwrap_or_default())
+}
+
+fn compute(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths, output: &mut Vec<u8>) {
     // Without a base and a modulus, the price does not depend on the exponent's length, so the exponent must
     // not be read.
     if modulus_len == 0 {
-        return Ok(left);
+        return;
     }
     let base = part(rest, 0, base_len);
     let exponent = part(rest, base_len, exponent_len);
@@ -27,7 +52,6 @@ pub(super) fn modexp(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64
     output.resize(modulus_len, 0);
     let start = modulus_len.saturating_sub(result.len());
     output[start..].copy_from_slice(&result[result.len() - (modulus_len - start)..]);
-    Ok(left)
 }
 
 /// `len` bytes of the input, with zeros past its end. The price limits `len`.
@@ -38,20 +62,27 @@ fn part(input: &[u8], start: usize, len: usize) -> Vec<u8> {
 }
 
 /// EIP-2565: words² × iterations / 3, and at least 200.
-fn price(rest: &[u8], base_len: usize, exponent_len: usize, modulus_len: usize) -> u64 {
+fn price(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths) -> u64 {
     let words = U256::from(base_len.max(modulus_len).div_ceil(8));
-    let iterations = U256::from(iterations(rest, base_len, exponent_len));
+    let iterations = U256::from(iterations(rest, base_len, exponent_len, 8));
     let gas = words * words * iterations / U256::from(3);
-    gas.saturating_to::<u64>().max(LEAST_GAS)
+    gas.saturating_to::<u64>().max(200)
 }
 
-/// The exponent's length in bits, minus one: exact for its first 32 bytes, and the full length for the rest.
-fn iterations(rest: &[u8], base_len: usize, exponent_len: usize) -> u128 {
+/// EIP-7883: 2 × words² × iterations, and at least 500. Numbers of up to 32 bytes count 16 for 2 × words².
+fn bounded_price(rest: &[u8], [base_len, exponent_len, modulus_len]: Lengths) -> u64 {
+    let words = base_len.max(modulus_len).div_ceil(8) as u64;
+    let complexity = if words <= 4 { 16 } else { 2 * words * words };
+    (complexity * iterations(rest, base_len, exponent_len, 16) as u64).max(500)
+}
+
+/// The exponent's length in bits, minus one: exact for its first 32 bytes, and `per_byte` for each other byte.
+fn iterations(rest: &[u8], base_len: usize, exponent_len: usize, per_byte: u128) -> u128 {
     let head_len = exponent_len.min(32);
     let mut head = padded::<32>(rest, base_len);
     head[head_len..].fill(0);
     let head = U256::from_be_bytes(head) >> (8 * (32 - head_len));
-    let tail_bits = 8 * (exponent_len - head_len) as u128;
+    let tail_bits = per_byte * (exponent_len - head_len) as u128;
     (tail_bits + (head.bit_len() as u128).saturating_sub(1)).max(1)
 }
 

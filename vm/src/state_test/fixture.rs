@@ -4,11 +4,13 @@
 //! do not fit into a transaction. Those are parsed as "none", and the transaction counts as refused.
 
 use super::root::state_root;
-use crate::transaction::{Blobs, Block, Transaction, blob_base_fee};
+use crate::fork::{Fork, ForkName};
+use crate::transaction::{Blobs, Block, Transaction};
 use crate::world::World;
 use alloy_primitives::{Address, B256, Bytes, U256};
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
+use synod_types::ethereum::Authorization;
 
 /// Why a text is not a state test.
 #[derive(Debug, thiserror::Error)]
@@ -110,7 +112,33 @@ struct TestTransaction {
     access_lists: Option<Vec<Option<Vec<AccessListItem>>>>,
     max_fee_per_blob_gas: Option<Number>,
     blob_versioned_hashes: Option<Vec<B256>>,
-    authorization_list: Option<serde::de::IgnoredAny>,
+    authorization_list: Option<Vec<TestAuthorization>>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct TestAuthorization {
+    chain_id: Number,
+    address: Address,
+    nonce: Number,
+    /// The parity has one of these names, or both.
+    y_parity: Option<Number>,
+    v: Option<Number>,
+    r: Number,
+    s: Number,
+}
+
+impl TestAuthorization {
+    fn build(&self) -> Option<Authorization> {
+        Some(Authorization {
+            chain_id: self.chain_id.word()?,
+            address: self.address,
+            nonce: self.nonce.u64()?,
+            y_parity: self.y_parity.or(self.v)?.u64()?.try_into().ok()?,
+            r: self.r.word()?,
+            s: self.s.word()?,
+        })
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -161,8 +189,8 @@ impl Test {
         world(&self.pre)
     }
 
-    pub(super) fn block(&self) -> Block {
-        let env = &self.env;
+    pub(super) fn block(&self, fork: ForkName) -> Block {
+        let (env, rules) = (&self.env, Fork::named(fork));
         let number = |number: Number| number.u64().unwrap_or(u64::MAX);
         let randao = env.current_random.or(env.current_difficulty).unwrap_or_default();
         let chain_id = self.config.as_ref().and_then(|config| config.chainid).and_then(Number::u64);
@@ -174,7 +202,9 @@ impl Test {
             base_fee: env.current_base_fee.and_then(Number::word).unwrap_or_default(),
             prev_randao: randao.word().unwrap_or_default().into(),
             chain_id: chain_id.unwrap_or(1),
-            blob_base_fee: blob_base_fee(env.current_excess_blob_gas.map_or(0, number)),
+            blob_base_fee: rules.blob_base_fee(env.current_excess_blob_gas.map_or(0, number)),
+            fork,
+            transaction_gas_cap: rules.ethereum_gas_cap,
         }
     }
 
@@ -201,10 +231,10 @@ impl TestTransaction {
         value: Number,
         access_list: &[AccessListItem],
     ) -> Option<Transaction> {
-        // Type 4 transactions (EIP-7702) do not exist in this fork.
-        if self.authorization_list.is_some() {
-            return None;
-        }
+        let authorizations = match &self.authorization_list {
+            Some(list) => Some(list.iter().map(TestAuthorization::build).collect::<Option<_>>()?),
+            None => None,
+        };
         let fee = self.max_fee_per_gas.or(self.gas_price)?.word()?;
         let tip = self.max_priority_fee_per_gas.or(self.gas_price)?.word()?;
         let access_list = access_list.iter().map(|item| {
@@ -229,6 +259,7 @@ impl TestTransaction {
             max_tip_per_gas: tip,
             access_list: access_list.collect::<Option<_>>()?,
             blobs,
+            authorizations,
         })
     }
 }

@@ -19,7 +19,7 @@ pub use fixture::FixtureError;
 pub use root::{logs_hash, state_root};
 pub use summary::Summary;
 
-use crate::fork::FORK;
+use crate::fork::{Fork, ForkName};
 use crate::transaction::{Block, Execution, Refusal, Transaction, Vm};
 use crate::world::World;
 use fixture::{Expected, Test};
@@ -53,27 +53,36 @@ pub struct CaseReport {
     pub gas_used: u64,
 }
 
-/// The cases of a file for the VM's fork.
+/// The Cancun cases of a file.
+///
+/// # Errors
+///
+/// As [`cases_of`].
+pub fn cases(text: &str) -> Result<Vec<Case>, FixtureError> {
+    cases_of(ForkName::Cancun, text)
+}
+
+/// The cases of a file for a fork.
 ///
 /// # Errors
 ///
 /// A [`FixtureError`] when the text is not a state test.
-pub fn cases(text: &str) -> Result<Vec<Case>, FixtureError> {
+pub fn cases_of(fork: ForkName, text: &str) -> Result<Vec<Case>, FixtureError> {
     let tests = fixture::parse(text)?;
     let mut cases = Vec::new();
     for (name, test) in tests {
-        add_cases(&name, &test, &mut cases)?;
+        add_cases(fork, &name, &test, &mut cases)?;
     }
     Ok(cases)
 }
 
-fn add_cases(name: &str, test: &Test, cases: &mut Vec<Case>) -> Result<(), FixtureError> {
-    for (index, post) in test.posts(FORK.name).iter().enumerate() {
+fn add_cases(fork: ForkName, name: &str, test: &Test, cases: &mut Vec<Case>) -> Result<(), FixtureError> {
+    for (index, post) in test.posts(Fork::named(fork).name).iter().enumerate() {
         cases.push(Case {
             name: name.to_owned(),
             index,
             pre: test.pre()?,
-            block: test.block(),
+            block: test.block(fork),
             transaction: test.transaction(post)?,
             expected: post.expected(),
         });
@@ -81,13 +90,22 @@ fn add_cases(name: &str, test: &Test, cases: &mut Vec<Case>) -> Result<(), Fixtu
     Ok(())
 }
 
-/// Runs every case of a file.
+/// Runs every Cancun case of a file.
 ///
 /// # Errors
 ///
 /// As [`cases`].
 pub fn run_file(vm: &mut Vm, text: &str) -> Result<Vec<CaseReport>, FixtureError> {
-    Ok(cases(text)?.iter().map(|case| case.run(vm)).collect())
+    run_fork(vm, ForkName::Cancun, text)
+}
+
+/// Runs every case of a file for a fork.
+///
+/// # Errors
+///
+/// As [`cases_of`].
+pub fn run_fork(vm: &mut Vm, fork: ForkName, text: &str) -> Result<Vec<CaseReport>, FixtureError> {
+    Ok(cases_of(fork, text)?.iter().map(|case| case.run(vm)).collect())
 }
 
 impl Case {

@@ -4,7 +4,7 @@
 //! gas. Its caller continues with the gas that it held back, until it is stopped too. So the result of a
 //! stopped run means nothing, and callers must check [`Limited::was_stopped`].
 
-use super::{CallEnd, CallStart, Step, Tracer};
+use super::{Accessed, CallEnd, CallStart, Step, Tracer};
 use alloy_primitives::{Address, Log, U256};
 
 /// How many jumps and frames there are between two checks of the time.
@@ -36,6 +36,7 @@ impl<'a, T> Limited<'a, T> {
 impl<T: Tracer> Tracer for Limited<'_, T> {
     const STEPS: bool = T::STEPS;
     const STOPS: bool = true;
+    const ACCESSES: bool = T::ACCESSES;
 
     fn stop(&mut self, memory_bytes: usize) -> bool {
         if self.until_asked == 0 {
@@ -65,5 +66,11 @@ impl<T: Tracer> Tracer for Limited<'_, T> {
 
     fn self_destruct(&mut self, contract: &Address, beneficiary: &Address, balance: &U256) {
         self.tracer.self_destruct(contract, beneficiary, balance);
+    }
+
+    fn accessed(&mut self, accessed: Accessed) {
+        if !self.stopped {
+            self.tracer.accessed(accessed);
+        }
     }
 }

@@ -1,12 +1,14 @@
-//! Tracing of a transaction: its call tree with gas, and single steps.
+//! Tracing of a transaction: its call tree with gas, single steps, and the state that it accesses.
 //!
 //! The VM is compiled for each [`Tracer`], so [`NoTracer`] costs nothing. [`Limited`] stops a run that takes
 //! too long or too much memory.
 
+mod accessed;
 mod calls;
 mod limited;
 mod steps;
 
+pub use accessed::{Accessed, AccessedAccount};
 pub use calls::{CallRecord, CallTracer};
 pub use limited::Limited;
 pub use steps::{SlotAccess, StepOptions, StepRecord, StepTracer};
@@ -92,6 +94,9 @@ pub trait Tracer {
     /// Whether to call [`Self::stop`].
     const STOPS: bool = false;
 
+    /// Whether to call [`Self::accessed`].
+    const ACCESSES: bool = false;
+
     /// Returns true to stop the transaction because it costs this node too much. It is called at every jump,
     /// and whenever a frame starts or continues. `memory_bytes` is the memory of all frames. Use it only for
     /// simulations, never for transactions of a block.
@@ -113,6 +118,9 @@ pub trait Tracer {
 
     /// A contract destroys itself and sends `balance` wei.
     fn self_destruct(&mut self, _contract: &Address, _beneficiary: &Address, _balance: &U256) {}
+
+    /// The transaction has ended, and has accessed this part of the state.
+    fn accessed(&mut self, _accessed: Accessed) {}
 }
 
 /// Traces nothing and costs nothing.

@@ -1,7 +1,7 @@
 //! Blobs (EIP-4844): their base fee, and the rules of blob transactions (type 3).
 
 use super::{Blobs, Block, Refusal, Transaction};
-use crate::fork::FORK;
+use crate::fork::{CANCUN, Fork};
 use crate::gas;
 use alloy_primitives::U256;
 
@@ -24,7 +24,7 @@ pub(super) fn check(transaction: &Transaction, block: &Block) -> Result<(), Refu
     if blobs.hashes.is_empty() {
         return Err(Refusal::NoBlobs);
     }
-    let (count, limit) = (blobs.hashes.len(), FORK.blobs_per_block);
+    let (count, limit) = (blobs.hashes.len(), block.rules().blobs_per_transaction);
     if count > limit {
         return Err(Refusal::TooManyBlobs { count, limit });
     }
@@ -38,22 +38,29 @@ pub(super) fn check(transaction: &Transaction, block: &Block) -> Result<(), Refu
     Ok(())
 }
 
-/// The blob base fee in wei, computed from the excess blob gas in the header. It is e^(excess / fraction) by
-/// its Taylor series, in integers (EIP-4844, `fake_exponential` with a minimum fee of 1). It saturates, far
-/// above any payable fee.
+/// [`Fork::blob_base_fee`] in Cancun.
 pub fn blob_base_fee(excess_blob_gas: u64) -> U256 {
-    let fraction = FORK.blob_fee_update_fraction;
-    let excess = U256::from(excess_blob_gas);
-    let mut sum = U256::ZERO;
-    let mut term = fraction;
-    let mut n = U256::ONE;
-    while !term.is_zero() {
-        sum = sum.saturating_add(term);
-        let Some(product) = term.checked_mul(excess) else { return U256::MAX };
-        term = product / (fraction * n);
-        n += U256::ONE;
+    CANCUN.blob_base_fee(excess_blob_gas)
+}
+
+impl Fork {
+    /// The blob base fee in wei, computed from the excess blob gas in the header. It is e^(excess / fraction) by
+    /// its Taylor series, in integers (EIP-4844, `fake_exponential` with a minimum fee of 1). It saturates, far
+    /// above any payable fee.
+    pub fn blob_base_fee(&self, excess_blob_gas: u64) -> U256 {
+        let fraction = self.blob_fee_update_fraction;
+        let excess = U256::from(excess_blob_gas);
+        let mut sum = U256::ZERO;
+        let mut term = fraction;
+        let mut n = U256::ONE;
+        while !term.is_zero() {
+            sum = sum.saturating_add(term);
+            let Some(product) = term.checked_mul(excess) else { return U256::MAX };
+            term = product / (fraction * n);
+            n += U256::ONE;
+        }
+        sum / fraction
     }
-    sum / fraction
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use super::validate::{Rules, validate};
 use super::{Block, Burnt, Execution, Refusal, Transaction, Vm, intrinsic_gas};
-use crate::fork::FORK;
+use crate::fork::Fork;
 use crate::frame::{Environment, Input, Source};
 use crate::host::Host;
 use crate::interpreter::{CallRequest, CreateRequest, create_address};
@@ -49,9 +49,10 @@ impl Vm {
         transaction: &Transaction,
         tracer: &mut T,
     ) -> Result<Execution, Refusal> {
-        let mut journal = Journal::new(host, &mut self.code_cache, &mut self.tables);
+        let mut journal = Journal::new(host, block.rules(), &mut self.code_cache, &mut self.tables);
         let sender = journal.load(&transaction.sender);
-        let price = validate(transaction, block, journal.account(sender), rules)?;
+        let is_contract = journal.is_contract(sender);
+        let price = validate(transaction, block, journal.account(sender), is_contract, rules)?;
         // Only a simulation can pay less than the base fee. Its code must not see that, since it never can in a block.
         let gas_price = price.max(block.base_fee);
         let environment = Environment {
@@ -125,10 +126,14 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
         if journal.account(self.sender).nonce != u64::MAX {
             journal.increment_nonce(self.sender);
         }
+        for authorization in self.transaction.authorizations.iter().flatten() {
+            journal.authorize(authorization, self.machine.environment.block.chain_id);
+        }
+        let code_account = journal.access_delegate(account).map_or(account, |(delegate, _)| delegate);
         self.machine.run_call(CallRequest {
             kind: CallKind::Call,
             code_address: to,
-            code_account: account,
+            code_account,
             payer: self.sender,
             account,
             caller: self.transaction.sender,
@@ -170,11 +175,12 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
     /// Refunds gas, pays the coinbase, counts the burnt wei, and builds the diff.
     fn settle(self, end: End, output: Bytes, created: Option<Address>) -> Execution {
         let blob_fee = self.blob_fee();
-        let Machine { mut journal, environment: Environment { block, .. }, .. } = self.machine;
+        let Machine { mut journal, environment: Environment { block, .. }, tracer, .. } = self.machine;
         let gas_limit = self.transaction.gas_limit;
         let spent = gas_limit - end.gas_left;
-        let gas_refunded = journal.refund().min(spent / refund_quotient());
-        let gas_used = spent - gas_refunded;
+        let refund = journal.refund().min(spent / refund_quotient(journal.fork()));
+        let gas_used = (spent - refund).max(journal.fork().data_floor(&self.transaction.data));
+        let gas_refunded = spent.saturating_sub(gas_used);
 
         journal.credit(self.sender, self.price * U256::from(gas_limit - gas_used));
         let burnt_price = self.price.min(block.base_fee);
@@ -182,9 +188,13 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
         let coinbase = journal.load(&block.coinbase);
         journal.credit(coinbase, tip);
 
+        if T::ACCESSES {
+            tracer.accessed(journal.accessed());
+        }
         let finished = journal.finish();
         Execution {
             status: end.status,
+            gas_limit,
             gas_used,
             gas_refunded,
             output,
@@ -202,6 +212,6 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
 }
 
 /// EIP-3529: at most a fifth of the gas is refunded.
-fn refund_quotient() -> u64 {
-    if synod_types::mutant!("evm-refund-half") { 2 } else { FORK.refund_quotient }
+fn refund_quotient(fork: &Fork) -> u64 {
+    if synod_types::mutant!("evm-refund-half") { 2 } else { fork.refund_quotient }
 }

@@ -4,7 +4,7 @@ use super::Transaction;
 use crate::gas;
 
 /// The intrinsic gas: for the transaction itself, its data (EIP-2028), a creation with its init code
-/// (EIP-3860), and its access list (EIP-2930). It saturates, and no gas limit covers that.
+/// (EIP-3860), its access list (EIP-2930), and its authorizations (EIP-7702). It saturates, and no gas limit covers that.
 pub fn intrinsic_gas(transaction: &Transaction) -> u64 {
     let data = &transaction.data;
     let zeros = data.iter().filter(|&&byte| byte == 0).count() as u64;
@@ -20,7 +20,8 @@ pub fn intrinsic_gas(transaction: &Transaction) -> u64 {
         let slots = (slots.len() as u64).saturating_mul(gas::ACCESS_LIST_SLOT);
         sum = sum.saturating_add(gas::ACCESS_LIST_ADDRESS).saturating_add(slots);
     }
-    sum
+    let authorizations = transaction.authorizations.as_ref().map_or(0, Vec::len) as u64;
+    sum.saturating_add(authorizations.saturating_mul(gas::AUTHORIZATION))
 }
 
 #[cfg(test)]

@@ -15,9 +15,11 @@ pub use simulate::Estimate;
 
 use crate::code::CodeCache;
 use crate::diff::StateDiff;
+use crate::fork::{Fork, ForkName};
 use crate::journal::Tables;
 use crate::machine::{Buffers, Status};
 use alloy_primitives::{Address, B256, Bytes, Log, U256};
+use synod_types::ethereum::Authorization;
 
 /// A transaction whose signature has been checked.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -43,6 +45,8 @@ pub struct Transaction {
     pub access_list: Vec<(Address, Vec<U256>)>,
     /// The blobs of a type 3 transaction.
     pub blobs: Option<Blobs>,
+    /// The authorizations of a type 4 transaction (EIP-7702).
+    pub authorizations: Option<Vec<Authorization>>,
 }
 
 /// The blobs of a type 3 transaction (EIP-4844).
@@ -54,7 +58,7 @@ pub struct Blobs {
     pub max_fee_per_gas: U256,
 }
 
-/// The block's data that contracts can read (EVM-15). All of it is in the header.
+/// The block's rules, and its data that contracts can read (EVM-15). All of that data is in the header.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Block {
     /// The block's height.
@@ -73,6 +77,17 @@ pub struct Block {
     pub chain_id: u64,
     /// The price for a unit of blob gas, in wei. It is burnt.
     pub blob_base_fee: U256,
+    /// The fork whose rules hold.
+    pub fork: ForkName,
+    /// The highest gas limit of one transaction (EIP-7825), if it is below the block's.
+    pub transaction_gas_cap: Option<u64>,
+}
+
+impl Block {
+    /// The rules of its fork.
+    pub fn rules(&self) -> &'static Fork {
+        Fork::named(self.fork)
+    }
 }
 
 /// The result of a transaction.
@@ -80,7 +95,9 @@ pub struct Block {
 pub struct Execution {
     /// How the transaction ended. A failed one is still in the block, and pays.
     pub status: Status,
-    /// The gas that the sender pays for, after the refund.
+    /// The gas limit that it ran with.
+    pub gas_limit: u64,
+    /// The gas that the sender pays for: after the refund, and at least the floor for its data (EIP-7623).
     pub gas_used: u64,
     /// The refunded gas.
     pub gas_refunded: u64,

@@ -38,6 +38,23 @@ pub enum Refusal {
         /// The block's gas limit.
         block_gas_limit: u64,
     },
+    /// The gas limit is above the cap for one transaction (EIP-7825).
+    #[error("gas limit {gas_limit} is above {cap}, the most for one transaction: lower it")]
+    GasLimitAboveCap {
+        /// The transaction's gas limit.
+        gas_limit: u64,
+        /// The cap.
+        cap: u64,
+    },
+    /// A type 4 transaction in a fork without them.
+    #[error("this fork has no transactions that set an account's code (EIP-7702, type 4)")]
+    NoDelegation,
+    /// A type 4 transaction tries to create a contract.
+    #[error("a transaction with authorizations cannot create a contract")]
+    AuthorizationsCreate,
+    /// A type 4 transaction has no authorizations.
+    #[error("a transaction of type 4 needs at least one authorization")]
+    NoAuthorizations,
     /// The gas limit does not cover the cost of the transaction itself.
     #[error("gas limit {gas_limit} is below {needed}, the cost of the transaction before it runs: raise it")]
     IntrinsicGasTooLow {
@@ -79,8 +96,8 @@ pub enum Refusal {
     /// A blob transaction has no blobs.
     #[error("a blob transaction needs at least one blob")]
     NoBlobs,
-    /// There are more blobs than a block may have.
-    #[error("the transaction has {count} blobs, but a block may have at most {limit}")]
+    /// There are more blobs than a transaction may have.
+    #[error("the transaction has {count} blobs, but may have at most {limit}")]
     TooManyBlobs {
         /// The transaction's number of blobs.
         count: usize,

@@ -53,7 +53,7 @@ impl Vm {
 
     /// Finds a gas limit with which the transaction succeeds. It tries the whole cap first, then exactly the gas
     /// that was spent: without inner calls, that is enough. Then it adds the 64ths and stipends that calls hold
-    /// back. After that it bisects.
+    /// back. After that it bisects. It never tries more than a transaction of the block may have.
     ///
     /// # Errors
     ///
@@ -82,7 +82,8 @@ impl Vm {
         tracer: &mut T,
     ) -> Result<Estimate, Refusal> {
         let mut attempt = transaction.clone();
-        attempt.gas_limit = transaction.gas_limit.min(gas_cap);
+        attempt.gas_limit =
+            transaction.gas_limit.min(gas_cap).min(block.transaction_gas_cap.unwrap_or(u64::MAX));
         let whole = self.execute_by(Rules::Simulation, host, block, &attempt, tracer)?;
         if whole.status != Status::Success {
             return Ok(Estimate::Fails(Box::new(whole)));

@@ -1,7 +1,7 @@
 //! Checks whether a transaction can be executed, in a fixed order, with the cheap checks first.
 
 use super::{Block, Refusal, Transaction, blob, intrinsic_gas};
-use crate::fork::FORK;
+use crate::fork::Fork;
 use crate::host::Account;
 use alloy_primitives::U256;
 
@@ -19,11 +19,13 @@ pub(super) fn validate(
     transaction: &Transaction,
     block: &Block,
     sender: &Account,
+    is_contract: bool,
     rules: Rules,
 ) -> Result<U256, Refusal> {
-    check_form(transaction)?;
+    check_form(transaction, block.rules())?;
     if rules == Rules::Consensus {
-        check_sender(transaction, block, sender)?;
+        check_sender(transaction, sender, is_contract)?;
+        check_gas_limit(transaction.gas_limit, block)?;
     }
     let price = price(transaction, block, rules)?;
     blob::check(transaction, block)?;
@@ -32,20 +34,27 @@ pub(super) fn validate(
 }
 
 /// Checks that need only the transaction.
-fn check_form(transaction: &Transaction) -> Result<(), Refusal> {
-    let (length, limit) = (transaction.data.len(), FORK.init_code_limit_bytes);
+fn check_form(transaction: &Transaction, fork: &Fork) -> Result<(), Refusal> {
+    let (length, limit) = (transaction.data.len(), fork.init_code_limit_bytes);
     let limit_is_off = synod_types::mutant!("evm-init-code-limit-off");
     if transaction.to.is_none() && length > limit && !limit_is_off {
         return Err(Refusal::InitCodeTooLong { length, limit });
     }
-    let (gas_limit, needed) = (transaction.gas_limit, intrinsic_gas(transaction));
+    match &transaction.authorizations {
+        Some(_) if !fork.has_delegation => return Err(Refusal::NoDelegation),
+        Some(_) if transaction.to.is_none() => return Err(Refusal::AuthorizationsCreate),
+        Some(list) if list.is_empty() => return Err(Refusal::NoAuthorizations),
+        _ => {}
+    }
+    let gas_limit = transaction.gas_limit;
+    let needed = intrinsic_gas(transaction).max(fork.data_floor(&transaction.data));
     if gas_limit < needed {
         return Err(Refusal::IntrinsicGasTooLow { gas_limit, needed });
     }
     Ok(())
 }
 
-fn check_sender(transaction: &Transaction, block: &Block, sender: &Account) -> Result<(), Refusal> {
+fn check_sender(transaction: &Transaction, sender: &Account, is_contract: bool) -> Result<(), Refusal> {
     let (expected, found) = (sender.nonce, transaction.nonce);
     match found.cmp(&expected) {
         std::cmp::Ordering::Less => return Err(Refusal::NonceTooLow { expected, found }),
@@ -53,14 +62,20 @@ fn check_sender(transaction: &Transaction, block: &Block, sender: &Account) -> R
         std::cmp::Ordering::Equal if found == u64::MAX => return Err(Refusal::NonceUsedUp),
         std::cmp::Ordering::Equal => {}
     }
-    if sender.has_code() && !synod_types::mutant!("evm-contracts-send") {
+    if is_contract && !synod_types::mutant!("evm-contracts-send") {
         return Err(Refusal::SenderIsContract);
     }
-    let (gas_limit, block_gas_limit) = (transaction.gas_limit, block.gas_limit);
-    if gas_limit > block_gas_limit {
-        return Err(Refusal::GasLimitAboveBlock { gas_limit, block_gas_limit });
-    }
     Ok(())
+}
+
+fn check_gas_limit(gas_limit: u64, block: &Block) -> Result<(), Refusal> {
+    if gas_limit > block.gas_limit {
+        return Err(Refusal::GasLimitAboveBlock { gas_limit, block_gas_limit: block.gas_limit });
+    }
+    match block.transaction_gas_cap {
+        Some(cap) if gas_limit > cap => Err(Refusal::GasLimitAboveCap { gas_limit, cap }),
+        _ => Ok(()),
+    }
 }
 
 /// The price of gas (EIP-1559): the base fee and the tip, but at most the max fee.

@@ -1,4 +1,4 @@
-//! EVM-17: the machine against revm 43 on random programs: status, gas, output, logs and state are equal.
+//! EVM-17: the machine against revm 43 on random programs of both forks: status, gas, output, logs and state are equal.
 //!
 //! `SYNOD_FUZZ_SECONDS` is the budget (2 by default), in seconds of CPU time where the system reports it, so that a
 //! busy machine does not shorten the search. `SYNOD_FUZZ_SEED` is the first seed. A long run of 60 CPU-minutes prints a
@@ -148,7 +148,7 @@ fn evm_17_random_programs_run_as_in_revm() {
         if difference(&mut vm, &scene).is_some() {
             report(&mut vm, seed, scene);
         }
-        if seed.is_multiple_of(16) {
+        if seed.is_multiple_of(15) {
             watched(&mut vm, &scene, &mut coverage);
         }
         seed += 1;
@@ -207,7 +207,7 @@ fn report(vm: &mut Vm, seed: u64, scene: Scene) -> ! {
 }
 
 fn summarize(programs: u64, time: Duration, coverage: &Coverage) {
-    let defined = || (0..=255u8).filter(|&byte| opcode::TABLE[byte as usize].is_some());
+    let defined = || (0..=255u8).filter(|&byte| opcode::OSAKA[byte as usize].is_some());
     let missing: Vec<_> =
         defined().filter(|&byte| coverage.counts[byte as usize] == 0).map(opcode::name).collect();
     let rate = programs as f64 / time.as_secs_f64();

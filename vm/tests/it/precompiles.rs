@@ -2,23 +2,32 @@
 
 use alloy_primitives::{Address, U256, hex};
 use revm::precompile::{PrecompileStatus, Precompiles};
-use synod_vm::precompile::CANCUN;
+use synod_types::ForkName;
+use synod_vm::fork::Fork;
 
 use crate::fuzz::Random;
 
 /// Success, gas used and output.
 type Answer = (bool, u64, Vec<u8>);
 
-fn ours(number: u8, input: &[u8], gas: u64) -> Answer {
+fn address(number: u16) -> Address {
+    Address::left_padding_from(&number.to_be_bytes())
+}
+
+fn ours(number: u16, input: &[u8], gas: u64) -> Answer {
+    ours_in(ForkName::Osaka, number, input, gas)
+}
+
+fn ours_in(fork: ForkName, number: u16, input: &[u8], gas: u64) -> Answer {
     let mut output = Vec::new();
-    match CANCUN[number as usize - 1](input, gas, &mut output) {
+    match Fork::named(fork).precompile(&address(number)).unwrap()(input, gas, &mut output) {
         Ok(left) => (true, gas - left, output),
         Err(_) => (false, gas, Vec::new()),
     }
 }
 
-fn theirs(number: u8, input: &[u8], gas: u64) -> Answer {
-    let precompile = Precompiles::cancun().get(&Address::with_last_byte(number)).unwrap();
+fn theirs(set: &Precompiles, number: u16, input: &[u8], gas: u64) -> Answer {
+    let precompile = set.get(&address(number)).unwrap();
     let answer = precompile.execute(input, gas, 0).unwrap();
     match answer.status {
         PrecompileStatus::Success => (true, answer.gas_used, answer.bytes.to_vec()),
@@ -26,18 +35,30 @@ fn theirs(number: u8, input: &[u8], gas: u64) -> Answer {
     }
 }
 
-fn check(number: u8, input: &[u8]) -> Answer {
+fn check(number: u16, input: &[u8]) -> Answer {
     let mut last = None;
     for gas in [10_000_000, 45_000, 3_000, 149, 0] {
         let answer = ours(number, input, gas);
-        assert_eq!(answer, theirs(number, input, gas), "{number} {} {gas}", hex::encode(input));
+        assert_eq!(
+            answer,
+            theirs(Precompiles::osaka(), number, input, gas),
+            "{number} {} {gas}",
+            hex::encode(input)
+        );
+        // Only this one differs between the forks.
+        if number == 5 {
+            assert_eq!(
+                ours_in(ForkName::Cancun, 5, input, gas),
+                theirs(Precompiles::cancun(), 5, input, gas)
+            );
+        }
         last.get_or_insert(answer);
     }
     last.unwrap()
 }
 
 /// Checks `count` random inputs, each also cut short and with one bit changed; returns how many succeed.
-fn check_many(number: u8, count: u64, make: impl Fn(&mut Random) -> Vec<u8>) -> u64 {
+fn check_many(number: u16, count: u64, make: impl Fn(&mut Random) -> Vec<u8>) -> u64 {
     let random = &mut Random::new(u64::from(number));
     let mut succeeded = 0;
     for _ in 0..count {
@@ -100,6 +121,101 @@ fn evm_14_modular_powers_agree() {
         input
     });
     assert!(succeeded > 200);
+}
+
+#[test]
+fn evm_14_osaka_bounds_the_numbers_of_a_modular_power() {
+    for (lengths, fits) in
+        [([1024, 1, 1024], true), ([1, 1024, 1], true), ([1025, 1, 1], false), ([0, 1025, 0], false)]
+    {
+        assert_eq!(check(5, &[words(&lengths.map(U256::from)), vec![3; 40]].concat()).0, fits, "{lengths:?}");
+    }
+}
+
+#[test]
+fn evm_14_both_forks_have_the_addresses_that_revm_has() {
+    for (fork, set) in [(ForkName::Cancun, Precompiles::cancun()), (ForkName::Osaka, Precompiles::osaka())] {
+        for address in (0..600).map(address) {
+            assert_eq!(
+                Fork::named(fork).precompile(&address).is_some(),
+                set.contains(&address),
+                "{fork} {address}"
+            );
+        }
+    }
+}
+
+/// Elements of BLS12-381's field.
+fn elements(random: &mut Random, count: usize) -> Vec<u8> {
+    let element = |_| words(&[U256::from(random.below(3)), random.word()]);
+    (0..count).flat_map(element).collect()
+}
+
+/// A point of the first or the second group of BLS12-381, sometimes infinity.
+fn bls_point(random: &mut Random, group: usize) -> Vec<u8> {
+    if random.one_in(6) {
+        vec![0; 128 * group]
+    } else {
+        ours(15 + group as u16, &elements(random, group), 30_000).2
+    }
+}
+
+#[test]
+fn evm_14_maps_sums_and_multiples_on_bls12_381_agree() {
+    for (group, add, multiply, map) in [(1, 11, 12, 16), (2, 13, 14, 17)] {
+        assert_eq!(check_many(map, 6, |random| elements(random, group)), 6);
+        assert!(check(map, &vec![0; 64 * group]).0);
+        assert_eq!(
+            check_many(add, 8, |random| [bls_point(random, group), bls_point(random, group)].concat()),
+            8
+        );
+        let term = |random: &mut Random| [bls_point(random, group), random.word().to_be_bytes_vec()].concat();
+        assert_eq!(
+            check_many(multiply, 5, |random| (0..=random.below(3)).flat_map(|_| term(random)).collect()),
+            5
+        );
+        // Every row of the table of discounts, and beyond it.
+        for terms in 0..131 {
+            let input = vec![0; terms * (128 * group + 32)];
+            assert_eq!(
+                ours(multiply, &input, 3_000_000),
+                theirs(Precompiles::osaka(), multiply, &input, 3_000_000)
+            );
+        }
+    }
+}
+
+/// (0, 2) is on the curve, and has the order 3.
+#[test]
+fn evm_14_only_an_addition_takes_a_point_outside_the_subgroup() {
+    let outside = words(&[0, 0, 0, 2].map(U256::from));
+    assert!(check(11, &outside.repeat(2)).0);
+    assert!(!check(12, &[&outside[..], &[1; 32]].concat()).0);
+    assert!(!check(15, &[&outside[..], &[0; 256]].concat()).0);
+}
+
+#[test]
+fn evm_14_pairings_on_bls12_381_agree() {
+    assert_eq!(check_many(15, 3, |random| [bls_point(random, 1), bls_point(random, 2)].concat()), 3);
+    let [a, b] = [1, 2].map(|group| ours(15 + group as u16, &elements(&mut Random::new(1), group), 30_000).2);
+    let last: U256 = "0x73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000000".parse().unwrap();
+    let negative = ours(12, &[a.clone(), last.to_be_bytes_vec()].concat(), 12_000).2;
+    assert_eq!(check(15, &[&a[..], &b, &negative, &b].concat()).2, words(&[U256::ONE]));
+    assert_eq!(check(15, &[&a[..], &b, &a, &b].concat()).2, words(&[U256::ZERO]));
+}
+
+/// A signature that Node.js made, and changes to it.
+#[test]
+fn evm_14_p256_signatures_agree() {
+    let input = hex!(
+        "8f434346648f6b96df89dda901c5176b10a6d83961dd3c1ac88b59b2dc327aa4"
+        "116cae49b4b2131668f5a6f8139ac1bb6ba22e7e236a260e7a4c1b86f1ce2839"
+        "14f4e26044795f1a37cc421d451ad9eebb8ac9d6c7c6ca196c1379f8cb3ebadb"
+        "6ebaff8b6ff056ddeea89001593f7ee80d2363085410ff6bd0f98260bbf12e2c"
+        "bdf0ead39ee36575c9a771890ac5f513f4a9fad99cc064717243cea89fcfda2a"
+    );
+    assert_eq!(check_many(0x100, 12, |_| input.to_vec()), 12);
+    assert_eq!(check(0x100, &[&input[..], &[0]].concat()), (true, 6_900, Vec::new()));
 }
 
 /// The field's modulus.

@@ -1,11 +1,12 @@
-//! EVM-17: every Cancun case of the official state tests passes, by root, logs and expected accounts.
+//! EVM-17: every Cancun and Osaka case of the official state tests passes, by root, logs and expected accounts.
 
 #![allow(clippy::print_stderr, clippy::print_stdout)]
 
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
+use synod_types::ForkName;
 use synod_vm::Vm;
-use synod_vm::state_test::{Summary, run_file};
+use synod_vm::state_test::{Summary, run_fork};
 
 fn json_files(folder: &Path, files: &mut Vec<PathBuf>) {
     let mut entries: Vec<_> = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
@@ -20,13 +21,14 @@ fn json_files(folder: &Path, files: &mut Vec<PathBuf>) {
 }
 
 /// Runs files taken from `queue` until it is empty.
-fn work(root: &Path, queue: &Mutex<Vec<PathBuf>>) -> Summary {
+fn work(fork: ForkName, root: &Path, queue: &Mutex<Vec<PathBuf>>) -> Summary {
     let mut summary = Summary::default();
     let mut vm = Vm::new();
     loop {
         let Some(path) = queue.lock().unwrap().pop() else { return summary };
         let text = std::fs::read_to_string(&path).unwrap();
-        let reports = run_file(&mut vm, &text).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        let reports =
+            run_fork(&mut vm, fork, &text).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         let relative = path.strip_prefix(root).unwrap();
         let directory = relative.parent().unwrap().display().to_string();
         summary.add(&directory, &relative.file_name().unwrap().to_string_lossy(), &reports);
@@ -35,6 +37,15 @@ fn work(root: &Path, queue: &Mutex<Vec<PathBuf>>) -> Summary {
 
 #[test]
 fn evm_17_every_cancun_state_test_passes() {
+    every_case_passes(ForkName::Cancun, 3_000);
+}
+
+#[test]
+fn evm_17_every_osaka_state_test_passes() {
+    every_case_passes(ForkName::Osaka, 200);
+}
+
+fn every_case_passes(fork: ForkName, least: usize) {
     let Ok(vectors) = std::env::var("SYNOD_VECTORS") else {
         eprintln!("skipped: SYNOD_VECTORS is not set");
         return;
@@ -47,10 +58,10 @@ fn evm_17_every_cancun_state_test_passes() {
     let threads = std::thread::available_parallelism().map_or(2, usize::from);
     let mut summary = Summary::default();
     std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(|| work(&root, &queue))).collect();
+        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(|| work(fork, &root, &queue))).collect();
         workers.into_iter().for_each(|worker| summary.merge(worker.join().unwrap()));
     });
     println!("{summary}");
     assert_eq!(summary.failed(), 0, "{}", summary.first_failure().unwrap_or_default());
-    assert!(summary.passed() > 3_000, "only {} cases were found", summary.passed());
+    assert!(summary.passed() > least, "only {} cases were found", summary.passed());
 }

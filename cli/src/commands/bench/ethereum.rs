@@ -161,6 +161,7 @@ fn signed(key: &EthereumKey, nonce: u64, to: Option<Address>, data: Bytes, terms
         value,
         data,
         access_list: Vec::new(),
+        authorizations: Vec::new(),
     };
     Item { due: Duration::ZERO, number: 0, hex: hex::encode(request.sign(key).raw()).into_bytes().into() }
 }

@@ -282,6 +282,9 @@ fn genesis(pow: ProofOfWork) -> Genesis {
         limits: Limits::default(),
         pow,
         testnet: true,
+        fork: Default::default(),
+        unprotected_transactions: false,
+        contracts: Default::default(),
     }
 }
 

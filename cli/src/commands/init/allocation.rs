@@ -5,8 +5,10 @@ use std::path::Path;
 
 use synod_node::files::{self, FileError, plain};
 use synod_types::amount::parse_amount;
+use synod_types::genesis::Contract;
 use synod_types::{Address, U256};
 
+use super::ethereum_genesis;
 use crate::amount::doubt;
 use crate::commands::settings::recipient;
 use crate::context::Context;
@@ -19,6 +21,8 @@ const FILE_LIMIT: usize = 128 * 1024 * 1024;
 pub(super) struct Allocation<'a> {
     context: &'a Context,
     balances: BTreeMap<Address, U256>,
+    /// The contracts of a geth or Besu genesis.
+    pub(super) contracts: BTreeMap<Address, Contract>,
     /// The warning for the first amount whose point may be meant as a thousands separator.
     doubt: Option<String>,
 }
@@ -26,7 +30,7 @@ pub(super) struct Allocation<'a> {
 impl<'a> Allocation<'a> {
     /// No balances yet.
     pub(super) fn new(context: &'a Context) -> Self {
-        Self { context, balances: BTreeMap::new(), doubt: None }
+        Self { context, balances: BTreeMap::new(), contracts: BTreeMap::new(), doubt: None }
     }
 
     /// Adds one `NAME|ADDRESS=AMOUNT`.
@@ -58,6 +62,12 @@ impl<'a> Allocation<'a> {
             FileError::TooLarge { .. } => Failure::usage("file_too_long", error.to_string()),
             error => error.into(),
         })?;
+        if ethereum_genesis::is_json(&text) {
+            let accounts =
+                ethereum_genesis::read(&text).map_err(|failure| failure.at(&path.display().to_string()))?;
+            (self.balances, self.contracts) = (accounts.balances, accounts.contracts);
+            return Ok(());
+        }
         let mut is_empty = true;
         for (number, line) in files::entries(&text) {
             is_empty = false;

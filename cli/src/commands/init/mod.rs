@@ -8,12 +8,14 @@
 //! that joins a committee's network follows without a vote until the committee adds it.
 //!
 //! - [`committee`]: the ordering, and the first members. [`network`]: the rest of a genesis. [`allocation`]: its
-//!   money.
+//!   money, also from an [`ethereum_genesis`]. [`machine`]: its rules for contracts.
 //! - [`nodes`]: folders and configurations. [`keys`]: the sealed keys in them.
 
 mod allocation;
 mod committee;
+mod ethereum_genesis;
 pub(crate) mod keys;
+mod machine;
 mod network;
 mod nodes;
 
@@ -24,19 +26,20 @@ use clap::Args;
 use serde::Serialize;
 use synod_consensus::pow::{Rules, Target};
 use synod_node::network::Endpoint;
-use synod_types::Genesis;
 use synod_types::amount::format_syn;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
+use synod_types::{ForkName, Genesis};
 
 use self::committee::CommitteeOptions;
+use self::machine::MachineOptions;
 use self::network::{NetworkOptions, refuse_mining};
 use self::nodes::{NodeAddress, Nodes};
 use super::settings::SettingsOptions;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
-use crate::output::shown;
+use crate::output::{count, shown};
 use crate::wallet::draft::Wei;
 use crate::wallet::password::PasswordSource;
 
@@ -55,7 +58,7 @@ pub(crate) struct Init {
     /// The folder for the files; with --node, it gets a subfolder for each node
     folder: PathBuf,
     /// Join the network of this genesis document instead of making a new one
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["network", "committee", "nodes"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["network", "machine", "committee", "nodes"])]
     genesis: Option<PathBuf>,
     /// Make a folder for a node with this name and this address for others; may be given again
     #[arg(long = "node", id = "nodes", value_name = "NAME=IP:PORT", conflicts_with_all = ["name", "p2p_listen", "address"])]
@@ -67,6 +70,8 @@ pub(crate) struct Init {
     committee: CommitteeOptions,
     #[command(flatten)]
     network: NetworkOptions,
+    #[command(flatten)]
+    machine: MachineOptions,
     #[command(flatten)]
     settings: SettingsOptions,
     #[command(flatten)]
@@ -87,6 +92,8 @@ struct Made {
     committee: Option<Committee>,
     supply: Wei,
     accounts: usize,
+    fork: ForkName,
+    contracts: usize,
     nodes: Vec<nodes::MadeNode>,
     warnings: Vec<String>,
     #[serde(skip)]
@@ -133,7 +140,9 @@ impl Init {
             None => {
                 let miners = nodes.count().saturating_mul(self.settings.mine.unwrap_or(1).max(1));
                 let members = self.committee.members(nodes.voters())?;
-                self.network.build(context, ordering, members, miners)?
+                let (mut genesis, measured) = self.network.build(context, ordering, members, miners)?;
+                self.machine.apply(context, &mut genesis)?;
+                (genesis, measured)
             }
         };
         let target = check(&genesis)?;
@@ -164,6 +173,8 @@ impl Init {
             committee: Committee::first(&genesis),
             supply: Wei(genesis.supply()),
             accounts: genesis.alloc.len(),
+            fork: genesis.fork,
+            contracts: genesis.contracts.values().filter(|contract| !contract.code.is_empty()).count(),
             mines: nodes.mine(),
             nodes: made,
             warnings,
@@ -244,6 +255,12 @@ impl fmt::Display for Made {
             1 => writeln!(formatter, "  money    {supply} SYN in one account")?,
             _ => writeln!(formatter, "  money    {supply} SYN in {accounts} accounts")?,
         }
+        writeln!(
+            formatter,
+            "  code     fork {}; {} at the start",
+            self.fork,
+            count(self.contracts as u64, "contract")
+        )?;
         for node in &self.nodes {
             writeln!(formatter, "  node     {} in {}", shown(&node.name), node.folder)?;
             writeln!(formatter, "           {}", node.shown_address())?;

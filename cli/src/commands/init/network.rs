@@ -16,7 +16,7 @@ use synod_node::diagnosis::duration;
 use synod_node::miner::{Kernel, measure};
 use synod_types::amount::parse_amount;
 use synod_types::genesis::{CHAIN_ID_LIMIT, Fees, Genesis, Limits, Member, Ordering, ProofOfWork};
-use synod_types::{B256, U256, UnixMillis};
+use synod_types::{B256, ForkName, U256, UnixMillis};
 
 use super::allocation::Allocation;
 use crate::commands::chain::hash_rate;
@@ -42,7 +42,7 @@ pub(super) struct NetworkOptions {
     /// Give an account money in the genesis; may be given again
     #[arg(long, value_name = "NAME|ADDRESS=AMOUNT")]
     alloc: Vec<String>,
-    /// The same from a file, one account per line
+    /// The same from a file, one account per line; or the accounts and contracts of a geth or Besu genesis
     #[arg(long, value_name = "FILE")]
     alloc_file: Option<PathBuf>,
     /// Intended seconds between blocks [default: 30]
@@ -109,11 +109,14 @@ impl NetworkOptions {
             ordering,
             ethereum_transactions: true,
             members,
+            contracts: std::mem::take(&mut alloc.contracts),
             alloc: alloc.finish(),
             fees: Fees::default(),
             limits: Limits::default(),
             pow,
             testnet: false,
+            fork: ForkName::default(),
+            unprotected_transactions: false,
         };
         Ok((genesis, measured))
     }

@@ -13,12 +13,13 @@ use synod_testnet::folder::Endpoints;
 use synod_testnet::network::{Started, Testnet};
 use synod_testnet::plan::{MINERS, Options};
 use synod_testnet::ports::Moved;
+use synod_types::ForkName;
 use synod_types::committee::usual_members;
-use synod_types::genesis::Ordering;
+use synod_types::genesis::{CHAIN_ID_LIMIT, Ordering};
 
 use super::failure;
 use super::nodes::{Done, status_of};
-use crate::choice::orderings;
+use crate::choice::{forks, orderings};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
@@ -36,7 +37,7 @@ const ANEW_WITH_MINING: &str =
 /// Start the network, or those of its nodes that are not running
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --heartbeat 2s\n  synod testnet up --faults"
+    after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --heartbeat 2s\n  synod testnet up --chain-id 31337\n  synod testnet up --faults"
 )]
 pub(crate) struct Up {
     /// Number of nodes [default: 4, or 3 under paxos and zab]
@@ -54,6 +55,12 @@ pub(crate) struct Up {
     /// Under a committee: make an empty block when none came for so long, such as 2s [default: never]
     #[arg(long, value_name = "TIME", value_parser = heartbeat)]
     heartbeat: Option<Span>,
+    /// The chain's id; templates of Ethereum's tools expect 31337 [default: random]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..CHAIN_ID_LIMIT))]
+    chain_id: Option<u64>,
+    /// The fork of Ethereum's virtual machine [default: osaka]
+    #[arg(long, value_parser = forks())]
+    fork: Option<ForkName>,
     /// Run all links through a proxy, so that `synod testnet fault` can cut them
     #[arg(long)]
     faults: bool,
@@ -109,7 +116,8 @@ impl Up {
             self.check_ordering(testnet, &started)?;
         }
         drop(progress);
-        let ignored = existing.map(|existing| self.ignored(&existing)).unwrap_or_default();
+        let ignored =
+            existing.map(|existing| self.ignored(&existing, &started.endpoints)).unwrap_or_default();
         if !started.created && !ignored.is_empty() {
             context.output.warning(format_args!(
                 "the existing network keeps its options, so {} had no effect; to make a new one, delete it with `synod testnet reset --only`",
@@ -171,6 +179,8 @@ impl Up {
             spacing_seconds: self.spacing.unwrap_or(2),
             roomy: false,
             heartbeat: self.heartbeat.unwrap_or_default(),
+            chain_id: self.chain_id,
+            fork: Some(self.fork.unwrap_or(ForkName::NEWEST)),
         }
     }
 
@@ -202,7 +212,7 @@ impl Up {
     }
 
     /// The flags that have no effect on an existing network.
-    fn ignored(&self, existing: &Options) -> Vec<String> {
+    fn ignored(&self, existing: &Options, endpoints: &Endpoints) -> Vec<String> {
         let mut ignored = Vec::new();
         if let Some(nodes) = self.nodes.filter(|nodes| *nodes != existing.nodes) {
             ignored.push(format!("--nodes {nodes} (it has {})", existing.nodes));
@@ -215,6 +225,14 @@ impl Up {
         }
         if let Some(heartbeat) = self.heartbeat.filter(|heartbeat| *heartbeat != existing.heartbeat) {
             ignored.push(format!("--heartbeat {heartbeat} (committee.heartbeat in each node.toml sets it)"));
+        }
+        if let Some(id) = self.chain_id.filter(|id| *id != endpoints.chain_id) {
+            ignored.push(format!("--chain-id {id} (it has {})", endpoints.chain_id));
+        }
+        // Earlier releases stored no fork.
+        let has = existing.fork.unwrap_or_default();
+        if let Some(fork) = self.fork.filter(|fork| *fork != has) {
+            ignored.push(format!("--fork {fork} (it has {has})"));
         }
         if self.faults && !existing.faults {
             ignored.push("--faults".to_owned());
@@ -240,6 +258,7 @@ impl Reset {
         let mut options = testnet.options().map_err(failure)?;
         testnet.remove().map_err(failure)?;
         options.seed = self.seed;
+        options.fork.get_or_insert(ForkName::NEWEST);
         let progress = context.output.progress("starting a new chain");
         if options.mining_threads > 0 {
             options.hash_rate = hash_rate();

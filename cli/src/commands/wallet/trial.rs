@@ -4,9 +4,8 @@
 
 use alloy_json_abi::JsonAbi;
 use synod_api::types::{BlockReference, CallRequest, CallView, TransactionStatus};
-use synod_types::{Address, Gas, TransactionId};
-use synod_vm::fork::FORK;
-use synod_vm::precompile;
+use synod_types::{Address, ForkName, Gas, TransactionId};
+use synod_vm::fork::Fork;
 
 use crate::client::Settle;
 use crate::context::{Context, Session};
@@ -103,10 +102,11 @@ impl Trial<'_> {
         Ok(())
     }
 
-    /// Adds a fifth to the gas, up to the gas limit of a block.
+    /// Adds a fifth to the gas, up to the most that a transaction may have.
     fn with_room(&self, gas: u64) -> Outcome<u64> {
         let head = self.session.node.block(BlockReference::Latest, false).settle()?;
-        let most = head.commitment.gas_limit.0.max(gas);
+        let cap = self.session.node.fees().settle()?.transaction_gas;
+        let most = cap.unwrap_or(head.commitment.gas_limit).0.max(gas);
         Ok(gas.saturating_add(gas / 5).min(most).max(TRANSFER_GAS))
     }
 }
@@ -212,12 +212,13 @@ pub(crate) fn demand_gas_offline(
     ))
 }
 
-/// Whether a call of `address` runs code: a contract's, or a precompiled one.
+/// Whether a call of `address` runs code: a contract's, a precompiled one, or the code to which the account delegates.
 ///
 /// # Errors
 /// When the node does not answer.
 pub(crate) fn runs_code(session: &Session, address: Address) -> Outcome<bool> {
-    let is_built_in = precompile::at(FORK.precompiles, &address).is_some();
+    let is_in = |fork| Fork::named(fork).precompile(&address).is_some();
+    let is_built_in = is_in(ForkName::NEWEST) && is_in(session.node.fees().settle()?.fork);
     Ok(is_built_in || session.node.account(address).settle()?.code_hash.is_some())
 }
 

@@ -6,7 +6,7 @@
 use alloy_primitives::{Address, B256, Bytes, U256};
 use alloy_rlp::Header;
 
-use super::{EthereumError, EthereumKind, EthereumRequest, EthereumSignature};
+use super::{Authorization, EthereumError, EthereumKind, EthereumRequest, EthereumSignature};
 use crate::number::Gas;
 use crate::transaction::AccessListItem;
 
@@ -18,7 +18,7 @@ pub(super) fn decode(raw: &Bytes) -> Result<(EthereumRequest, EthereumSignature)
         1 => (EthereumKind::AccessList, &raw[1..]),
         2 => (EthereumKind::DynamicFee, &raw[1..]),
         3 => return Err(EthereumError::Blobs),
-        4 => return Err(EthereumError::SetCode),
+        4 => (EthereumKind::SetCode, &raw[1..]),
         0 | 0x80..0xc0 => return Err(malformed("the transaction", "begins with no type or list")),
         other => return Err(EthereumError::UnknownType(other)),
     };
@@ -47,10 +47,7 @@ fn fields(
         return Err(malformed("the nonce", "is the highest number, which no account can use (EIP-2681)"));
     }
     let first_fee = u128::from_be_bytes(items.number("the fee")?);
-    let max_fee = match kind {
-        EthereumKind::DynamicFee => u128::from_be_bytes(items.number("the fee")?),
-        _ => first_fee,
-    };
+    let max_fee = if kind.has_tip() { u128::from_be_bytes(items.number("the fee")?) } else { first_fee };
     let gas_limit = Gas(u64::from_be_bytes(items.number("the gas limit")?));
     let to = match items.string("the recipient")? {
         [] => None,
@@ -61,6 +58,13 @@ fn fields(
     let access_list = match kind {
         EthereumKind::Legacy => Vec::new(),
         _ => access_list(&mut items.list("the access list")?)?,
+    };
+    let authorizations = match kind {
+        EthereumKind::SetCode if to.is_none() => {
+            return Err(malformed("the recipient", "is missing: type 4 cannot create a contract (EIP-7702)"));
+        }
+        EthereumKind::SetCode => authorizations(&mut items.list("the authorization list")?)?,
+        _ => Vec::new(),
     };
     let v = u64::from_be_bytes(items.number("the signature's v")?);
     let (chain_id, is_odd) = match (named_chain, v) {
@@ -84,6 +88,7 @@ fn fields(
         value,
         data,
         access_list,
+        authorizations,
     };
     Ok((request, signature))
 }
@@ -104,6 +109,24 @@ fn access_list(items: &mut Items<'_>) -> Result<Vec<AccessListItem>, EthereumErr
         list.push(AccessListItem { address, slots });
     }
     Ok(list)
+}
+
+fn authorizations(items: &mut Items<'_>) -> Result<Vec<Authorization>, EthereumError> {
+    let mut list = Vec::new();
+    while !items.rest.is_empty() {
+        let mut item = items.list("an authorization")?;
+        list.push(Authorization {
+            chain_id: U256::from_be_bytes::<32>(item.number("an authorization's chain id")?),
+            address: Address::try_from(item.string("an authorization's address")?)
+                .map_err(|_| malformed("an authorization", "has a wrong address"))?,
+            nonce: u64::from_be_bytes(item.number("an authorization's nonce")?),
+            y_parity: u8::from_be_bytes(item.number("an authorization's y parity")?),
+            r: U256::from_be_bytes::<32>(item.number("an authorization's r")?),
+            s: U256::from_be_bytes::<32>(item.number("an authorization's s")?),
+        });
+        item.end()?;
+    }
+    if list.is_empty() { Err(malformed("the authorization list", "is empty (EIP-7702)")) } else { Ok(list) }
 }
 
 /// The items of a list that have not been read yet.

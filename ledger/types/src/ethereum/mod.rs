@@ -1,18 +1,20 @@
 //! Transactions as Ethereum's tools sign them: with secp256k1, in RLP.
 //!
-//! Three types are accepted: legacy ones (EIP-155), those with an access list (EIP-2930), and those with a
-//! base fee and a tip (EIP-1559). Their raw bytes are kept unchanged. The id is the Keccak-256 of these bytes
-//! (CRY-3), so that MetaMask, cast and ethers find what they sent.
+//! Four types are read: legacy ones (EIP-155), those with an access list (EIP-2930), those with a base fee and a tip
+//! (EIP-1559), and those that set accounts' code (EIP-7702). Their raw bytes are kept unchanged. The id is the Keccak-256
+//! of these bytes (CRY-3), so that MetaMask, cast and ethers find what they sent.
 //!
 //! An Ethereum signature does not name its key. The sender is recovered from it, which costs as much as
 //! checking it. So our encoding has the sender in front of the raw bytes. [`EthereumTransaction::recover`] must
 //! give the same account. It runs once for each transaction that enters the pool, and readers of a block need not
 //! repeat it.
 
+mod authorization;
 mod decode;
 mod keys;
 mod request;
 
+pub use authorization::Authorization;
 pub use keys::{EthereumKey, EthereumSignature};
 pub use request::{EthereumKind, EthereumRequest};
 
@@ -35,11 +37,13 @@ pub enum EthereumError {
     /// A blob transaction.
     #[error("this network does not accept blob transactions (EIP-4844, type 3)")]
     Blobs,
-    /// A transaction that sets an account's code.
-    #[error("this network does not accept transactions that set an account's code (EIP-7702, type 4)")]
+    /// A transaction that sets an account's code, on a network whose fork lacks them.
+    #[error(
+        "this network does not accept transactions that set an account's code (EIP-7702, type 4): its fork is Cancun"
+    )]
     SetCode,
     /// A transaction of an unknown type.
-    #[error("this network does not accept transactions of type {0}: sign one of type 0, 1 or 2")]
+    #[error("this network does not accept transactions of type {0}: sign one of type 0, 1, 2 or 4")]
     UnknownType(u8),
     /// No key belongs to the signature.
     #[error("the signature is invalid: it belongs to no key")]

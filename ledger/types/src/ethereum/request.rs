@@ -3,7 +3,7 @@
 use alloy_primitives::{Address, B256, Bytes, U256, keccak256};
 use alloy_rlp::{Encodable, Header};
 
-use super::{EthereumKey, EthereumSignature, EthereumTransaction};
+use super::{Authorization, EthereumKey, EthereumSignature, EthereumTransaction};
 use crate::number::Gas;
 use crate::transaction::{AccessListItem, Body};
 
@@ -16,6 +16,8 @@ pub enum EthereumKind {
     AccessList,
     /// With a highest fee and a tip (EIP-1559), and an access list.
     DynamicFee,
+    /// The same with authorizations, which set accounts' code (EIP-7702).
+    SetCode,
 }
 
 impl EthereumKind {
@@ -25,7 +27,13 @@ impl EthereumKind {
             Self::Legacy => 0,
             Self::AccessList => 1,
             Self::DynamicFee => 2,
+            Self::SetCode => 4,
         }
+    }
+
+    /// Whether it names a tip and a highest fee. The others have one price.
+    pub fn has_tip(self) -> bool {
+        matches!(self, Self::DynamicFee | Self::SetCode)
     }
 }
 
@@ -38,7 +46,7 @@ pub struct EthereumRequest {
     pub chain_id: Option<u64>,
     /// The number of the sender's earlier transactions.
     pub nonce: u64,
-    /// The highest tip for a unit of gas, in wei. Types other than [`EthereumKind::DynamicFee`] have one
+    /// The highest tip for a unit of gas, in wei. Types without [a tip](EthereumKind::has_tip) have one
     /// price, which is both this and [`Self::max_fee`].
     pub max_tip: u128,
     /// The highest price for a unit of gas, in wei, including the tip.
@@ -53,6 +61,8 @@ pub struct EthereumRequest {
     pub data: Bytes,
     /// The declared accesses. Legacy transactions have none.
     pub access_list: Vec<AccessListItem>,
+    /// The authorizations of [`EthereumKind::SetCode`], at least one. Other types have none.
+    pub authorizations: Vec<Authorization>,
 }
 
 impl EthereumRequest {
@@ -68,6 +78,7 @@ impl EthereumRequest {
             value: self.value,
             data: &self.data,
             access_list: &self.access_list,
+            authorizations: &self.authorizations,
             valid_until: None,
         }
     }
@@ -112,7 +123,7 @@ impl EthereumRequest {
             self.chain_id.unwrap_or_default().encode(&mut out);
         }
         self.nonce.encode(&mut out);
-        if self.kind == EthereumKind::DynamicFee {
+        if self.kind.has_tip() {
             self.max_tip.encode(&mut out);
         }
         self.max_fee.encode(&mut out);
@@ -122,6 +133,11 @@ impl EthereumRequest {
         self.data[..].encode(&mut out);
         if self.kind != EthereumKind::Legacy {
             self.encode_access_list(&mut out);
+        }
+        if self.kind == EthereumKind::SetCode {
+            let mut items = Vec::new();
+            self.authorizations.iter().for_each(|authorization| authorization.encode(&mut items));
+            append_list(&items, &mut out);
         }
         out
     }
@@ -149,12 +165,12 @@ impl EthereumRequest {
     }
 }
 
-fn append_list(payload: &[u8], out: &mut Vec<u8>) {
+pub(super) fn append_list(payload: &[u8], out: &mut Vec<u8>) {
     Header { list: true, payload_length: payload.len() }.encode(out);
     out.extend_from_slice(payload);
 }
 
 /// A number's bytes without leading zeros, as RLP has them.
-fn number(bytes: &[u8]) -> &[u8] {
+pub(super) fn number(bytes: &[u8]) -> &[u8] {
     &bytes[bytes.iter().take_while(|byte| **byte == 0).count()..]
 }

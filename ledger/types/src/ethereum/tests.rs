@@ -6,7 +6,11 @@ use crate::number::Gas;
 use crate::transaction::{AccessListItem, Chain, Transaction, TransactionError};
 use crate::{Height, TransactionId, U256};
 
-const CHAIN: Chain = Chain { id: 31_337, genesis: B256::repeat_byte(0xaa), takes_ethereum: true };
+const CHAIN: Chain = Chain {
+    takes_ethereum: true,
+    takes_authorizations: true,
+    ..Chain::native(31_337, B256::repeat_byte(0xaa))
+};
 
 /// The first of the accounts that Hardhat and anvil fund.
 fn key() -> EthereumKey {
@@ -17,18 +21,19 @@ fn key() -> EthereumKey {
 fn request(kind: EthereumKind) -> EthereumRequest {
     let item =
         AccessListItem { address: Address::repeat_byte(5), slots: vec![B256::ZERO, B256::repeat_byte(6)] };
-    let is_dynamic = kind == EthereumKind::DynamicFee;
+    let authorization = Authorization::signed(CHAIN.id, Address::repeat_byte(7), 4, &key());
     EthereumRequest {
         kind,
         chain_id: Some(CHAIN.id),
         nonce: 3,
-        max_tip: if is_dynamic { 1_000_000_000 } else { 2_000_000_000 },
+        max_tip: if kind.has_tip() { 1_000_000_000 } else { 2_000_000_000 },
         max_fee: 2_000_000_000,
         gas_limit: Gas(60_000),
         to: Some(Address::repeat_byte(0x22)),
         value: U256::from(12_500),
         data: Bytes::from(vec![0, 1, 0x80]),
         access_list: if kind == EthereumKind::Legacy { Vec::new() } else { vec![item] },
+        authorizations: if kind == EthereumKind::SetCode { vec![authorization] } else { Vec::new() },
     }
 }
 
@@ -36,7 +41,7 @@ fn all() -> impl Iterator<Item = EthereumTransaction> {
     let kinds = [EthereumKind::Legacy, EthereumKind::AccessList, EthereumKind::DynamicFee];
     let calls = kinds.map(|kind| request(kind).sign(&key()));
     let creations = kinds.map(|kind| EthereumRequest { to: None, nonce: 0, ..request(kind) }.sign(&key()));
-    calls.into_iter().chain(creations)
+    calls.into_iter().chain(creations).chain([request(EthereumKind::SetCode).sign(&key())])
 }
 
 #[test]
@@ -84,6 +89,8 @@ fn golden_bytes_of_each_kind() {
     for (kind, expected) in golden {
         assert_eq!(request(kind).sign(&key()).raw().to_string(), expected);
     }
+    let hash = request(EthereumKind::SetCode).sign(&key()).hash();
+    assert_eq!(hash.to_string(), "0xe3d9aba4542c8dc085e11514e877f3c2c328e7c7731d8631038fb9ddac9e4111");
 }
 
 #[test]
@@ -124,8 +131,27 @@ fn only_this_chains_are_taken_and_only_where_the_genesis_allows_them() {
     }
     let unprotected = EthereumRequest { chain_id: None, ..request(EthereumKind::Legacy) }.sign(&key());
     assert_eq!(EthereumTransaction::from_raw(unprotected.raw().clone()).as_ref(), Ok(&unprotected));
-    let refused = Transaction::Ethereum(unprotected).verify(&CHAIN);
-    assert_eq!(refused, Err(TransactionError::NoChain(CHAIN.id)));
+    let unprotected = Transaction::Ethereum(unprotected);
+    assert_eq!(unprotected.clone().verify(&CHAIN), Err(TransactionError::NoChain(CHAIN.id)));
+    assert!(unprotected.verify(&Chain { takes_unprotected: true, ..CHAIN }).is_ok());
+    let delegating = Transaction::Ethereum(request(EthereumKind::SetCode).sign(&key()));
+    let refused = delegating.verify(&Chain { takes_authorizations: false, ..CHAIN });
+    assert_eq!(refused, Err(EthereumError::SetCode.into()));
+}
+
+#[test]
+fn type_4_needs_a_recipient_and_an_authorization_but_no_valid_one() {
+    let plain = request(EthereumKind::SetCode);
+    let read = |request: EthereumRequest| EthereumTransaction::from_raw(request.sign(&key()).raw().clone());
+    assert!(read(EthereumRequest { to: None, ..plain.clone() }).is_err());
+    assert!(read(EthereumRequest { authorizations: Vec::new(), ..plain.clone() }).is_err());
+    let valid = plain.authorizations[0];
+    assert_eq!(valid.authority(), Some(key().address()));
+    for invalid in [Authorization { y_parity: 2, ..valid }, Authorization { s: U256::MAX, ..valid }] {
+        assert_eq!(invalid.authority(), None);
+        let signed = read(EthereumRequest { authorizations: vec![invalid], ..plain.clone() });
+        assert_eq!(signed.expect("it is skipped later").request().authorizations, [invalid]);
+    }
 }
 
 #[test]
@@ -138,10 +164,7 @@ fn a_tip_above_the_fee_is_refused() {
 #[test]
 fn other_types_are_refused_by_name() {
     let read = |first: u8| EthereumTransaction::from_raw(vec![first, 0xc0].into()).expect_err("refused");
-    assert_eq!(
-        [read(3), read(4), read(5)],
-        [EthereumError::Blobs, EthereumError::SetCode, EthereumError::UnknownType(5)]
-    );
+    assert_eq!([read(3), read(5)], [EthereumError::Blobs, EthereumError::UnknownType(5)]);
     for first in [0, 0x7f, 0x80, 0xbf, 0xc0, 0xff] {
         assert!(!read(first).to_string().is_empty());
     }

@@ -171,6 +171,12 @@ pub struct FeesView {
     pub suggested_tip: u128,
     /// The gas for each second of chain time at which the base fee stays the same.
     pub gas_target_per_second: u64,
+    /// The next block's fork, which sets the gas of data and of code.
+    #[serde(default)]
+    pub fork: synod_types::ForkName,
+    /// The highest gas limit of one transaction, if the network has a cap below that of a block.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transaction_gas: Option<synod_types::Gas>,
     /// The height at which this was read.
     pub height: Height,
 }

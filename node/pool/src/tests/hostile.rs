@@ -97,7 +97,7 @@ fn s_b14_hostile_signers_cannot_break_the_bounds() {
 fn a7_a_full_pool_costs_a_few_times_its_bytes() {
     alone(module_path!(), "a7_a_full_pool_costs_a_few_times_its_bytes", || {
         let limits = PoolLimits { bytes: 2 << 20, ..PoolLimits::default() };
-        let rich = AccountState { nonce: 0, balance: U256::from(u128::MAX) };
+        let rich = AccountState { nonce: 0, balance: U256::from(u128::MAX), has_code: false };
         let (mut pool, mut filled) = (pool(limits), 0_u32);
         let memory = Memory::start();
         loop {

@@ -67,7 +67,7 @@ fn name(rejection: &Rejection) -> &'static str {
         Rejection::PoolFull { .. } => "pool_full",
         Rejection::Expired { .. } => "expired",
         Rejection::GasTooLow { .. } => "gas_too_low",
-        Rejection::GasTooHigh { .. } => "gas_too_high",
+        Rejection::GasTooHigh { .. } | Rejection::GasAboveCap { .. } => "gas_too_high",
         Rejection::TooLarge { .. } => "too_large",
     }
 }
@@ -125,7 +125,11 @@ impl Pair {
             let address = address(sender as u8);
             let before = self.model.accounts.account(&address);
             let nonce = before.nonce.saturating_add_signed(i64::from(*step));
-            let after = AccountState { nonce, balance: U256::from(u128::from(*transfers) * 21_000 * 20) };
+            let after = AccountState {
+                nonce,
+                balance: U256::from(u128::from(*transfers) * 21_000 * 20),
+                has_code: false,
+            };
             self.model.accounts.0.insert(address, after);
             changed.push(address);
         }

@@ -1,11 +1,13 @@
 //! The pool from a sender's point of view.
 
-use synod_types::{Height, TransactionId, U256, UnixMillis, VerifiedTransaction};
+use synod_types::fork::Forks;
+use synod_types::{ForkName, Gas, Height, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
-use crate::fixture::{Accounts, FLOOR, GENESIS, NOW, ROOM, TIP, Terms, address, pool, verified};
+use crate::fixture::{Accounts, FLOOR, GENESIS, NOW, ROOM, TIP, Terms, address, pool, rules, verified};
 use crate::journal::PoolLog;
 use crate::{
-    BlockRoom, Changed, Insertion, NewTip, Origin, Pool, PoolLimits, Rejection, ResetReport, Tip, Waiting,
+    BlockRoom, ChainRules, Changed, Insertion, NewTip, Origin, Pool, PoolLimits, Rejection, ResetReport, Tip,
+    Waiting,
 };
 
 fn insert(pool: &mut Pool, accounts: &Accounts, terms: Terms) -> Result<Insertion, Rejection> {
@@ -49,6 +51,45 @@ fn senders_are_served_round_robin_and_fees_buy_no_turn() {
     let (one, two, three) = (address(1), address(2), address(3));
     assert_eq!(senders[..4], [one, two, three, one]);
     assert_eq!(senders.len(), 12);
+}
+
+#[test]
+fn an_account_that_delegates_has_one_transaction_in_a_block() {
+    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let waiting = [0, 1, 2].map(|nonce| added(&mut pool, &accounts, Terms { nonce, ..Terms::default() }));
+    assert_eq!(ids(&pool.select(ROOM, 50)), waiting);
+    // Another account's transaction carries its authorization, which uses nonce 0.
+    let account = accounts.0.get_mut(&address(1)).unwrap();
+    (account.nonce, account.has_code) = (1, true);
+    assert_eq!(step(&mut pool, &accounts, &[]).conflicted, waiting[..1]);
+    let selected = pool.select(ROOM, 50);
+    assert_eq!(ids(&selected), waiting[1..2]);
+    accounts.0.get_mut(&address(1)).unwrap().nonce = 2;
+    step(&mut pool, &accounts, &selected);
+    assert_eq!(ids(&pool.select(ROOM, 50)), waiting[2..]);
+}
+
+#[test]
+fn a_nonce_that_an_authorization_used_names_no_replacement() {
+    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let first = verified(&Terms::default());
+    let second = added(&mut pool, &accounts, Terms { nonce: 1, ..Terms::default() });
+    accounts.set(1, 2, u128::MAX);
+    assert_eq!(step(&mut pool, &accounts, &[first]).conflicted, [second]);
+    assert_eq!(pool.replaced_by(second), None);
+}
+
+#[test]
+fn the_floor_for_data_and_the_cap_on_gas_are_checked_on_arrival() {
+    let (forks, cap) = (Forks::beginning_with(ForkName::Osaka), Gas(1_000_000));
+    let mut pool =
+        Pool::new(PoolLimits::default(), ChainRules { forks, transaction_gas: Some(cap), ..rules() }, TIP);
+    let mut offer = |nonce, gas| {
+        insert(&mut pool, &Accounts::rich(), Terms { nonce, gas, data: 100, ..Terms::default() })
+    };
+    assert_eq!(offer(0, 21_999), Err(Rejection::GasTooLow { limit: Gas(21_999), needed: Gas(22_000) }));
+    assert_eq!(offer(0, cap.0 + 1), Err(Rejection::GasAboveCap { limit: Gas(cap.0 + 1), cap }));
+    assert!(offer(0, 22_000).is_ok() && offer(1, cap.0).is_ok());
 }
 
 /// Twenty senders, and five places in a block. After four blocks each sender had one place, however many

@@ -113,6 +113,8 @@ where
             next_base_fee,
             suggested_tip: SUGGESTED_TIP,
             gas_target_per_second: self.chain.reader().genesis().fees.target_gas_per_second,
+            fork: self.chain.reader().rules().forks.at(Height(height.0.saturating_add(1))),
+            transaction_gas: self.chain.reader().rules().limits.transaction_gas,
             height,
         }
     }

@@ -58,5 +58,8 @@ pub(in crate::driver) fn genesis() -> Genesis {
         limits: synod_types::genesis::Limits::default(),
         pow: synod_types::genesis::ProofOfWork::testnet(0x207f_ffff),
         testnet: true,
+        fork: Default::default(),
+        unprotected_transactions: false,
+        contracts: Default::default(),
     }
 }

@@ -6,6 +6,8 @@
 //! - A call with an access list touches the accounts on it. The list may be incomplete, because it forbids no
 //!   other accesses (EIP-2930). Members agree on the blocks even so: then only the order of unconfirmed
 //!   transactions is open (EPX-35).
+//! - A transaction with authorizations (EIP-7702) touches all accounts. It changes its signers' nonces and code, and
+//!   only their signatures name them. Once an account delegates, a transfer to it still runs no code without spare gas.
 //! - Any other transaction may touch all accounts: the payload does not say whether the recipient is a
 //!   contract, and a contract may call others.
 
@@ -23,7 +25,9 @@ pub fn footprint_of(payload: &Payload) -> Footprint {
     touched.is_paid.insert(decoded.fee_recipient);
     for transaction in &decoded.transactions {
         let body = transaction.body();
-        let Some(to) = body.to else { return Footprint::everywhere() };
+        let Some(to) = body.to.filter(|_| body.authorizations.is_empty()) else {
+            return Footprint::everywhere();
+        };
         touched.pays.insert(transaction.sender());
         if body.gas_limit <= intrinsic_gas(&body) {
             touched.is_paid.insert(to);
@@ -40,6 +44,7 @@ pub fn footprint_of(payload: &Payload) -> Footprint {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRequest};
     use synod_types::transaction::AccessListItem;
     use synod_types::{Address, Bytes, Gas, NativeTransaction, SecretKey, Transaction, U256};
 
@@ -98,6 +103,27 @@ mod tests {
         assert!(!one.is_everywhere);
         assert!(one.meets(&touched(&[terms(2, 9)])), "the transfer changes a balance that the call may read");
         assert!(one.meets(&touched(&[terms(2, 8)])) && !one.meets(&touched(&[terms(2, 7)])));
+    }
+
+    /// Its gas is all used before any code runs, but it changes the nonce of an account that it does not name.
+    #[test]
+    fn epx_10_an_authorization_touches_everything() {
+        let key = |byte| EthereumKey::from_bytes(&[byte; 32]).unwrap();
+        let request = EthereumRequest {
+            kind: EthereumKind::SetCode,
+            chain_id: Some(CHAIN.id),
+            nonce: 0,
+            max_tip: 10,
+            max_fee: 100,
+            gas_limit: Gas(46_000),
+            to: Some(address(8)),
+            value: U256::ZERO,
+            data: Bytes::new(),
+            access_list: Vec::new(),
+            authorizations: vec![Authorization::signed(CHAIN.id, address(9), 0, &key(2))],
+        };
+        let verified = Transaction::Ethereum(request.sign(&key(1))).verify(&CHAIN).unwrap();
+        assert!(footprint_of(&payload_of(NOW, Address::ZERO, FEES, &[verified]).unwrap()).is_everywhere);
     }
 
     /// A transfer with more gas may run the code of a contract.

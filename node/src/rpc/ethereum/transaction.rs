@@ -96,7 +96,7 @@ impl TransactionAnswer {
             _ => None,
         };
         let kind = signed.map(|signed| signed.request().kind);
-        let has_tip = matches!(kind, None | Some(EthereumKind::DynamicFee));
+        let has_tip = kind.is_none_or(EthereumKind::has_tip);
         let access =
             |item: &AccessListItem| AccessAnswer { address: item.address, storage_keys: item.slots.clone() };
         let signature = signed.map(|signed| *signed.signature());

@@ -178,6 +178,7 @@ fn raw_with(change: impl FnOnce(&mut EthereumRequest)) -> String {
         value: U256::ZERO,
         data: Bytes::new(),
         access_list: Vec::new(),
+        authorizations: Vec::new(),
     };
     change(&mut request);
     let key = EthereumKey::from_bytes(&[1; 32]).unwrap();
@@ -229,7 +230,7 @@ async fn what_the_node_cannot_do_is_refused_by_name() {
         ("eth_sign", json!([WHO, "0x"]), "keys"),
         ("eth_getProof", json!([WHO, [], "latest"]), "eth_getProof"),
         ("eth_sendRawTransaction", json!(["0x03c0"]), "blob"),
-        ("eth_sendRawTransaction", json!(["0x04c0"]), "EIP-7702"),
+        ("eth_sendRawTransaction", json!(["0x04c0"]), "not an Ethereum transaction"),
         (
             "eth_sendRawTransaction",
             json!([raw_with_tip(0, 101)]),

@@ -205,6 +205,8 @@ impl Backend for Mock {
             next_base_fee: 2,
             suggested_tip: 3,
             gas_target_per_second: 4,
+            fork: Default::default(),
+            transaction_gas: None,
             height: Height(0),
         }
     }
@@ -456,7 +458,7 @@ impl Backend for Mock {
         let id = verified.id();
         let mut pool = self.pool.lock().unwrap();
         let mut accounts = Accounts::rich();
-        let money = AccountState { nonce: 0, balance: U256::from(u128::MAX) };
+        let money = AccountState { nonce: 0, balance: U256::from(u128::MAX), has_code: false };
         accounts.0.insert(verified.sender(), money);
         let inserted = pool.insert(verified, Origin::Local, NOW, &accounts);
         let replaced = match inserted.map_err(|rejection| Refusal::from(&rejection))? {

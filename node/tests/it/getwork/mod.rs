@@ -39,6 +39,9 @@ fn genesis() -> Genesis {
         limits: Limits::default(),
         pow: ProofOfWork { spacing_seconds: 1, half_life_seconds: 60, ..ProofOfWork::testnet(BITS) },
         testnet: true,
+        fork: Default::default(),
+        unprotected_transactions: false,
+        contracts: Default::default(),
     }
 }
 

@@ -34,7 +34,7 @@ use synod_types::{
 };
 
 const KIB: usize = 1024;
-const CHAIN: Chain = Chain { id: 7, genesis: B256::repeat_byte(0xaa), takes_ethereum: true };
+const CHAIN: Chain = Chain { takes_ethereum: true, ..Chain::native(7, B256::repeat_byte(0xaa)) };
 
 fn native(nonce: u64) -> NativeTransaction {
     NativeTransaction {
@@ -84,6 +84,7 @@ fn ethereum() -> [EthereumTransaction; 2] {
         value: U256::from(5),
         data: Bytes::new(),
         access_list: Vec::new(),
+        authorizations: Vec::new(),
     };
     let item = AccessListItem { address: Address::repeat_byte(3), slots: vec![B256::repeat_byte(4); 3] };
     let call = EthereumRequest {

@@ -1,10 +1,10 @@
 //! Programs: mostly well-formed statements with operands at hand, a few wild ones.
 
-use super::scene::{PEOPLE, contract};
+use super::scene::{PEOPLE, contract, signer};
 use super::{Piece, Random, compile};
 use alloy_primitives::{Address, U256};
 use synod_vm::bench::assembler::push;
-use synod_vm::opcode::{self as op, TABLE};
+use synod_vm::opcode::{self as op, OSAKA as TABLE};
 
 /// Writes one program.
 pub struct Generator<'r> {
@@ -107,7 +107,7 @@ impl<'r> Generator<'r> {
 
     fn arithmetic(&mut self, code: &mut Vec<u8>) {
         let opcode = loop {
-            let opcode = 1 + self.random.below(0x1d) as u8;
+            let opcode = 1 + self.random.below(0x1e) as u8;
             if TABLE[opcode as usize].is_some() {
                 break opcode;
             }
@@ -187,7 +187,10 @@ impl<'r> Generator<'r> {
         match self.random.below(12) {
             0..=6 => contract(self.random.below(4)),
             7 | 8 => self.random.choose(&PEOPLE),
-            9 => Address::with_last_byte(self.random.below(12) as u8),
+            9 if self.random.one_in(2) => signer(self.random.below(3)).address(),
+            9 => Address::from_word(
+                U256::from(self.random.choose(&[0, 0, 0, 0, 0xf0]) + self.random.below(19)).into(),
+            ),
             10 => Address::from_word(self.random.word().into()),
             // A contract that some creation of these scenes may have made.
             _ => contract(self.random.below(4)).create2([0; 32], alloy_primitives::KECCAK256_EMPTY),
@@ -289,8 +292,9 @@ impl<'r> Generator<'r> {
     /// A call of a precompiled contract with an input that may mean something to it.
     fn precompile(&mut self, code: &mut Vec<u8>) {
         // The slow ones have a test of their own, and are rare here.
-        let number = match 1 + self.random.below(10) {
-            1 | 7 | 8 if !self.random.one_in(8) => 4,
+        let number = match 1 + self.random.below(18) {
+            1 | 7 | 8 | 11.. if !self.random.one_in(8) => 4,
+            18 => 0x100,
             number => number,
         };
         let (words, length): (Vec<U256>, u64) = match number {
@@ -317,6 +321,12 @@ impl<'r> Generator<'r> {
             8 => (vec![U256::ZERO; 6], self.random.choose(&[0, 192, 191])),
             9 => {
                 (vec![U256::from(self.random.below(20)) << 224, self.random.word(), self.random.word()], 213)
+            }
+            // Points at infinity, and small elements of the field.
+            11..=17 => {
+                let length = [256, 160, 512, 288, 384, 64, 128][number as usize - 11];
+                let second = if number >= 16 { self.random.word() } else { U256::ZERO };
+                (vec![U256::ZERO, second], length - u64::from(self.random.one_in(8)))
             }
             _ => (vec![self.random.word(), self.random.word()], self.random.below(100)),
         };

@@ -1,8 +1,12 @@
-//! Scenes: four contracts, a few people, a block and one transaction.
+//! Scenes: four contracts, a few people, a block and one transaction. Even seeds run in Cancun, odd ones
+//! in Osaka.
 
 use super::generator::Generator;
 use super::{Piece, Random, compile};
 use alloy_primitives::{Address, B256, Bytes, U256};
+use std::sync::LazyLock;
+use synod_types::ForkName;
+use synod_types::ethereum::{Authorization, EthereumKey};
 use synod_vm::{Block, Transaction, World};
 
 /// The address of a scene's contract.
@@ -18,9 +22,17 @@ pub const PEOPLE: [Address; 4] = [
     Address::with_last_byte(0xb2),
 ];
 
+/// The keys that sign authorizations: of an account that delegates already, of one with wei, and of an absent one.
+pub fn signer(number: u64) -> &'static EthereumKey {
+    static KEYS: LazyLock<[EthereumKey; 3]> =
+        LazyLock::new(|| [1, 2, 3].map(|byte| EthereumKey::from_bytes(&[byte; 32]).unwrap()));
+    &KEYS[number as usize]
+}
+
 /// All that a run needs.
 #[derive(Debug, Clone)]
 pub struct Scene {
+    pub fork: ForkName,
     pub programs: Vec<Vec<Piece>>,
     /// The init code of a transaction that creates.
     pub init_code: Option<Vec<Piece>>,
@@ -38,14 +50,28 @@ impl Scene {
         let storage = (0..random.below(8))
             .map(|_| (random.below(4), U256::from(random.below(4)), U256::from(random.below(3))));
         let storage = storage.collect();
-        let transaction = transaction(random, creates);
-        Self { programs, init_code, transaction, storage }
+        let fork = ForkName::ALL[(seed % 2) as usize];
+        let mut transaction = transaction(random, creates);
+        // revm leaves it to its decoder to refuse a creation with authorizations.
+        if !creates && random.one_in(if fork == ForkName::Osaka { 4 } else { 100 }) {
+            delegate(random, &mut transaction);
+        }
+        Self { fork, programs, init_code, transaction, storage }
     }
 
     pub fn world(&self) -> World {
         let mut world = World::default();
         world.insert(PEOPLE[0], U256::from(10).pow(U256::from(24)), 7, Bytes::new(), []);
         world.insert(PEOPLE[2], U256::from(12_345), 0, Bytes::new(), []);
+        let delegation = [&[0xef, 1, 0], contract(0).as_slice()].concat();
+        world.insert(
+            signer(0).address(),
+            U256::from(900_000_000),
+            1,
+            delegation.into(),
+            [(U256::ONE, U256::ONE)],
+        );
+        world.insert(signer(1).address(), U256::from(800), 0, Bytes::new(), []);
         for (number, pieces) in self.programs.iter().enumerate() {
             let slots = self.storage.iter().filter(|(owner, ..)| *owner == number as u64);
             let slots: Vec<_> = slots.map(|(_, key, value)| (*key, *value)).collect();
@@ -65,6 +91,8 @@ impl Scene {
             prev_randao: B256::repeat_byte(0x5a),
             chain_id: 1_337,
             blob_base_fee: U256::from(1),
+            fork: self.fork,
+            transaction_gas_cap: Some(10_025_000).filter(|_| self.fork == ForkName::Osaka),
         }
     }
 
@@ -102,5 +130,26 @@ fn transaction(random: &mut Random, creates: bool) -> Transaction {
         max_tip_per_gas: tip,
         access_list,
         blobs: None,
+        authorizations: None,
+    }
+}
+
+/// Adds authorizations, some of them invalid. The transaction may call one of their signers, or come from one.
+fn delegate(random: &mut Random, transaction: &mut Transaction) {
+    let list = (0..random.choose(&[0, 1, 1, 1, 2, 2, 3, 4])).map(|_| {
+        let others = [Address::ZERO, Address::with_last_byte(4), signer(0).address(), PEOPLE[3]];
+        let address = if random.one_in(3) { random.choose(&others) } else { contract(random.below(4)) };
+        let (chain_id, nonce) =
+            (random.choose(&[0, 1_337, 1_337, 1]), random.choose(&[0, 0, 1, 1, 2, u64::MAX]));
+        let signed = Authorization::signed(chain_id, address, nonce, signer(random.below(3)));
+        if random.one_in(12) { Authorization { y_parity: random.below(3) as u8, ..signed } } else { signed }
+    });
+    transaction.authorizations = Some(list.collect());
+    if random.one_in(2) {
+        transaction.to = Some(signer(random.below(3)).address());
+    }
+    if random.one_in(4) {
+        transaction.sender = signer(0).address();
+        (transaction.nonce, transaction.value) = (1, U256::ZERO);
     }
 }

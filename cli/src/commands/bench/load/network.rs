@@ -100,6 +100,8 @@ pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<O
         spacing_seconds: 2,
         roomy: true,
         heartbeat: synod_node::config::Span::default(),
+        chain_id: None,
+        fork: None,
     })
 }
 

@@ -140,6 +140,8 @@ impl Backend for RepairBackend {
             next_base_fee: floor,
             suggested_tip: 0,
             gas_target_per_second: self.genesis.fees.target_gas_per_second,
+            fork: self.genesis.forks().at(Height(1)),
+            transaction_gas: self.genesis.limits.transaction_gas,
             height: Height(0),
         }
     }

@@ -1,0 +1,198 @@
+//! Reads the accounts of a geth or Besu genesis: its `alloc`, with balances in wei, code, storage and nonces.
+//!
+//! The rest of such a file describes another client's chain, and is ignored. A file that holds only the `alloc` object
+//! is read too, as Foundry's `dumpState` writes it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
+use synod_types::genesis::Contract;
+use synod_types::{Address, B256, U256};
+
+use crate::failure::{Failure, Outcome};
+
+/// The accounts of the file.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Accounts {
+    /// The balances that are not 0, in wei.
+    pub(super) balances: BTreeMap<Address, U256>,
+    /// The accounts with code, storage or a nonce.
+    pub(super) contracts: BTreeMap<Address, Contract>,
+}
+
+/// Whether the text is a JSON object, and so no list of names and amounts.
+pub(super) fn is_json(text: &str) -> bool {
+    text.trim_start().starts_with('{')
+}
+
+/// Reads the accounts.
+///
+/// # Errors
+/// When the text is no such genesis, or an account is wrong: the message names it.
+pub(super) fn read(text: &str) -> Outcome<Accounts> {
+    let Members(all) = parse(text)?;
+    let Members(alloc) = match all.iter().find(|(name, _)| name == "alloc") {
+        Some((_, alloc)) => parse(alloc.get())?,
+        None if all.iter().all(|(name, _)| name.parse::<Address>().is_ok()) => Members(all),
+        None => return Err(refused("it has no \"alloc\"")),
+    };
+    let (mut accounts, mut seen) = (Accounts::default(), std::collections::BTreeSet::new());
+    for (name, value) in alloc {
+        let address: Address = name.parse().map_err(|_| refused(format!("{name:?} is not an address")))?;
+        if !seen.insert(address) {
+            return Err(Failure::usage("funded_twice", format!("{address} is listed twice")));
+        }
+        let (balance, contract) = account(value).map_err(|failure| failure.at(&address.to_string()))?;
+        accounts.balances.extend((!balance.is_zero()).then_some((address, balance)));
+        accounts.contracts.extend((contract != Contract::default()).then_some((address, contract)));
+    }
+    if seen.is_empty() { Err(refused("it names no account")) } else { Ok(accounts) }
+}
+
+fn account(json: &RawValue) -> Outcome<(U256, Contract)> {
+    let (mut balance, mut contract) = (U256::ZERO, Contract::default());
+    for (name, value) in
+        parse::<Members<'_>>(json.get())?.0.into_iter().filter(|(_, value)| value.get() != "null")
+    {
+        match name.as_str() {
+            "balance" => {
+                balance = number(value).ok_or_else(|| refused("its balance is not a whole number of wei"))?
+            }
+            "nonce" => {
+                let nonce = number(value).and_then(|nonce| nonce.try_into().ok());
+                contract.nonce = nonce.ok_or_else(|| refused("its nonce is not a number below 2^64"))?;
+            }
+            "code" => contract.code = parse(value.get()).map_err(|_| refused("its code is not hex"))?,
+            "storage" => contract.storage = storage(value)?,
+            "comment" | "privateKey" | "secretKey" => {}
+            _ => return Err(refused(format!("{name:?} is none of balance, nonce, code and storage"))),
+        }
+    }
+    if balance >> 128 != U256::ZERO {
+        let failure = Failure::usage(
+            "bad_amount",
+            "its balance is 2^128 wei or more, and all money together must be less",
+        );
+        return Err(failure.hint("lower it in the file; 0xd3c21bcecceda1000000 is a million SYN"));
+    }
+    Ok((balance, contract))
+}
+
+fn storage(json: &RawValue) -> Outcome<BTreeMap<B256, B256>> {
+    let mut slots = BTreeMap::new();
+    for (name, value) in parse::<Members<'_>>(json.get())?.0 {
+        let value = parse::<String>(value.get()).ok().and_then(|value| word(&value));
+        let (slot, value) = word(&name).zip(value).ok_or_else(|| {
+            refused(format!("slot {name:?}: a slot and its value are at most 64 hex digits"))
+        })?;
+        if slots.insert(slot, value).is_some() {
+            return Err(refused(format!("slot {name:?} is listed twice")));
+        }
+    }
+    slots.retain(|_, value| !value.is_zero());
+    Ok(slots)
+}
+
+/// Hex after `0x`, or else decimal. JSON numbers are read from their digits, because a float would round them.
+fn number(json: &RawValue) -> Option<U256> {
+    let text = json.get().trim_matches('"');
+    match text.strip_prefix("0x").or(text.strip_prefix("0X")) {
+        Some(hex) => digits(hex, 16),
+        None => digits(text, 10).filter(|_| !text.is_empty()),
+    }
+}
+
+/// Hex with or without `0x`. Short ones are padded on the left, as in geth.
+fn word(text: &str) -> Option<B256> {
+    digits(text.strip_prefix("0x").unwrap_or(text), 16).map(B256::from)
+}
+
+fn digits(text: &str, radix: u32) -> Option<U256> {
+    let is_plain = text.chars().all(|digit| digit.is_digit(radix));
+    U256::from_str_radix(text, u64::from(radix)).ok().filter(|_| is_plain)
+}
+
+fn parse<'a, T: Deserialize<'a>>(json: &'a str) -> Outcome<T> {
+    serde_json::from_str(json).map_err(|error| refused(error.to_string()))
+}
+
+fn refused(problem: impl Into<String>) -> Failure {
+    Failure::usage("bad_alloc", problem.into())
+        .hint(r#"a geth or Besu genesis has {"alloc": {"0x…": {"balance": "0x…", "code": "0x…"}}}"#)
+}
+
+/// An object's members in their order, also equal ones.
+struct Members<'a>(Vec<(String, &'a RawValue)>);
+
+impl<'de> Deserialize<'de> for Members<'de> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(Members(Vec::new()))
+    }
+}
+
+impl<'de> Visitor<'de> for Members<'de> {
+    type Value = Self;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut members: A) -> Result<Self, A::Error> {
+        while let Some(member) = members.next_entry()? {
+            self.0.push(member);
+        }
+        Ok(self)
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    const ONE: &str = "1111111111111111111111111111111111111111";
+    const TWO: &str = "0x2222222222222222222222222222222222222222";
+
+    #[test]
+    fn accounts_are_read_as_geth_and_besu_write_them() {
+        let alloc = format!(
+            r#"{{"{ONE}": {{"balance": 90000000000000000000001, "comment": "a float would round it"}},
+                "{TWO}": {{"balance": "0x0", "nonce": "0x1", "code": "0x5f", "storage": {{"0x01": "2a", "02": "0x00"}}}}}}"#
+        );
+        let accounts =
+            read(&format!(r#"{{"config": {{"chainId": 5}}, "nonce": "0x0", "alloc": {alloc}}}"#)).unwrap();
+        assert_eq!(
+            accounts.balances,
+            [(Address::repeat_byte(0x11), U256::from(90_000_000_000_000_000_000_001_u128))].into()
+        );
+        let storage = [(B256::with_last_byte(1), B256::with_last_byte(42))].into();
+        let contract = Contract { nonce: 1, code: vec![0x5f].into(), storage };
+        assert_eq!(accounts.contracts, [(Address::repeat_byte(0x22), contract)].into());
+        assert_eq!(read(&alloc).unwrap(), accounts);
+    }
+
+    #[test]
+    fn a_wrong_account_is_refused_by_its_address() {
+        for members in [
+            r#""balance": "1.5""#,
+            r#""balance": 1e21"#,
+            r#""balance": """#,
+            r#""balance": "0x100000000000000000000000000000000""#,
+            r#""balanse": "1""#,
+            r#""nonce": "0x10000000000000000""#,
+            r#""code": "0x5""#,
+            r#""storage": {"0x1": "0x1", "0x01": "0x2"}"#,
+            r#""storage": {"0x1": 1}"#,
+            &format!(r#"}}, "{}": {{"#, &TWO[2..]),
+        ] {
+            let refused = read(&format!(r#"{{"alloc": {{"{TWO}": {{{members}}}}}}}"#)).unwrap_err();
+            assert!(refused.to_string().contains(TWO), "{members}: {refused}");
+        }
+        for text in ["{", "{}", r#"{"config": {}}"#, r#"{"alloc": []}"#, r#"{"alloc": {"alice": {}}}"#] {
+            assert_eq!(read(text).unwrap_err().code(), "bad_alloc", "{text}");
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! Authorizations (EIP-7702): an account signs that calls of it shall run another account's code.
+//!
+//! An invalid authorization does not make its transaction invalid. It is skipped, so its numbers are kept as signed.
+
+use alloy_primitives::{Address, B256, U8, U64, U256, keccak256};
+use alloy_rlp::Encodable;
+use serde::{Deserialize, Serialize};
+
+use super::request::{append_list, number};
+use super::{EthereumKey, EthereumSignature};
+
+/// The first byte of what an account signs.
+const MAGIC: u8 = 5;
+
+/// A signed authorization. Its JSON is that of Ethereum's tools.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Json", into = "Json")]
+pub struct Authorization {
+    /// The chain on which it is valid; 0 means all chains.
+    pub chain_id: U256,
+    /// The account whose code shall run. The zero address ends a delegation.
+    pub address: Address,
+    /// The signer's nonce when the authorization is applied.
+    pub nonce: u64,
+    /// 0 or 1 in a valid signature.
+    pub y_parity: u8,
+    /// The signature's first half.
+    pub r: U256,
+    /// Its second half.
+    pub s: U256,
+}
+
+impl Authorization {
+    /// Signs an authorization.
+    pub fn signed(chain_id: u64, address: Address, nonce: u64, key: &EthereumKey) -> Self {
+        let chain_id = U256::from(chain_id);
+        let unsigned = Self { chain_id, address, nonce, y_parity: 0, r: U256::ZERO, s: U256::ZERO };
+        let EthereumSignature { r, s, is_odd } = key.sign(&unsigned.signing_hash());
+        Self { y_parity: u8::from(is_odd), r: r.into(), s: s.into(), ..unsigned }
+    }
+
+    /// The account that signed it; `None` if the signature is invalid, or has the high s (EIP-2).
+    pub fn authority(&self) -> Option<Address> {
+        let is_odd = bool::try_from(self.y_parity).ok()?;
+        EthereumSignature::new(self.r.into(), self.s.into(), is_odd)?.recover(&self.signing_hash())
+    }
+
+    fn signing_hash(&self) -> B256 {
+        let mut bytes = vec![MAGIC];
+        append_list(&self.encode_fields(), &mut bytes);
+        keccak256(bytes)
+    }
+
+    /// Appends it as an item of a transaction's list.
+    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+        let mut fields = self.encode_fields();
+        self.y_parity.encode(&mut fields);
+        number(&self.r.to_be_bytes::<32>()).encode(&mut fields);
+        number(&self.s.to_be_bytes::<32>()).encode(&mut fields);
+        append_list(&fields, out);
+    }
+
+    fn encode_fields(&self) -> Vec<u8> {
+        let mut fields = Vec::with_capacity(132);
+        number(&self.chain_id.to_be_bytes::<32>()).encode(&mut fields);
+        self.address.as_slice().encode(&mut fields);
+        self.nonce.encode(&mut fields);
+        fields
+    }
+}
+
+/// All numbers are hex. Tools leave the signature out when they only estimate gas, and some write `v` too.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Json {
+    chain_id: U256,
+    address: Address,
+    nonce: U64,
+    #[serde(default)]
+    y_parity: Option<U8>,
+    #[serde(default, skip_serializing)]
+    v: Option<U8>,
+    #[serde(default)]
+    r: U256,
+    #[serde(default)]
+    s: U256,
+}
+
+impl From<Json> for Authorization {
+    fn from(Json { chain_id, address, nonce, y_parity, v, r, s }: Json) -> Self {
+        Self { chain_id, address, nonce: nonce.to(), y_parity: y_parity.or(v).unwrap_or_default().to(), r, s }
+    }
+}
+
+impl From<Authorization> for Json {
+    fn from(Authorization { chain_id, address, nonce, y_parity, r, s }: Authorization) -> Self {
+        let (nonce, y_parity) = (U64::from(nonce), Some(U8::from(y_parity)));
+        Self { chain_id, address, nonce, y_parity, v: None, r, s }
+    }
+}

@@ -1,0 +1,99 @@
+//! Contracts that exist from the first block on: their code, storage and nonce. Their balances are in `alloc`.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::marker::PhantomData;
+
+use alloy_primitives::{Address, B256, Bytes, address, bytes};
+use serde::de::{Error, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
+
+use super::GenesisError;
+use crate::address::format_address;
+use crate::committee::COMMITTEE_ADDRESS;
+
+/// The address of the CREATE2 deployer that Foundry, Hardhat and ERC-4337 bundlers use.
+pub const CREATE2_DEPLOYER: Address = address!("4e59b44847b379578588920cA78FbF26c0B4956C");
+
+/// The longest code, in bytes. It is the limit for deployed contracts (EIP-170).
+const CODE_LIMIT: usize = 24_576;
+/// Nonces stay below this, so no account can reach the last one.
+const NONCE_LIMIT: u64 = 1 << 63;
+
+/// The first code, storage and nonce of an account.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Contract {
+    /// Its nonce. A deployed contract begins with 1.
+    pub nonce: u64,
+    /// Its code.
+    pub code: Bytes,
+    /// Its storage, by slot.
+    #[serde(deserialize_with = "each_key_once")]
+    pub storage: BTreeMap<B256, B256>,
+}
+
+impl Contract {
+    /// The contract at [`CREATE2_DEPLOYER`]. It takes a salt and init code, and returns the new address.
+    ///
+    /// The 69 bytes are the deployed code of Arachnid's `deterministic-deployment-proxy`, as Ethereum has it at that
+    /// address. Tools compare them.
+    pub fn create2_deployer() -> Self {
+        let code = bytes!(
+            "7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffe0"
+            "3601600081602082378035828234f58015156039578182fd5b8082525050506014600cf3"
+        );
+        Self { nonce: 1, code, storage: BTreeMap::new() }
+    }
+
+    pub(super) fn check(&self, address: &Address) -> Result<(), GenesisError> {
+        let problem = if *address == COMMITTEE_ADDRESS {
+            "the ledger keeps its committee at this address: use another one"
+        } else if self.code.len() > CODE_LIMIT {
+            "its code is longer than 24576 bytes: split the contract"
+        } else if self.nonce >= NONCE_LIMIT {
+            "its nonce must be below 2^63"
+        } else if self.nonce == 0 && self.code.is_empty() && !self.storage.is_empty() {
+            // The ledger takes such an account for free, and a contract created there would find old storage.
+            "it has storage, so it needs code or a nonce"
+        } else {
+            return Ok(());
+        };
+        let problem = format!("{}: {problem}", format_address(address));
+        Err(GenesisError::Value { field: "contracts", problem })
+    }
+}
+
+/// Reads a map and refuses equal keys. Serde's own maps silently keep the last of them.
+pub(super) fn each_key_once<'de, D, K, V>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
+where
+    D: Deserializer<'de>,
+    K: Deserialize<'de> + Ord + Copy + fmt::Display,
+    V: Deserialize<'de>,
+{
+    deserializer.deserialize_map(EachKeyOnce(PhantomData))
+}
+
+struct EachKeyOnce<K, V>(PhantomData<(K, V)>);
+
+impl<'de, K, V> Visitor<'de> for EachKeyOnce<K, V>
+where
+    K: Deserialize<'de> + Ord + Copy + fmt::Display,
+    V: Deserialize<'de>,
+{
+    type Value = BTreeMap<K, V>;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an object whose keys are 0x and hex digits")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Self::Value, A::Error> {
+        let mut map = BTreeMap::new();
+        while let Some((key, value)) = entries.next_entry::<K, V>()? {
+            if map.insert(key, value).is_some() {
+                return Err(A::Error::custom(format!("contracts: {key} is listed twice: list it once")));
+            }
+        }
+        Ok(map)
+    }
+}

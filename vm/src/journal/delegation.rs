@@ -1,0 +1,59 @@
+//! Delegation (EIP-7702): an account's code points to another account, whose code runs in its place.
+
+use super::{AccountId, Journal};
+use crate::code::{Code, code_hash};
+use crate::fork::DELEGATION_PREFIX;
+use crate::gas;
+use alloy_primitives::{Address, U256};
+use std::sync::Arc;
+use synod_types::ethereum::Authorization;
+
+impl Journal<'_> {
+    /// Applies an authorization, or skips it if it is invalid. This happens before the first checkpoint, so a
+    /// transaction that fails keeps its delegations.
+    pub(crate) fn authorize(&mut self, authorization: &Authorization, chain_id: u64) {
+        let is_for_this_chain = [U256::ZERO, U256::from(chain_id)].contains(&authorization.chain_id);
+        if !is_for_this_chain || authorization.nonce == u64::MAX {
+            return;
+        }
+        let Some(authority) = authorization.authority() else { return };
+        let (id, _) = self.access(&authority);
+        if self.is_contract(id) || self.account(id).nonce != authorization.nonce {
+            return;
+        }
+        if self.entry(id).original.is_some() || !self.account(id).is_empty() {
+            self.add_refund(gas::AUTHORIZATION_REFUND);
+        }
+        let address = authorization.address;
+        let code =
+            if address.is_zero() { Vec::new() } else { [&DELEGATION_PREFIX[..], &address[..]].concat() };
+        let entry = self.entry_mut(id);
+        entry.current.code_hash = code_hash(&code);
+        entry.code = Some(Arc::new(Code::new(&code)));
+        self.increment_nonce(id);
+    }
+
+    /// Returns whether the account has code that is no delegation. Such an account cannot sign (EIP-3607).
+    pub(crate) fn is_contract(&mut self, id: AccountId) -> bool {
+        self.account(id).has_code() && self.delegate(id).is_none()
+    }
+
+    /// Loads and warms the account to which this one delegates. Returns its index, and whether it was cold. A
+    /// delegation of that account is not followed.
+    #[inline]
+    pub(crate) fn access_delegate(&mut self, id: AccountId) -> Option<(AccountId, bool)> {
+        self.delegate(id).map(|delegate| self.access(&delegate))
+    }
+
+    #[inline]
+    fn delegate(&mut self, id: AccountId) -> Option<Address> {
+        let fork = self.fork;
+        if !fork.has_delegation || !self.account(id).has_code() {
+            return None;
+        }
+        match &self.entry(id).code {
+            Some(code) => fork.delegate(code.bytes()),
+            None => fork.delegate(self.code(id).bytes()),
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! 11 to 17: the curve BLS12-381 (EIP-2537).
+//!
+//! An element of the base field has 64 bytes, big-endian, and must be below the modulus. An element of its extension is
+//! two of those, the real part first. A point is x and y, and infinity is all zeros. Every input must have its exact
+//! length.
+
+use crate::gas::charge;
+use crate::halt::Halt;
+use ark_bls12_381::{Bls12_381, Fq, Fr};
+use ark_ec::hashing::curve_maps::wb::{WBConfig, WBMap};
+use ark_ec::hashing::map_to_curve_hasher::MapToCurve;
+use ark_ec::pairing::Pairing;
+use ark_ec::short_weierstrass::{Affine, Projective};
+use ark_ec::{AffineRepr, CurveGroup, VariableBaseMSM};
+use ark_ff::{BigInt, BigInteger, Field, One, PrimeField, Zero};
+
+pub(super) type G1 = ark_bls12_381::g1::Config;
+pub(super) type G2 = ark_bls12_381::g2::Config;
+
+const ELEMENT_BYTES: usize = 64;
+/// The zeros before the 48 bytes of an element.
+const PADDING_BYTES: usize = 16;
+const SCALAR_BYTES: usize = 32;
+const PAIRING_GAS: u64 = 37_700;
+const PAIR_GAS: u64 = 32_600;
+
+/// One of the two groups, with the EIP's prices.
+pub(super) trait Group: WBConfig<ScalarField = Fr, BaseField: Field<BasePrimeField = Fq>> {
+    const COORDINATE_BYTES: usize;
+    const POINT_BYTES: usize = 2 * Self::COORDINATE_BYTES;
+    const ADD_GAS: u64;
+    const MULTIPLY_GAS: u64;
+    const MAP_GAS: u64;
+    /// The price of a multiplication in thousandths, by their number. The last one holds for all higher numbers.
+    const DISCOUNTS: [u16; 128];
+}
+
+impl Group for G1 {
+    const COORDINATE_BYTES: usize = ELEMENT_BYTES;
+    const ADD_GAS: u64 = 375;
+    const MULTIPLY_GAS: u64 = 12_000;
+    const MAP_GAS: u64 = 5_500;
+    const DISCOUNTS: [u16; 128] = [
+        1000, 949, 848, 797, 764, 750, 738, 728, 719, 712, 705, 698, 692, 687, 682, 677, 673, 669, 665, 661,
+        658, 654, 651, 648, 645, 642, 640, 637, 635, 632, 630, 627, 625, 623, 621, 619, 617, 615, 613, 611,
+        609, 608, 606, 604, 603, 601, 599, 598, 596, 595, 593, 592, 591, 589, 588, 586, 585, 584, 582, 581,
+        580, 579, 577, 576, 575, 574, 573, 572, 570, 569, 568, 567, 566, 565, 564, 563, 562, 561, 560, 559,
+        558, 557, 556, 555, 554, 553, 552, 551, 550, 549, 548, 547, 547, 546, 545, 544, 543, 542, 541, 540,
+        540, 539, 538, 537, 536, 536, 535, 534, 533, 532, 532, 531, 530, 529, 528, 528, 527, 526, 525, 525,
+        524, 523, 522, 522, 521, 520, 520, 519,
+    ];
+}
+
+impl Group for G2 {
+    const COORDINATE_BYTES: usize = 2 * ELEMENT_BYTES;
+    const ADD_GAS: u64 = 600;
+    const MULTIPLY_GAS: u64 = 22_500;
+    const MAP_GAS: u64 = 23_800;
+    const DISCOUNTS: [u16; 128] = [
+        1000, 1000, 923, 884, 855, 832, 812, 796, 782, 770, 759, 749, 740, 732, 724, 717, 711, 704, 699, 693,
+        688, 683, 679, 674, 670, 666, 663, 659, 655, 652, 649, 646, 643, 640, 637, 634, 632, 629, 627, 624,
+        622, 620, 618, 615, 613, 611, 609, 607, 606, 604, 602, 600, 598, 597, 595, 593, 592, 590, 589, 587,
+        586, 584, 583, 582, 580, 579, 578, 576, 575, 574, 573, 571, 570, 569, 568, 567, 566, 565, 563, 562,
+        561, 560, 559, 558, 557, 556, 555, 554, 553, 552, 552, 551, 550, 549, 548, 547, 546, 545, 545, 544,
+        543, 542, 541, 541, 540, 539, 538, 537, 537, 536, 535, 535, 534, 533, 532, 532, 531, 530, 530, 529,
+        528, 528, 527, 526, 526, 525, 524, 524,
+    ];
+}
+
+/// Adds two points of the curve. They need not be in the subgroup.
+pub(super) fn add<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+    let left = charge(gas, G::ADD_GAS)?;
+    if input.len() != 2 * G::POINT_BYTES {
+        return Err(Halt::PrecompileFailed);
+    }
+    let (a, b) = input.split_at(G::POINT_BYTES);
+    write::<G>((on_curve::<G>(a)? + on_curve::<G>(b)?).into_affine(), output);
+    Ok(left)
+}
+
+/// Multiplies each point by its number, which may exceed the group's order, and adds the results.
+pub(super) fn sum_of_multiples<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+    let terms = pieces(input, G::POINT_BYTES + SCALAR_BYTES)?;
+    let discount = u64::from(G::DISCOUNTS[terms.len().min(G::DISCOUNTS.len()) - 1]);
+    let left = charge(gas, (terms.len() as u64).saturating_mul(G::MULTIPLY_GAS * discount) / 1_000)?;
+    let (mut points, mut factors) = (Vec::new(), Vec::new());
+    for term in terms {
+        let (point, factor) = term.split_at(G::POINT_BYTES);
+        points.push(in_subgroup::<G>(point)?);
+        factors.push(Fr::from_be_bytes_mod_order(factor));
+    }
+    let sum = match (&points[..], &factors[..]) {
+        ([point], [factor]) => *point * factor,
+        _ => Projective::<G>::msm_unchecked(&points, &factors),
+    };
+    write::<G>(sum.into_affine(), output);
+    Ok(left)
+}
+
+/// Checks whether the product of the pairings is one.
+pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+    let pairs = pieces(input, G1::POINT_BYTES + G2::POINT_BYTES)?;
+    let left = charge(gas, PAIRING_GAS + PAIR_GAS * pairs.len() as u64)?;
+    let (mut left_points, mut right_points) = (Vec::new(), Vec::new());
+    for pair in pairs {
+        let (a, b) = pair.split_at(G1::POINT_BYTES);
+        let (a, b) = (in_subgroup::<G1>(a)?, in_subgroup::<G2>(b)?);
+        // Infinity on either side contributes a factor of one.
+        if !a.is_zero() && !b.is_zero() {
+            left_points.push(a);
+            right_points.push(b);
+        }
+    }
+    let is_one = Bls12_381::multi_pairing(left_points, right_points).0.is_one();
+    output.resize(31, 0);
+    output.push(u8::from(is_one));
+    Ok(left)
+}
+
+/// Maps an element of the field to a point of the subgroup (RFC 9380).
+pub(super) fn map<G: Group>(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
+    let left = charge(gas, G::MAP_GAS)?;
+    if input.len() != G::COORDINATE_BYTES {
+        return Err(Halt::PrecompileFailed);
+    }
+    let point = WBMap::<G>::map_to_curve(coordinate::<G>(input)?).map_err(|_| Halt::PrecompileFailed)?;
+    write::<G>(point.clear_cofactor(), output);
+    Ok(left)
+}
+
+/// The input as one or more pieces of this length.
+fn pieces(input: &[u8], length: usize) -> Result<std::slice::ChunksExact<'_, u8>, Halt> {
+    let fits = !input.is_empty() && input.len().is_multiple_of(length);
+    if fits { Ok(input.chunks_exact(length)) } else { Err(Halt::PrecompileFailed) }
+}
+
+fn in_subgroup<G: Group>(bytes: &[u8]) -> Result<Affine<G>, Halt> {
+    let point = on_curve::<G>(bytes)?;
+    let is_in = point.is_zero() || point.is_in_correct_subgroup_assuming_on_curve();
+    if is_in { Ok(point) } else { Err(Halt::PrecompileFailed) }
+}
+
+fn on_curve<G: Group>(bytes: &[u8]) -> Result<Affine<G>, Halt> {
+    let (x, y) = bytes.split_at(G::COORDINATE_BYTES);
+    let (x, y) = (coordinate::<G>(x)?, coordinate::<G>(y)?);
+    if x.is_zero() && y.is_zero() {
+        return Ok(Affine::zero());
+    }
+    let point = Affine::new_unchecked(x, y);
+    if point.is_on_curve() { Ok(point) } else { Err(Halt::PrecompileFailed) }
+}
+
+fn coordinate<G: Group>(bytes: &[u8]) -> Result<G::BaseField, Halt> {
+    let elements: Option<Vec<Fq>> = bytes.chunks_exact(ELEMENT_BYTES).map(element).collect();
+    elements.and_then(G::BaseField::from_base_prime_field_elems).ok_or(Halt::PrecompileFailed)
+}
+
+fn element(bytes: &[u8]) -> Option<Fq> {
+    let digits = bytes.strip_prefix(&[0; PADDING_BYTES])?;
+    let mut limbs = [0u64; 6];
+    for (limb, chunk) in limbs.iter_mut().rev().zip(digits.as_chunks().0) {
+        *limb = u64::from_be_bytes(*chunk);
+    }
+    Fq::from_bigint(BigInt(limbs))
+}
+
+fn write<G: Group>(point: Affine<G>, output: &mut Vec<u8>) {
+    let Some((x, y)) = point.xy() else { return output.resize(G::POINT_BYTES, 0) };
+    for element in x.to_base_prime_field_elements().chain(y.to_base_prime_field_elements()) {
+        output.extend_from_slice(&[0; PADDING_BYTES]);
+        output.extend_from_slice(&element.into_bigint().to_bytes_be());
+    }
+}
