@@ -14,6 +14,7 @@ use super::layout::{FRAME_HEADER, FRAMES_START, FrameHeader, frame_space};
 use super::marker::Marker;
 use super::place::{Found, FrameIndex, Place};
 use super::segment::{Preparation, Segment, open_segment, segment_name, whole_bytes};
+use super::shelf::{Seam, Shelf};
 use super::{Durable, FrameNumber, LogOptions};
 use crate::disk::{Disk, DiskError, DiskFile, PendingSync};
 
@@ -248,6 +249,27 @@ impl<D: Disk> FrameLog<D> {
         let removed = remove_segments(&self.disk, &gone);
         self.fatal(removed)?;
         Ok(floor)
+    }
+
+    /// Forgets the places of the frames below a segment, because they are shelved.
+    pub fn forget_below(&mut self, segment: u32) {
+        self.index.drop_below(segment);
+    }
+
+    /// Removes the shelved segments below `floor`. A full disk changes nothing.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn remove_below(&mut self, floor: Seam, shelf: &Shelf<D>) -> Result<(), LogError> {
+        self.check_running()?;
+        if floor.segment <= self.marker.floor_segment {
+            return Ok(());
+        }
+        let marker = Marker { at_least: self.durable().through, ..self.marker.at(floor) };
+        let marked = marker.write(&self.disk, self.options.kind);
+        self.fatal_unless_full(marked)?;
+        self.marker = marker;
+        shelf.remove_below(floor)
     }
 
     /// Records in the marker how far the log goes, so that a later boot notices if the log ends earlier.

@@ -9,6 +9,7 @@ use synod_types::B256;
 
 use super::error::LogError;
 use super::layout::{VERSION, array, number32, short_check};
+use super::shelf::Seam;
 use super::{FrameNumber, LogKind};
 use crate::disk::{Disk, DiskError, DiskFile};
 
@@ -42,6 +43,11 @@ impl Marker {
             floor_previous: B256::ZERO,
             at_least: FrameNumber(0),
         }
+    }
+
+    /// The same marker for a log that begins at `seam`.
+    pub(super) fn at(self, seam: Seam) -> Self {
+        Marker { floor_segment: seam.segment, floor: seam.frame, floor_previous: seam.previous, ..self }
     }
 
     /// Reads the marker; `None` when there is none.

@@ -14,6 +14,7 @@ use super::place::Place;
 use super::repair::DamagedLog;
 use super::scan::{Mend, Report, Scan, TornTail, scan};
 use super::segment::{Listing, make_segment, open_segment, segment_name, write_headers};
+use super::shelf::Seam;
 use super::{FrameNumber, LogKind, LogOptions};
 use crate::disk::{Disk, DiskError, DiskFile};
 
@@ -76,6 +77,16 @@ pub fn open_with<D: Disk>(
     options: LogOptions,
     visit: &mut dyn FnMut(FrameNumber, &[u8]),
 ) -> Result<Opened<D>, LogError> {
+    open_from(disk, options, None, visit)
+}
+
+/// As [`open_with`]. With the seam of the log's shelf, it reads and knows only the frames from there on.
+pub fn open_from<D: Disk>(
+    disk: D,
+    options: LogOptions,
+    seam: Option<Seam>,
+    visit: &mut dyn FnMut(FrameNumber, &[u8]),
+) -> Result<Opened<D>, LogError> {
     let listing = Listing::read(&disk)?;
     let (marker, marker_rebuilt) = match Marker::read(&disk, options.kind) {
         Ok(Some(marker)) => (marker, false),
@@ -88,9 +99,10 @@ pub fn open_with<D: Disk>(
     if is_unfinished(&marker, options.kind) {
         return Err(LogError::Missing { kind: options.kind });
     }
+    let start = seam.map_or(marker, |seam| marker.at(seam));
     let kept: Vec<u32> =
-        listing.segments.iter().copied().filter(|segment| *segment >= marker.floor_segment).collect();
-    let scan = scan(&disk, &options, &marker, &kept, visit)?;
+        listing.segments.iter().copied().filter(|segment| *segment >= start.floor_segment).collect();
+    let scan = scan(&disk, &options, &start, &kept, visit)?;
     let report = Report {
         frames: scan.frames,
         torn: scan.torn.then_some(TornTail { segment: scan.end.segment, offset: scan.end.offset as u64 }),

@@ -10,6 +10,7 @@ use super::open::rebuilt_marker;
 use super::place::FrameIndex;
 use super::scan::scan;
 use super::segment::{Listing, segment_name};
+use super::shelf::Seam;
 use super::{Durable, FrameNumber, LogOptions};
 use crate::disk::Disk;
 
@@ -31,12 +32,26 @@ impl<D: Disk> ReadOnlyLog<D> {
         options: LogOptions,
         visit: &mut dyn FnMut(FrameNumber, &[u8]),
     ) -> Result<Self, LogError> {
+        Self::open_from(disk, options, None, visit)
+    }
+
+    /// As [`ReadOnlyLog::open`]. With the seam of the log's shelf, it reads and knows only the frames from there on.
+    ///
+    /// # Errors
+    /// [`LogError::Missing`] when there is no log.
+    pub fn open_from(
+        disk: D,
+        options: LogOptions,
+        seam: Option<Seam>,
+        visit: &mut dyn FnMut(FrameNumber, &[u8]),
+    ) -> Result<Self, LogError> {
         let listing = Listing::read(&disk)?;
         let marker = match Marker::read(&disk, options.kind) {
             Ok(Some(marker)) => marker,
             Ok(None) | Err(LogError::Unreadable { .. }) => rebuilt_marker(&disk, &options, &listing)?,
             Err(error) => return Err(error),
         };
+        let marker = seam.map_or(marker, |seam| marker.at(seam));
         let kept: Vec<u32> =
             listing.segments.into_iter().filter(|segment| *segment >= marker.floor_segment).collect();
         let found = scan(&disk, &options, &marker, &kept, visit)?;

@@ -122,7 +122,14 @@ impl<D: Disk> DamagedLog<D> {
     /// rebuild: the blocks come back by sync. A votes log must never forget anything, so it has no such way
     /// out.
     pub(super) fn discard_from_damage(self) -> Result<Opened<D>, LogError> {
-        let Some(damage) = self.scan.damage.first().copied() else { return self.reopen() };
+        self.cut()?;
+        self.reopen()
+    }
+
+    /// The same, without reading the log again. It is only for a log whose content can be had again.
+    #[doc(hidden)]
+    pub fn cut(&self) -> Result<(), LogError> {
+        let Some(damage) = self.scan.damage.first().copied() else { return Ok(()) };
         let later: Vec<u32> = Listing::read(&self.disk)?
             .segments
             .into_iter()
@@ -135,8 +142,7 @@ impl<D: Disk> DamagedLog<D> {
             segment => blank_from(&segment?, damage.offset, &self.options)?,
         }
         let marker = Marker { at_least: FrameNumber(damage.first.0 - 1), ..self.marker };
-        marker.write(&self.disk, self.options.kind)?;
-        open(self.disk, self.options)
+        Ok(marker.write(&self.disk, self.options.kind)?)
     }
 }
 

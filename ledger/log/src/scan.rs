@@ -337,7 +337,7 @@ impl SegmentImage {
 }
 
 /// Reads the file; `None` when it is missing. That is damage if frames follow, and a lost tail otherwise.
-fn read_whole<D: Disk>(disk: &D, segment: u32) -> Result<Option<Vec<u8>>, LogError> {
+pub(super) fn read_whole<D: Disk>(disk: &D, segment: u32) -> Result<Option<Vec<u8>>, LogError> {
     let name = segment_name(segment);
     let file = match disk.open(&name) {
         Ok(file) => file,

@@ -108,7 +108,7 @@ impl<F: DiskFile> Preparation<F> {
     }
 }
 
-fn new_name(number: u32) -> String {
+pub(super) fn new_name(number: u32) -> String {
     format!("{number:010}{NEW_SUFFIX}")
 }
 

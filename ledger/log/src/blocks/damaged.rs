@@ -121,6 +121,11 @@ impl<D: Disk> DamagedBlockLog<D> {
         }
     }
 
+    /// As [`DamagedBlockLog::discard_from_damage`], and closes the log.
+    pub fn cut_at_damage(self) -> Result<(), BlockLogError> {
+        Ok(self.log.cut()?)
+    }
+
     pub(super) fn frames(&self) -> &DamagedLog<D> {
         &self.log
     }

@@ -6,9 +6,7 @@
 //! entry numbers (4 bytes each). 10 million blocks take about 370 MB, and a chain of a million 37 MB, plus
 //! the vectors' spare capacity while they grow.
 //!
-//! Why not keep older places in a file? Boot reads the whole log anyway, to prove that it is undamaged. So a
-//! file would save no time, and it could disagree with the log. A node with so many blocks that this matters
-//! trims them below a snapshot.
+//! A log with a shelf has only its last segments here (`shelved.rs`).
 //!
 //! The full hash is in the log. The reader compares it, so two hashes with equal 8 bytes are never confused.
 
@@ -121,6 +119,9 @@ impl BlockIndex {
     /// Forgets every block in frames below this one.
     pub(super) fn trim_below(&mut self, frame: FrameNumber) {
         let dropped = self.entries.partition_point(|entry| entry.place.frame < frame);
+        if dropped == 0 {
+            return;
+        }
         self.entries.drain(..dropped);
         let off_chain = self.chain.partition_point(|number| (*number as usize) < dropped);
         self.chain.drain(..off_chain);
@@ -156,7 +157,7 @@ impl BlockIndex {
 }
 
 /// Mixes the whole hash into 8 bytes: a proof-of-work hash has zeros at one end.
-fn fingerprint(hash: BlockHash) -> u64 {
+pub(super) fn fingerprint(hash: BlockHash) -> u64 {
     let (words, _) = hash.0.as_slice().as_chunks::<8>();
     words.iter().fold(0, |mixed: u64, word| {
         (mixed.rotate_left(23) ^ u64::from_be_bytes(*word)).wrapping_mul(0x9e37_79b9_7f4a_7c15)

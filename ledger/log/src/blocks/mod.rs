@@ -12,15 +12,19 @@ mod damaged;
 mod error;
 mod index;
 mod lost;
+mod older;
 mod record;
 mod replace;
+mod shelved;
 mod view;
 
 pub use damaged::{DamagedBlockLog, LostBlocks};
 pub use error::BlockLogError;
 pub use lost::{Fetched, FetchedBlocks};
+pub use older::{Head, mend_segment, open_shelf};
 pub use record::{Record, Tip};
 pub use replace::{begin_copy, finish_replacement, forget_replaced, replace_by_copy, replaced_log};
+pub use shelved::ReadOnlyBlocks;
 
 use synod_types::{BlockHash, Height};
 
@@ -28,6 +32,7 @@ use super::open::is_missing;
 use super::{Durable, FrameLog, FrameNumber, LogError, LogOptions, Opened, Report, create, open_with};
 use crate::disk::{Disk, DiskError, PendingSync};
 use index::BlockPlace;
+use older::Older;
 use view::{Staged, View};
 
 /// A block in the log.
@@ -58,6 +63,7 @@ pub struct BlockLog<D: Disk> {
     frames: FrameLog<D>,
     view: View,
     staged: Staged,
+    older: Option<Older<D>>,
 }
 
 impl<D: Disk> BlockLog<D> {
@@ -82,7 +88,7 @@ impl<D: Disk> BlockLog<D> {
     /// Creates an empty block log.
     pub fn create(disk: D, options: LogOptions) -> Result<Self, BlockLogError> {
         let frames = create(disk, options, 0)?;
-        Ok(BlockLog { frames, view: View::default(), staged: Staged::default() })
+        Ok(BlockLog { frames, view: View::default(), staged: Staged::default(), older: None })
     }
 
     /// Opens a block log. Returns [`LogError::Missing`](super::LogError::Missing) when there is none.
@@ -104,9 +110,10 @@ impl<D: Disk> BlockLog<D> {
         match (opened, refused) {
             (Opened::Damaged(log), _) => Ok(OpenedBlocks::Damaged(DamagedBlockLog::new(log)?)),
             (Opened::Whole(..), Some(error)) => Err(error),
-            (Opened::Whole(frames, report), None) => {
-                Ok(OpenedBlocks::Whole(BlockLog { frames, view, staged: Staged::default() }, report))
-            }
+            (Opened::Whole(frames, report), None) => Ok(OpenedBlocks::Whole(
+                BlockLog { frames, view, staged: Staged::default(), older: None },
+                report,
+            )),
         }
     }
 
@@ -117,7 +124,9 @@ impl<D: Disk> BlockLog<D> {
 
     /// The heights of the chain that can be read, from the first one that is not trimmed to the tip.
     pub fn heights(&self) -> std::ops::Range<Height> {
-        Height(self.view.index().first_height())..Height(self.view.index().next_height())
+        let (index, shelved) = (self.view.index(), self.older().and_then(Older::first));
+        Height(shelved.map_or(u64::MAX, |first| first.low).min(index.first_height()))
+            ..Height(index.next_height())
     }
 
     /// How many blocks can be read by hash, on the chain or not.
@@ -189,7 +198,7 @@ impl<D: Disk> BlockLog<D> {
         let frame = self.frames.next_frame();
         let durable = self.frames.finish_commit(synced)?;
         let staged = std::mem::take(&mut self.staged);
-        self.view.replay(frame, staged.payload())?;
+        shelved::replay(&mut self.view, self.older.as_mut(), frame, staged.payload())?;
         Ok(durable)
     }
 
@@ -207,16 +216,21 @@ impl<D: Disk> BlockLog<D> {
         if height >= self.heights().end {
             return Err(BlockLogError::AboveTip { height, tip: self.tip().map(|tip| tip.height) });
         }
-        let place = self.view.index().at_height(height.0);
-        let block = self.read(place.ok_or(BlockLogError::Trimmed { floor: self.heights().start })?)?;
+        let block = match (self.view.index().at_height(height.0), self.older()) {
+            (Some(place), _) => self.read(place)?,
+            (None, Some(older)) if height >= self.heights().start => older.read(&older.row(height)?)?,
+            (None, _) => return Err(BlockLogError::Trimmed { floor: self.heights().start }),
+        };
         if block.block.height == height { Ok(block) } else { Err(BlockLogError::Misplaced { height }) }
     }
 
     /// The block with this hash, whether or not it is still on the chain; `None` when the log does not hold
     /// it.
     pub fn block_with(&self, hash: BlockHash) -> Result<Option<StoredBlock>, BlockLogError> {
-        for place in self.view.index().with_hash(hash) {
-            let block = self.read(place)?;
+        let taken =
+            self.older.iter().flat_map(|older| older.taken(Some(hash)).map(|taken| older.read(taken)));
+        for block in self.view.index().with_hash(hash).map(|place| self.read(place)).chain(taken) {
+            let block = block?;
             if block.block.hash == hash {
                 return Ok(Some(block));
             }
@@ -239,12 +253,14 @@ impl<D: Disk> BlockLog<D> {
     /// [`BlockLogError::Log`] when the disk no longer holds one of them.
     pub fn off_chain(&self, limit: usize) -> Result<Vec<StoredBlock>, BlockLogError> {
         let places: Vec<BlockPlace> = self.view.index().off_chain().collect();
-        places[places.len().saturating_sub(limit)..].iter().map(|place| self.read(*place)).collect()
+        let newer = places[places.len().saturating_sub(limit)..].iter().map(|place| self.read(*place));
+        let taken = self.older.iter().flat_map(|older| older.taken(None).map(|taken| older.read(taken)));
+        taken.take(limit.saturating_sub(places.len())).chain(newer).collect()
     }
 
     /// Returns whether this block is on the committed chain.
     pub fn is_on_chain(&self, block: Tip) -> bool {
-        self.view.is_on_chain(block)
+        self.view.is_on_chain(block) || self.older_for(block.height).is_some_and(|older| older.has(block))
     }
 
     /// Trims whole segments that hold nothing of the chain from `height` on, and returns the first height
@@ -268,7 +284,10 @@ impl<D: Disk> BlockLog<D> {
         if tip.height.next() == Some(first) {
             return Ok(Some(tip));
         }
-        let parent = self.block_at(first)?.parent;
+        let parent = match self.older().and_then(Older::first).filter(|shelved| shelved.low == first.0) {
+            Some(shelved) => BlockHash(shelved.below),
+            None => self.block_at(first)?.parent,
+        };
         Ok(first.0.checked_sub(1).map(|below| Tip { height: Height(below), hash: parent }))
     }
 
@@ -299,17 +318,27 @@ impl<D: Disk> BlockLog<D> {
         if self.frames.has_pending() {
             return Err(LogError::Uncommitted.into());
         }
-        self.staged.add(&self.view, record, self.frames.largest_payload())
+        let is_shelved = match record {
+            Record::Rewound(to) if self.older_for(to.height).is_some() => {
+                self.base()? == Some(*to) || (to.height >= self.heights().start && self.is_on_chain(*to))
+            }
+            _ => false,
+        };
+        self.staged.add(&self.view, record, self.frames.largest_payload(), is_shelved)
     }
 
     fn read(&self, place: BlockPlace) -> Result<StoredBlock, BlockLogError> {
-        let payload = self.frames.read(place.frame)?;
-        match payload.get(place.at as usize..).and_then(Record::decode) {
-            Some((Record::Appended { block, parent, bytes }, _)) => {
-                Ok(StoredBlock { block, parent, bytes: bytes.to_vec() })
-            }
-            _ => Err(BlockLogError::Undecodable { frame: place.frame }),
+        stored_block(&self.frames.read(place.frame)?, place.frame, place.at)
+    }
+}
+
+/// The block whose record begins at `at` in a frame's payload.
+fn stored_block(payload: &[u8], frame: FrameNumber, at: u32) -> Result<StoredBlock, BlockLogError> {
+    match payload.get(at as usize..).and_then(Record::decode) {
+        Some((Record::Appended { block, parent, bytes }, _)) => {
+            Ok(StoredBlock { block, parent, bytes: bytes.to_vec() })
         }
+        _ => Err(BlockLogError::Undecodable { frame }),
     }
 }
 

@@ -1,0 +1,202 @@
+//! The blocks in shelved segments. A table has a row for each block that was on the chain at its segment's end, with the
+//! block's first bytes: its header.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
+
+use synod_types::block::HEADER_LENGTH;
+use synod_types::{BlockHash, Height};
+
+use super::index::fingerprint;
+use super::record::{Record, Tip};
+use super::{BlockLogError, Fetched, StoredBlock};
+use crate::disk::Disk;
+use crate::shelf::{Contents, Frame, Row, Seam, Shelf, Summary, Tables};
+use crate::{LogError, LogOptions};
+
+/// Of the blocks that a rewind takes out of shelved segments, so many can still be read by hash.
+const TAKEN: usize = 4_096;
+
+/// The first bytes of a block.
+pub type Head = [u8; HEADER_LENGTH];
+
+/// Opens the shelf of a block log. With `keeps_headers`, the tables of removed segments stay.
+///
+/// # Errors
+/// The disk's.
+pub fn open_shelf<D: Disk>(
+    disk: D,
+    options: LogOptions,
+    keeps_headers: bool,
+) -> Result<Arc<Shelf<D>>, LogError> {
+    let tables = Tables { extra_bytes: 8 + HEADER_LENGTH, contents, outlive_segments: keeps_headers };
+    Shelf::open(disk, options, tables).map(Arc::new)
+}
+
+pub(super) fn head_of(bytes: &[u8]) -> Head {
+    let (mut head, length) = ([0; HEADER_LENGTH], bytes.len().min(HEADER_LENGTH));
+    head[..length].copy_from_slice(&bytes[..length]);
+    head
+}
+
+fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
+    let mut contents = Contents { low: u64::MAX, ..Contents::default() };
+    for frame in frames {
+        for (at, record) in Record::decode_all(frame.payload)? {
+            let tip = record.tip();
+            let (low, below) = match record {
+                Record::Appended { parent, .. } => (tip.height.0, parent),
+                Record::Rewound(_) | Record::Restarted(_) => (tip.height.next()?.0, tip.hash),
+            };
+            let restarts = matches!(record, Record::Restarted(_));
+            if low < contents.low || restarts {
+                (contents.low, contents.below) = (low, below.0);
+            }
+            contents.rows.truncate((low - contents.low) as usize);
+            (contents.next, contents.top) = (tip.height.next()?.0, tip.hash.0);
+            contents.restarts |= restarts;
+            if let Record::Appended { bytes, .. } = record {
+                let extra = [&fingerprint(tip.hash).to_be_bytes()[..], &head_of(bytes)].concat();
+                contents.rows.push(Row {
+                    height: low,
+                    frame: frame.number,
+                    sector: frame.sector,
+                    at: at as u32,
+                    extra,
+                });
+            }
+        }
+    }
+    (contents.next.checked_sub(contents.low)? == contents.rows.len() as u64).then_some(contents)
+}
+
+/// Writes a damaged segment again. `fetch` gets the height and the header of each lost block. Returns false if it has not
+/// found one.
+///
+/// # Errors
+/// As [`Shelf::mend`]. A frame with a block that has left the chain cannot be made again.
+pub fn mend_segment<D: Disk>(
+    shelf: &Shelf<D>,
+    summary: &Summary,
+    fetch: &mut dyn FnMut(Height, &Head) -> Option<Fetched>,
+) -> Result<bool, LogError> {
+    shelf.mend(summary, &mut |frame, rows| {
+        let mut payload = Vec::new();
+        if summary.restarts && frame == summary.begin.frame {
+            let base = Tip { height: Height(summary.low.checked_sub(1)?), hash: BlockHash(summary.below) };
+            Record::Restarted(base).encode(&mut payload);
+        }
+        for row in rows {
+            let Fetched { block, parent, bytes } = fetch(Height(row.height), &head_of(&row.extra[8..]))?;
+            Record::Appended { block, parent, bytes: &bytes }.encode(&mut payload);
+        }
+        Some(payload)
+    })
+}
+
+/// The chain as of the last segment that the log has let go of.
+#[derive(Debug)]
+pub(super) struct Older<D> {
+    pub(super) shelf: Arc<Shelf<D>>,
+    /// Where the segments in memory begin.
+    pub(super) seam: Seam,
+    /// The segments with blocks of the chain, each with its lowest height. The heights ascend.
+    spans: Vec<(u64, u32)>,
+    pub(super) tip: Option<Tip>,
+    /// Blocks that have left the chain: their segments and rows.
+    taken: VecDeque<(u32, Row)>,
+}
+
+impl<D: Disk> Older<D> {
+    pub(super) fn new(shelf: Arc<Shelf<D>>) -> Self {
+        let seam =
+            shelf.summaries(|all| all.first().map(|first| first.begin)).unwrap_or_else(|| shelf.seam());
+        let mut older = Self { shelf, seam, spans: Vec::new(), tip: None, taken: VecDeque::new() };
+        older.catch_up();
+        older
+    }
+
+    /// Takes over the segments that were shelved since the last call.
+    pub(super) fn catch_up(&mut self) {
+        while let Some(summary) = self.shelf.summary(self.seam.segment) {
+            let kept = self.spans.partition_point(|(low, _)| *low < summary.low && !summary.restarts);
+            self.spans.truncate(kept);
+            self.spans.push((summary.low, summary.begin.segment));
+            self.tip =
+                Some(Tip { height: Height(summary.next.saturating_sub(1)), hash: BlockHash(summary.top) });
+            self.seam = summary.end;
+        }
+    }
+
+    /// The first segment of the chain that is not removed.
+    pub(super) fn first(&self) -> Option<Summary> {
+        let floor = self.shelf.floor().segment;
+        self.shelf.summary(self.spans.get(self.spans.partition_point(|(_, segment)| *segment < floor))?.1)
+    }
+
+    /// The segment with the chain's block at a height.
+    pub(super) fn holding(&self, height: u64) -> Option<Summary> {
+        let (_, segment) =
+            self.spans[self.spans.partition_point(|(low, _)| *low <= height).checked_sub(1)?];
+        self.shelf.summary(segment).filter(|summary| height < summary.next)
+    }
+
+    /// Calls `each` with the segment and the row of each block in a range of the chain.
+    pub(super) fn rows(
+        &self,
+        mut heights: Range<u64>,
+        each: &mut dyn FnMut(u32, Row),
+    ) -> Result<(), BlockLogError> {
+        while !heights.is_empty() {
+            let floor = Height(self.first().map_or(heights.end, |first| first.low));
+            let summary = self.holding(heights.start).ok_or(BlockLogError::Trimmed { floor })?;
+            let next = self.spans.get(self.spans.partition_point(|(low, _)| *low <= heights.start));
+            let end = next.map_or(u64::MAX, |(low, _)| *low).min(summary.next).min(heights.end);
+            let rows = self
+                .shelf
+                .rows(&summary, (heights.start - summary.low) as u32..(end - summary.low) as u32)?;
+            rows.into_iter().for_each(|row| each(summary.begin.segment, row));
+            heights.start = end;
+        }
+        Ok(())
+    }
+
+    pub(super) fn row(&self, height: Height) -> Result<(u32, Row), BlockLogError> {
+        let mut found = None;
+        self.rows(height.0..height.0.saturating_add(1), &mut |segment, row| found = Some((segment, row)))?;
+        found.ok_or(BlockLogError::Misplaced { height })
+    }
+
+    pub(super) fn read(&self, (segment, row): &(u32, Row)) -> Result<StoredBlock, BlockLogError> {
+        super::stored_block(&self.shelf.read(*segment, row.frame, row.sector)?, row.frame, row.at)
+    }
+
+    pub(super) fn has(&self, block: Tip) -> bool {
+        self.row(block.height).is_ok_and(|(_, row)| has_hash(&row, block.hash))
+    }
+
+    /// Notes that the blocks at these heights have left the chain.
+    pub(super) fn take(&mut self, heights: Range<u64>) {
+        let mut taken = std::mem::take(&mut self.taken);
+        // If they cannot be read, they are fetched from peers when they are needed.
+        let _unread =
+            self.rows(heights.start..heights.end.min(heights.start + TAKEN as u64), &mut |segment, row| {
+                taken.push_back((segment, row));
+            });
+        taken.drain(..taken.len().saturating_sub(TAKEN));
+        self.taken = taken;
+    }
+
+    /// The blocks that have left the chain, oldest first. With a hash, only those that may have it.
+    pub(super) fn taken(&self, hash: Option<BlockHash>) -> impl Iterator<Item = &(u32, Row)> {
+        let floor = self.shelf.floor().segment;
+        self.taken
+            .iter()
+            .filter(move |(segment, row)| *segment >= floor && hash.is_none_or(|hash| has_hash(row, hash)))
+    }
+}
+
+fn has_hash(row: &Row, hash: BlockHash) -> bool {
+    row.extra.starts_with(&fingerprint(hash).to_be_bytes())
+}

@@ -1,0 +1,352 @@
+//! The old segments of a log that only grows. A start does not read them, and memory holds nothing for their frames.
+//!
+//! A segment is *shelved* once the one after it is full, too. It is read and checked again, and gets a table with the
+//! place of each height (`N.table`), and a summary in the manifest (`shelf`). Both are derived: without them, a start
+//! reads the segments. Releases that do not know them leave them alone.
+//!
+//! **The manifest cannot mislead.** A summary names the frame that follows its segment, and the hash before that frame.
+//! That hash covers every earlier byte. A start uses the last summary with which the log on the disk really goes on.
+//!
+//! Since no start reads these segments, their owner must [`Shelf::check`] them from time to time.
+
+mod mend;
+mod summary;
+
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
+
+pub use self::summary::{Contents, Row, Seam, Summary};
+use self::summary::{ROW_BYTES, SUMMARY_BYTES};
+use crate::disk::{Disk, DiskError, DiskFile};
+use crate::frames::read_frame;
+use crate::layout::{FRAME_HEADER, FRAMES_START, FrameHeader, SECTOR, frame_space};
+use crate::marker::Marker;
+use crate::open::rebuilt_marker;
+use crate::place::Place;
+use crate::scan::read_whole;
+use crate::segment::{Listing, open_segment, segment_name};
+use crate::{FrameNumber, LogError, LogOptions};
+
+const MANIFEST: &str = "shelf";
+const DRAFT: &str = "table.draft";
+
+/// A frame of a segment that is being shelved.
+#[derive(Debug, Clone, Copy)]
+pub struct Frame<'a> {
+    /// Its number.
+    pub number: FrameNumber,
+    /// Where it starts in the segment, in sectors.
+    pub sector: u32,
+    /// Its payload.
+    pub payload: &'a [u8],
+}
+
+/// How the owner of a log fills its tables.
+#[derive(Debug, Clone, Copy)]
+pub struct Tables {
+    /// The length of [`Row::extra`].
+    pub extra_bytes: usize,
+    /// The rows of a segment; `None` if a frame cannot be decoded.
+    pub contents: fn(&[Frame<'_>]) -> Option<Contents>,
+    /// Whether the table of a removed segment stays.
+    pub outlive_segments: bool,
+}
+
+/// The shelved segments of one log. One thread changes it, and any number read.
+#[derive(Debug)]
+pub struct Shelf<D> {
+    disk: D,
+    options: LogOptions,
+    tables: Tables,
+    known: RwLock<Known>,
+    /// The frame that was read last. It may hold hundreds of blocks that are read one after another.
+    last: Mutex<Option<(FrameNumber, Arc<Vec<u8>>)>>,
+    /// A segment in which a read has failed.
+    suspect: Mutex<Option<u32>>,
+}
+
+#[derive(Debug)]
+struct Known {
+    /// Where the log begins.
+    floor: Seam,
+    /// Of consecutive segments. Those below the floor are of removed ones.
+    summaries: Vec<Summary>,
+}
+
+impl<D: Disk> Shelf<D> {
+    /// Reads the manifest. It changes nothing, so the log's owner may be running.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn open(disk: D, options: LogOptions, tables: Tables) -> Result<Self, LogError> {
+        let marker = match Marker::read(&disk, options.kind) {
+            Ok(Some(marker)) => marker,
+            Err(error @ LogError::Disk(_)) => return Err(error),
+            _ => rebuilt_marker(&disk, &options, &Listing::read(&disk)?).unwrap_or(Marker::new(0)),
+        };
+        let floor =
+            Seam { segment: marker.floor_segment, frame: marker.floor, previous: marker.floor_previous };
+        let lowest = if tables.outlive_segments { 0 } else { floor.segment };
+        let bytes = read_from(&disk, MANIFEST, u64::from(lowest) * SUMMARY_BYTES as u64)?;
+        let mut all: Vec<_> = bytes.as_chunks().0.iter().map(Summary::decode).collect();
+        let kept = all.split_off(all.len().min((floor.segment - lowest) as usize));
+        let (mut below, mut above) = (floor, floor);
+        let removed = all
+            .into_iter()
+            .rev()
+            .map_while(|one| one.filter(|one| one.end == std::mem::replace(&mut below, one.begin)));
+        let mut summaries: Vec<_> = removed.collect();
+        summaries.reverse();
+        summaries.extend(
+            kept.into_iter()
+                .map_while(|one| one.filter(|one| one.begin == std::mem::replace(&mut above, one.end))),
+        );
+        while let Some(last) = summaries.last().filter(|last| last.begin.segment >= floor.segment) {
+            if first_frame(&disk, last.end.segment)? == Some(last.end) {
+                break;
+            }
+            summaries.pop();
+        }
+        Ok(Self {
+            disk,
+            options,
+            tables,
+            known: RwLock::new(Known { floor, summaries }),
+            last: Mutex::default(),
+            suspect: Mutex::default(),
+        })
+    }
+
+    fn known(&self) -> RwLockReadGuard<'_, Known> {
+        self.known.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Where the log begins.
+    pub fn floor(&self) -> Seam {
+        self.known().floor
+    }
+
+    /// Where the segments that are not shelved begin.
+    pub fn seam(&self) -> Seam {
+        let known = self.known();
+        known.summaries.last().map_or(known.floor, |last| last.end)
+    }
+
+    /// Looks at the summaries, oldest first.
+    pub fn summaries<T>(&self, look: impl FnOnce(&[Summary]) -> T) -> T {
+        look(&self.known().summaries)
+    }
+
+    /// The summary of a segment.
+    pub fn summary(&self, segment: u32) -> Option<Summary> {
+        self.summaries(|all| all.get(segment.checked_sub(all.first()?.begin.segment)? as usize).copied())
+    }
+
+    /// A segment in which a read has failed since the last call.
+    pub fn take_suspect(&self) -> Option<u32> {
+        self.suspect.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    fn suspect(&self, segment: u32) {
+        *self.suspect.lock().unwrap_or_else(PoisonError::into_inner) = Some(segment);
+    }
+
+    /// Whether the log's owner has removed a segment since this shelf was opened. `disk` is the same folder.
+    pub fn is_removed_on(&self, disk: &D, segment: u32) -> bool {
+        Marker::read(disk, self.options.kind)
+            .ok()
+            .flatten()
+            .is_some_and(|marker| segment < marker.floor_segment)
+    }
+
+    /// Whether the next segment can be shelved.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn is_due(&self) -> Result<bool, LogError> {
+        Ok(first_frame(&self.disk, self.seam().segment.saturating_add(2))?.is_some())
+    }
+
+    /// Shelves the next segment, if it is due. Returns whether it was.
+    ///
+    /// # Errors
+    /// [`LogError::Damaged`] if it is not whole, or the disk's.
+    pub fn shelve_next(&self) -> Result<bool, LogError> {
+        if !self.is_due()? {
+            return Ok(false);
+        }
+        let begin = self.seam();
+        let (summary, table) = self.survey(begin, first_frame(&self.disk, begin.segment + 1)?)?;
+        self.write_file(DRAFT, &table_name(begin.segment), &table)?;
+        self.write_summary(begin.segment, &summary.encode())?;
+        self.known.write().unwrap_or_else(PoisonError::into_inner).summaries.push(summary);
+        Ok(true)
+    }
+
+    /// Makes the next start read this segment and all later ones.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn unshelve(&self, segment: u32) -> Result<(), LogError> {
+        self.write_summary(segment, &[0; SUMMARY_BYTES])
+    }
+
+    /// Reads a shelved segment, and checks every frame. Returns the right table if its own is wrong.
+    ///
+    /// # Errors
+    /// [`LogError::Damaged`] if it is not whole, or the disk's.
+    pub fn check(&self, summary: &Summary) -> Result<Option<Vec<u8>>, LogError> {
+        let (_, table) = self.survey(summary.begin, Some(summary.end))?;
+        Ok((read_from(&self.disk, &table_name(summary.begin.segment), 0)? != table).then_some(table))
+    }
+
+    /// Replaces a segment's table by the one that [`Shelf::check`] returned.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn replace_table(&self, summary: &Summary, table: &[u8]) -> Result<(), LogError> {
+        self.write_file(DRAFT, &table_name(summary.begin.segment), table)
+    }
+
+    /// Some rows of a segment's table.
+    ///
+    /// # Errors
+    /// [`LogError::Unreadable`] if the table is damaged, or the disk's.
+    pub fn rows(&self, summary: &Summary, rows: std::ops::Range<u32>) -> Result<Vec<Row>, LogError> {
+        let (name, length) = (table_name(summary.begin.segment), ROW_BYTES + self.tables.extra_bytes);
+        let damaged = || {
+            self.suspect(summary.begin.segment);
+            LogError::Unreadable { file: name.clone(), what: "a row is missing or wrong" }
+        };
+        let mut bytes = vec![0; rows.len() * length];
+        match self
+            .disk
+            .open(&name)
+            .and_then(|file| file.read_at(u64::from(rows.start) * length as u64, &mut bytes))
+        {
+            Err(DiskError::NotFound { .. } | DiskError::ShortRead { .. }) => return Err(damaged()),
+            read => read?,
+        }
+        let decoded = rows.zip(bytes.chunks(length)).map(|(at, bytes)| Row::decode(bytes, summary, at));
+        decoded.collect::<Option<_>>().ok_or_else(damaged)
+    }
+
+    /// The payload of a frame in a shelved segment.
+    ///
+    /// # Errors
+    /// [`LogError::Damaged`], or the disk's.
+    pub fn read(&self, segment: u32, frame: FrameNumber, sector: u32) -> Result<Arc<Vec<u8>>, LogError> {
+        let last = || self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, payload)) = last().as_ref().filter(|(number, _)| *number == frame) {
+            return Ok(Arc::clone(payload));
+        }
+        let offset = sector as usize * SECTOR;
+        let read = match self.disk.open(&segment_name(segment)) {
+            Err(DiskError::NotFound { .. }) => {
+                Err(LogError::Damaged { segment, frame, offset: offset as u64 })
+            }
+            file => read_frame(&file?, frame, Place { segment, offset }),
+        };
+        let payload = Arc::new(read.inspect_err(|_| self.suspect(segment))?);
+        *last() = Some((frame, Arc::clone(&payload)));
+        Ok(payload)
+    }
+
+    /// Notes that the log now begins at `floor`, and removes the segments below it.
+    pub(crate) fn remove_below(&self, floor: Seam) -> Result<(), LogError> {
+        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+        known.floor = floor;
+        known.summaries.retain(|one| self.tables.outlive_segments || one.begin.segment >= floor.segment);
+        drop(known);
+        let kinds: &[&str] = if self.tables.outlive_segments { &["seg"] } else { &["seg", "table"] };
+        for name in self.disk.list()? {
+            let Some((number, kind)) = name.split_once('.') else { continue };
+            if kinds.contains(&kind) && number.parse().is_ok_and(|number: u32| number < floor.segment) {
+                self.disk.remove(&name)?;
+            }
+        }
+        Ok(self.disk.sync_folder()?)
+    }
+
+    /// Reads a segment whose frames must lead from `begin` to `end`. Returns its summary and its table.
+    fn survey(&self, begin: Seam, end: Option<Seam>) -> Result<(Summary, Vec<u8>), LogError> {
+        let bytes = read_whole(&self.disk, begin.segment)?.unwrap_or_default();
+        let (mut frames, mut offset, mut at) = (Vec::new(), FRAMES_START, begin);
+        while let Some((header, payload)) = frame_at(&bytes, offset, at) {
+            frames.push(Frame { number: header.number, sector: (offset / SECTOR) as u32, payload });
+            (at.frame, at.previous) = (header.number.next(), header.hash);
+            offset += frame_space(payload.len());
+        }
+        at.segment += 1;
+        let damaged = LogError::Damaged { segment: begin.segment, frame: at.frame, offset: offset as u64 };
+        let size = match open_segment(&self.disk, begin.segment) {
+            Ok(segment) if end == Some(at) => segment.header.bytes,
+            Err(LogError::Disk(error @ DiskError::Failed { .. })) => return Err(error.into()),
+            _ => return Err(damaged),
+        };
+        let contents = (self.tables.contents)(&frames).ok_or(damaged)?;
+        let summary = Summary::of((begin, at), size, &contents);
+        let table = (0..).zip(&contents.rows).flat_map(|(at, row)| row.encode(&summary, at)).collect();
+        Ok((summary, table))
+    }
+
+    fn write_file(&self, draft: &str, name: &str, bytes: &[u8]) -> Result<(), LogError> {
+        match self.disk.remove(draft) {
+            Err(DiskError::NotFound { .. }) => {}
+            removed => removed?,
+        }
+        let file = self.disk.create(draft)?;
+        file.write_at(0, bytes)?;
+        file.sync_data()?;
+        self.disk.rename(draft, name)?;
+        Ok(self.disk.sync_folder()?)
+    }
+
+    fn write_summary(&self, segment: u32, bytes: &[u8]) -> Result<(), LogError> {
+        let file = match self.disk.open(MANIFEST) {
+            Err(DiskError::NotFound { .. }) => self.disk.create(MANIFEST)?,
+            file => file?,
+        };
+        file.write_at(u64::from(segment) * SUMMARY_BYTES as u64, bytes)?;
+        file.sync_data()?;
+        Ok(self.disk.sync_folder()?)
+    }
+}
+
+/// The frame at `offset` of a segment, if it is whole and follows `seam`.
+fn frame_at(bytes: &[u8], offset: usize, seam: Seam) -> Option<(FrameHeader, &[u8])> {
+    let header = FrameHeader::decode(bytes.get(offset..)?)?;
+    let payload = bytes.get(offset + FRAME_HEADER..)?.get(..header.length as usize)?;
+    let follows = header.number == seam.frame && header.previous == seam.previous;
+    (follows && header.vouches_for(payload)).then_some((header, payload))
+}
+
+/// How a segment begins; `None` if it has no first frame.
+fn first_frame<D: Disk>(disk: &D, segment: u32) -> Result<Option<Seam>, LogError> {
+    let mut bytes = [0; FRAME_HEADER];
+    match disk.open(&segment_name(segment)).and_then(|file| file.read_at(FRAMES_START as u64, &mut bytes)) {
+        Err(DiskError::NotFound { .. } | DiskError::ShortRead { .. }) => return Ok(None),
+        read => read?,
+    }
+    Ok(FrameHeader::decode(&bytes).map(|header| Seam {
+        segment,
+        frame: header.number,
+        previous: header.previous,
+    }))
+}
+
+/// A derived file from an offset on. A missing one is empty, and so is one that is longer than any of them can be.
+fn read_from<D: Disk>(disk: &D, name: &str, offset: u64) -> Result<Vec<u8>, LogError> {
+    let file = match disk.open(name) {
+        Err(DiskError::NotFound { .. }) => return Ok(Vec::new()),
+        file => file?,
+    };
+    let length = Some(file.length()?.saturating_sub(offset)).filter(|length| (1..1 << 30).contains(length));
+    let Some(length) = length else { return Ok(Vec::new()) };
+    let mut bytes = vec![0; length as usize];
+    file.read_at(offset, &mut bytes)?;
+    Ok(bytes)
+}
+
+fn table_name(segment: u32) -> String {
+    format!("{segment:010}.table")
+}

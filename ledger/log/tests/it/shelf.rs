@@ -1,0 +1,178 @@
+//! A log with a shelf has the chain of one that reads everything.
+
+use std::sync::Arc;
+
+use synod_log::LogError;
+use synod_log::blocks::{BlockLog, Fetched, OpenedBlocks, ReadOnlyBlocks, Tip, mend_segment, open_shelf};
+use synod_log::disk::{Choices, Disk, SimDisk};
+use synod_types::hash::sha256;
+use synod_types::{BlockHash, Height};
+
+use crate::support::{options, payload, seeds, segment_names};
+
+fn whole(opened: OpenedBlocks<SimDisk>) -> (BlockLog<SimDisk>, u64) {
+    match opened {
+        OpenedBlocks::Whole(log, report) => (log, report.frames),
+        OpenedBlocks::Damaged(log) => panic!("damaged: {:?}", log.lost()),
+    }
+}
+
+/// The log, and how many frames were read.
+fn open(disk: &SimDisk) -> (BlockLog<SimDisk>, u64) {
+    let shelf = open_shelf(disk.clone(), options(2), true).unwrap();
+    whole(BlockLog::open_shelved(disk.clone(), options(2), shelf).unwrap())
+}
+
+/// Appends some blocks in one frame, and shelves what is due. `chain` begins with the block below the first.
+fn grow(log: &mut BlockLog<SimDisk>, chain: &mut Vec<Fetched>, choices: &mut Choices) {
+    for _ in 0..=choices.below(3) {
+        let (below, bytes) =
+            (chain.last().unwrap().block, payload(choices.bits(), 100 + choices.below(600) as usize));
+        let block = Tip { height: Height(below.height.0 + 1), hash: BlockHash(sha256(&[&bytes])) };
+        log.append(block, below.hash, &bytes).unwrap();
+        chain.push(Fetched { block, parent: below.hash, bytes: bytes.into() });
+    }
+    log.commit().unwrap();
+    while log.shelf().is_some_and(|shelf| shelf.shelve_next().unwrap()) {}
+    log.follow_shelf();
+}
+
+fn base(height: u64) -> Vec<Fetched> {
+    let hash = BlockHash(sha256(&[]));
+    vec![Fetched { block: Tip { height: Height(height), hash }, parent: hash, bytes: Default::default() }]
+}
+
+fn check(log: &BlockLog<SimDisk>, chain: &[Fetched]) {
+    let first = (log.heights().start.0 - chain[0].block.height.0) as usize;
+    assert_eq!(
+        (log.base().unwrap(), log.tip()),
+        (Some(chain[first - 1].block), chain.last().map(|last| last.block))
+    );
+    for one in &chain[first..] {
+        assert_eq!(log.block_at(one.block.height).unwrap().bytes, one.bytes[..]);
+        assert!(log.is_on_chain(one.block) && !log.is_on_chain(Tip { hash: one.parent, ..one.block }));
+    }
+}
+
+#[test]
+fn appends_rewinds_removals_and_another_release_leave_one_chain() {
+    for seed in 0..4 * seeds() {
+        let (disk, mut choices, mut chain) = (SimDisk::new(seed), Choices::new(seed), base(0));
+        let mut log = open(&disk).0;
+        for _ in 0..200 {
+            grow(&mut log, &mut chain, &mut choices);
+            let (first, end) = (log.heights().start.0, chain.len() as u64);
+            match choices.below(30) {
+                0 => {
+                    let undone = chain.split_off((first + choices.below(end - first)) as usize);
+                    log.rewind(chain.last().unwrap().block).unwrap();
+                    log.commit().unwrap();
+                    assert!(
+                        undone.iter().all(|one| log.block_with(one.block.hash).unwrap().is_some()),
+                        "seed {seed}"
+                    );
+                }
+                1 if log.shelf().is_some() => {
+                    log.remove_below(Height(first + choices.below(end - first))).unwrap()
+                }
+                2 => log = whole(BlockLog::open(disk.clone(), options(3)).unwrap()).0,
+                3..6 => log = open(&disk).0,
+                _ => continue,
+            }
+            check(&log, &chain);
+        }
+        let (log, mut heads) = (open(&disk).0, Vec::new());
+        log.heads(&mut |head| heads.push(head.to_vec())).unwrap();
+        assert!(
+            heads.iter().eq(chain[1..].iter().map(|one| &one.bytes[..80])),
+            "the headers of removed blocks stay"
+        );
+        let reading = ReadOnlyBlocks::open(
+            disk.clone(),
+            options(2),
+            open_shelf(disk.clone(), options(2), false).unwrap(),
+        )
+        .unwrap();
+        assert_eq!(reading.heights(), log.heights());
+        assert!(
+            (log.heights().start.0..chain.len() as u64)
+                .all(|at| reading.block_at(Height(at)).unwrap().block == chain[at as usize].block)
+        );
+    }
+}
+
+fn long_log(disk: &SimDisk, first: u64) -> (BlockLog<SimDisk>, Vec<Fetched>) {
+    let (mut log, mut chain, mut choices) = (open(disk).0, base(first), Choices::new(1));
+    if first > 0 {
+        log.restart(chain[0].block).unwrap();
+    }
+    (0..100).for_each(|_| grow(&mut log, &mut chain, &mut choices));
+    (log, chain)
+}
+
+#[test]
+fn a_start_reads_two_segments_and_memory_has_only_their_blocks() {
+    let disk = SimDisk::new(0);
+    let (log, chain) = long_log(&disk, 0);
+    assert!(segment_names(&disk).len() > 12 && log.blocks() < 40, "{}", log.blocks());
+    let (log, frames) = open(&disk);
+    assert!(frames <= 16, "{frames}");
+    check(&log, &chain);
+}
+
+/// An earlier release cuts a damaged log and writes other blocks there. It knows nothing of the shelf.
+#[test]
+fn a_summary_of_a_segment_that_was_written_again_is_not_used() {
+    let disk = SimDisk::new(0);
+    let (_, mut chain) = long_log(&disk, 0);
+    assert!(disk.flip("0000000004.seg", 8_400, 1));
+    let OpenedBlocks::Damaged(damaged) = BlockLog::open(disk.clone(), options(3)).unwrap() else {
+        panic!("it is damaged")
+    };
+    let (mut old, mut choices) = (whole(damaged.discard_from_damage(options(3)).unwrap()).0, Choices::new(2));
+    chain.truncate(old.heights().end.0 as usize);
+    (0..120).for_each(|_| grow(&mut old, &mut chain, &mut choices));
+    check(&open(&disk).0, &chain);
+}
+
+#[test]
+fn a_damaged_or_missing_segment_is_found_and_takes_back_only_its_own_blocks() {
+    for (first, segment, is_missing) in [(0, 3, false), (0, 3, true), (500, 0, true)] {
+        let (disk, name) = (SimDisk::new(0), format!("{segment:010}.seg"));
+        let chain = long_log(&disk, first).1;
+        if is_missing {
+            disk.remove(&name).unwrap()
+        } else {
+            assert!(disk.flip(&name, 8_400, 1))
+        }
+        let log = open(&disk).0;
+        let shelf = Arc::clone(log.shelf().unwrap());
+        let summary = shelf.summary(segment).unwrap();
+        assert!(log.block_at(Height(summary.low)).is_err() && shelf.take_suspect() == Some(segment));
+        assert!(matches!(shelf.check(&summary), Err(LogError::Damaged { .. })));
+        let at = |height: Height| chain[(height.0 - first) as usize].clone();
+        let lie = mend_segment(&shelf, &summary, &mut |height, _| {
+            Some(Fetched { bytes: chain[1].bytes.slice(1..), ..at(height) })
+        });
+        assert!(matches!(lie, Err(LogError::WrongRepair { .. })));
+        assert!(!mend_segment(&shelf, &summary, &mut |_, _| None).unwrap());
+        assert!(mend_segment(&shelf, &summary, &mut |height, _| Some(at(height))).unwrap());
+        check(&log, &chain);
+        check(&whole(BlockLog::open(disk, options(3)).unwrap()).0, &chain);
+    }
+}
+
+#[test]
+fn a_damaged_table_or_manifest_is_made_again() {
+    let disk = SimDisk::new(0);
+    let (log, chain) = long_log(&disk, 0);
+    let shelf = log.shelf().unwrap();
+    let summary = shelf.summary(2).unwrap();
+    assert!(disk.flip("0000000002.table", 9, 1) && log.block_at(Height(summary.low)).is_err());
+    shelf.replace_table(&summary, &shelf.check(&summary).unwrap().unwrap()).unwrap();
+    check(&log, &chain);
+    assert!(disk.flip("shelf", 400, 1));
+    let (log, frames) = open(&disk);
+    assert!(frames > 60);
+    check(&log, &chain);
+}
