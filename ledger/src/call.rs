@@ -1,6 +1,6 @@
 //! Calls without a transaction, gas estimates, and traces of past transactions, for readers.
 //!
-//! All of them run on the state of a recent block, on the reader's own thread, within [`Bounds`]: gas,
+//! All of them run on the state of a block, on the reader's own thread, within [`Bounds`]: gas,
 //! memory, and the caller's clock. A call at a block sees the state after it, with the block's own number,
 //! time and fees. [`crate::trial`] runs a call as the next block would.
 
@@ -80,21 +80,26 @@ pub struct At<T> {
 }
 
 /// The hashes just below a block, newest last.
-pub(crate) struct Below {
+pub(crate) struct Below<'a> {
     height: Height,
     hashes: Vec<BlockHash>,
+    /// For a block below the window, they are read when a contract asks.
+    read: Option<Box<dyn Fn(Height) -> Option<BlockHash> + 'a>>,
 }
 
-impl Below {
+impl Below<'_> {
     pub(crate) fn of(recent: &Recent, height: Height) -> Self {
         let lowest = height.0.saturating_sub(BLOCK_HASHES);
         let hashes = (lowest..height.0).filter_map(|below| recent.hash_at(Height(below))).collect();
-        Self { height, hashes }
+        Self { height, hashes, read: None }
     }
 }
 
-impl Ancestors for Below {
+impl Ancestors for Below<'_> {
     fn block_hash(&self, height: Height) -> Option<BlockHash> {
+        if let Some(read) = &self.read {
+            return read(height);
+        }
         let below = usize::try_from(self.height.0.checked_sub(height.0)?).ok()?;
         self.hashes.get(self.hashes.len().checked_sub(below)?).copied()
     }
@@ -245,7 +250,7 @@ impl<H: BlockHistory> Reader<H> {
 /// The ancestors of a child of `parent`.
 pub(crate) struct OnParent<'a> {
     pub(crate) parent: &'a Executed,
-    pub(crate) below: &'a Below,
+    pub(crate) below: &'a Below<'a>,
 }
 
 impl Ancestors for OnParent<'_> {
@@ -256,16 +261,16 @@ impl Ancestors for OnParent<'_> {
 
 impl<H: BlockHistory> Reader<H> {
     /// A block whose state is available, and the hashes below it.
-    fn block_and_below(&self, height: Height) -> Result<(std::sync::Arc<Executed>, Below), NoState> {
-        self.with_recent(|recent| match recent.at(height) {
-            Some(block) => Ok((block.clone(), Below::of(recent, height))),
-            None => Err(no_state(recent, height)),
-        })
+    fn block_and_below(&self, height: Height) -> Result<(std::sync::Arc<Executed>, Below<'_>), NoState> {
+        let recent = self.with_recent(|recent| Some((recent.at(height)?.clone(), Below::of(recent, height))));
+        // An answer with a hash of zero would be wrong, so a failed read unwinds, as that of an account does.
+        let read = |height| match self.header_at(height) {
+            Ok(header) => header.map(|header| header.hash()),
+            Err(error) => std::panic::resume_unwind(Box::new(error.to_string())),
+        };
+        recent.map_or_else(
+            || Ok((self.state_at(height)?, Below { height, hashes: Vec::new(), read: Some(Box::new(read)) })),
+            Ok,
+        )
     }
-}
-
-/// Why the state at a height is not available.
-pub(crate) fn no_state(recent: &Recent, asked: Height) -> NoState {
-    let (oldest, head) = (recent.oldest(), recent.head().height());
-    if asked > head { NoState::Future { asked, head } } else { NoState::Pruned { asked, oldest, head } }
 }

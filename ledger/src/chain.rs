@@ -8,9 +8,8 @@
 //! do readers see the block. A refused block changes nothing. A block is **durable** once [`Ledger::commit`]
 //! has returned a proof. Blocks that were appended but not committed may be lost in a power cut.
 //!
-//! **Rewind** removes blocks, newest first, by undoing each one's changes. A rewind below the window replays
-//! the log instead. It starts from the index's checkpoint if that is low enough, otherwise from genesis with
-//! an empty index. This works at any depth, but takes longer.
+//! **Rewind** removes blocks, newest first, by undoing each one's changes. A rewind below the window takes
+//! the index's accounts back with their earlier values. Without these, it replays the log from a snapshot or from genesis.
 
 use std::sync::{Arc, Mutex, MutexGuard, RwLock};
 
@@ -36,8 +35,9 @@ use crate::open::{OpenError, Options};
 use crate::prove::AccountProof;
 use crate::reader::Reader;
 use crate::recent::{Executed, Recent, included};
+use crate::replay::Source;
 use crate::state::{State, StateRead, View, leaves};
-use crate::store::{SledPages, StoreError};
+use crate::store::StoreError;
 use crate::trie::{Change, Trie};
 use crate::verify::{AlreadyVerified, verify};
 
@@ -45,13 +45,15 @@ use crate::verify::{AlreadyVerified, verify};
 pub struct Ledger<H> {
     pub(crate) beginning: Arc<Beginning>,
     pub(crate) rules: Arc<Rules>,
-    pub(crate) options: Options,
+    pub(crate) options: Arc<Options>,
     pub(crate) history: Arc<Mutex<H>>,
     pub(crate) state: State,
     pub(crate) trie: Trie,
+    /// At this size in bytes, most of the tree is dropped from memory.
+    pub(crate) tree_room: usize,
     pub(crate) vm: Vm,
     pub(crate) recent: Arc<RwLock<Recent>>,
-    pub(crate) index: Option<Arc<Index<SledPages>>>,
+    pub(crate) index: Option<Arc<Index>>,
     pub(crate) writer: Option<Writer>,
     pub(crate) randomness: ChaCha20Rng,
 }
@@ -115,6 +117,12 @@ pub enum RewindError<E> {
     /// The block is not on the current chain.
     #[error("{0} is not on the current chain")]
     NotOnChain(BlockHash),
+    /// The node has removed the blocks or the state that it would need. The ledger is unchanged.
+    #[error(
+        "a reorganisation leads below the blocks and states that this node keeps: remove blocks/, index/ and \
+         snapshots/, and the node syncs again; a longer storage.keep and storage.keep_state prevent this"
+    )]
+    BelowKept,
     /// The log failed or cannot be replayed. The ledger must not be used again (GEN-4).
     #[error(transparent)]
     Open(#[from] OpenError<E>),
@@ -197,7 +205,7 @@ impl<H: BlockHistory> Ledger<H> {
     pub fn build(&mut self, proposal: Proposal, bits: u32) -> Built {
         let parent = self.head().hash;
         let outcome = self.execute(proposal);
-        let inverse = self.trie.apply(&leaves::changes(&outcome.diff));
+        let inverse = apply_to_tree(&mut self.trie, &self.state, &leaves::changes(&outcome.diff));
         let state_root = self.trie.root();
         self.trie.apply(&inverse);
         let transactions: Vec<_> = outcome.included.iter().map(|one| one.transaction().clone()).collect();
@@ -257,7 +265,7 @@ impl<H: BlockHistory> Ledger<H> {
     pub fn extend(&mut self, proposal: Proposal) -> Result<Extended, H::Error> {
         let parent = self.head().hash;
         let mut outcome = self.execute(proposal);
-        self.trie.apply(&leaves::changes(&outcome.diff));
+        apply_to_tree(&mut self.trie, &self.state, &leaves::changes(&outcome.diff));
         let transactions: Vec<_> = outcome.included.iter().map(|one| one.transaction().clone()).collect();
         let roots = Roots {
             transactions: transactions_root(&transactions),
@@ -276,7 +284,12 @@ impl<H: BlockHistory> Ledger<H> {
     /// # Errors
     /// [`RewindError`].
     pub fn rewind(&mut self, to: &BlockHash) -> Result<Rewound, RewindError<H::Error>> {
-        let height = self.height_of(to).map_err(OpenError::History)?.ok_or(RewindError::NotOnChain(*to))?;
+        let is_pruned = self.index.as_ref().is_some_and(|index| index.base() > Height(0));
+        let unknown = if is_pruned { RewindError::BelowKept } else { RewindError::NotOnChain(*to) };
+        let height = self.height_of(to).map_err(OpenError::History)?.ok_or(unknown)?;
+        if !self.can_return_to(height)? {
+            return Err(RewindError::BelowKept);
+        }
         let blocks = self.blocks_above(height)?;
         if blocks.is_empty() {
             return Ok(Rewound { blocks, replayed: false, replayed_from: height });
@@ -285,7 +298,7 @@ impl<H: BlockHistory> Ledger<H> {
         let replayed = height < self.recent.read().expect(UNPOISONED).floor().height();
         let mut replayed_from = height;
         if replayed {
-            replayed_from = self.replay_to(height)?;
+            replayed_from = self.replay()?;
         } else {
             self.drop_layers(height);
         }
@@ -315,21 +328,23 @@ impl<H: BlockHistory> Ledger<H> {
     /// Why the index is no longer written, if that is so. The caller also hears it through
     /// [`Options::on_index_failure`], and must stop; a restart rebuilds the index (STO-5).
     pub fn index_failure(&self) -> Option<&StoreError> {
-        self.writer.as_ref().and_then(Writer::failure)
+        self.index.as_ref()?.failure()
     }
 
     /// Writes the last checkpoint and waits for it, before a normal stop.
     pub fn close(mut self) {
-        if let Some(writer) = &mut self.writer {
-            writer.finish();
-        }
+        self.writer = None;
     }
 
     /// Proves an account in the head's state. The proof can be checked offline.
     pub fn proof(&self, address: &Address) -> AccountProof {
         let head = self.head();
         let account = head.view.account(address);
-        let proof = self.trie.prove(&leaves::account_key(address));
+        let key = leaves::account_key(address);
+        let proof = self
+            .state
+            .stored()
+            .map_or_else(|| self.trie.prove(&key), |stored| self.trie.prove_through(&key, &*stored));
         AccountProof {
             header: head.header,
             commitment: head.commitment.clone(),
@@ -384,7 +399,7 @@ impl<H: BlockHistory> Ledger<H> {
         let (receipts, inverse) = beside(
             is_large(block),
             || receipts_root(&outcome.receipts),
-            || self.trie.apply(&leaves::changes(&outcome.diff)),
+            || apply_to_tree(&mut self.trie, &self.state, &leaves::changes(&outcome.diff)),
         );
         let transactions = block.commitment.transactions_root;
         let roots = Roots { transactions, state: self.trie.root(), receipts };
@@ -405,15 +420,49 @@ impl<H: BlockHistory> Ledger<H> {
             commitment: block.commitment.clone(),
             transactions,
             receipts: outcome.receipts,
+            payments: outcome.payments,
             diff: Some(diff),
             view: self.state.view(),
         });
         let mut recent = self.recent.write().expect(UNPOISONED);
-        if let Some(floor) = recent.push(executed.clone()) {
-            recent.release(keep_until_indexed(&mut self.writer, self.index.as_deref(), floor));
-        }
+        let index = self.index.as_ref().zip(self.writer.as_mut());
+        let floors =
+            raise(executed.clone(), &mut recent, index.as_ref().map(|(index, _)| &***index), &self.options);
         drop(recent);
+        // The writer may make this thread wait. Readers must not wait with it.
+        index.into_iter().for_each(|(_, writer)| {
+            floors.iter().for_each(|(floor, weight)| writer.push(floor.clone(), *weight))
+        });
+        self.make_room();
         executed
+    }
+
+    /// Drops what the last checkpoint has, as far as the cache is full.
+    fn make_room(&mut self) {
+        let (Some(index), recent) = (&self.index, self.recent.read().expect(UNPOISONED)) else { return };
+        let height = follow(index, &self.state, &recent, &self.options);
+        if self.trie.filled_bytes() > self.tree_room {
+            let diffs = recent.diffs_above(height);
+            let keys: Vec<B256> =
+                diffs.iter().flat_map(|diff| leaves::changes(diff)).map(|change| change.key).collect();
+            self.trie = self.trie.cooled(&keys);
+            self.tree_room = self.options.cache().tree.max(2 * self.trie.filled_bytes());
+        }
+    }
+
+    /// Whether the state at a height can be made again.
+    fn can_return_to(&self, height: Height) -> Result<bool, OpenError<H::Error>> {
+        let history = self.log();
+        if history.base().is_none() || self.index.as_ref().is_none_or(|index| index.state_base() <= height) {
+            return Ok(true);
+        }
+        let source = Source {
+            rules: &self.rules,
+            beginning: &self.beginning,
+            history: &*history,
+            options: &self.options,
+        };
+        Ok(source.snapshots()?.first().is_some_and(|snapshot| snapshot.manifest.height() <= height))
     }
 
     fn height_of(&self, hash: &BlockHash) -> Result<Option<Height>, H::Error> {
@@ -445,7 +494,7 @@ impl<H: BlockHistory> Ledger<H> {
         }
         for block in dropped {
             let diff = block.diff.clone().expect("only a floor has no diff");
-            self.trie.apply(&leaves::changes_back(&diff));
+            apply_to_tree(&mut self.trie, &self.state, &leaves::changes_back(&diff));
             self.state.revert(diff);
         }
     }
@@ -455,21 +504,58 @@ impl<H: BlockHistory> Ledger<H> {
     }
 }
 
-/// Passes a new floor to the index's writer. Returns the height up to which blocks below the floor can be
-/// released.
-pub(crate) fn keep_until_indexed(
-    writer: &mut Option<Writer>,
-    index: Option<&Index<SledPages>>,
-    floor: Arc<Executed>,
-) -> Height {
-    match (writer, index) {
-        (Some(writer), Some(index)) if writer.failure().is_none() => {
-            writer.push(floor);
-            index.height()
-        }
-        _ => floor.height(),
+/// Applies changes to the tree, after loading their paths. Returns the inverse.
+pub(crate) fn apply_to_tree(trie: &mut Trie, state: &State, changes: &[Change]) -> Vec<Change> {
+    if let Some(stored) = state.stored() {
+        trie.warm(changes.iter().map(|change| &change.key), &*stored);
+    }
+    trie.apply(changes)
+}
+
+/// Puts a replayed block on top, and passes those that leave the window to the writer.
+pub(crate) fn push(
+    block: Arc<Executed>,
+    recent: &mut Recent,
+    state: &State,
+    index: Option<(&Arc<Index>, &mut Writer)>,
+    options: &Options,
+) {
+    let floors = raise(block, recent, index.as_ref().map(|(index, _)| &***index), options);
+    if let Some((index, writer)) = index {
+        floors.into_iter().for_each(|(floor, weight)| writer.push(floor, weight));
+        follow(index, state, recent, options);
     }
 }
+
+/// Puts a block on top of the window, and releases those below the checkpoint. Returns the new floors with their weights.
+fn raise(
+    block: Arc<Executed>,
+    recent: &mut Recent,
+    index: Option<&Index>,
+    options: &Options,
+) -> Vec<(Arc<Executed>, usize)> {
+    let stored = index.map(Index::version);
+    let is_cold =
+        stored.as_ref().is_some_and(|stored| stored.leaves() > (options.cache_bytes / LEAF_BYTES) as u64);
+    let weight = block.weight(if is_cold { COLD_READ_WEIGHT } else { 0 });
+    recent.push(block, weight);
+    let floors = std::iter::from_fn(|| recent.raise_floor()).collect();
+    recent.release(stored.map_or(Height(u64::MAX), |stored| stored.height()));
+    floors
+}
+
+/// Lets the state read from the last checkpoint, and returns its height.
+fn follow(index: &Index, state: &State, recent: &Recent, options: &Options) -> Height {
+    let version = index.version();
+    let height = version.height();
+    state.follow(version, options.cache().state, || recent.diffs_above(height));
+    height
+}
+
+/// A state fits into the cache if that has this many bytes for each leaf.
+const LEAF_BYTES: usize = 400;
+/// If it does not fit, a start reads each changed entry from the disk. That takes as long as executing so much weight.
+const COLD_READ_WEIGHT: usize = 6_000;
 
 /// The result of executing a block on the head. The tree has been updated.
 struct Attempt {

@@ -5,42 +5,49 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
 
-use synod_types::B256;
+use synod_types::{Block, Height};
 
-use crate::disk::SimDisk;
-use crate::index::Index;
+use crate::disk::{Faults, SimDisk};
+
 use crate::log::{LogKind, LogOptions, Opened, Salt, create, open};
-use crate::open::Unusable;
-use crate::recent::Executed;
+use crate::state::stored::Versions;
 use crate::store::memory::MemoryPages;
 use crate::store::{Pages as _, SledPages, StoreError};
 use crate::testing::{extend, genesis, log_of};
-use crate::{IndexFound, Ledger, MemoryHistory, Options};
+use crate::{IndexFound, Ledger, MemoryHistory, Options, SimulatedIndex};
 
 /// STO-2: a power cut after any write of a checkpoint leaves a complete checkpoint for the next start.
 pub fn a_checkpoint_is_whole_or_not_there() -> bool {
-    let blocks = executed(16);
-    (0..).map_while(|writes| outlives_a_crash(&blocks, writes)).all(|is_whole| is_whole)
+    let (mut ledger, _) = Ledger::open(genesis(), MemoryHistory::default(), Options::new([1; 32]))
+        .expect("an empty ledger opens");
+    let blocks = extend(&mut ledger, 8, 0);
+    (0..).map_while(|operations| outlives_a_crash(&blocks, operations)).all(|is_whole| is_whole)
 }
 
-/// Cuts the power after this many writes. Returns whether the state is that of the stored head, or `None`
-/// when there was nothing left to write.
-fn outlives_a_crash(blocks: &[Arc<Executed>], writes: u32) -> Option<bool> {
-    let pages = MemoryPages::default();
-    let open = || Index::open(pages.clone(), B256::ZERO).ok();
-    pages.let_through(Some(writes));
-    let died = open().is_none_or(|index| blocks.chunks(4).any(|chunk| index.write(chunk).is_err()));
-    pages.let_through(None);
+/// Ends the process after this many operations of the disk. Returns whether the stored accounts are whole, or `None` when
+/// there was nothing left to write.
+fn outlives_a_crash(blocks: &[Block], operations: u64) -> Option<bool> {
+    let disk = SimDisk::new(0);
+    let simulated = Some(SimulatedIndex(disk.clone()));
+    disk.set_faults(Faults { power_off_after: Some(operations), ..Faults::default() });
+    let died = Ledger::open(
+        genesis(),
+        log_of(blocks),
+        Options { layers: 1, checkpoint_every: 3, simulated, ..Options::new([1; 32]) },
+    )
+    .is_err();
+    disk.kill();
+    disk.set_faults(Faults::default());
     let is_whole = || {
-        let index = open()?;
-        let Some(manifest) = index.manifest() else { return Some(true) };
-        let block = blocks.iter().find(|block| block.hash == manifest.hash)?;
-        Some(index.load().ok()??.view().entries() == block.view.entries())
+        let versions =
+            Versions::open(Arc::new(MemoryPages::open(&disk.folder("accounts")).ok()?), genesis().hash(), 0)
+                .ok()?;
+        Some(versions.newest().is_none_or(|newest| newest.items().all(|item| item.is_ok())))
     };
-    died.then(|| catch_unwind(AssertUnwindSafe(is_whole)).ok().flatten().unwrap_or(false))
+    died.then(|| is_whole().unwrap_or(false))
 }
 
-/// STO-4: an index from another branch than the log's is detected and rebuilt.
+/// STO-4: an index from another branch than the log's is detected, and taken back to the fork.
 pub fn an_index_of_another_branch_is_noticed() -> bool {
     let Ok(folder) = tempfile::tempdir() else { return false };
     let index = folder.path().join("index");
@@ -62,7 +69,7 @@ pub fn an_index_of_another_branch_is_noticed() -> bool {
     matches!(
         opened,
         Ok(Ok((ledger, report))) if ledger.recount_root() == ledger.head().commitment.state_root
-            && matches!(report.index, IndexFound::Rebuilt { reason: Unusable::OtherBranch { .. } })
+            && report.index == IndexFound::Used { height: Height(2) }
     )
 }
 
@@ -104,17 +111,6 @@ pub fn a_log_takes_back_only_what_it_lost() -> bool {
     let Ok(Opened::Damaged(mut log)) = open(disk, options) else { return false };
     let Some(first) = log.damage().first().map(|damage| damage.first) else { return false };
     log.repair(first, &[&payload(LOST + 10)]).is_err() && log.repair(first, &[&payload(LOST)]).is_ok()
-}
-
-/// The executed blocks of a chain, oldest first, without the genesis block.
-fn executed(count: u64) -> Vec<Arc<Executed>> {
-    let (mut ledger, _) = Ledger::open(genesis(), MemoryHistory::default(), Options::new([1; 32]))
-        .expect("an empty ledger opens");
-    extend(&mut ledger, count, 0);
-    let mut blocks = ledger.reader().recent_blocks();
-    blocks.pop();
-    blocks.reverse();
-    blocks
 }
 
 #[cfg(test)]

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
 
-use synod_types::codec::DecodeError;
-use synod_types::{Block, BlockHash, Genesis, Height};
+use synod_types::block::HEADER_LENGTH;
+use synod_types::codec::{self, DecodeError};
+use synod_types::{Block, BlockHash, Genesis, Header, Height};
 
 use crate::disk::{Disk, DiskError, PendingSync};
 use crate::execution::genesis_block;
@@ -67,6 +68,14 @@ pub trait BlockHistory {
     /// The current chain's block at a height, from 1.
     fn block_at(&self, height: Height) -> Result<Option<Block>, Self::Error>;
 
+    /// The header of the current chain's block at a height, from 1.
+    ///
+    /// # Errors
+    /// The log failed.
+    fn header_at(&self, height: Height) -> Result<Option<Header>, Self::Error> {
+        Ok(self.block_at(height)?.map(|block| block.header))
+    }
+
     /// As [`BlockHistory::block_at`], but the block is decoded only when the result is called. Decoding a
     /// large block takes many times longer than reading it, and a lock around the history need not be held
     /// for that.
@@ -109,12 +118,22 @@ pub enum HistoryError {
     Decode(#[from] DecodeError),
 }
 
+impl HistoryError {
+    /// Whether the disk is full. Nothing is lost then.
+    pub fn is_no_space(&self) -> bool {
+        matches!(self, Self::Log(BlockLogError::Log(LogError::Disk(error))) if error.is_no_space())
+    }
+}
+
 impl<D: Disk> LoggedHistory<D> {
     /// The history in an open log, for the network of `genesis`.
     pub fn new(log: BlockLog<D>, genesis: &Genesis) -> Self {
         // If the first block cannot be read, the replay of the chain reports it.
-        let base = log.base().ok().flatten().filter(|base| base.height > Height(0));
-        let first = log.block_at(Height(1)).ok().map(|first| first.parent);
+        let (first, base) = log.base().ok().flatten().map_or((None, None), |base| match base.height {
+            Height(0) => (Some(base.hash), None),
+            // No rewind leads down to the genesis block then.
+            _ => (Some(BlockHash::default()), Some(base)),
+        });
         let genesis = first.unwrap_or_else(|| genesis_block(genesis).hash());
         let tip = log.tip().unwrap_or(Tip { height: Height(0), hash: genesis });
         Self { log, genesis, base, tip, committed: tip.height, staged: BTreeMap::new() }
@@ -125,13 +144,32 @@ impl<D: Disk> LoggedHistory<D> {
         &self.log
     }
 
+    /// Lets the log drop what it knows of newly shelved segments. Then removes those with nothing of the chain from
+    /// `height` on. The caller must have a durable snapshot at or above it (GEN-13).
+    ///
+    /// # Errors
+    /// The log failed.
+    pub fn shrink(&mut self, height: Height) -> Result<(), HistoryError> {
+        self.log.follow_shelf();
+        let first = self.log.heights().start;
+        let removed = self.log.remove_below(height);
+        if self.log.heights().start != first {
+            self.base = self.log.base()?.filter(|base| base.height > Height(0));
+        }
+        removed?;
+        Ok(())
+    }
+
     fn hash_at(&self, height: Height) -> Result<BlockHash, HistoryError> {
         if height == Height(0) {
             return Ok(self.genesis);
         }
         match self.staged.get(&height) {
             Some(block) => Ok(block.hash()),
-            None => Ok(self.log.block_at(height)?.block.hash),
+            None => match self.base.filter(|base| base.height == height) {
+                Some(base) => Ok(base.hash),
+                None => Ok(self.log.block_at(height)?.block.hash),
+            },
         }
     }
 }
@@ -211,6 +249,14 @@ impl<D: Disk> BlockHistory for LoggedHistory<D> {
         self.read_at(height)?.map(|decode| decode()).transpose()
     }
 
+    fn header_at(&self, height: Height) -> Result<Option<Header>, HistoryError> {
+        match self.staged.get(&height) {
+            Some(block) => Ok(Some(block.header)),
+            None if height == Height(0) || height > self.committed => Ok(None),
+            None => Ok(Some(header_of(&self.log.head_at(height)?)?)),
+        }
+    }
+
     fn read_at(&self, height: Height) -> Result<Option<Undecoded<HistoryError>>, HistoryError> {
         if let Some(block) = self.staged.get(&height).cloned() {
             return Ok(Some(Box::new(move || Ok(block))));
@@ -225,6 +271,14 @@ impl<D: Disk> BlockHistory for LoggedHistory<D> {
     fn prepare(&mut self) -> Result<bool, HistoryError> {
         Ok(self.log.prepare_ahead()?)
     }
+}
+
+/// The header with which a block's bytes begin.
+///
+/// # Errors
+/// They are too short.
+pub fn header_of(bytes: &[u8]) -> Result<Header, DecodeError> {
+    codec::decode::<Header, HEADER_LENGTH>(bytes.get(..HEADER_LENGTH).unwrap_or_default())
 }
 
 /// A log in memory. It is lost with the process.

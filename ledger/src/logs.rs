@@ -2,7 +2,10 @@
 //!
 //! Each block's commitment has a bloom filter over its events. Receipts are read only for blocks whose filter
 //! matches. A page ends after [`PAGE_BLOCKS`] blocks, after [`PAGE_READS`] blocks that had to be read, or after the
-//! requested number of events. It names the place where the next one begins (RPC-3).
+//! requested number of events. It names the place where the next one begins (RPC-3). The index knows the blocks in which
+//! each contract has events, so a page for a few contracts may cover the whole chain.
+
+use std::collections::BTreeSet;
 
 use alloy_primitives::{Bloom, keccak256};
 use synod_types::{Address, B256, BlockHash, Height, Log, Receipt, TransactionId, UnixMillis};
@@ -16,6 +19,8 @@ pub const PAGE_BLOCKS: u64 = 1_000;
 /// The most blocks that are read from the disk for one page. The bloom filter of a busy block matches everything, so
 /// without this limit a page without any event could take as long as reading [`PAGE_BLOCKS`] full blocks.
 pub const PAGE_READS: usize = 100;
+/// For a filter with more contracts, reading the bloom filters is faster than asking for each contract.
+const FEW_CONTRACTS: usize = 32;
 /// The most events that one page has.
 pub const PAGE_LOGS: usize = 10_000;
 /// The most bytes of event data in one page, without the last event.
@@ -163,12 +168,11 @@ impl<H: BlockHistory> Reader<H> {
         let mut recent = self.recent_blocks();
         recent.retain(|block| block.has_receipts());
         recent.reverse();
-        let head = recent.last().map_or(Height(0), |head| head.height());
+        let head = recent.last().map_or_else(|| self.head().height(), |head| head.height());
         let to = to.min(head);
-        let last = Height(from.height.0.saturating_add(PAGE_BLOCKS - 1)).min(to);
-        let below = recent.first().map_or(Height(0), |lowest| lowest.height());
+        let below = recent.first().map_or(Height(head.0 + 1), |lowest| lowest.height());
         let query = BloomQuery::of(filter);
-        let indexed = self.indexed_candidates(&query, from.height, last, below)?;
+        let (indexed, last) = self.indexed_candidates((filter, &query), (from.height, to), below)?;
         let kept = recent.iter().filter(|block| (from.height..=last).contains(&block.height()));
         let kept = kept.filter(|block| query.may_match(&block.commitment.logs_bloom));
         let mut page = Page { from, limit: limit.clamp(1, PAGE_LOGS), logs: Vec::new(), bytes: 0 };
@@ -190,21 +194,44 @@ impl<H: BlockHistory> Reader<H> {
         Ok(LogsPage { logs: page.logs, next })
     }
 
-    /// The blocks in a range, below a height, that are only in the index and may have matching events.
+    /// The blocks in a range, below a height, that are only in the index and may have matching events. Also returns the
+    /// last height that the page can cover.
     fn indexed_candidates(
         &self,
-        query: &BloomQuery,
-        from: Height,
-        last: Height,
+        (filter, query): (&LogFilter, &BloomQuery),
+        (from, to): (Height, Height),
         below: Height,
-    ) -> Result<Vec<Height>, LogsError> {
+    ) -> Result<(Vec<Height>, Height), LogsError> {
+        let by_contract = (1..=FEW_CONTRACTS).contains(&filter.addresses.len());
+        let last = if by_contract { to } else { Height(from.0.saturating_add(PAGE_BLOCKS - 1)).min(to) };
         let Some(top) = below.0.checked_sub(1).map(|top| Height(top).min(last)).filter(|top| from <= *top)
         else {
-            return Ok(Vec::new());
+            return Ok((Vec::new(), last));
         };
-        let blooms = self.indexed_blooms(from, top)?.ok_or(LogsError::NotIndexed(top))?;
-        let candidates = blooms.into_iter().filter(|(_, bloom)| query.may_match(bloom));
-        Ok(candidates.map(|(height, _)| height).collect())
+        let index = self.index().filter(|index| index.height() >= top).ok_or(LogsError::NotIndexed(top))?;
+        if !by_contract {
+            let blooms = index.blooms(from, top)?.into_iter().filter(|(_, bloom)| query.may_match(bloom));
+            return Ok((blooms.map(|(height, _)| height).collect(), last));
+        }
+        let mut heights = BTreeSet::new();
+        for contract in &filter.addresses {
+            heights.extend(index.blocks_with_events(contract, (from, top), PAGE_BLOCKS as usize)?);
+        }
+        let last = heights.iter().nth(PAGE_BLOCKS as usize - 1).copied().unwrap_or(last);
+        let mut found = Vec::new();
+        for height in heights.into_iter().take_while(|height| *height <= last) {
+            if found.len() > PAGE_READS {
+                break;
+            }
+            found.extend(
+                index
+                    .blooms(height, height)?
+                    .iter()
+                    .filter(|(_, bloom)| query.may_match(bloom))
+                    .map(|_| height),
+            );
+        }
+        Ok((found, last))
     }
 
     fn indexed_logs(&self, filter: &LogFilter, height: Height) -> Result<Vec<FoundLog>, LogsError> {

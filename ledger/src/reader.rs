@@ -1,18 +1,18 @@
-//! The ledger as other threads read it: blocks, receipts, and the state at recent heights.
+//! The ledger as other threads read it: blocks, receipts, and the state at every kept height.
 
 use std::sync::{Arc, Mutex, RwLock};
 
-use alloy_primitives::Bloom;
-use synod_types::{Address, Block, BlockHash, Genesis, Height, Receipt, TransactionId};
+use synod_types::{Address, Block, BlockHash, Genesis, Header, Height, Receipt, TransactionId};
 
-use crate::call::no_state;
 use crate::chain::{Ledger, UNPOISONED};
 use crate::execution::{Beginning, Rules};
 use crate::history::BlockHistory;
 use crate::index::Index;
+use crate::movements::{MovementPlace, Movements};
+use crate::open::Options;
 use crate::recent::{Executed, Recent};
 use crate::state::View;
-use crate::store::{SledPages, StoreError};
+use crate::store::StoreError;
 
 /// Reads the ledger from any thread. It is cheap to clone and always up to date.
 pub struct Reader<H> {
@@ -20,7 +20,8 @@ pub struct Reader<H> {
     rules: Arc<Rules>,
     history: Arc<Mutex<H>>,
     recent: Arc<RwLock<Recent>>,
-    index: Option<Arc<Index<SledPages>>>,
+    index: Option<Arc<Index>>,
+    options: Arc<Options>,
 }
 
 impl<H> Clone for Reader<H> {
@@ -31,6 +32,7 @@ impl<H> Clone for Reader<H> {
             history: self.history.clone(),
             recent: self.recent.clone(),
             index: self.index.clone(),
+            options: self.options.clone(),
         }
     }
 }
@@ -38,7 +40,15 @@ impl<H> Clone for Reader<H> {
 /// The state at this height is not available.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoState {
-    /// It was released.
+    /// The disk failed, or the chain was reorganised meanwhile.
+    #[error("the state at height {asked} cannot be read now: {reason}")]
+    Unreadable {
+        /// The requested height.
+        asked: Height,
+        /// Why.
+        reason: String,
+    },
+    /// It was removed.
     #[error("the state at height {asked} is pruned: this node keeps heights {oldest} to {head}")]
     Pruned {
         /// The requested height.
@@ -86,6 +96,7 @@ impl<H: BlockHistory> Reader<H> {
             history: ledger.history.clone(),
             recent: ledger.recent.clone(),
             index: ledger.index.clone(),
+            options: ledger.options.clone(),
         }
     }
 
@@ -114,18 +125,84 @@ impl<H: BlockHistory> Reader<H> {
     /// # Errors
     /// [`NoState`] when it is not available.
     pub fn view_at(&self, height: Height) -> Result<View, NoState> {
-        let recent = self.recent.read().expect(UNPOISONED);
-        recent.at(height).map(|block| block.view.clone()).ok_or_else(|| no_state(&recent, height))
+        let (found, lowest, head) = self.with_recent(|recent| {
+            (recent.at(height).cloned(), recent.at(recent.oldest()).cloned(), recent.head().height())
+        });
+        if let Some(block) = found {
+            return Ok(block.view.clone());
+        }
+        let (asked, oldest) = (height, self.state_base());
+        let (Some(index), Some(lowest), true) = (&self.index, lowest, (oldest..=head).contains(&asked))
+        else {
+            return Err(if asked > head {
+                NoState::Future { asked, head }
+            } else {
+                NoState::Pruned { asked, oldest, head }
+            });
+        };
+        match index.earlier(height, lowest.height()) {
+            Ok(Some(earlier)) => Ok(lowest.view.back_to(earlier)),
+            Ok(None) => {
+                Err(NoState::Unreadable { asked, reason: "the chain has changed; try again".to_owned() })
+            }
+            Err(error) => Err(NoState::Unreadable { asked, reason: error.to_string() }),
+        }
     }
 
-    /// The bloom filters of those blocks in a range that have events. `None` if the index does not reach that
-    /// far.
-    pub(crate) fn indexed_blooms(
-        &self,
-        from: Height,
-        to: Height,
-    ) -> Result<Option<Vec<(Height, Bloom)>>, StoreError> {
-        self.index.as_ref().map_or(Ok(None), |index| index.blooms(from, to))
+    /// The block at a height with the state after it. Below the window it has no transactions, receipts or changes.
+    ///
+    /// # Errors
+    /// [`NoState`] when it is not available.
+    pub fn state_at(&self, height: Height) -> Result<Arc<Executed>, NoState> {
+        if let Some(block) = self.recent_block_at(height) {
+            return Ok(block);
+        }
+        let (view, unreadable) =
+            (self.view_at(height)?, |reason| NoState::Unreadable { asked: height, reason });
+        let block = match height > Height(0) && height == self.log_base() {
+            true => {
+                self.options.all_snapshots().map(|one| one.block()).find(|block| block.height() == height)
+            }
+            false => self.read(height).map_err(|error| unreadable(error.to_string()))?,
+        };
+        Ok(Arc::new(Executed::loaded(block.ok_or_else(|| unreadable("its block is gone".to_owned()))?, view)))
+    }
+
+    /// The lowest height whose state is kept.
+    pub fn state_base(&self) -> Height {
+        let oldest = self.with_recent(Recent::oldest);
+        self.index.as_ref().map_or(oldest, |index| index.state_base().max(self.log_base()).min(oldest))
+    }
+
+    /// The height of the last checkpoint. A start replays the blocks above it.
+    pub fn checkpoint(&self) -> Height {
+        self.index.as_ref().map_or_else(|| self.log_base(), |index| index.version().height())
+    }
+
+    /// Has the index remove the receipts and histories below one height, and the states below another. It does so soon,
+    /// and never beyond its checkpoint. [`Self::base`] and [`Self::state_base`] show how far it is.
+    pub fn forget_below(&self, receipts: Height, state: Height) {
+        self.index.iter().for_each(|index| index.forget_below(receipts, state));
+    }
+
+    /// Does all pruning and merging that is due, on the caller's thread.
+    ///
+    /// # Errors
+    /// The index failed.
+    #[doc(hidden)]
+    pub fn tidy(&self) -> Result<(), StoreError> {
+        while self.index.as_ref().map_or(Ok(false), |index| index.tidy())? {}
+        Ok(())
+    }
+
+    pub(crate) fn index(&self) -> Option<&Index> {
+        self.index.as_deref()
+    }
+
+    /// Whether the block at a height is one that this node no longer has, or never had.
+    pub(crate) fn is_pruned(&self, height: Height) -> bool {
+        let base = self.base();
+        base > Height(0) && height <= base
     }
 
     pub(crate) fn with_recent<T>(&self, look: impl FnOnce(&Recent) -> T) -> T {
@@ -147,8 +224,13 @@ impl<H: BlockHistory> Reader<H> {
         self.recent.read().expect(UNPOISONED).newest_first().cloned().collect()
     }
 
-    /// The height below this node's first block: 0, or that of the snapshot at which it began (GEN-13).
+    /// The height below the first block of which this node has everything: 0, that of the snapshot at which it began
+    /// (GEN-13), or the last one that was pruned.
     pub fn base(&self) -> Height {
+        self.log_base().max(self.index.as_ref().map_or(Height(0), |index| index.base()))
+    }
+
+    fn log_base(&self) -> Height {
         self.history.lock().expect(UNPOISONED).base().map_or(Height(0), |base| base.height)
     }
 
@@ -158,15 +240,44 @@ impl<H: BlockHistory> Reader<H> {
     /// The log failed.
     pub fn block(&self, hash: &BlockHash) -> Result<Option<Block>, H::Error> {
         let logged = self.history.lock().expect(UNPOISONED).block_with(hash)?;
-        let genesis = || Some(self.beginning.block()).filter(|block| block.hash() == *hash).cloned();
-        Ok(logged.or_else(genesis))
+        if let Some(block) = logged {
+            return Ok(Some(block).filter(|block| !self.is_pruned(block.height())));
+        }
+        // A log may know only its newest blocks by hash. If the index fails, it sounds its alarm.
+        let recent = self.recent_block(hash).map(|block| block.height());
+        let indexed =
+            self.index.iter().filter(|_| recent.is_none()).flat_map(|index| index.heights_of(hash)).flatten();
+        let is_unlisted = self.index.as_ref().is_none_or(|index| index.base() > Height(0));
+        for height in recent.into_iter().chain(indexed).chain(is_unlisted.then_some(Height(0))) {
+            if let Some(block) = self.block_at(height)?.filter(|block| block.hash() == *hash) {
+                return Ok(Some(block));
+            }
+        }
+        Ok(None)
     }
 
-    /// The block at a height of the current chain.
+    /// The header at a height of the current chain. The 256 headers below the first kept block are there, too.
+    ///
+    /// # Errors
+    /// The log failed.
+    pub fn header_at(&self, height: Height) -> Result<Option<Header>, H::Error> {
+        match self.recent_block_at(height) {
+            Some(block) => Ok(Some(block.header)),
+            None if height == Height(0) => Ok(Some(self.beginning.block().header)),
+            None if height <= self.log_base() => Ok(self.options.header_in_snapshots(height)),
+            None => self.history.lock().expect(UNPOISONED).header_at(height),
+        }
+    }
+
+    /// The block at a height of the current chain. `None` if there is none yet, or it is pruned.
     ///
     /// # Errors
     /// The log failed.
     pub fn block_at(&self, height: Height) -> Result<Option<Block>, H::Error> {
+        if height > Height(0) && self.is_pruned(height) { Ok(None) } else { self.read(height) }
+    }
+
+    fn read(&self, height: Height) -> Result<Option<Block>, H::Error> {
         if height == Height(0) {
             return Ok(Some(self.beginning.block().clone()));
         }
@@ -185,14 +296,8 @@ impl<H: BlockHistory> Reader<H> {
             return Ok(receipt.map(|receipt| Located { height, index, receipt: receipt.clone() }));
         }
         drop(recent);
-        let Some(index) = &self.index else {
-            return Ok(None);
-        };
-        let Some(place) = index.place(id)? else {
-            return Ok(None);
-        };
-        let located = |receipt| Located { height: place.height, index: place.index, receipt };
-        Ok(index.receipt(place)?.map(located))
+        let located = self.index.as_ref().map_or(Ok(None), |index| index.transaction(id))?;
+        Ok(located.filter(|located| !self.is_pruned(located.height)))
     }
 
     /// The receipts of the block at a height. `None` if the index or this node's blocks do not reach that
@@ -217,7 +322,7 @@ impl<H: BlockHistory> Reader<H> {
             return Ok(indexes.iter().map(|index| block.receipts.get(*index as usize).cloned()).collect());
         }
         match self.index_at(height) {
-            Some(index) => index.receipts_of(height, indexes),
+            Some(index) => indexes.iter().map(|at| index.receipt(height, *at)).collect(),
             None => Ok(vec![None; indexes.len()]),
         }
     }
@@ -227,8 +332,8 @@ impl<H: BlockHistory> Reader<H> {
     }
 
     /// The index, if it covers `height` and this node has the block.
-    fn index_at(&self, height: Height) -> Option<&Index<SledPages>> {
-        let is_pruned = (Height(1)..=self.base()).contains(&height);
+    fn index_at(&self, height: Height) -> Option<&Index> {
+        let is_pruned = height > Height(0) && self.is_pruned(height);
         self.index.as_deref().filter(|index| index.height() >= height && !is_pruned)
     }
 
@@ -243,33 +348,12 @@ impl<H: BlockHistory> Reader<H> {
         before: Option<HistoryEntry>,
         limit: usize,
     ) -> Result<Vec<HistoryEntry>, StoreError> {
-        let recent = self.recent.read().expect(UNPOISONED);
-        let entries = recent.newest_first().flat_map(|block| {
-            let touching = block.transactions.iter().enumerate().rev();
-            let touching =
-                touching.filter(|(_, one)| one.sender == *address || one.recipient == Some(*address));
-            touching.map(|(index, _)| HistoryEntry { height: block.height(), index: index as u32 })
-        });
-        let is_before = |entry: &HistoryEntry| before.is_none_or(|before| *entry < before);
-        let mut found: Vec<_> = entries.filter(is_before).take(limit).collect();
-        drop(recent);
-        if let Some(index) = &self.index {
-            let last = found.last().copied().or(before).map_or(LAST, HistoryEntry::previous);
-            found.extend(index.history(address, last, limit - found.len())?);
-        }
-        Ok(found)
-    }
-}
-
-const LAST: HistoryEntry = HistoryEntry { height: Height(u64::MAX), index: u32::MAX };
-
-impl HistoryEntry {
-    /// The place just before this one.
-    fn previous(self) -> Self {
-        match (self.index.checked_sub(1), self.height.0.checked_sub(1)) {
-            (Some(index), _) => Self { height: self.height, index },
-            (None, Some(height)) => Self { height: Height(height), index: u32::MAX },
-            (None, None) => self,
-        }
+        let place = |HistoryEntry { height, index }| MovementPlace { height, index, part: 0 }.previous();
+        let Some(last) = before.map_or(Some(MovementPlace::end_of(Height(u64::MAX))), place) else {
+            return Ok(Vec::new());
+        };
+        let wanted = Movements { transactions: true, money: false, tokens: false };
+        let places = self.movements(address, wanted, last, limit)?.into_iter().map(|movement| movement.place);
+        Ok(places.map(|MovementPlace { height, index, .. }| HistoryEntry { height, index }).collect())
     }
 }

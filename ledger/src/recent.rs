@@ -3,9 +3,11 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-use synod_types::{Address, BlockHash, Commitment, Header, Height, Receipt, TransactionId, UnixMillis};
+use synod_types::{
+    Address, Block, BlockHash, Commitment, Header, Height, Receipt, TransactionId, UnixMillis,
+};
 
-use crate::execution::{Ancestors, BLOCK_HASHES, Outcome};
+use crate::execution::{Ancestors, BLOCK_HASHES, Outcome, Payment};
 use crate::state::{Diff, View};
 
 /// An executed block, without its body. After a start from a checkpoint, the oldest one has neither
@@ -22,6 +24,8 @@ pub struct Executed {
     pub transactions: Vec<Included>,
     /// One for each transaction.
     pub receipts: Vec<Receipt>,
+    /// The payments that their code made.
+    pub payments: Vec<Payment>,
     /// Its changes. `None` for a block whose state was loaded.
     pub diff: Option<Arc<Diff>>,
     /// The state after it.
@@ -39,7 +43,33 @@ pub struct Included {
     pub recipient: Option<Address>,
 }
 
+/// A limit for some blocks: their number, and their weight together.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Extent {
+    pub(crate) blocks: usize,
+    pub(crate) weight: usize,
+}
+
 impl Executed {
+    /// A block whose state was loaded.
+    pub(crate) fn loaded(block: Block, view: View) -> Self {
+        let (hash, Block { header, commitment, .. }) = (block.hash(), block);
+        let (transactions, receipts, payments) = Default::default();
+        Self { hash, header, commitment, transactions, receipts, payments, diff: None, view }
+    }
+
+    /// Its memory in bytes, and more for the work of executing it again at a start: about 8 ns for each byte. Each changed
+    /// entry adds `key_bytes`.
+    pub(crate) fn weight(&self, key_bytes: usize) -> usize {
+        let logs = self.receipts.iter().flat_map(|receipt| &receipt.logs);
+        let changes =
+            |diff: &Diff| diff.memory_bytes() + key_bytes * (diff.accounts.len() + diff.records.len());
+        2_000
+            + self.receipts.iter().map(|receipt| 300 + receipt.output.len()).sum::<usize>()
+            + logs.map(|log| 200 + log.data.len()).sum::<usize>()
+            + self.diff.as_deref().map_or(0, changes)
+            + (self.commitment.gas_used.0.saturating_sub(21_000 * self.receipts.len() as u64) / 16) as usize
+    }
     /// Its height.
     pub fn height(&self) -> Height {
         self.commitment.height
@@ -70,7 +100,9 @@ pub(crate) fn included(outcome: &Outcome) -> Vec<Included> {
 /// and all blocks below it cannot be rewound in memory.
 #[derive(Debug)]
 pub(crate) struct Recent {
-    layers: usize,
+    room: Extent,
+    /// The weights of the blocks above the floor, and their sum.
+    weights: (VecDeque<usize>, usize),
     blocks: VecDeque<Arc<Executed>>,
     /// The floor's index in `blocks`.
     floor: usize,
@@ -81,11 +113,11 @@ pub(crate) struct Recent {
 }
 
 impl Recent {
-    /// A window of at most `layers` blocks above its floor. `older` are the hashes below it, newest last.
-    pub(crate) fn new(layers: usize, floor: Arc<Executed>, older: Vec<BlockHash>) -> Self {
+    /// A window with this room above its floor. `older` are the hashes below it, newest last.
+    pub(crate) fn new(room: Extent, floor: Arc<Executed>, older: Vec<BlockHash>) -> Self {
         let (heights, places) = (HashMap::new(), HashMap::new());
         let (blocks, older) = (VecDeque::new(), older.into());
-        let mut window = Self { layers, blocks, floor: 0, older, heights, places };
+        let mut window = Self { room, weights: Default::default(), blocks, floor: 0, older, heights, places };
         window.index(&floor);
         window.blocks.push_back(floor);
         window
@@ -99,20 +131,36 @@ impl Recent {
         &self.blocks[self.floor]
     }
 
-    /// Adds a block on top. If the window was full, returns its new floor.
-    pub(crate) fn push(&mut self, block: Arc<Executed>) -> Option<Arc<Executed>> {
+    /// Adds a block on top.
+    pub(crate) fn push(&mut self, block: Arc<Executed>, weight: usize) {
         self.index(&block);
         self.blocks.push_back(block);
-        if self.blocks.len() - self.floor <= self.layers + 1 {
-            return None;
-        }
-        self.floor += 1;
-        Some(self.floor().clone())
+        self.weights.0.push_back(weight);
+        self.weights.1 += weight;
     }
 
-    /// Releases the blocks below the floor, up to a height.
-    pub(crate) fn release(&mut self, through: Height) {
-        while self.floor > 0 && self.blocks[0].height() <= through {
+    /// If the window is too full, raises its floor by one block. Returns that block and its weight.
+    pub(crate) fn raise_floor(&mut self) -> Option<(Arc<Executed>, usize)> {
+        let (weights, sum) = &mut self.weights;
+        let is_heavy = *sum > self.room.weight && weights.len() > 1;
+        if weights.len() <= self.room.blocks && !is_heavy {
+            return None;
+        }
+        let weight = weights.pop_front()?;
+        *sum -= weight;
+        self.floor += 1;
+        Some((self.floor().clone(), weight))
+    }
+
+    /// The changes of the blocks above a height, newest first.
+    pub(crate) fn diffs_above(&self, height: Height) -> Vec<Arc<Diff>> {
+        let above = self.newest_first().take_while(|block| block.height() > height);
+        above.filter_map(|block| block.diff.clone()).collect()
+    }
+
+    /// Releases the blocks below a height, as far as they are below the floor.
+    pub(crate) fn release(&mut self, below: Height) {
+        while self.floor > 0 && self.blocks[0].height() < below {
             let oldest = self.blocks.pop_front().expect("it is below the floor");
             self.floor -= 1;
             self.forget(&oldest);
@@ -129,6 +177,7 @@ impl Recent {
             return None;
         }
         let top = self.blocks.pop_back()?;
+        self.weights.1 -= self.weights.0.pop_back()?;
         self.forget(&top);
         Some(top)
     }

@@ -1,28 +1,32 @@
-//! Stores pages of derived data. This is the one file that names sled (STO-2, STO-3).
+//! Stores pages of accounts. This is the one file that names sled (STO-2, STO-3).
 //!
-//! Everything here can be rebuilt from the block log. So it is written later than the log, and discarded when
-//! anything about it is wrong. sled 0.34 is used in a simple way: one tree, values of some kilobytes (many
-//! small ones need tens of times their size in memory), and one atomic batch at a time. A leaf of sled's tree
+//! Everything here can be rebuilt from a snapshot and the block log. So it is written later than the log, and discarded
+//! when anything about it is wrong. sled 0.34 is used in a simple way: one tree, values of a kilobyte or more (many
+//! small ones need tens of times their size in memory), and one small batch at a time. A leaf of sled's tree
 //! holds up to 17 values. If it exceeds a quarter of a segment, it becomes an unsynced blob file. With
 //! segments of 2 MiB and values of at most 24 KiB, no leaf comes close to that.
 //!
 //! **Nothing waits for a sync here.** (This departs from STO-3, which would sync through a descriptor of our
 //! own on sled's file.) A power cut may leave an older state or damage, and in both cases the next start only
-//! replays more of the log (STO-4). For the same reason there is no alarm for growth and no export (STO-7):
-//! the data can be rebuilt, it is read completely at every start, whose duration is logged, and removing the
-//! folder solves any problem. sled's transactions could deadlock and would need a watchdog (STO-6), so they
-//! are not used: one thread writes batches, and readers take our own lock ([`crate::index`]).
+//! replays more of the log (STO-4). sled's transactions could deadlock and would need a watchdog (STO-6), so they
+//! are not used: one thread writes, and readers hold a version whose pages stay ([`crate::state::stored`]).
 //!
 //! Each value has a checksum of its key and content. So a flipped bit, or a value under the wrong key, is an
 //! error and never an answer. After the first error the store must not be used again (STO-5).
 
-use std::fmt;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+pub(crate) mod memory;
+#[cfg(test)]
+mod tests;
+mod trouble;
+
+use std::io::ErrorKind;
+use std::path::Path;
 use std::time::Duration;
 
 use synod_types::hash::sha256;
-use synod_types::mutant;
+
+pub use self::trouble::{Alarm, StoreError};
+pub(crate) use self::trouble::{Trouble, forget_failure, noted_failure};
 
 /// The longest value, in bytes.
 pub(crate) const VALUE_LIMIT: usize = 24 * 1024;
@@ -35,88 +39,33 @@ const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
 /// A write: a key, and its value or its removal.
 pub(crate) type Write = (Vec<u8>, Option<Vec<u8>>);
-/// A key and its value.
-pub(crate) type Page = (Vec<u8>, Vec<u8>);
-
 /// Pages, ordered by key.
 pub(crate) trait Pages: Send + Sync {
     /// The value of a key.
     fn page(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError>;
-    /// The page with the greatest key from `lowest` to `key`.
-    fn at_or_before(&self, lowest: &[u8], key: &[u8]) -> Result<Option<Page>, StoreError>;
+
     /// The keys that begin with `prefix`, in order.
     fn keys(&self, prefix: &[u8]) -> Result<Vec<Vec<u8>>, StoreError>;
-    /// Writes the whole batch. After a crash, either all of it is there or nothing.
+
+    /// Writes the whole batch. After a crash, the batches up to some one are there, and nothing of later ones.
     fn write(&self, batch: Vec<Write>) -> Result<(), StoreError>;
+
     /// Passes the written data to the operating system.
     fn flush(&self) -> Result<(), StoreError>;
-    /// Reports a failure of the code that writes the pages, as if the store had failed. Returns the store's
-    /// first failure.
-    fn fail(&self, reason: &str) -> StoreError;
-}
 
-/// Why the store cannot be used.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum StoreError {
-    /// sled failed.
-    #[error("the index failed ({0}): restart, and it is rebuilt from the block log")]
-    Failed(String),
-    /// A stored value is damaged.
-    #[error("the index is damaged ({0}): restart, and it is rebuilt from the block log")]
-    Damaged(&'static str),
-}
+    fn trouble(&self) -> &Trouble;
 
-/// Called at once when the store fails.
-#[derive(Clone)]
-pub struct Alarm(Arc<dyn Fn(&StoreError) + Send + Sync>);
-
-impl Alarm {
-    /// Calls `sound` with the first failure, on the thread where it happened.
-    pub fn new(sound: impl Fn(&StoreError) + Send + Sync + 'static) -> Self {
-        Self(Arc::new(sound))
+    /// Reports a failure that a reader of the pages has found. Returns the store's first failure.
+    fn fail(&self, error: StoreError) -> StoreError {
+        self.trouble().fail(error)
     }
 }
 
-impl Default for Alarm {
-    fn default() -> Self {
-        Self::new(|_| {})
-    }
-}
-
-impl fmt::Debug for Alarm {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("Alarm")
-    }
-}
-
-/// Pages in sled. The first failure ends the store. It is written to a file beside the folder, so that the
-/// next start does not trust the folder. Then the alarm is called, and every later call returns the same
-/// failure (STO-5).
+/// Pages in sled.
 #[derive(Debug)]
 pub(crate) struct SledPages {
     db: sled::Db,
-    note: PathBuf,
-    alarm: OnceLock<Alarm>,
-    failure: OnceLock<StoreError>,
-}
-
-/// The failure that an earlier process recorded for the store in this folder.
-pub(crate) fn noted_failure(folder: &Path) -> Option<StoreError> {
-    std::fs::read_to_string(note_of(folder)).ok().map(StoreError::Failed)
-}
-
-/// Removes the recorded failure, because the folder was replaced.
-pub(crate) fn forget_failure(folder: &Path) -> std::io::Result<()> {
-    match std::fs::remove_file(note_of(folder)) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
-}
-
-fn note_of(folder: &Path) -> PathBuf {
-    let mut name = folder.file_name().unwrap_or_default().to_owned();
-    name.push(".failed");
-    folder.with_file_name(name)
+    trouble: Trouble,
 }
 
 impl SledPages {
@@ -142,39 +91,18 @@ impl SledPages {
             std::thread::sleep(LOCK_PAUSE);
             opened = open()?;
         }
-        Ok(Self { db: opened?, note: note_of(folder), alarm: OnceLock::new(), failure: OnceLock::new() })
+        Ok(Self { db: opened?, trouble: Trouble::of(folder) })
     }
 
-    /// From now on a failure calls this alarm. An earlier failure calls it at once. (Earlier, while the
-    /// ledger opens, a failure only means that the store is rebuilt.)
-    pub(crate) fn arm(&self, alarm: Alarm) {
-        let alarm = self.alarm.get_or_init(|| alarm);
-        if let Some(failure) = self.failure.get() {
-            (alarm.0)(failure);
-        }
-    }
-
-    /// Calls sled, unless something has failed before. The first failure is recorded, and calls the alarm.
+    /// Calls sled, unless something has failed before.
     pub(crate) fn run<T>(
         &self,
         call: impl FnOnce(&sled::Db) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        if let Some(failure) = self.failure.get().filter(|_| !mutant!("sto-5-go-on")) {
-            return Err(failure.clone());
-        }
-        let call = std::panic::AssertUnwindSafe(|| call(&self.db));
-        let answer = std::panic::catch_unwind(call);
-        let answer = answer.unwrap_or_else(|_| Err(StoreError::Failed("it panicked".to_owned())));
-        if let Err(error) = &answer
-            && self.failure.set(error.clone()).is_ok()
-        {
-            // If the disk cannot even store this, the next start finds the damage itself.
-            let _unwritten = std::fs::write(&self.note, error.to_string());
-            if let Some(alarm) = self.alarm.get() {
-                (alarm.0)(error);
-            }
-        }
-        answer
+        self.trouble.run(|| {
+            let answer = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| call(&self.db)));
+            answer.unwrap_or_else(|_| Err(StoreError::Failed("it panicked".to_owned())))
+        })
     }
 }
 
@@ -187,15 +115,6 @@ fn is_locked(error: &sled::Error) -> bool {
 impl Pages for SledPages {
     fn page(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         self.run(|db| db.get(key)?.map(|value| unseal(key, &value)).transpose())
-    }
-
-    fn at_or_before(&self, lowest: &[u8], key: &[u8]) -> Result<Option<Page>, StoreError> {
-        self.run(|db| {
-            let Some((key, value)) = db.range(lowest..=key).next_back().transpose()? else {
-                return Ok(None);
-            };
-            Ok(Some((key.to_vec(), unseal(&key, &value)?)))
-        })
     }
 
     fn keys(&self, prefix: &[u8]) -> Result<Vec<Vec<u8>>, StoreError> {
@@ -225,15 +144,21 @@ impl Pages for SledPages {
         self.run(|db| Ok(db.flush().map(drop)?))
     }
 
-    fn fail(&self, reason: &str) -> StoreError {
-        let failure = StoreError::Failed(reason.to_owned());
-        self.run(|_| Err::<(), _>(failure.clone())).err().unwrap_or(failure)
+    fn trouble(&self) -> &Trouble {
+        &self.trouble
     }
 }
 
 impl From<sled::Error> for StoreError {
     fn from(error: sled::Error) -> Self {
-        Self::Failed(error.to_string())
+        match error {
+            sled::Error::Io(error)
+                if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) =>
+            {
+                Self::Full
+            }
+            error => Self::Failed(error.to_string()),
+        }
     }
 }
 
@@ -258,78 +183,10 @@ fn checksum(key: &[u8], value: &[u8]) -> [u8; CHECKSUM_BYTES] {
     digest.0[..CHECKSUM_BYTES].try_into().expect("eight of 32 bytes")
 }
 
-#[cfg(any(test, feature = "mutants"))]
-pub(crate) mod memory {
-    //! Pages in memory. Any write can be made to fail, like in a crash.
-
-    use std::collections::BTreeMap;
-    use std::sync::{Arc, Mutex};
-
-    use super::{Page, Pages, StoreError, VALUE_LIMIT, Write};
-
-    /// Clones share their pages, so that a later one finds what an earlier one wrote before its crash.
-    #[derive(Debug, Clone, Default)]
-    pub(crate) struct MemoryPages {
-        pub(crate) pages: Arc<Mutex<BTreeMap<Vec<u8>, Vec<u8>>>>,
-        /// How many more batches succeed.
-        pub(crate) writes_left: Arc<Mutex<Option<u32>>>,
-    }
-
-    impl MemoryPages {
-        /// Sets how many more batches succeed. `None` means all.
-        pub(crate) fn let_through(&self, writes: Option<u32>) {
-            *self.writes_left.lock().expect("test") = writes;
-        }
-    }
-
-    impl Pages for MemoryPages {
-        fn page(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-            Ok(self.pages.lock().expect("test").get(key).cloned())
-        }
-
-        fn at_or_before(&self, lowest: &[u8], key: &[u8]) -> Result<Option<Page>, StoreError> {
-            let pages = self.pages.lock().expect("test");
-            let mut range = pages.range(lowest.to_vec()..=key.to_vec());
-            Ok(range.next_back().map(|(key, value)| (key.clone(), value.clone())))
-        }
-
-        fn keys(&self, prefix: &[u8]) -> Result<Vec<Vec<u8>>, StoreError> {
-            let pages = self.pages.lock().expect("test");
-            Ok(pages.keys().filter(|key| key.starts_with(prefix)).cloned().collect())
-        }
-
-        fn write(&self, batch: Vec<Write>) -> Result<(), StoreError> {
-            if let Some(left) = self.writes_left.lock().expect("test").as_mut() {
-                *left = left.checked_sub(1).ok_or(StoreError::Failed("the power is off".to_owned()))?;
-            }
-            let mut pages = self.pages.lock().expect("test");
-            for (key, value) in batch {
-                assert!(value.as_ref().is_none_or(|value| value.len() <= VALUE_LIMIT), "a large value");
-                match value {
-                    Some(value) => drop(pages.insert(key, value)),
-                    None => drop(pages.remove(&key)),
-                }
-            }
-            Ok(())
-        }
-
-        fn flush(&self) -> Result<(), StoreError> {
-            Ok(())
-        }
-
-        fn fail(&self, reason: &str) -> StoreError {
-            StoreError::Failed(reason.to_owned())
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests;
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod failure_tests {
-    use std::sync::Mutex;
+    use std::sync::{Arc, Mutex};
 
     use synod_types::mutant;
 
@@ -340,7 +197,7 @@ mod failure_tests {
         let heard = Arc::new(Mutex::new(Vec::new()));
         let told = heard.clone();
         let pages = SledPages::open(folder).unwrap();
-        pages.arm(Alarm::new(move |error| told.lock().unwrap().push(error.clone())));
+        pages.trouble.arm(Alarm::new(move |error| told.lock().unwrap().push(error.clone())));
         pages.write(vec![(b"good".to_vec(), Some(b"page".to_vec()))]).unwrap();
         (pages, heard)
     }
@@ -368,7 +225,7 @@ mod failure_tests {
         let failure = pages.page(b"rotten").unwrap_err();
         let heard = Arc::new(Mutex::new(Vec::new()));
         let told = heard.clone();
-        pages.arm(Alarm::new(move |error| told.lock().unwrap().push(error.clone())));
+        pages.trouble.arm(Alarm::new(move |error| told.lock().unwrap().push(error.clone())));
         assert_eq!(*heard.lock().unwrap(), [failure]);
     }
 

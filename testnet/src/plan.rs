@@ -289,7 +289,7 @@ fn node(options: &Options, salt: B256, index: usize, ports: &mut Ports) -> Resul
         },
         committee: CommitteeConfig { heartbeat: options.heartbeat, ..CommitteeConfig::default() },
         sync: SyncConfig::default(),
-        storage: StorageConfig { sync: options.sync },
+        storage: StorageConfig { sync: options.sync, ..StorageConfig::default() },
         log: LogConfig::default(),
     };
     Ok(NodePlan { name: config.name.clone(), key_seed, validator_seed, peer, p2p, config })

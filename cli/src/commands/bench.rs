@@ -5,6 +5,7 @@
 mod attacks;
 mod ethereum;
 mod finality;
+mod growth;
 mod load;
 mod mine;
 mod node;
@@ -83,6 +84,7 @@ pub(crate) enum Bench {
     Ordering(ordering::OrderingBench),
     Attacks(attacks::Attacks),
     Ethereum(ethereum::EthereumBench),
+    Growth(growth::Growth),
     #[command(hide = true)]
     Member(ordering::Member),
 }
@@ -173,6 +175,7 @@ impl Bench {
             Self::Ordering(bench) => bench.measure(&progress)?,
             Self::Attacks(bench) => bench.measure(&progress)?,
             Self::Ethereum(bench) => bench.measure(&progress)?,
+            Self::Growth(bench) => bench.measure(&progress)?,
             Self::Member(member) => return member.run(),
         };
         drop(progress);

@@ -546,6 +546,7 @@ impl State {
             safe_height: Height(self.height.saturating_sub(5)),
             settled_height: Height(0),
             base_height: Height(self.base_height),
+            state_height: None,
             snapshot_height: None,
             settled_reversals: 0,
             base_fee: GWEI,

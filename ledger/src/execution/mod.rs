@@ -30,6 +30,7 @@ pub mod contract;
 mod draft;
 pub mod fees;
 mod genesis;
+mod payments;
 mod rewards;
 mod seal;
 #[cfg(test)]
@@ -40,6 +41,7 @@ pub use charge::{INIT_CODE_LIMIT, LeftOut, intrinsic_gas};
 pub use contract::{Ancestors, BLOCK_HASHES, RECEIPT_OUTPUT_LIMIT};
 pub use draft::Draft;
 pub use genesis::{Beginning, genesis_block, genesis_entries};
+pub use payments::Payment;
 pub use seal::{Difference, Roots, compare, receipts_root, seal};
 use synod_types::committee::EpochRecord;
 use synod_types::fork::Forks;
@@ -160,6 +162,8 @@ pub struct Outcome {
     pub included: Vec<VerifiedTransaction>,
     /// One for each included transaction.
     pub receipts: Vec<Receipt>,
+    /// The payments that their code made.
+    pub payments: Vec<Payment>,
     /// The transactions that were left out, and why.
     pub left_out: Vec<(VerifiedTransaction, LeftOut)>,
     /// Gas used by all.
@@ -188,9 +192,12 @@ pub fn execute<S: StateRead + ?Sized>(
     let mut block = open_block(rules, parent, time, proposal.fee_recipient, &mut changes);
     let (height, base_fee) = (block.height(), block.base_fee());
     let (mut included, mut receipts, mut left_out) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut payments, fees) = (Vec::new(), (base_fee, proposal.fee_recipient));
     for transaction in proposal.transactions {
         match block.run(vm, &transaction, &mut changes) {
             Ok(receipt) => {
+                let (index, moved) = (receipts.len() as u32, std::mem::take(&mut changes.moved));
+                payments.extend(payments::within(index, (&transaction, &receipt), fees, moved));
                 receipts.push(receipt);
                 included.push(transaction);
             }
@@ -212,6 +219,7 @@ pub fn execute<S: StateRead + ?Sized>(
         base_fee,
         included,
         receipts,
+        payments,
         left_out,
         gas_used,
         next_committee,

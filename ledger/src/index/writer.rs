@@ -1,123 +1,107 @@
-//! Writes checkpoints to the index on a thread of its own. The ledger waits for sled only when the writer
-//! falls far behind.
+//! Writes checkpoints on a thread of its own, and merges and prunes tables in between. The ledger waits only when the
+//! next checkpoint is due before the last one is written.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use super::Index;
-use crate::recent::Executed;
-use crate::store::{Pages, StoreError};
+use crate::recent::{Executed, Extent};
+use crate::store::StoreError;
 
-/// How many checkpoints the blocks may be ahead of the index before the ledger waits.
+/// So many times the blocks of a checkpoint may wait for the writer, as long as they are light.
 const PATIENCE: usize = 4;
+/// How often an idle writer looks for something to prune.
+const PAUSE: Duration = Duration::from_millis(500);
+
+type Job = Vec<Arc<Executed>>;
 
 /// The blocks below the window that are not yet in a checkpoint, and the thread that writes them.
 pub(crate) struct Writer {
-    every: usize,
-    waiting: Vec<Arc<Executed>>,
-    jobs: Option<SyncSender<Vec<Arc<Executed>>>>,
-    thread: Option<JoinHandle<()>>,
-    failure: Arc<OnceLock<StoreError>>,
+    index: Arc<Index>,
+    every: Extent,
+    waiting: Job,
+    weight: usize,
+    /// `None` if the caller's thread writes.
+    thread: Option<(SyncSender<Job>, JoinHandle<()>)>,
 }
 
 impl Writer {
-    pub(crate) fn start<P: Pages + 'static>(index: Arc<Index<P>>, every: usize) -> Self {
-        let (jobs, received) = sync_channel::<Vec<Arc<Executed>>>(1);
-        let failure = Arc::new(OnceLock::new());
-        let report = failure.clone();
-        let write = move || {
-            for blocks in received {
-                if let Err(error) = write_or_fail(&index, &blocks) {
-                    // The index must not be used after this (STO-5): keep the reason and end the thread.
-                    let _first = report.set(error);
-                    return;
-                }
-            }
-        };
-        let thread = std::thread::Builder::new().name("checkpoints".to_owned()).spawn(write);
-        let thread = thread.expect("the system can start a thread");
-        Self { every: every.max(1), waiting: Vec::new(), jobs: Some(jobs), thread: Some(thread), failure }
+    pub(crate) fn start(index: &Arc<Index>, every: Extent, has_thread: bool) -> Self {
+        let thread = has_thread.then(|| {
+            let ((jobs, received), index) = (sync_channel(0), Arc::clone(index));
+            let thread = std::thread::Builder::new().name("checkpoints".to_owned());
+            (jobs, thread.spawn(move || run(&index, &received)).expect("the system can start a thread"))
+        });
+        Self { index: Arc::clone(index), every, waiting: Vec::new(), weight: 0, thread }
     }
 
-    /// The reason why the index is no longer written, if it has failed.
-    pub(crate) fn failure(&self) -> Option<&StoreError> {
-        self.failure.get()
-    }
-
-    /// Adds a block that became the window's floor.
-    pub(crate) fn push(&mut self, floor: Arc<Executed>) {
-        let Some(jobs) = self.jobs.as_ref().filter(|_| self.failure.get().is_none()) else {
-            return;
-        };
+    /// Adds a block that became the window's floor. After a failure the index keeps its reason, and takes nothing.
+    pub(crate) fn push(&mut self, floor: Arc<Executed>, weight: usize) {
         self.waiting.push(floor);
-        if self.waiting.len() < self.every {
+        self.weight += weight;
+        let (blocks, is_heavy) = (self.waiting.len(), self.weight >= self.every.weight);
+        if blocks < self.every.blocks && !is_heavy {
             return;
         }
         let job = std::mem::take(&mut self.waiting);
-        let refused = match jobs.try_send(job) {
-            Err(TrySendError::Full(job)) if job.len() < self.every * PATIENCE => Some(job),
-            Err(TrySendError::Full(job)) => {
-                // If the thread has ended, it has kept its reason, and the blocks are not needed.
-                let _ended = jobs.send(job);
-                None
+        if let Some((jobs, _)) =
+            self.thread.as_ref().filter(|_| !is_heavy && blocks < self.every.blocks * PATIENCE)
+        {
+            match jobs.try_send(job) {
+                Err(TrySendError::Full(refused)) => self.waiting = refused,
+                _ => self.weight = 0,
             }
-            _ => None,
-        };
-        self.waiting = refused.unwrap_or_default();
+            return;
+        }
+        self.hand_over(job);
     }
 
-    /// Ends the thread and drops the waiting blocks, because they have left the chain.
-    pub(crate) fn abandon(&mut self) {
+    fn hand_over(&mut self, job: Job) {
+        self.weight = 0;
+        match &self.thread {
+            _ if job.is_empty() || self.index.failure().is_some() => {}
+            Some((jobs, _)) => drop(jobs.send(job)),
+            None => drop(self.index.write(&job)),
+        }
+    }
+
+    /// Ends the thread and drops the waiting blocks.
+    pub(crate) fn abandon(mut self) {
         self.waiting.clear();
-        self.finish();
     }
+}
 
-    /// Writes the waiting blocks, and ends the thread.
-    pub(crate) fn finish(&mut self) {
-        if let Some(jobs) = self.jobs.take() {
-            let rest = std::mem::take(&mut self.waiting);
-            if !rest.is_empty() {
-                let _ended = jobs.send(rest);
+fn run(index: &Index, jobs: &Receiver<Job>) {
+    let work = || -> Result<(), StoreError> {
+        let mut pause = PAUSE;
+        loop {
+            match jobs.recv_timeout(pause) {
+                Ok(blocks) => index.write(&blocks)?,
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return Ok(()),
             }
+            pause = if index.tidy()? { Duration::ZERO } else { PAUSE };
         }
-        if let Some(thread) = self.thread.take() {
-            let _panicked = thread.join();
-        }
+    };
+    // An error has sounded the alarm (STO-5). A panic must do so, too.
+    if catch_unwind(AssertUnwindSafe(work)).is_err() {
+        index.fail();
     }
 }
 
-/// If the writer panics, treat it like a failure of sled. Otherwise the index would stop without a message.
-fn write_or_fail<P: Pages>(index: &Index<P>, blocks: &[Arc<Executed>]) -> Result<(), StoreError> {
-    let written = catch_unwind(AssertUnwindSafe(|| index.write(blocks)));
-    written.unwrap_or_else(|_| Err(index.fail("writing a checkpoint panicked")))
-}
-
+/// Writes the waiting blocks, and ends the thread.
 impl Drop for Writer {
     fn drop(&mut self) {
-        self.finish();
-    }
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used)]
-mod tests {
-    use std::sync::Mutex;
-
-    use synod_types::B256;
-
-    use super::*;
-    use crate::store::{Alarm, SledPages};
-
-    #[test]
-    fn sto_5_a_panic_while_a_checkpoint_is_written_sounds_the_alarm() {
-        let folder = tempfile::tempdir().unwrap();
-        let index = Index::open(SledPages::open(&folder.path().join("index")).unwrap(), B256::ZERO).unwrap();
-        let heard = Arc::new(Mutex::new(Vec::new()));
-        let told = heard.clone();
-        index.arm(Alarm::new(move |error| told.lock().unwrap().push(error.clone())));
-        let failure = write_or_fail(&index, &[]).unwrap_err();
-        assert_eq!(*heard.lock().unwrap(), [failure]);
+        let rest = std::mem::take(&mut self.waiting);
+        if !std::thread::panicking() {
+            self.hand_over(rest);
+        }
+        if let Some((jobs, thread)) = self.thread.take() {
+            drop(jobs);
+            let _caught = thread.join();
+        }
     }
 }

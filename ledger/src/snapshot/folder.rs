@@ -9,10 +9,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use synod_types::{Genesis, Height};
 
-use super::intake::{ChunkError, StateIntake};
+use super::chunk::Item;
+use super::intake::{Brought, ChunkError, Intake};
 use super::manifest::{ChunkName, MANIFEST_LIMIT, Manifest, Untrue};
 use crate::disk::{Disk, DiskError, DiskFile};
-use crate::state::State;
+use crate::state::{Loading, State, System};
 
 /// How many of the newest snapshots are kept.
 const KEPT: usize = 2;
@@ -65,6 +66,16 @@ impl<D: Disk> Snapshots<D> {
     /// # Errors
     /// The disk's.
     pub fn open(disk: D, genesis: &Genesis) -> Result<(Self, Vec<SnapshotError>), SnapshotError> {
+        let (snapshots, damaged) = Self::open_to_read(disk, genesis)?;
+        snapshots.remove_leftovers()?;
+        Ok((snapshots, damaged))
+    }
+
+    /// As [`Snapshots::open`], and changes nothing.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn open_to_read(disk: D, genesis: &Genesis) -> Result<(Self, Vec<SnapshotError>), SnapshotError> {
         let (mut whole, mut damaged) = (BTreeMap::new(), Vec::new());
         let names = disk.list()?;
         for height in names.iter().filter_map(|name| name.strip_suffix(".manifest")?.parse().ok().map(Height))
@@ -76,6 +87,11 @@ impl<D: Disk> Snapshots<D> {
                 Err(reason) => damaged.push(SnapshotError::Untrue { height, reason }),
             }
         }
+        Ok((Self { disk, whole: Mutex::new(whole) }, damaged))
+    }
+
+    fn remove_leftovers(&self) -> Result<(), SnapshotError> {
+        let (disk, names) = (&self.disk, self.disk.list()?);
         let has_manifest: BTreeSet<_> =
             names.iter().filter_map(|name| name.strip_suffix(".manifest")).collect();
         let leftovers = names.iter().filter(|name| {
@@ -86,7 +102,7 @@ impl<D: Disk> Snapshots<D> {
         if !removed.is_empty() {
             disk.sync_folder()?;
         }
-        Ok((Self { disk, whole: Mutex::new(whole) }, damaged))
+        Ok(())
     }
 
     /// The manifests, lowest first.
@@ -129,15 +145,43 @@ impl<D: Disk> Snapshots<D> {
     /// # Errors
     /// [`SnapshotError`].
     pub fn load(&self, height: Height) -> Result<State, SnapshotError> {
-        let manifest = self.manifest(height).ok_or(SnapshotError::None(height))?;
-        let mut intake = StateIntake::new(manifest);
-        let mut at = 0;
-        while let Some(index) = intake.next() {
+        let mut loading = Loading::default();
+        let system = self.read_all(height, &mut |brought| match brought {
+            Brought::Leaves(items) => items.into_iter().for_each(|item| loading.item(item)),
+            Brought::Code(codes) => codes.into_iter().for_each(|(hash, code)| loading.code(hash, code)),
+        })?;
+        Ok(loading.finish(system))
+    }
+
+    /// Reads the whole snapshot from the disk, and checks it against its block's state root.
+    ///
+    /// # Errors
+    /// [`SnapshotError`].
+    pub fn verify(&self, height: Height) -> Result<(), SnapshotError> {
+        self.read_all(height, &mut drop).map(drop)
+    }
+
+    /// Calls `each` with every chunk that is checked. Returns the system record.
+    pub(super) fn read_all(
+        &self,
+        height: Height,
+        each: &mut dyn FnMut(Brought),
+    ) -> Result<System, SnapshotError> {
+        let mut intake = Intake::new(self.manifest(height).ok_or(SnapshotError::None(height))?);
+        let (mut at, mut system) = (0, None);
+        while let Some((index, _)) = intake.next() {
             at = index;
-            let taken = intake.take(&self.chunk(height, index)?);
-            taken.map_err(|reason| SnapshotError::Chunk { height, index, reason })?;
+            let brought = intake.bring(&self.chunk(height, index)?);
+            let brought = brought.map_err(|reason| SnapshotError::Chunk { height, index, reason })?;
+            if let Brought::Leaves(items) = &brought {
+                system = system.or(items
+                    .iter()
+                    .find_map(|item| if let Item::System(found) = item { Some(*found) } else { None }));
+            }
+            each(brought);
         }
-        intake.finish().map_err(|reason| SnapshotError::Chunk { height, index: at, reason })
+        let whole = intake.finish().and_then(|_| system.ok_or(ChunkError::Incomplete));
+        whole.map_err(|reason| SnapshotError::Chunk { height, index: at, reason })
     }
 
     /// Starts writing a snapshot. An old one of the same height is removed.

@@ -8,7 +8,7 @@ use synod_vm::code::code_hash;
 
 use super::chunk::{Chunk, Item};
 use super::manifest::{ChunkName, Manifest};
-use crate::state::{Loading, Record, RecordKey, State, System};
+use crate::state::{Record, RecordKey};
 use crate::trie::spine::Spine;
 
 /// Why a chunk was refused. Nothing of a refused chunk is used.
@@ -67,7 +67,7 @@ pub struct Intake {
 
 /// The content of a checked chunk.
 #[derive(Debug)]
-enum Brought {
+pub(super) enum Brought {
     Leaves(Vec<Item>),
     Code(Vec<(B256, Bytes)>),
 }
@@ -111,7 +111,7 @@ impl Intake {
         self.spine.root(&[]) == Some(self.manifest.commitment().state_root)
     }
 
-    fn bring(&mut self, bytes: &[u8]) -> Result<Brought, ChunkError> {
+    pub(super) fn bring(&mut self, bytes: &[u8]) -> Result<Brought, ChunkError> {
         let (_, name) = self.next().ok_or(ChunkError::Beyond)?;
         if ChunkName::of(bytes) != name {
             return Err(ChunkError::Hash);
@@ -175,38 +175,4 @@ fn named(item: &Item) -> Option<(B256, Named)> {
 /// The code that a leaf names, for making a snapshot.
 pub(super) fn names(item: &Item) -> Option<B256> {
     named(item).map(|(hash, _)| hash)
-}
-
-/// Builds a state from the chunks.
-pub(super) struct StateIntake {
-    intake: Intake,
-    loading: Loading,
-    system: Option<System>,
-}
-
-impl StateIntake {
-    pub(super) fn new(manifest: Manifest) -> Self {
-        Self { intake: Intake::new(manifest), loading: Loading::default(), system: None }
-    }
-
-    pub(super) fn next(&self) -> Option<u32> {
-        self.intake.next().map(|(index, _)| index)
-    }
-
-    pub(super) fn take(&mut self, bytes: &[u8]) -> Result<(), ChunkError> {
-        match self.intake.bring(bytes)? {
-            Brought::Leaves(items) => items.into_iter().for_each(|item| match item {
-                Item::Account(address, account) => self.loading.account(address, account),
-                Item::Record(key, record) => self.loading.record(key, Some(record)),
-                Item::System(system) => self.system = Some(system),
-            }),
-            Brought::Code(codes) => codes.into_iter().for_each(|(hash, code)| self.loading.code(hash, code)),
-        }
-        Ok(())
-    }
-
-    pub(super) fn finish(self) -> Result<State, ChunkError> {
-        self.intake.finish()?;
-        Ok(self.loading.finish(self.system.ok_or(ChunkError::Incomplete)?))
-    }
 }

@@ -1,19 +1,21 @@
 //! Makes a snapshot from a view of the state. It can run on any thread while the ledger goes on.
 //!
-//! Until a leaf is written it takes about 150 bytes of memory, and each leaf is hashed twice.
+//! The leaves are read twice, in the order of their keys. The first pass cuts them into chunks and finds the hashes that
+//! prove each chunk. The second one writes them. Neither keeps more than a chunk in memory.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
-use synod_types::{B256, Bytes, Genesis, Header};
+use synod_types::{B256, Commitment, Genesis, Header, codec};
 
-use super::chunk::{CHUNK_BYTES, Chunk, Item};
+use super::chunk::{CHUNK_BYTES, Chunk};
 use super::folder::{SnapshotError, Snapshots};
 use super::intake::names;
 use super::manifest::Manifest;
 use crate::disk::Disk;
 use crate::recent::Executed;
-use crate::state::{StateRead, View};
-use crate::trie::spine::{Backward, Side, Spine};
+use crate::state::Frozen;
+use crate::store::StoreError;
+use crate::trie::spine::{Marks, Side};
 
 /// Why a snapshot could not be made.
 #[derive(Debug, thiserror::Error)]
@@ -21,6 +23,12 @@ pub enum MakeError {
     /// It could not be written.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
+    /// The accounts could not be read.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The caller has ended it.
+    #[error("the snapshot was not finished")]
+    Stopped,
     /// The headers are not those of the blocks up to this one.
     #[error("some headers of the blocks below the snapshot are missing")]
     Headers,
@@ -49,91 +57,75 @@ pub fn make<D: Disk>(
     headers: Vec<Header>,
     proof: &[u8],
 ) -> Result<Manifest, MakeError> {
-    let height = block.height();
-    let items = sorted(&block.view);
-    let code = named_code(&items, &block.view).ok_or(MakeError::Code(height))?;
-    let cuts = cuts(&items);
-    let rights = rights(&items, &cuts);
-    let mut draft = snapshots.begin(height)?;
-    let (mut spine, mut at) = (Spine::default(), items.into_iter());
-    let mut from = 0;
-    for (end, right) in cuts.into_iter().zip(rights) {
-        let items: Vec<Item> = at.by_ref().take(end - from).map(|(_, item)| item).collect();
-        from = end;
-        let is_ordered = items.iter().filter_map(Item::leaf).all(|leaf| spine.push(leaf));
-        if !is_ordered || spine.root(&right) != Some(block.commitment.state_root) {
-            return Err(MakeError::Root(height));
-        }
+    make_frozen(snapshots, genesis, (&block.commitment, &block.view.freeze()), headers, proof, &|| true)
+}
+
+/// As [`make`], from a state that was frozen. It ends with [`MakeError::Stopped`] when `goes_on` says no.
+///
+/// # Errors
+/// [`MakeError`].
+#[doc(hidden)]
+pub fn make_frozen<D: Disk>(
+    snapshots: &Snapshots<D>,
+    genesis: &Genesis,
+    (commitment, state): (&Commitment, &Frozen),
+    headers: Vec<Header>,
+    proof: &[u8],
+    goes_on: &dyn Fn() -> bool,
+) -> Result<Manifest, MakeError> {
+    let height = commitment.height;
+    let Plan { counts, rights, code } = plan(commitment, state, goes_on)?;
+    let (mut draft, mut items) = (snapshots.begin(height)?, state.items());
+    for (count, right) in counts.into_iter().zip(rights) {
+        let items =
+            items.by_ref().take(count).map(|entry| Ok(entry?.1)).collect::<Result<_, StoreError>>()?;
         draft.add(&Chunk::Leaves { right, items }.to_bytes())?;
+        goes_on().then_some(()).ok_or(MakeError::Stopped)?;
     }
-    for codes in by_length(code) {
-        draft.add(&Chunk::Code(codes).to_bytes())?;
+    let (mut codes, mut length, mut hashes) = (Vec::new(), 0, code.iter().peekable());
+    while let Some(hash) = hashes.next() {
+        let bytes = state.code(hash)?.ok_or(MakeError::Code(height))?;
+        length += bytes.len();
+        codes.push(bytes);
+        if length >= CHUNK_BYTES || hashes.peek().is_none() {
+            draft.add(&Chunk::Code(std::mem::take(&mut codes)).to_bytes())?;
+            length = 0;
+        }
     }
     let chunks = draft.chunks().to_vec();
-    let manifest = Manifest::new(genesis, headers, block.commitment.clone(), chunks);
+    let manifest = Manifest::new(genesis, headers, commitment.clone(), chunks);
     let manifest = Manifest::read(&manifest.to_bytes(), genesis).map_err(|_| MakeError::Headers)?;
     draft.finish(&manifest, proof)?;
     Ok(manifest)
 }
 
-/// The leaves in the order of their keys.
-fn sorted(view: &View) -> Vec<(B256, Item)> {
-    let mut items = Vec::new();
-    let mut add = |item: Item| items.extend(item.leaf().map(|leaf| (leaf.key, item)));
-    add(Item::System(view.system()));
-    view.shards(|accounts, records| {
-        accounts.into_iter().for_each(|(address, account)| add(Item::Account(address, account)));
-        records.into_iter().for_each(|(key, record)| add(Item::Record(key, record)));
-    });
-    items.sort_unstable_by_key(|(key, _)| *key);
-    items
+/// The result of the first pass.
+struct Plan {
+    /// How many leaves each chunk has.
+    counts: Vec<usize>,
+    /// The hashes to the right of each chunk's last leaf.
+    rights: Vec<Vec<Side>>,
+    /// The code that the leaves name, and no other: the state may hold code of later blocks too.
+    code: BTreeSet<B256>,
 }
 
-/// The code that the leaves name, and no other: the view may hold code of later blocks too.
-fn named_code(items: &[(B256, Item)], view: &View) -> Option<BTreeMap<B256, Bytes>> {
-    let named = items.iter().filter_map(|(_, item)| names(item));
-    named.map(|hash| Some((hash, view.code(&hash)?))).collect()
-}
-
-/// The index after the last leaf of each chunk.
-fn cuts(items: &[(B256, Item)]) -> Vec<usize> {
-    let (mut cuts, mut length) = (Vec::new(), 0);
-    for (index, (_, item)) in items.iter().enumerate() {
-        length += synod_types::codec::encode(item).len();
-        if length >= CHUNK_BYTES || index + 1 == items.len() {
-            cuts.push(index + 1);
-            length = 0;
+fn plan(commitment: &Commitment, state: &Frozen, goes_on: &dyn Fn() -> bool) -> Result<Plan, MakeError> {
+    let (mut counts, mut code, mut marks) = (Vec::new(), BTreeSet::new(), Marks::default());
+    let (mut count, mut encoded, mut items) = (0, Vec::new(), state.items().peekable());
+    while let Some((leaf, item)) = items.next().transpose()? {
+        code.extend(names(&item));
+        codec::encode_into(&mut encoded, &item);
+        count += 1;
+        let is_last = encoded.len() >= CHUNK_BYTES || items.peek().is_none();
+        marks.push(leaf, is_last);
+        if is_last {
+            counts.push(std::mem::take(&mut count));
+            encoded.clear();
+            goes_on().then_some(()).ok_or(MakeError::Stopped)?;
         }
     }
-    cuts
-}
-
-/// The hashes to the right of each chunk's last leaf.
-fn rights(items: &[(B256, Item)], cuts: &[usize]) -> Vec<Vec<Side>> {
-    let (mut backward, mut rights) = (Backward::default(), Vec::with_capacity(cuts.len()));
-    let mut ends = cuts.iter().rev().peekable();
-    for (index, (_, item)) in items.iter().enumerate().rev() {
-        item.leaf().into_iter().for_each(|leaf| backward.push(leaf));
-        if ends.next_if(|end| **end == index + 1).is_some() {
-            rights.push(backward.right().to_vec());
-        }
+    match marks.finish() {
+        Some((root, rights)) if root == commitment.state_root => Ok(Plan { counts, rights, code }),
+        _ => Err(MakeError::Root(commitment.height)),
     }
-    rights.reverse();
-    rights
-}
-
-fn by_length(code: BTreeMap<B256, Bytes>) -> Vec<Vec<Bytes>> {
-    let (mut chunks, mut open, mut length) = (Vec::new(), Vec::new(), 0);
-    for bytes in code.into_values() {
-        length += bytes.len();
-        open.push(bytes);
-        if length >= CHUNK_BYTES {
-            chunks.push(std::mem::take(&mut open));
-            length = 0;
-        }
-    }
-    if !open.is_empty() {
-        chunks.push(open);
-    }
-    chunks
 }

@@ -164,8 +164,8 @@ impl Manifest {
     }
 
     /// Its block without the transactions, which later blocks do not need.
-    pub(crate) fn block(&self) -> Option<Block> {
-        let header = *self.headers.last()?;
-        Some(Block { header, commitment: self.commitment.clone(), transactions: Vec::new() })
+    pub(crate) fn block(&self) -> Block {
+        let header = *self.headers.last().expect("a manifest has its block's header");
+        Block { header, commitment: self.commitment.clone(), transactions: Vec::new() }
     }
 }

@@ -42,9 +42,9 @@ mod tests;
 pub use chunk::CHUNK_LIMIT;
 pub use folder::{Draft, SnapshotError, Snapshots};
 pub use intake::{ChunkError, Intake};
-pub use make::{MakeError, make};
+pub use make::{MakeError, make, make_frozen};
 pub use manifest::{ChunkName, MANIFEST_LIMIT, Manifest, Untrue};
-pub use start::{Base, BeginError, begin_above};
+pub use start::{Base, Bases, BeginError, begin_above};
 
 #[cfg(doc)]
 use crate::trie::spine::Spine;

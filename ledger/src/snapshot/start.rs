@@ -3,17 +3,65 @@
 use std::fmt;
 use std::sync::Arc;
 
+use synod_types::{Block, Height};
+
 use super::folder::{SnapshotError, Snapshots};
+use super::intake::Brought;
 use super::manifest::Manifest;
 use crate::disk::Disk;
 use crate::log::blocks::{BlockLog, BlockLogError, Tip};
-use crate::state::State;
+use crate::state::stored::Update;
+use crate::state::{State, System};
+use crate::store::StoreError;
 
-/// The snapshot at which a block log begins. The log's blocks are replayed on top of it.
+/// A folder of snapshots on any disk.
+trait Folder: Send + Sync {
+    fn manifests(&self) -> Vec<Manifest>;
+    fn load(&self, height: Height) -> Result<State, SnapshotError>;
+    fn read_all(&self, height: Height, each: &mut dyn FnMut(Brought)) -> Result<System, SnapshotError>;
+}
+
+impl<D: Disk + Send + Sync> Folder for Snapshots<D> {
+    fn manifests(&self) -> Vec<Manifest> {
+        self.manifests()
+    }
+
+    fn load(&self, height: Height) -> Result<State, SnapshotError> {
+        self.load(height)
+    }
+
+    fn read_all(&self, height: Height, each: &mut dyn FnMut(Brought)) -> Result<System, SnapshotError> {
+        self.read_all(height, each)
+    }
+}
+
+/// The snapshots in a folder, whichever it has when a ledger needs one.
+#[derive(Clone, Default)]
+pub struct Bases(Option<Arc<dyn Folder>>);
+
+impl fmt::Debug for Bases {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("Bases")
+    }
+}
+
+impl Bases {
+    /// Those of this folder.
+    pub fn of<D: Disk + Send + Sync + 'static>(snapshots: &Arc<Snapshots<D>>) -> Self {
+        Self(Some(Arc::clone(snapshots) as _))
+    }
+
+    pub(crate) fn list(&self) -> Vec<Base> {
+        let Some(folder) = &self.0 else { return Vec::new() };
+        folder.manifests().into_iter().map(|manifest| Base { manifest, folder: Arc::clone(folder) }).collect()
+    }
+}
+
+/// A snapshot on top of which a log's blocks are replayed.
 #[derive(Clone)]
 pub struct Base {
     pub(crate) manifest: Manifest,
-    load: Arc<dyn Fn() -> Result<State, SnapshotError> + Send + Sync>,
+    folder: Arc<dyn Folder>,
 }
 
 impl fmt::Debug for Base {
@@ -29,12 +77,29 @@ impl Base {
         D: Disk + Send + Sync + 'static,
     {
         let manifest = snapshots.manifest(base.height).filter(|manifest| manifest.hash() == base.hash)?;
-        let snapshots = Arc::clone(snapshots);
-        Some(Self { manifest, load: Arc::new(move || snapshots.load(base.height)) })
+        Some(Self { manifest, folder: Arc::clone(snapshots) as _ })
+    }
+
+    pub(crate) fn block(&self) -> Block {
+        self.manifest.block()
     }
 
     pub(crate) fn load(&self) -> Result<State, SnapshotError> {
-        (self.load)()
+        self.folder.load(self.manifest.height())
+    }
+
+    /// Writes the state into the store, chunk by chunk. The inner result has the system record, or the snapshot's fault.
+    pub(crate) fn fill(&self, update: &mut Update<'_>) -> Result<Result<System, SnapshotError>, StoreError> {
+        let mut written = Ok(());
+        let read = self.folder.read_all(self.manifest.height(), &mut |brought| {
+            written = written.clone().and_then(|()| match brought {
+                Brought::Leaves(items) => update.apply(
+                    &items.into_iter().map(|item| (item.name().key(), Some(item))).collect::<Vec<_>>(),
+                ),
+                Brought::Code(codes) => codes.iter().try_for_each(|(hash, code)| update.add_code(hash, code)),
+            });
+        });
+        written.map(|()| read)
     }
 }
 
@@ -58,8 +123,8 @@ pub fn begin_above<D: Disk, L: Disk>(
     let mut begun = None;
     for manifest in above {
         let height = manifest.height();
-        match snapshots.load(height) {
-            Ok(_) => {
+        match snapshots.verify(height) {
+            Ok(()) => {
                 log.restart(Tip { height, hash: manifest.hash() })?;
                 log.commit()?;
                 begun = Some(manifest);

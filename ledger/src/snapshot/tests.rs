@@ -222,6 +222,7 @@ fn a_snapshot_that_is_not_its_blocks_is_not_made() {
     assert!(matches!(made, Err(MakeError::Headers)));
     let later = story.chain.reader().recent_block_at(Height(11)).unwrap();
     let wrong = crate::Executed {
+        payments: Vec::new(),
         hash: block.hash,
         header: block.header,
         commitment: block.commitment.clone(),

@@ -18,7 +18,7 @@ pub struct Diff {
     pub records: Vec<RecordChange>,
     /// The system record before and after.
     pub system: (System, System),
-    /// New code, by hash. Code is never removed, because it never changes under its hash.
+    /// New code, by hash. It never changes under its hash.
     pub code: Vec<(B256, Bytes)>,
 }
 
@@ -90,6 +90,8 @@ pub struct DiffBuilder<'a, S: ?Sized> {
     records: BTreeMap<RecordKey, (Option<Record>, Option<Record>)>,
     system: (System, System),
     code: BTreeMap<B256, Bytes>,
+    /// The balances before and after the last transaction that ran code, where they differ.
+    pub(crate) moved: Vec<(Address, U256, U256)>,
 }
 
 impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
@@ -102,6 +104,7 @@ impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {
             records: BTreeMap::new(),
             system: (system, system),
             code: BTreeMap::new(),
+            moved: Vec::new(),
         }
     }
 

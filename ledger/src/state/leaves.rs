@@ -4,9 +4,8 @@ use synod_types::codec;
 use synod_types::hash::{sha256, sha256_each};
 use synod_types::{Address, B256, Height};
 
-use super::{
-    Account, AccountChange, Diff, Entries, Record, RecordChange, RecordKey, StateRead, System, View,
-};
+use super::stored::or_stop;
+use super::{Account, AccountChange, Diff, Entries, Record, RecordChange, RecordKey, System, View};
 use crate::trie::{Change, Leaf, Trie};
 
 const ACCOUNT_TAG: &[u8] = b"synod/state/account/v1";
@@ -93,7 +92,7 @@ fn batch(
     accounts.chain(records).chain([system]).collect()
 }
 
-fn record_key(key: &RecordKey) -> B256 {
+pub(super) fn record_key(key: &RecordKey) -> B256 {
     match key {
         RecordKey::Reward(height) => reward_key(*height),
         RecordKey::Slot(address, slot) => slot_key(address, slot),
@@ -102,12 +101,7 @@ fn record_key(key: &RecordKey) -> B256 {
 
 /// The tree of a whole state.
 pub fn tree(view: &View) -> Trie {
-    let mut leaves = vec![system_leaf(&view.system())];
-    view.shards(|accounts, records| {
-        leaves.extend(accounts.iter().filter_map(|(address, account)| account_leaf(address, account)));
-        leaves.extend(records.iter().map(|(key, record)| record_leaf(key, record)));
-    });
-    Trie::from_leaves(leaves)
+    Trie::from_leaves(view.freeze().items().map(|entry| or_stop(entry).0).collect())
 }
 
 /// Every leaf of a state, to build its tree at once.

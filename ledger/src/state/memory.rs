@@ -4,25 +4,16 @@
 //! journal *before* it changes the maps. A view reads the map *before* the journal. So if a view has read a
 //! changed value, it always finds the change with the old value.
 
-use std::collections::HashMap;
-use std::sync::{Arc, OnceLock, RwLock};
+use std::sync::{Arc, OnceLock};
 
 use synod_types::{Address, B256, Bytes};
 
+use super::item::{Item, Name};
+use super::maps::Maps;
+use super::stored::Version;
 use super::view::View;
-use super::{Account, AccountChange, Diff, Entries, Record, RecordKey, System};
-
-/// The number of shards. Locks are held for one look-up, or for a block's changes to one shard. With this
-/// many shards, two threads rarely need the same lock.
-pub(super) const SHARDS: usize = 256;
-
-/// The maps, shared by the owner and all views.
-#[derive(Debug)]
-pub(super) struct Maps {
-    accounts: Vec<RwLock<HashMap<Address, Account>>>,
-    records: Vec<RwLock<HashMap<RecordKey, Record>>>,
-    code: RwLock<HashMap<B256, Bytes>>,
-}
+use super::{Account, Diff, Entries, Record, RecordKey, System};
+use crate::store::StoreError;
 
 /// An entry of the journal: a block that was applied or undone.
 #[derive(Debug)]
@@ -36,6 +27,9 @@ pub(super) struct Step {
     /// The entry after this one.
     pub(super) next: OnceLock<Arc<Step>>,
 }
+
+/// A stored state with at most this many leaves is read as a whole at a start, which takes a fifth of a second.
+const LOADED_AT_ONCE: u64 = 200_000;
 
 /// The owner's handle.
 #[derive(Debug)]
@@ -54,9 +48,45 @@ impl State {
         loading.finish(entries.system)
     }
 
+    /// The stored state, behind a cache of this size.
+    pub(crate) fn over(version: Arc<Version>, room_bytes: usize) -> Result<Self, StoreError> {
+        let Some(Item::System(system)) = version.item(&Name::System)? else {
+            return Err(StoreError::Damaged("the accounts lack the system record"));
+        };
+        let (mut loading, is_complete) =
+            (Loading::default(), version.leaves() <= LOADED_AT_ONCE.min(room_bytes as u64 / 256));
+        for entry in version.items().take_while(|_| is_complete) {
+            loading.item(entry?.1);
+        }
+        Ok(Loading(loading.0.before(version, is_complete, room_bytes)).finish(system))
+    }
+
+    /// The version behind the cache.
+    pub(crate) fn stored(&self) -> Option<Arc<Version>> {
+        self.maps.stored()
+    }
+
+    /// Whether every account and record is in memory.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.maps.rest().is_none()
+    }
+
+    /// Reads from a newer version from now on. If the cache is full, it keeps only what the diffs since then changed.
+    pub(crate) fn follow(
+        &self,
+        version: Arc<Version>,
+        room_bytes: usize,
+        since: impl FnOnce() -> Vec<Arc<Diff>>,
+    ) {
+        self.maps.follow(version);
+        if self.maps.is_full() {
+            self.maps.evict(&since(), room_bytes);
+        }
+    }
+
     /// The current state. The view never changes.
     pub fn view(&self) -> View {
-        View { maps: self.maps.clone(), step: self.tip.clone() }
+        View { maps: self.maps.clone(), step: self.tip.clone(), earlier: None }
     }
 
     /// Applies a block's diff.
@@ -66,7 +96,7 @@ impl State {
         for change in &diff.records {
             self.maps.set_record(&change.key, change.after);
         }
-        self.maps.write_code(&diff.code);
+        diff.code.iter().for_each(|(hash, code)| self.maps.set_code(*hash, code.clone()));
     }
 
     /// Undoes the last applied diff.
@@ -76,6 +106,8 @@ impl State {
         for change in &diff.records {
             self.maps.set_record(&change.key, change.before);
         }
+        // Another block may deploy the same code. It must be in that block's diff, or no checkpoint would store it.
+        diff.code.iter().for_each(|(hash, _)| self.maps.remove_code(hash));
     }
 
     fn advance(&mut self, diff: Arc<Diff>, reversed: bool) {
@@ -100,127 +132,32 @@ impl Default for Loading {
 impl Loading {
     /// Sets an account. The empty account removes it.
     pub fn account(&mut self, address: Address, account: Account) {
-        let shard = lock_free(&mut self.0.accounts[account_shard(&address)]);
-        if account.is_empty() {
-            shard.remove(&address);
-        } else {
-            shard.insert(address, account);
-        }
+        self.0.set_account(address, account);
     }
 
     /// Sets or removes a record.
     pub fn record(&mut self, key: RecordKey, record: Option<Record>) {
-        let shard = lock_free(&mut self.0.records[record_shard(&key)]);
-        match record {
-            Some(record) => drop(shard.insert(key, record)),
-            None => drop(shard.remove(&key)),
-        }
+        self.0.set_record(&key, record);
     }
 
     /// Adds code.
     pub fn code(&mut self, hash: B256, code: Bytes) {
-        lock_free(&mut self.0.code).insert(hash, code);
+        self.0.set_code(hash, code);
+    }
+
+    /// Sets an account or a record.
+    pub(crate) fn item(&mut self, item: Item) {
+        match item {
+            Item::Account(address, account) => self.account(address, account),
+            Item::Record(key, record) => self.record(key, Some(record)),
+            Item::System(_) => {}
+        }
     }
 
     /// The finished state.
     pub fn finish(self, system: System) -> State {
         let tip = Step { diff: None, reversed: false, system, next: OnceLock::new() };
         State { maps: Arc::new(self.0), tip: Arc::new(tip) }
-    }
-}
-
-impl Maps {
-    fn empty() -> Self {
-        Self {
-            accounts: (0..SHARDS).map(|_| RwLock::default()).collect(),
-            records: (0..SHARDS).map(|_| RwLock::default()).collect(),
-            code: RwLock::default(),
-        }
-    }
-
-    pub(super) fn account(&self, address: &Address) -> Account {
-        let shard = self.accounts[account_shard(address)].read().expect(UNPOISONED);
-        shard.get(address).cloned().unwrap_or_default()
-    }
-
-    /// The accounts of sorted addresses. Each shard is locked once.
-    pub(super) fn accounts(&self, sorted: &[Address]) -> Vec<Account> {
-        let mut accounts = Vec::with_capacity(sorted.len());
-        for some in sorted.chunk_by(|a, b| account_shard(a) == account_shard(b)) {
-            let shard = self.accounts[account_shard(&some[0])].read().expect(UNPOISONED);
-            accounts.extend(some.iter().map(|address| shard.get(address).cloned().unwrap_or_default()));
-        }
-        accounts
-    }
-
-    pub(super) fn record(&self, key: &RecordKey) -> Option<Record> {
-        self.records[record_shard(key)].read().expect(UNPOISONED).get(key).copied()
-    }
-
-    pub(super) fn code(&self, hash: &B256) -> Option<Bytes> {
-        self.code.read().expect(UNPOISONED).get(hash).cloned()
-    }
-
-    pub(super) fn all_code(&self) -> Vec<(B256, Bytes)> {
-        self.code.read().expect(UNPOISONED).iter().map(|(hash, code)| (*hash, code.clone())).collect()
-    }
-
-    /// A copy of one shard of the accounts.
-    pub(super) fn account_shard(&self, shard: usize) -> Vec<(Address, Account)> {
-        let shard = self.accounts[shard].read().expect(UNPOISONED);
-        shard.iter().map(|(address, account)| (*address, account.clone())).collect()
-    }
-
-    /// A copy of one shard of the records.
-    pub(super) fn record_shard(&self, shard: usize) -> Vec<(RecordKey, Record)> {
-        let shard = self.records[shard].read().expect(UNPOISONED);
-        shard.iter().map(|(key, record)| (*key, *record)).collect()
-    }
-
-    /// Writes the values of sorted changes. Each shard is locked once.
-    fn set_accounts(&self, sorted: &[AccountChange], value: impl Fn(&AccountChange) -> &Account) {
-        for some in sorted.chunk_by(|a, b| account_shard(&a.address) == account_shard(&b.address)) {
-            let mut shard = self.accounts[account_shard(&some[0].address)].write().expect(UNPOISONED);
-            for change in some {
-                match value(change) {
-                    account if account.is_empty() => drop(shard.remove(&change.address)),
-                    account => drop(shard.insert(change.address, account.clone())),
-                }
-            }
-        }
-    }
-
-    fn set_record(&self, key: &RecordKey, record: Option<Record>) {
-        let mut shard = self.records[record_shard(key)].write().expect(UNPOISONED);
-        match record {
-            Some(record) => drop(shard.insert(*key, record)),
-            None => drop(shard.remove(key)),
-        }
-    }
-
-    fn write_code(&self, code: &[(B256, Bytes)]) {
-        if !code.is_empty() {
-            self.code.write().expect(UNPOISONED).extend(code.iter().cloned());
-        }
-    }
-}
-
-const UNPOISONED: &str = "no code panics while it holds a shard's lock";
-
-fn lock_free<T>(lock: &mut RwLock<T>) -> &mut T {
-    lock.get_mut().expect(UNPOISONED)
-}
-
-/// Shards go by the first byte, so that sorted addresses come shard by shard. Addresses are mostly hashes. If
-/// somebody chooses them, locks are only used less evenly.
-pub(super) fn account_shard(address: &Address) -> usize {
-    usize::from(address.0[0])
-}
-
-pub(super) fn record_shard(key: &RecordKey) -> usize {
-    match key {
-        RecordKey::Reward(height) => (height.0 % SHARDS as u64) as usize,
-        RecordKey::Slot(address, slot) => usize::from(address.0[19] ^ slot.0[31]),
     }
 }
 

@@ -1,6 +1,7 @@
 //! The state: accounts, storage, code, immature rewards, and the totals that must balance.
 //!
-//! **One copy and a journal.** Memory holds the state at the tip once, in sharded maps. Each block's [`Diff`]
+//! **One copy and a journal.** Memory holds the state at the tip once, in sharded maps. With an index they are a
+//! bounded cache in front of the accounts in sled (`stored`). Each block's [`Diff`]
 //! stores the values before and after its changes. A [`View`] is a place in the journal of these diffs. It
 //! reads the map, then corrects the value with the first later change of the same key. A read at the tip is
 //! one look-up; a read d blocks below it also searches d diffs.
@@ -16,14 +17,19 @@
 
 mod account;
 mod diff;
+mod frozen;
+pub(crate) mod item;
 pub mod leaves;
+mod maps;
 mod memory;
+pub(crate) mod stored;
 #[cfg(test)]
 mod tests;
 mod view;
 
 pub use account::{Account, Reward, System};
 pub use diff::{AccountChange, Diff, DiffBuilder, Record, RecordChange, RecordKey};
+pub use frozen::Frozen;
 pub use memory::{Loading, State};
 use synod_types::{Address, B256, Bytes, Height, U256};
 pub use view::{Entries, View};

@@ -1,18 +1,29 @@
 //! The state at one block, readable for as long as somebody holds the view.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use synod_types::{Address, B256, Bytes, Height, U256};
 
-use super::memory::{Maps, SHARDS, Step, account_shard, record_shard};
-use super::{Account, Diff, Record, RecordKey, Reward, StateRead, System};
+use super::item::{Item, Name, sorted};
+use super::maps::{Maps, SHARDS};
+use super::memory::Step;
+use super::stored::or_stop;
+use super::{Account, Diff, Frozen, Record, RecordKey, Reward, StateRead, System};
+use crate::index::Earlier;
+
+/// [`View::shards`] gives this many entries at a time.
+const PORTION: usize = 4_096;
 
 /// A place in the journal. It is cheap to clone, usable on any thread, and never changes.
+///
+/// A read may need the disk. If that fails, the ledger's alarm sounds and the thread unwinds.
 #[derive(Debug, Clone)]
 pub struct View {
     pub(super) maps: Arc<Maps>,
     pub(super) step: Arc<Step>,
+    /// For a block below the journal: the values that have changed since.
+    pub(super) earlier: Option<Arc<Earlier>>,
 }
 
 /// Everything in a view, sorted by key.
@@ -30,12 +41,20 @@ pub struct Entries {
 
 impl StateRead for View {
     fn account(&self, address: &Address) -> Account {
+        match self.earlier(Name::Account(*address)) {
+            Some(Some(Item::Account(_, account))) => return account,
+            Some(_) => return Account::default(),
+            None => {}
+        }
         let mut account = self.maps.account(address);
         self.undo(address, &mut account);
         account
     }
 
     fn accounts(&self, sorted: &[Address]) -> Vec<Account> {
+        if self.earlier.is_some() {
+            return sorted.iter().map(|address| self.account(address)).collect();
+        }
         let mut accounts = self.maps.accounts(sorted);
         if self.step.next.get().is_some() {
             let at_this_place = sorted.iter().zip(&mut accounts);
@@ -52,7 +71,8 @@ impl StateRead for View {
     }
 
     fn code(&self, hash: &B256) -> Option<Bytes> {
-        self.maps.code(hash)
+        let undone = || self.undone_code().find(|(known, _)| known == hash).map(|(_, code)| code.clone());
+        self.maps.code(hash).or_else(undone)
     }
 
     fn reward(&self, height: Height) -> Option<Reward> {
@@ -63,13 +83,18 @@ impl StateRead for View {
     }
 
     fn system(&self) -> System {
-        self.step.system
+        self.earlier.as_ref().map_or(self.step.system, |earlier| earlier.system)
     }
 }
 
 impl View {
     /// The record under a key.
     pub fn record(&self, key: &RecordKey) -> Option<Record> {
+        match self.earlier(Name::Record(*key)) {
+            Some(Some(Item::Record(_, record))) => return Some(record),
+            Some(_) => return None,
+            None => {}
+        }
         let now = self.maps.record(key);
         let later = self.later().find_map(|(diff, reversed)| {
             diff.record(key).map(|change| if reversed { change.after } else { change.before })
@@ -77,8 +102,8 @@ impl View {
         later.unwrap_or(now)
     }
 
-    /// Everything, sorted. The time depends on the size of the whole state, but the owner never waits for
-    /// more than the copy of one shard.
+    /// Everything, sorted. The time and the memory depend on the size of the whole state, but the owner never
+    /// waits for more than the copy of one shard.
     pub fn entries(&self) -> Entries {
         let (mut accounts, mut records) = (Vec::new(), Vec::new());
         self.shards(|some_accounts, some_records| {
@@ -89,30 +114,84 @@ impl View {
         records.sort_unstable_by_key(|entry: &(RecordKey, Record)| entry.0);
         let mut code = self.all_code();
         code.sort_unstable_by_key(|entry| entry.0);
-        Entries { accounts, records, code, system: self.step.system }
+        Entries { accounts, records, code, system: self.system() }
     }
 
-    /// Everything except code, one shard after another, unordered within a shard. This gives the same content
-    /// as [`View::entries`] without a copy of the whole state.
+    /// Everything except code, one portion after another. This gives the same content as [`View::entries`]
+    /// without a copy of the stored state.
     pub fn shards(&self, mut each: impl FnMut(Vec<(Address, Account)>, Vec<(RecordKey, Record)>)) {
-        let mut undo = Undo::new(self);
-        for shard in 0..SHARDS {
-            let mut accounts = self.maps.account_shard(shard);
-            let mut records = self.maps.record_shard(shard);
-            undo.catch_up();
-            let changed = std::mem::take(&mut undo.accounts[shard]);
-            accounts.retain(|(address, _)| !changed.contains_key(address));
-            accounts.extend(changed.into_iter().filter(|(_, account)| !account.is_empty()));
-            let changed = std::mem::take(&mut undo.records[shard]);
-            records.retain(|(key, _)| !changed.contains_key(key));
-            records.extend(changed.into_iter().filter_map(|(key, record)| Some((key, record?))));
+        let frozen = self.freeze();
+        let mut items = frozen.items().map(or_stop).peekable();
+        while items.peek().is_some() {
+            let (mut accounts, mut records) = (Vec::new(), Vec::new());
+            for (_, item) in items.by_ref().take(PORTION) {
+                match item {
+                    Item::Account(address, account) => accounts.push((address, account)),
+                    Item::Record(key, record) => records.push((key, record)),
+                    Item::System(_) => {}
+                }
+            }
             each(accounts, records);
         }
     }
 
     /// All code that is known, including code that later blocks added.
     pub fn all_code(&self) -> Vec<(B256, Bytes)> {
-        self.maps.all_code()
+        let mut code: HashMap<B256, Bytes> = self.maps.all_code().into_iter().collect();
+        code.extend(self.undone_code().cloned());
+        if let Some(stored) = self.maps.stored() {
+            let hashes = or_stop(stored.code_hashes()).into_iter();
+            code.extend(hashes.filter_map(|hash| Some((hash, or_stop(stored.code(&hash))?))));
+        }
+        code.into_iter().collect()
+    }
+
+    /// The whole state, for a reader that takes long. As for a single value, the maps are read first, then the store,
+    /// then the journal.
+    #[doc(hidden)]
+    pub fn freeze(&self) -> Frozen {
+        let copies: Vec<_> = (0..SHARDS).map(|shard| self.maps.shard(shard)).collect();
+        let mut code: HashMap<B256, Bytes> = self.maps.all_code().into_iter().collect();
+        let (rest, stored) = (self.maps.rest(), self.maps.stored());
+        let mut first: HashMap<Name, Option<Item>> = HashMap::from([Item::system(self.system())]);
+        let mut note = |(name, item)| _ = first.entry(name).or_insert(item);
+        self.earlier.iter().for_each(|earlier| or_stop(earlier.each(&mut note)));
+        for (diff, reversed) in self.later() {
+            for change in &diff.accounts {
+                note(Item::account(change.address, if reversed { &change.after } else { &change.before }));
+            }
+            for change in &diff.records {
+                note(Item::record(change.key, if reversed { change.after } else { change.before }));
+            }
+        }
+        code.extend(self.undone_code().cloned());
+        let unchanged = copies.into_iter().flatten().filter(|(name, _)| !first.contains_key(name));
+        let newer = sorted(unchanged.chain(first.iter().map(|(name, item)| (*name, item.clone()))));
+        Frozen { rest, newer, stored, code }
+    }
+
+    /// Carries an account's value in `older` forward to this view, without reading the disk. `None` if this view does not
+    /// follow that one in the journal.
+    #[doc(hidden)]
+    pub fn carried_from(&self, older: &Self, address: &Address, mut account: Account) -> Option<Account> {
+        let mut step = &older.step;
+        while !Arc::ptr_eq(step, &self.step) {
+            step = step.next.get()?;
+            if let Some(change) = step.diff.as_deref().expect(ONLY_THE_FIRST).account(address) {
+                account.clone_from(if step.reversed { &change.before } else { &change.after });
+            }
+        }
+        Some(account)
+    }
+
+    /// The state at an earlier block. `earlier` must have all changes from there up to this view.
+    pub(crate) fn back_to(&self, earlier: Earlier) -> Self {
+        Self { earlier: Some(Arc::new(earlier)), ..self.clone() }
+    }
+
+    /// The value at the earlier block, if it has changed since.
+    fn earlier(&self, name: Name) -> Option<Option<Item>> {
+        or_stop(self.earlier.as_ref()?.value(name))
     }
 
     /// Turns the map's current value into the value at this view's place.
@@ -125,6 +204,11 @@ impl View {
         }
     }
 
+    /// The code of blocks that were undone since.
+    fn undone_code(&self) -> impl Iterator<Item = &(B256, Bytes)> {
+        self.later().filter(|(_, reversed)| *reversed).flat_map(|(diff, _)| &diff.code)
+    }
+
     /// The journal after this place.
     fn later(&self) -> impl Iterator<Item = (&Diff, bool)> {
         let mut step = &self.step;
@@ -133,38 +217,6 @@ impl View {
             let diff = step.diff.as_deref().expect(ONLY_THE_FIRST);
             Some((diff, step.reversed))
         })
-    }
-}
-
-/// For each key that changed later, its value before the first such change, by shard. It grows while the
-/// owner continues.
-struct Undo<'a> {
-    step: &'a Arc<Step>,
-    accounts: Vec<BTreeMap<Address, Account>>,
-    records: Vec<BTreeMap<RecordKey, Option<Record>>>,
-}
-
-impl<'a> Undo<'a> {
-    fn new(view: &'a View) -> Self {
-        let (accounts, records) = (vec![BTreeMap::new(); SHARDS], vec![BTreeMap::new(); SHARDS]);
-        Self { step: &view.step, accounts, records }
-    }
-
-    /// Adds the changes since the last call.
-    fn catch_up(&mut self) {
-        while let Some(step) = self.step.next.get() {
-            self.step = step;
-            let diff = step.diff.as_deref().expect(ONLY_THE_FIRST);
-            for change in &diff.accounts {
-                let value = if step.reversed { &change.after } else { &change.before };
-                let shard = &mut self.accounts[account_shard(&change.address)];
-                shard.entry(change.address).or_insert_with(|| value.clone());
-            }
-            for change in &diff.records {
-                let value = if step.reversed { change.after } else { change.before };
-                self.records[record_shard(&change.key)].entry(change.key).or_insert(value);
-            }
-        }
     }
 }
 

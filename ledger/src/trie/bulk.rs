@@ -3,7 +3,7 @@
 
 use synod_types::B256;
 
-use super::{LEAF_BIT, Leaf, Link, Node, Trie, bit, first_difference, hash};
+use super::{COLD_BIT, Leaf, Link, Node, Trie, bit, first_difference, hash};
 
 impl Trie {
     /// The trie of these leaves, in any order.
@@ -13,7 +13,7 @@ impl Trie {
     pub fn from_leaves(mut leaves: Vec<Leaf>) -> Self {
         leaves.sort_unstable_by_key(|leaf| leaf.key);
         assert!(leaves.windows(2).all(|pair| pair[0].key != pair[1].key), "a key is named twice");
-        assert!(leaves.len() < LEAF_BIT as usize, "2^31 leaves are more than memory holds");
+        assert!(leaves.len() < COLD_BIT as usize, "2^30 leaves are more than memory holds");
         let mut trie = Self {
             nodes: Vec::with_capacity(leaves.len()),
             hashes: Vec::with_capacity(leaves.len()),

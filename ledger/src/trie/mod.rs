@@ -1,4 +1,5 @@
-//! The state tree: a batched binary Merkle trie on SHA-256 over hashed keys, in memory.
+//! The state tree: a batched binary Merkle trie on SHA-256 over hashed keys, in memory. A large one has
+//! only some paths there (`cold.rs`).
 //!
 //! **Shape.** Path-compressed (crit-bit): n leaves and n − 1 inner nodes, each of which splits its keys at
 //! the first bit in which they differ. So the shape and the root depend only on the set of leaves, not on the
@@ -18,6 +19,7 @@
 
 mod batch;
 mod bulk;
+pub(crate) mod cold;
 mod hash;
 #[cfg(test)]
 mod naive;
@@ -66,6 +68,8 @@ pub struct Trie {
     leaves: Vec<Leaf>,
     free_nodes: Vec<u32>,
     free_leaves: Vec<u32>,
+    /// Whether it may have cold links.
+    is_partial: bool,
 }
 
 /// An inner node's links.
@@ -76,11 +80,12 @@ struct Node {
     depth: u8,
 }
 
-/// An index into `nodes`, or into `leaves` with the top bit set.
+/// An index into `nodes`, or into `leaves` with the top bit set. The next bit marks a cold link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Link(u32);
 
 const LEAF_BIT: u32 = 1 << 31;
+const COLD_BIT: u32 = 1 << 30;
 
 impl Link {
     fn leaf(index: u32) -> Self {
@@ -91,8 +96,16 @@ impl Link {
         self.0 & LEAF_BIT != 0
     }
 
+    fn cold(self) -> Self {
+        Self(self.0 | COLD_BIT)
+    }
+
+    fn is_cold(self) -> bool {
+        self.0 & COLD_BIT != 0
+    }
+
     fn index(self) -> usize {
-        (self.0 & !LEAF_BIT) as usize
+        (self.0 & !(LEAF_BIT | COLD_BIT)) as usize
     }
 }
 
@@ -128,6 +141,12 @@ impl Trie {
         }
         let leaf = &self.leaves[link.index()];
         (leaf.key == *key).then_some(leaf.value)
+    }
+
+    /// The memory that its nodes and leaves fill, in bytes. Room that was never written is not counted.
+    pub(crate) fn filled_bytes(&self) -> usize {
+        self.nodes.len() * (size_of::<Node>() + size_of::<[B256; 2]>())
+            + self.leaves.len() * size_of::<Leaf>()
     }
 
     /// The memory used by the trie, in bytes.

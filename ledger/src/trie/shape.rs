@@ -3,7 +3,7 @@
 
 use synod_types::B256;
 
-use super::{LEAF_BIT, Leaf, Link, Node, Slot, Trie, bit, first_difference};
+use super::{COLD_BIT, Leaf, Link, Node, Slot, Trie, bit, first_difference};
 
 impl Trie {
     /// Adds a leaf whose key is absent.
@@ -69,24 +69,24 @@ impl Trie {
         }
     }
 
-    fn set_link(&mut self, slot: Slot, link: Link) {
+    pub(super) fn set_link(&mut self, slot: Slot, link: Link) {
         match slot {
             Slot::Root => self.root = Some(link),
             Slot::Child { node, side } => self.nodes[node].children[side] = link,
         }
     }
 
-    fn new_leaf(&mut self, leaf: Leaf) -> Link {
+    pub(super) fn new_leaf(&mut self, leaf: Leaf) -> Link {
         if let Some(index) = self.free_leaves.pop() {
             self.leaves[index as usize] = leaf;
             return Link::leaf(index);
         }
-        assert!(self.leaves.len() < LEAF_BIT as usize, "2^31 leaves are more than memory holds");
+        assert!(self.leaves.len() < COLD_BIT as usize, "2^30 leaves are more than memory holds");
         self.leaves.push(leaf);
         Link::leaf((self.leaves.len() - 1) as u32)
     }
 
-    fn new_node(&mut self, node: Node, hashes: [B256; 2]) -> Link {
+    pub(super) fn new_node(&mut self, node: Node, hashes: [B256; 2]) -> Link {
         if let Some(index) = self.free_nodes.pop() {
             self.nodes[index as usize] = node;
             self.hashes[index as usize] = hashes;

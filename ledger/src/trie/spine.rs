@@ -7,6 +7,8 @@
 //! and a leaf's hash covers its whole key and value. So each part of a large state can be checked when it
 //! arrives.
 
+use std::ops::Range;
+
 use serde::{Deserialize, Serialize};
 use synod_types::B256;
 use synod_types::codec::fixed;
@@ -164,5 +166,47 @@ mod tests {
         }
         assert!(!proven(&leaves[..13], &right) && !proven(&leaves[..12], &right[1..]));
         assert!(!proven(&[], &right));
+    }
+}
+
+/// Finds the hashes to the right of some marked leaves, while all leaves arrive in ascending order.
+#[derive(Debug, Default)]
+pub(crate) struct Marks {
+    /// As in a [`Spine`]. Each side has the marks of its leaves.
+    left: Vec<(Side, Range<usize>)>,
+    /// The latest leaf, and the number of marks before it.
+    last: Option<(Leaf, usize)>,
+    /// For each mark the sides so far, from the leaf upwards.
+    rights: Vec<Vec<Side>>,
+}
+
+impl Marks {
+    pub(crate) fn push(&mut self, leaf: Leaf, is_marked: bool) {
+        if let Some((last, _)) = self.last {
+            let depth = first_difference(&last.key, &leaf.key);
+            let closed =
+                self.close(Some(depth)).map(|(hash, first)| (Side { depth, hash }, first..self.rights.len()));
+            self.left.extend(closed);
+        }
+        self.last = Some((leaf, self.rights.len()));
+        self.rights.extend(is_marked.then(Vec::new));
+    }
+
+    /// The root, and for each mark the sides from the root downwards.
+    pub(crate) fn finish(mut self) -> Option<(B256, Vec<Vec<Side>>)> {
+        let (root, _) = self.close(None)?;
+        self.rights.iter_mut().for_each(|right| right.reverse());
+        Some((root, self.rights))
+    }
+
+    /// Completes the nodes below a depth. Returns their hash, and the number of marks before them.
+    fn close(&mut self, depth: Option<u8>) -> Option<(B256, usize)> {
+        let (mut hash, mut first) = self.last.map(|(leaf, first)| (leaf.hash(), first))?;
+        while let Some((side, marks)) = self.left.pop_if(|(side, _)| Some(side.depth) > depth) {
+            first = marks.start;
+            self.rights[marks].iter_mut().for_each(|right| right.push(Side { depth: side.depth, hash }));
+            hash = hash::inner_hash(side.depth, &side.hash, &hash);
+        }
+        Some((hash, first))
     }
 }

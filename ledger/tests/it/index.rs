@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use synod_ledger::testing::{account, extend, genesis, log_of};
-use synod_ledger::{IndexFound, Ledger, MemoryHistory, OpenReport, Options, Progress, open::Unusable};
+use synod_ledger::{IndexFound, Ledger, MemoryHistory, OpenReport, Options, Progress};
 use synod_types::{B256, Block, Genesis, Height};
 
 type Chain = Ledger<MemoryHistory>;
@@ -115,13 +115,11 @@ fn sto_4_an_older_index_catches_up() {
 }
 
 #[test]
-fn sto_4_an_index_newer_than_the_log_is_moved_aside() {
+fn sto_4_an_index_newer_than_the_log_is_taken_back() {
     let (_folder, index) = folder();
     let blocks = indexed(&index);
     let (chain, report) = start(log_of(&blocks[..20]), &index);
-    let reason = Unusable::Newer { height: Height(36), log: Height(20) };
-    assert_eq!((report.index, report.replayed_from), (IndexFound::Rebuilt { reason }, Height(0)));
-    assert!(index.with_file_name("index.aside").exists());
+    assert_eq!((report.index, report.replayed_from), (IndexFound::Used { height: Height(20) }, Height(20)));
     check(&chain, &blocks[..20]);
 }
 
@@ -137,17 +135,15 @@ fn start_on_another_branch() -> IndexFound {
 }
 
 #[test]
-fn sto_4_an_index_of_another_branch_is_moved_aside() {
-    let reason = Unusable::OtherBranch { height: Height(36) };
-    assert_eq!(start_on_another_branch(), IndexFound::Rebuilt { reason });
+fn sto_4_an_index_of_another_branch_is_taken_back_to_the_fork() {
+    assert_eq!(start_on_another_branch(), IndexFound::Used { height: Height(10) });
 }
 
 #[test]
 fn sto_4_the_mutant_that_does_not_ask_for_the_branch_dies() {
     let found =
         std::panic::catch_unwind(|| synod_types::mutant::with("sto-4-branch", start_on_another_branch));
-    let reason = Unusable::OtherBranch { height: Height(36) };
-    assert_ne!(found.ok(), Some(IndexFound::Rebuilt { reason }));
+    assert_ne!(found.ok(), Some(IndexFound::Used { height: Height(10) }));
 }
 
 /// The folder comes from a node of another network, with as many blocks as this one has.
@@ -181,7 +177,7 @@ fn sto_4_a_damaged_index_is_moved_aside_or_does_no_harm() {
         let damaged = kept.path().join(format!("damaged-{case}"));
         copy_folder(&index, &copy);
         std::fs::rename(&copy, &damaged).unwrap();
-        let file = damaged.join("db");
+        let file = damaged.join("accounts/db");
         let mut bytes = std::fs::read(&file).unwrap();
         let length = bytes.len() as u64;
         match case % 3 {
@@ -199,11 +195,11 @@ fn sto_4_a_damaged_index_is_moved_aside_or_does_no_harm() {
 }
 
 #[test]
-fn a_folder_that_is_no_index_is_moved_aside() {
+fn a_folder_that_is_no_index_is_made_again() {
     let (_folder, index) = folder();
-    std::fs::create_dir(&index).unwrap();
-    std::fs::write(index.join("conf"), b"not sled's").unwrap();
-    std::fs::write(index.join("db"), [7; 5000]).unwrap();
+    std::fs::create_dir_all(index.join("accounts")).unwrap();
+    std::fs::write(index.join("accounts/conf"), b"not sled's").unwrap();
+    std::fs::write(index.join("accounts/db"), [7; 5000]).unwrap();
     let (mut chain, report) = start(MemoryHistory::default(), &index);
     assert!(matches!(report.index, IndexFound::Rebuilt { .. }), "{report:?}");
     let blocks = extend(&mut chain, 12, 0);
@@ -212,7 +208,7 @@ fn a_folder_that_is_no_index_is_moved_aside() {
 
 /// POW-14: a rewind deeper than the window and the checkpoint.
 #[test]
-fn pow_14_a_rewind_below_the_checkpoint_rebuilds_the_index() {
+fn pow_14_a_rewind_below_the_checkpoint_takes_the_index_back() {
     let (_folder, index) = folder();
     let (mut chain, _) = start(MemoryHistory::default(), &index);
     let blocks = extend(&mut chain, 40, 0);

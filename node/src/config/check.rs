@@ -30,6 +30,7 @@ impl Config {
             "is needed when mining is enabled: the address that gets the rewards",
         )?;
         self.committee.check()?;
+        self.check_storage()?;
         demand(self.sync.snapshot_beyond > 0, "sync.snapshot_beyond", "must be at least 1 block")?;
         demand(self.mining.threads <= 1024, "mining.threads", "at most 1024")?;
         if let Some((host, problem)) =

@@ -81,10 +81,14 @@ keys! {
         "the least time between this member's proposals; half of the shortest timeout among the members caps it",
         "", "";
     sync.snapshot_every:
-        "under a committee, make a snapshot of the state every so many blocks; 0 makes none", "", "";
+        "make a snapshot of the state every so many blocks; 0 makes none", "", "";
     sync.snapshot_beyond: "an empty node begins at a peer's snapshot when the chain has so many blocks", "", "";
     sync.full_history: "fetch and keep the whole chain instead", "", "";
     storage.sync: "sync to disk before anything depends on it; only test networks may say `false`", "", "";
+    storage.cache: "the memory for accounts, slots, code and the state tree", "", "";
+    storage.keep:
+        "how much of the past to keep: `\"everything\"`, a time such as `\"30 days\"`, or a number of blocks", "", "";
+    storage.keep_state: "the same for old balances and storage alone", "", "";
     log.format: "`text` or `json`", "--log-format", "";
     log.level:
         "`error`, `warn`, `info`, `debug`, `trace`, or a filter such as `info,synod_node::network=debug`",

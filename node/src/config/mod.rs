@@ -16,6 +16,7 @@ mod normal;
 mod p2p;
 mod settings;
 mod span;
+mod storage;
 #[cfg(test)]
 mod tests;
 
@@ -33,6 +34,7 @@ pub use self::load::ConfigError;
 pub use self::p2p::P2pConfig;
 pub use self::settings::Settings;
 pub use self::span::Span;
+pub use self::storage::{Keep, Size, StorageConfig};
 use crate::getwork::GetworkConfig;
 
 /// The whole configuration.
@@ -136,7 +138,7 @@ pub struct MiningConfig {
     pub reward_to: Option<Address>,
 }
 
-/// `[sync]`. Only networks with a committee have snapshots.
+/// `[sync]`. Only networks with a committee pass snapshots on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct SyncConfig {
@@ -146,14 +148,6 @@ pub struct SyncConfig {
     pub snapshot_beyond: u64,
     /// Whether this node fetches and keeps the whole chain instead.
     pub full_history: bool,
-}
-
-/// `[storage]`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct StorageConfig {
-    /// Whether writes are synced before anything depends on them. Only test networks may set `false`.
-    pub sync: bool,
 }
 
 /// `[log]`.
@@ -219,12 +213,6 @@ impl Default for WebConfig {
 impl Default for SyncConfig {
     fn default() -> Self {
         Self { snapshot_every: 10_000, snapshot_beyond: 10_000, full_history: false }
-    }
-}
-
-impl Default for StorageConfig {
-    fn default() -> Self {
-        Self { sync: true }
     }
 }
 

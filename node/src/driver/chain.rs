@@ -25,10 +25,8 @@ pub(super) const SAFE_DEPTH: u64 = 6;
 pub(super) struct Chain<D: Disk> {
     reader: Reader<SharedBlocks<D>>,
     blocks: SharedBlocks<D>,
-    /// Cumulative work up to each height of the best chain. It starts at zero with the block that the log
-    /// builds on.
-    work: RwLock<Vec<U256>>,
-    base: u64,
+    /// Cumulative work up to each height of the best chain, from the genesis block on. A committee's chain has none.
+    work: Option<RwLock<Vec<U256>>>,
     tips: watch::Sender<Tips>,
     /// Held from reading the tips to sending them. Ordering and execution both publish, and older tips must not
     /// arrive last.
@@ -48,7 +46,7 @@ enum Settling {
 }
 
 impl<D: Disk> Chain<D> {
-    /// The chain of `reader`. `headers` begin with the log's first block.
+    /// The chain of `reader`. Under proof of work, `headers` are all of its headers from height 1 on.
     pub(super) fn new(reader: Reader<SharedBlocks<D>>, blocks: SharedBlocks<D>, headers: &[Header]) -> Self {
         let settling = match reader.rules().ordering.has_committee() {
             true => Settling::Certified(AtomicU64::new(0)),
@@ -59,13 +57,12 @@ impl<D: Disk> Chain<D> {
             let below = *work.last().expect("the genesis block is there");
             work.push(below.saturating_add(work_of(header)));
         }
-        let (head, base) = (reader.head(), reader.base().0);
+        let (head, work) = (reader.head(), matches!(settling, Settling::Depth(_)).then(|| RwLock::new(work)));
         let start = Cursor { height: head.height(), hash: head.hash };
         let chain = Self {
             reader,
             blocks,
-            work: RwLock::new(work),
-            base,
+            work,
             tips: watch::channel(Tips { head: start, settled: start }).0,
             publishing: Mutex::default(),
             settling,
@@ -80,22 +77,24 @@ impl<D: Disk> Chain<D> {
         &self.reader
     }
 
+    /// The block log.
+    pub(super) fn blocks(&self) -> &SharedBlocks<D> {
+        &self.blocks
+    }
+
     /// Records that a block was put on top.
     pub(super) fn appended(&self, height: Height, header: &Header) {
-        let mut work = self.work.write().unwrap_or_else(PoisonError::into_inner);
-        work.truncate(self.place(height));
+        let Some(work) = &self.work else { return };
+        let mut work = work.write().unwrap_or_else(PoisonError::into_inner);
+        work.truncate(height.0 as usize);
         let below = *work.last().expect("the genesis block is there");
         work.push(below.saturating_add(work_of(header)));
     }
 
     /// Records that all blocks above `height` were taken back.
     pub(super) fn rewound(&self, height: Height) {
-        let mut work = self.work.write().unwrap_or_else(PoisonError::into_inner);
-        work.truncate(self.place(height).saturating_add(1));
-    }
-
-    fn place(&self, height: Height) -> usize {
-        usize::try_from(height.0.saturating_sub(self.base)).unwrap_or(usize::MAX)
+        let Some(work) = &self.work else { return };
+        work.write().unwrap_or_else(PoisonError::into_inner).truncate(height.0 as usize + 1);
     }
 
     /// Tells subscribers the new tips.
@@ -151,8 +150,8 @@ impl<D: Disk> Chain<D> {
 
     /// Cumulative work up to a height of the best chain.
     pub(super) fn work_at(&self, height: Height) -> Option<U256> {
-        let work = self.work.read().unwrap_or_else(PoisonError::into_inner);
-        if height.0 < self.base { None } else { work.get(self.place(height)).copied() }
+        let Some(work) = &self.work else { return Some(U256::ZERO) };
+        work.read().unwrap_or_else(PoisonError::into_inner).get(usize::try_from(height.0).ok()?).copied()
     }
 
     /// The block of the best chain at a height, as a cursor.
@@ -165,7 +164,12 @@ impl<D: Disk> Chain<D> {
         if let Some(block) = self.reader.recent_block_at(height) {
             return Some(block.hash);
         }
-        self.reader.block_at(height).ok().flatten().map(|block| block.hash())
+        self.header_at(height).map(|header| header.hash())
+    }
+
+    /// The header of the best chain's block at a height.
+    pub(super) fn header_at(&self, height: Height) -> Option<Header> {
+        self.reader.header_at(height).ok().flatten()
     }
 }
 
@@ -177,7 +181,7 @@ impl<D: Disk> Chain<D> {
     pub(super) fn block(&self, hash: BlockHash) -> Result<Option<Block>, HistoryError> {
         match self.reader.block(&hash)? {
             Some(block) => Ok(Some(block)),
-            None => self.blocks.any_block(hash),
+            None => Ok(self.blocks.any_block(hash)?.filter(|block| block.height() > self.reader.base())),
         }
     }
 

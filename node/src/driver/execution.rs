@@ -23,6 +23,7 @@ use super::clock::Clock;
 use super::intake::Intake;
 use super::stop::Stop;
 use super::storage::history::SharedBlocks;
+use super::tip_log::TipLog;
 use crate::mempool::Changed;
 
 /// How many commands may wait. Ordering has few appends in flight; the rest is for questions.
@@ -93,6 +94,7 @@ pub(super) struct LedgerContext<D: Disk, P: Protocol> {
     pub(super) clock: Clock,
     /// Executed blocks that are not committed yet.
     pub(super) group: Group,
+    pub(super) tip_log: TipLog,
 }
 
 /// The ledger's thread.
@@ -142,7 +144,7 @@ impl Written {
 
 impl<D, W> ExecutionThread<D, W>
 where
-    D: Disk + Send + 'static,
+    D: Disk + Send + Sync + 'static,
     D::File: Send + Sync,
     W: Worker<D>,
     Input<W::Protocol>: Send,
@@ -236,7 +238,7 @@ where
     }
 
     fn publish(
-        &self,
+        &mut self,
         included: &[(Address, TransactionId)],
         reverted: Vec<VerifiedTransaction>,
         written: Written,
@@ -257,9 +259,7 @@ where
             // A committee's timers depend on what still waits.
             self.intake.demand.report();
         }
-        tracing::info!(
-            height = %head.height(), block = %head.hash, transactions = head.transactions.len(), "new tip"
-        );
+        self.tip_log.tell(&head);
     }
 
     /// Answers ordering.

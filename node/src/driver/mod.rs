@@ -27,6 +27,7 @@
 //! - [`guard`]: stops the node when a part of it has died. [`stop`]: how a node ends.
 
 mod answers;
+mod archive;
 mod bench;
 mod chain;
 mod clock;
@@ -43,17 +44,24 @@ mod recent;
 mod start;
 mod stop;
 mod storage;
+mod tip_log;
 
 pub(crate) use answers::trial_limits;
+pub use archive::{ArchiveError, Exported, Imported, Reached, Selection, export_chain, import_chain};
 #[allow(deprecated)]
 pub use bench::OpaqueMember;
+#[doc(hidden)]
+pub use bench::growth;
 pub use bench::{BenchMember, ordered_log};
 pub use committee::evidence::divergence;
 pub use committee::{
     MemberMemory, begin_member, check_payload, footprint_of, member_memory, payload_of, payload_room,
     proposal_of,
 };
-pub use inspect::{BalancesError, CertifiedBalances, StoredChain, StoredChainError, certified_balances};
+pub use inspect::{
+    BalancesError, CertifiedBalances, Damage, FolderCheck, StoredChain, StoredChainError, certified_balances,
+    check_folder,
+};
 pub use liar::{has_lied, is_lying, void_votes};
 pub use ordering::RecordJournal;
 pub use start::{Node, NodeError, Starting};

@@ -3,7 +3,7 @@
 //! A line's target is the path of the module that writes it. When a module that logs moves, add it to [`MOVED`].
 
 /// The earlier path and the present one.
-const MOVED: [(&str, &str); 18] = [
+const MOVED: [(&str, &str); 19] = [
     ("synod_node::miner", "synod_miner"),
     ("synod_node::network", "synod_network"),
     ("synod_node::serving::listen", "synod_network::listen"),
@@ -14,6 +14,7 @@ const MOVED: [(&str, &str); 18] = [
     ("synod_node::driver::committee::liar::censor", "synod_node::driver::liar::selection"),
     ("synod_node::driver::committee::memory", "synod_node::driver::committee::vote_journal"),
     ("synod_node::driver::committee::opaque", "synod_node::driver::bench"),
+    ("synod_node::driver::committee::snapshots", "synod_node::driver::storage::snapshots"),
     ("synod_node::driver::committee::spreading", "synod_node::driver::committee::evidence_sync"),
     ("synod_node::driver::committee::take", "synod_node::driver::committee::snapshot_sync"),
     ("synod_node::driver::door", "synod_node::driver::intake::shared_pool"),

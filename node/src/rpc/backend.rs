@@ -232,6 +232,23 @@ pub trait Backend: Send + Sync + 'static {
     /// `malformed` for an invalid cursor.
     fn history(&self, address: Address, cursor: Option<&str>, limit: u32) -> Result<HistoryPage, Refusal>;
 
+    /// As [`Backend::history`], with these kinds of item.
+    ///
+    /// # Errors
+    /// `malformed` for an invalid cursor; `unavailable` from a backend that knows only transactions.
+    fn history_of(
+        &self,
+        address: Address,
+        cursor: Option<&str>,
+        limit: u32,
+        kinds: super::types::HistoryKinds,
+    ) -> Result<HistoryPage, Refusal> {
+        let page = self.history(address, cursor, limit)?;
+        let unavailable =
+            || Refusal::new(super::types::ErrorCode::Unavailable, "this node lists only transactions");
+        (kinds == super::types::HistoryKinds::Transactions).then_some(page).ok_or_else(unavailable)
+    }
+
     /// The account at the tip, or its absence, with a proof.
     ///
     /// # Errors

@@ -34,10 +34,11 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address = call.arguments.address()?;
     let cursor: Option<String> = call.arguments.optional()?;
     let limit = call.arguments.count()?;
+    let kinds = call.arguments.optional()?.unwrap_or_default();
     if cursor.as_ref().is_some_and(|cursor| cursor.len() > 256) {
         return Err(Refusal::new(ErrorCode::Malformed, "cursor is not one that this node gave"));
     }
-    call.read(move |backend| backend.history(address, cursor.as_deref(), limit)).await
+    call.read(move |backend| backend.history_of(address, cursor.as_deref(), limit, kinds)).await
 }
 
 pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {

@@ -93,7 +93,7 @@ methods! {
         "the connected peers";
     "synod_account" [ADDRESS, BLOCK.optional()] => chain::account,
         "balance, nonce, and pending payments";
-    "synod_history" [ADDRESS, CURSOR.optional(), LIMIT] => chain::history,
+    "synod_history" [ADDRESS, CURSOR.optional(), LIMIT, KINDS.optional()] => chain::history,
         "what an account paid and received, newest first";
     "synod_transaction" [ID] => chain::transaction,
         "the status of a transaction, and its receipt";
@@ -166,6 +166,7 @@ const EXTRA_NONCE: Parameter = Parameter::new("extra_nonce", "a number, or a dec
 const FROM_HEIGHT: Parameter = Parameter::new("from_height", "a height");
 const FULL: Parameter = Parameter::new("full", "true or false");
 const ID: Parameter = Parameter::new("id", "a transaction's id: 0x and 64 hex digits");
+const KINDS: Parameter = Parameter::new("kinds", "transactions, balance, tokens or all");
 const LIMIT: Parameter = Parameter::count("limit", HISTORY_LIMIT, Some(50));
 const LOGS: Parameter = Parameter::new(
     "logs",

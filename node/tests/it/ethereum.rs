@@ -62,7 +62,7 @@ fn config(folder: &Path) -> Config {
         pool: Default::default(),
         committee: Default::default(),
         sync: Default::default(),
-        storage: StorageConfig { sync: true },
+        storage: StorageConfig::default(),
         log: Default::default(),
     }
 }

@@ -55,7 +55,7 @@ fn config(folder: &Path, mines: bool, peers: Vec<String>) -> Config {
         pool: Default::default(),
         committee: Default::default(),
         sync: Default::default(),
-        storage: StorageConfig { sync: true },
+        storage: StorageConfig::default(),
         log: Default::default(),
     }
 }

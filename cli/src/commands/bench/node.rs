@@ -158,7 +158,7 @@ impl Started {
             getwork: Default::default(),
             committee: synod_node::config::CommitteeConfig::default(),
             sync: SyncConfig::default(),
-            storage: StorageConfig { sync },
+            storage: StorageConfig { sync, ..StorageConfig::default() },
             log: Default::default(),
         };
         let runtime = tokio::runtime::Runtime::new().map_err(|error| failed(&error))?;

@@ -8,6 +8,7 @@ mod evidence;
 pub(crate) mod peers;
 mod proof;
 pub(crate) mod status;
+mod stored;
 mod transaction;
 mod validators;
 mod verify;
@@ -33,6 +34,9 @@ pub(crate) enum Chain {
     Evidence(evidence::Evidence),
     Audit(audit::Audit),
     Diff(diff::Diff),
+    Check(stored::Check),
+    Export(stored::Export),
+    Import(stored::Import),
 }
 
 impl Chain {
@@ -53,6 +57,9 @@ impl Chain {
             Self::Evidence(command) => command.run(context),
             Self::Audit(command) => command.run(context),
             Self::Diff(command) => command.run(context),
+            Self::Check(command) => command.run(context),
+            Self::Export(command) => command.run(context),
+            Self::Import(command) => command.run(context),
         }
     }
 }

@@ -60,6 +60,12 @@ impl fmt::Display for Shown {
             let first = status.base_height.0.saturating_add(1);
             row!(formatter, "  blocks   from {first} on; this node has pruned the earlier ones")?;
         }
+        if let Some(first) = status.state_height.filter(|first| *first > status.base_height) {
+            row!(
+                formatter,
+                "  state    from block {first} on; this node has pruned earlier balances and storage"
+            )?;
+        }
         if let Some(height) = status.snapshot_height {
             row!(formatter, "  snapshot of block {height}, for nodes that join")?;
         }

@@ -107,6 +107,7 @@ mod tests {
             safe_height: Height(3),
             settled_height: Height(0),
             base_height: Height(0),
+            state_height: None,
             snapshot_height: None,
             settled_reversals: 0,
             base_fee: 1,

@@ -5,8 +5,11 @@ use synod_types::Header;
 use synod_types::genesis::ProofOfWork;
 
 use super::asert::Asert;
+use synod_types::mutant;
+
 use super::compact::{CompactError, Target};
 use super::header::HashedHeader;
+use super::header::HeaderError;
 
 /// The configuration of one node.
 #[derive(Debug, Clone)]
@@ -67,6 +70,31 @@ impl Rules {
             settled_depth: parameters.settled_depth,
             monotonic_time: parameters.monotonic_time,
         })
+    }
+
+    /// Checks a header's bits and time against its parent's height and time, and the median time up to the parent.
+    ///
+    /// # Errors
+    /// [`HeaderError`].
+    pub fn check_child(
+        &self,
+        header: &Header,
+        height: u64,
+        time: u32,
+        median: u32,
+    ) -> Result<(), HeaderError> {
+        let expected = self.asert.next_target(height, time).to_compact();
+        if header.bits != expected {
+            return Err(HeaderError::WrongBits { found: header.bits, expected });
+        }
+        let lowest = if mutant!("pow-3-median-off-by-one") { median } else { median.saturating_add(1) };
+        if header.time < lowest {
+            return Err(HeaderError::TooOld { time: header.time, median });
+        }
+        if self.monotonic_time && header.time < time && !mutant!("pow-3-time-goes-back") {
+            return Err(HeaderError::BeforeParent { time: header.time, parent: time });
+        }
+        Ok(())
     }
 
     /// The easiest target.

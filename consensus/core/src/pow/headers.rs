@@ -86,21 +86,7 @@ impl ProofOfWork {
 
     /// The rules that need the ancestors: bits and time. The work was checked with the message.
     fn check_on(&self, newcomer: &Newcomer, place: &Place) -> Result<(), HeaderError> {
-        let header = newcomer.header.header();
-        let expected = self.config.rules.asert.next_target(place.height, place.time).to_compact();
-        if header.bits != expected {
-            return Err(HeaderError::WrongBits { found: header.bits, expected });
-        }
-        let median = place.median_time();
-        let lowest = if mutant!("pow-3-median-off-by-one") { median } else { median.saturating_add(1) };
-        if header.time < lowest {
-            return Err(HeaderError::TooOld { time: header.time, median });
-        }
-        let goes_back = header.time < place.time && !mutant!("pow-3-time-goes-back");
-        if self.config.rules.monotonic_time && goes_back {
-            return Err(HeaderError::BeforeParent { time: header.time, parent: place.time });
-        }
-        Ok(())
+        self.config.rules.check_child(newcomer.header.header(), place.height, place.time, place.median_time())
     }
 
     /// Keeps a header from the future, and tries it again when its time has come.

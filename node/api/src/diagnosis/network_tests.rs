@@ -42,6 +42,7 @@ fn node(number: usize) -> StatusView {
         safe_height: Height(3),
         settled_height: Height(9),
         base_height: Height(0),
+        state_height: None,
         snapshot_height: None,
         settled_reversals: 0,
         base_fee: 1,

@@ -46,9 +46,13 @@ pub struct StatusView {
     /// How often settled blocks were reversed since the node started (POW-14).
     #[serde(default)]
     pub settled_reversals: u64,
-    /// This node has only the blocks above this height: 0, or the height of the snapshot that it started from.
+    /// This node has only the blocks above this height: 0, that of the snapshot that it started from, or the last one
+    /// that it has pruned.
     #[serde(default)]
     pub base_height: Height,
+    /// The lowest height whose state it has; `null` from an earlier release, which has only the last few hundred.
+    #[serde(default)]
+    pub state_height: Option<Height>,
     /// The height of the newest snapshot that it offers to others.
     #[serde(default)]
     pub snapshot_height: Option<Height>,

@@ -7,9 +7,9 @@ use alloy_primitives::U256;
 use crossbeam_channel::{Sender, bounded};
 use synod_consensus_core::Status;
 use synod_consensus_core::committee::Certificate;
+use synod_ledger::AccountProof;
 use synod_ledger::disk::Disk;
 use synod_ledger::state::StateRead;
-use synod_ledger::{AccountProof, HistoryEntry};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{
     Address, B256, Block, BlockHash, Height, Receipt, Transaction, TransactionId, UnixMillis, codec,
@@ -36,7 +36,7 @@ use crate::rpc::backend::{
 use crate::rpc::changes;
 use crate::rpc::types::{
     AccountView, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView, ErrorCode,
-    EstimateView, Event, EventKind, EvidenceView, FeesView, HistoryItem, HistoryPage, LogsPage, LogsRequest,
+    EstimateView, Event, EventKind, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
     PeerView, PoolEntry, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal, SolveView,
     StatusView, StorageView, SubmitOutcome, SubmitView, TemplateView, TraceView, TransactionStatus,
     TransactionStatusView,
@@ -199,12 +199,7 @@ where
             return Err(refusals::not_on_best_chain(block.1));
         }
         let account = view.account(&address);
-        let maturity = self.chain.reader().rules().pow.settled_depth;
-        let oldest = block.0.0.saturating_sub(maturity);
-        let immature = (oldest..=block.0.0)
-            .filter_map(|height| view.reward(Height(height)))
-            .filter(|reward| reward.recipient == address)
-            .fold(U256::ZERO, |sum, reward| sum.saturating_add(reward.amount));
+        let immature = self.immature(&view, block.0, address);
         let pool = self.intake.pool.lock();
         Ok(AccountView {
             address,
@@ -276,7 +271,7 @@ where
 
     fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
         let (height, hash) = self.reference(reference)?;
-        let block = self.read_block(hash)?;
+        let block = self.block_of((height, hash))?;
         let is_best = self.chain.is_best(height, hash);
         let tip = self.chain.reader().head().height();
         let depth = if is_best { tip.0.saturating_sub(height.0) + 1 } else { 0 };
@@ -288,7 +283,7 @@ where
     }
 
     fn whole_block(&self, reference: BlockReference) -> Result<Block, Refusal> {
-        self.read_block(self.reference(reference)?.1)
+        self.block_of(self.reference(reference)?)
     }
 
     fn block_receipts(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
@@ -306,25 +301,25 @@ where
             return Err(refusals::pruned(kept));
         }
         for height in from.0..end {
-            let block = self.chain.reader().block_at(Height(height)).map_err(refusals::internal)?;
-            let Some(block) = block else { break };
-            headers.push(block.header.to_bytes());
+            let header = self.chain.reader().header_at(Height(height)).map_err(refusals::internal)?;
+            let Some(header) = header else { break };
+            headers.push(header.to_bytes());
         }
         Ok(headers)
     }
 
     fn history(&self, address: Address, cursor: Option<&str>, limit: u32) -> Result<HistoryPage, Refusal> {
-        let before = cursor.map(parse_history_cursor).transpose()?;
-        let entries =
-            self.chain.reader().history(&address, before, limit as usize).map_err(refusals::internal)?;
-        let height = self.chain.reader().head().height();
-        let next = entries.last().filter(|_| entries.len() == limit as usize);
-        let next_cursor = next.map(|entry| format!("{}.{}", entry.height, entry.index));
-        let mut items = Vec::with_capacity(entries.len());
-        for of_one_block in entries.chunk_by(|left, right| left.height == right.height) {
-            items.extend(self.history_items(of_one_block, height)?);
-        }
-        Ok(HistoryPage { items, next_cursor, height, base_height: self.chain.reader().base() })
+        self.history_of(address, cursor, limit, HistoryKinds::Transactions)
+    }
+
+    fn history_of(
+        &self,
+        address: Address,
+        cursor: Option<&str>,
+        limit: u32,
+        kinds: HistoryKinds,
+    ) -> Result<HistoryPage, Refusal> {
+        self.history_page(address, cursor, limit as usize, kinds)
     }
 
     fn proof(&self, address: Address) -> Result<ProofView, Refusal> {
@@ -554,12 +549,15 @@ impl<D: Disk> NodeBackend<D> {
                 return Err(self.missing(&reference));
             }
         };
-        let hash = self.chain.hash_at(height).ok_or_else(|| self.missing(&BlockReference::Height(height)))?;
+        let is_kept = |_: &BlockHash| height == Height(0) || height >= self.chain.reader().base();
+        let header = self.chain.reader().header_at(height).map_err(refusals::internal)?;
+        let hash = header.map(|header| header.hash()).filter(is_kept);
+        let hash = hash.ok_or_else(|| self.missing(&BlockReference::Height(height)))?;
         Ok((height, hash))
     }
 
     /// The first height whose block is here, if the chain's beginning is not (GEN-13).
-    fn kept_from(&self) -> Option<Height> {
+    pub(super) fn kept_from(&self) -> Option<Height> {
         Some(lowest_above(self.chain.reader().base())).filter(|lowest| *lowest > Height(0))
     }
 
@@ -580,6 +578,17 @@ impl<D: Disk> NodeBackend<D> {
         self.chain.reader().receipts(height).map_err(refusals::internal)
     }
 
+    /// The block that a reference names. Most are on the best chain, where the height finds them fastest.
+    fn block_of(&self, (height, hash): (Height, BlockHash)) -> Result<Block, Refusal> {
+        match self.chain.reader().block_at(height).map_err(refusals::internal)? {
+            Some(block) if block.hash() == hash => Ok(block),
+            None if height <= self.chain.reader().base() => {
+                Err(self.missing(&BlockReference::Height(height)))
+            }
+            _ => self.read_block(hash),
+        }
+    }
+
     fn read_block(&self, hash: BlockHash) -> Result<Block, Refusal> {
         let block = self.chain.block(hash).map_err(refusals::internal)?;
         block.ok_or_else(|| {
@@ -587,21 +596,6 @@ impl<D: Disk> NodeBackend<D> {
             let height = self.chain.reader().recent_block(&hash).map(|block| block.height());
             self.missing(&height.map_or(BlockReference::Hash(hash), BlockReference::Height))
         })
-    }
-
-    /// An account's transactions in one block. The block is read once for all of them.
-    fn history_items(&self, entries: &[HistoryEntry], tip: Height) -> Result<Vec<HistoryItem>, Refusal> {
-        let Some(height) = entries.first().map(|entry| entry.height) else { return Ok(Vec::new()) };
-        let block = self.chain.reader().block_at(height).map_err(refusals::internal)?;
-        let Some(block) = block else { return Ok(Vec::new()) };
-        let indexes: Vec<u32> = entries.iter().map(|entry| entry.index).collect();
-        let receipts = self.chain.reader().receipts_of(height, &indexes).map_err(refusals::internal)?;
-        let place = (block.height(), block.hash());
-        let items = indexes.iter().zip(&receipts).filter_map(|(index, receipt)| {
-            let transaction = block.transactions.get(*index as usize)?;
-            Some(views::history_item(transaction, place, block.time(), *index, receipt.as_ref()?, tip))
-        });
-        Ok(items.collect())
     }
 
     /// The answer to a submission of a transaction that the chain has already.
@@ -617,12 +611,4 @@ impl<D: Disk> NodeBackend<D> {
             reason: None,
         }))
     }
-}
-
-fn parse_history_cursor(text: &str) -> Result<HistoryEntry, Refusal> {
-    let malformed = || Refusal::new(ErrorCode::Malformed, "the cursor does not come from synod_history");
-    let (height, index) = text.split_once('.').ok_or_else(malformed)?;
-    let height = height.parse().map_err(|_| malformed())?;
-    let index = index.parse().map_err(|_| malformed())?;
-    Ok(HistoryEntry { height: Height(height), index })
 }

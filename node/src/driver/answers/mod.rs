@@ -3,13 +3,14 @@
 //! [`NodeBackend`] implements [`crate::rpc::Backend`]. It reads what the ordering thread and the ledger's thread
 //! publish. Only proofs and mining templates are made by the ledger's thread itself.
 //!
-//! - [`backend`]: accounts, blocks, transactions and the pool. [`status`]: `synod_status`.
+//! - [`backend`]: accounts, blocks, transactions and the pool. [`status`]: `synod_status`. [`history`]: `synod_history`.
 //! - [`contracts`]: calls, estimates, logs and storage. [`traces`]: the same under a tracer.
 //! - [`views`]: blocks and transactions in the RPC's types. [`refusals`]: errors in the RPC's types.
 //! - [`metrics`]: the figures for `/metrics`.
 
 mod backend;
 mod contracts;
+mod history;
 mod metrics;
 mod refusals;
 mod status;

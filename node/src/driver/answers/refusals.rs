@@ -42,6 +42,7 @@ pub(super) fn no_state(error: NoState) -> Refusal {
     let code = match error {
         NoState::Pruned { .. } => ErrorCode::Pruned,
         NoState::Future { .. } => ErrorCode::NotFound,
+        NoState::Unreadable { .. } => return internal(error),
     };
     Refusal::new(code, error.to_string()).hint("ask for `latest`, or for a height that is kept")
 }

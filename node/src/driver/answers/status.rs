@@ -66,6 +66,7 @@ where
             settled_height: self.chain.settled_height(),
             settled_reversals: self.side.mining().map_or(0, MiningSide::reversals),
             base_height: self.chain.reader().base(),
+            state_height: Some(self.chain.reader().state_base()),
             snapshot_height: self.side.committee().and_then(CommitteeSide::snapshot_height),
             base_fee: head.commitment.base_fee,
             work: self.chain.work_at(head.height()).unwrap_or_default(),

@@ -48,6 +48,13 @@ impl<D: Disk> NodeBackend<D> {
     fn run_again<T: Tracer>(&self, id: TransactionId, tracer: T) -> Result<Watched<T>, Refusal> {
         let watched = self.bounded(|bounds| self.chain.reader().trace(&id, tracer, bounds))?;
         watched.ok_or_else(|| {
+            if let Some(kept) = self.kept_from() {
+                let pruned = super::refusals::pruned(kept);
+                return Refusal {
+                    message: format!("this transaction is unknown, or {}", pruned.message),
+                    ..pruned
+                };
+            }
             Refusal::new(ErrorCode::NotFound, "this transaction is in no block that this node knows")
                 .hint("wait until it is included")
         })

@@ -138,7 +138,7 @@ pub(super) fn history_item(
 ) -> HistoryItem {
     let one = transaction.body();
     HistoryItem {
-        kind: Default::default(),
+        kind: crate::rpc::types::HistoryKind::Transaction,
         token: None,
         id: Some(receipt.transaction),
         height,

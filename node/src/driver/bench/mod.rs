@@ -12,6 +12,7 @@
 //! - [`outlet`]: carries out ordering's effects. [`wiring`]: starts the threads.
 
 mod calls;
+pub mod growth;
 mod log;
 mod outlet;
 mod wiring;

@@ -3,6 +3,9 @@
 //! Certificates are written a few times a second, and no block waits for that. If a power cut loses some,
 //! members sign these blocks again, because the blocks themselves are in the block log. The one exception is
 //! the certificate of an epoch's last block: it is synced before the next epoch begins.
+//!
+//! Full segments are shelved ([`super::old_certificates`]), so a start reads only the newest. Each member's last
+//! signature is kept in a file of its own, because it may be much older.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -11,10 +14,13 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded, select};
 use synod_consensus_core::committee::{Certificate, MemberIndex};
-use synod_ledger::disk::Disk;
-use synod_ledger::log::{FrameLog, FrameNumber, LogError, LogOptions, Opened, create, open};
+use synod_ledger::disk::{Disk, DiskError, DiskFile};
+use synod_ledger::log::shelf::Shelf;
+use synod_ledger::log::{FrameLog, FrameNumber, LogError, LogOptions, Opened, create, open_from};
+use synod_types::hash::sha256;
 use synod_types::{Height, codec};
 
+use super::old_certificates::{decode, lowest, open_shelf};
 use crate::driver::stop::Stop;
 
 /// How many certificates may wait to be written. Beyond that, some heights get no certificate of their own.
@@ -26,7 +32,9 @@ const RECENT: usize = 1_024;
 /// The largest frame.
 pub(in crate::driver) const FRAME_LIMIT: usize = 8 * 1024 * 1024;
 /// How many certificates one frame holds. Even the largest ones, with 64 signatures, then fit into a segment.
-const GROUP: usize = 128;
+pub(in crate::driver) const GROUP: usize = 128;
+/// The file with each member's last signature.
+const SIGNERS: &str = "signers";
 
 /// The certificates' store. Clones share it.
 pub(in crate::driver) struct Certificates<D: Disk> {
@@ -34,6 +42,8 @@ pub(in crate::driver) struct Certificates<D: Disk> {
     /// Locked from a frame's append until its sync. The log takes one frame at a time, and readers do not
     /// wait for it.
     writing: Arc<Mutex<()>>,
+    shelf: Arc<Shelf<D>>,
+    disk: Arc<D>,
     news: Arc<Condvar>,
     queue: Sender<Certificate>,
 }
@@ -43,6 +53,8 @@ impl<D: Disk> Clone for Certificates<D> {
         Self {
             shared: Arc::clone(&self.shared),
             writing: Arc::clone(&self.writing),
+            shelf: Arc::clone(&self.shelf),
+            disk: Arc::clone(&self.disk),
             news: Arc::clone(&self.news),
             queue: self.queue.clone(),
         }
@@ -51,7 +63,7 @@ impl<D: Disk> Clone for Certificates<D> {
 
 struct Store<D: Disk> {
     log: FrameLog<D>,
-    /// The frame that holds the certificate of a height.
+    /// The frame that holds the certificate of a height, unless it is shelved.
     frames: BTreeMap<Height, FrameNumber>,
     recent: VecDeque<Certificate>,
     newest: Option<Certificate>,
@@ -64,8 +76,8 @@ where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    /// Opens the folder's log, or makes a new one. A damaged log is replaced, because everything in it can be
-    /// had again.
+    /// Opens the folder's log, or makes a new one. A damaged log is cut before the damage or replaced, because
+    /// members sign again.
     ///
     /// # Errors
     /// The disk failed.
@@ -76,14 +88,18 @@ where
     where
         D: Clone,
     {
-        let log = match open(disk.clone(), options) {
-            Ok(Opened::Whole(log, _)) => log,
-            Err(error @ LogError::Disk(_)) => return Err(error),
-            Ok(Opened::Damaged(_)) | Err(_) => {
-                for name in disk.list()? {
-                    disk.remove(&name)?;
+        let (log, shelf) = loop {
+            let shelf = open_shelf(disk.clone(), options)?;
+            match open_from(disk.clone(), options, Some(shelf.seam()), &mut |_, _| {}) {
+                Ok(Opened::Whole(log, _)) => break (log, shelf),
+                Err(error @ LogError::Disk(_)) => return Err(error),
+                Ok(Opened::Damaged(log)) if shelf.seam() != shelf.floor() => log.cut()?,
+                Ok(Opened::Damaged(_)) | Err(_) => {
+                    for name in disk.list()? {
+                        disk.remove(&name)?;
+                    }
+                    break (create(disk.clone(), options, 0)?, open_shelf(disk.clone(), options)?);
                 }
-                create(disk, options, 0)?
             }
         };
         let mut store = Store {
@@ -93,6 +109,7 @@ where
             newest: None,
             by_signer: BTreeMap::new(),
         };
+        read_signers(&disk).into_iter().for_each(|certificate| store.note(certificate));
         let mut number = store.log.floor();
         while number < store.log.next_frame() {
             for certificate in read(&store.log, number).unwrap_or_default() {
@@ -103,7 +120,8 @@ where
         }
         let (queue, waiting) = bounded(QUEUE);
         let shared = Arc::new(Mutex::new(store));
-        Ok((Self { shared, writing: Arc::default(), news: Arc::default(), queue }, waiting))
+        let (shelf, disk) = (Arc::new(shelf), Arc::new(disk));
+        Ok((Self { shared, writing: Arc::default(), shelf, disk, news: Arc::default(), queue }, waiting))
     }
 
     /// Starts the writing thread.
@@ -136,10 +154,45 @@ where
     /// # Errors
     /// The disk failed, and the node must stop.
     pub(super) fn secure(&self, certificate: &Certificate) -> Result<(), LogError> {
-        append(&self.shared, &self.writing, std::slice::from_ref(certificate))?;
-        self.store().note(certificate.clone());
+        self.secure_all(std::slice::from_ref(certificate))
+    }
+
+    /// The same for at most [`GROUP`] of them.
+    pub(in crate::driver) fn secure_all(&self, group: &[Certificate]) -> Result<(), LogError> {
+        append(&self.shared, &self.writing, group)?;
+        group.iter().for_each(|certificate| self.store().note(certificate.clone()));
         self.news.notify_all();
         Ok(())
+    }
+
+    pub(super) fn shelf(&self) -> &Shelf<D> {
+        &self.shelf
+    }
+
+    /// Shelves a full segment, and forgets where its certificates are. Returns whether it did.
+    pub(in crate::driver) fn shelve_next(&self) -> Result<bool, LogError> {
+        if !self.shelf.is_due()? {
+            return Ok(false);
+        }
+        write_signers(&*self.disk, &self.newest_of_each_signer())?;
+        match self.shelf.shelve_next() {
+            // The next start cuts the log there.
+            Err(LogError::Damaged { .. }) => return Ok(false),
+            shelved => shelved?,
+        };
+        let (seam, mut store) = (self.shelf.seam(), self.store());
+        store.frames.retain(|_, frame| *frame >= seam.frame);
+        store.log.forget_below(seam.segment);
+        Ok(true)
+    }
+
+    /// Removes the oldest shelved segments, as far as all their certificates are below a height.
+    pub(super) fn remove_below(&self, height: Height) -> Result<(), LogError> {
+        // The last one stays: a start may have to read it again.
+        let first = self
+            .shelf
+            .summaries(|all| all.iter().find(|one| one.next > height.0).or(all.last()).map(|one| one.begin));
+        first.map_or(Ok(()), |floor| self.store().log.remove_below(floor, &self.shelf))
     }
 
     /// The newest certificate.
@@ -170,6 +223,13 @@ where
 
     /// The lowest certificate that covers the block at `height`: its own, or that of a block above it.
     pub(super) fn covering(&self, height: Height) -> Option<Certificate> {
+        let newer = self.covering_in_memory(height);
+        lowest(&self.shelf, height, newer.as_ref().map_or(u64::MAX, |newer| newer.statement.height.0))
+            .or(newer)
+    }
+
+    /// The same among those that are not shelved.
+    fn covering_in_memory(&self, height: Height) -> Option<Certificate> {
         let store = self.store();
         let known = store.recent.iter().filter(|one| one.statement.height >= height);
         let recent = known.min_by_key(|one| one.statement.height).cloned();
@@ -206,7 +266,32 @@ impl<D: Disk> Store<D> {
 }
 
 fn read<D: Disk>(log: &FrameLog<D>, number: FrameNumber) -> Option<Vec<Certificate>> {
-    codec::decode::<_, FRAME_LIMIT>(&log.read(number).ok()?).ok()
+    Some(decode(&log.read(number).ok()?))
+}
+
+/// The file has the certificates, then their SHA-256. Without it, only signatures in the newest segments are known.
+fn read_signers<D: Disk>(disk: &D) -> Vec<Certificate> {
+    let read = || {
+        let file = disk.open(SIGNERS).ok()?;
+        let mut bytes =
+            vec![0; usize::try_from(file.length().ok()?).ok().filter(|length| *length <= FRAME_LIMIT)?];
+        file.read_at(0, &mut bytes).ok()?;
+        let (bytes, hash) = bytes.split_last_chunk::<32>()?;
+        (sha256(&[bytes]) == *hash).then(|| decode(bytes))
+    };
+    read().unwrap_or_default()
+}
+
+fn write_signers<D: Disk>(disk: &D, certificates: &[Certificate]) -> Result<(), DiskError> {
+    let (draft, bytes) = (format!("{SIGNERS}.draft"), codec::encode(certificates));
+    match disk.remove(&draft) {
+        Err(DiskError::NotFound { .. }) => {}
+        removed => removed?,
+    }
+    let file = disk.create(&draft)?;
+    file.write_at(0, &[&bytes[..], sha256(&[&bytes]).as_slice()].concat())?;
+    file.sync_data()?;
+    disk.rename(&draft, SIGNERS)
 }
 
 fn write<D: Disk>(

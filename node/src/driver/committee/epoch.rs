@@ -92,8 +92,8 @@ pub(in crate::driver) trait Known: Send + 'static {
 pub(in crate::driver) struct Epochs<D: Disk> {
     chain: Arc<Chain<D>>,
     certificates: Certificates<D>,
-    /// The ends of the epochs before the snapshot at which this node's log begins. Their blocks are not here.
-    inherited: Arc<[Succession]>,
+    /// The ends of earlier epochs, whose blocks may not be here.
+    inherited: Arc<RwLock<Arc<[Succession]>>>,
 }
 
 impl<D: Disk> Clone for Epochs<D> {
@@ -116,7 +116,27 @@ where
         certificates: Certificates<D>,
         inherited: Vec<Succession>,
     ) -> Self {
-        Self { chain, certificates, inherited: inherited.into() }
+        Self { chain, certificates, inherited: Arc::new(RwLock::new(inherited.into())) }
+    }
+
+    fn inherited(&self, is_wanted: impl Fn(&EpochRecord) -> bool) -> Option<Succession> {
+        self.inherited
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .iter()
+            .find(|end| is_wanted(&end.next))
+            .cloned()
+    }
+
+    /// Remembers the ends of the epochs up to a height, whose blocks are about to be pruned, and returns them. `None` while
+    /// a certificate is missing.
+    pub(super) fn inherit_up_to(&self, height: Height) -> Option<Vec<Succession>> {
+        let ends = self.successions(self.records().find(|record| record.base <= height)?.epoch)?;
+        let mut inherited = self.inherited.write().unwrap_or_else(PoisonError::into_inner);
+        if ends.len() > inherited.len() {
+            *inherited = ends.clone().into();
+        }
+        Some(ends)
     }
 
     /// The records of all epochs, newest first, beginning with that of the next block.
@@ -135,8 +155,8 @@ where
         let reader = self.chain.reader();
         let before = Epoch(record.epoch.0.checked_sub(1)?);
         let inherited = || {
-            let end = self.inherited.iter().find(|end| end.next.epoch == before);
-            end.map(|end| end.next.clone())
+            self.inherited(|next| next.epoch == before)
+                .map(|end| end.next)
                 .or_else(|| reader.rules().committee.clone().filter(|first| first.epoch == before))
         };
         reader.record_before(record).ok().flatten().or_else(inherited)
@@ -172,10 +192,7 @@ where
     /// This block's own certificate, if it has one.
     pub(super) fn certificate_at(&self, height: Height) -> Option<Certificate> {
         let kept = self.certificates.covering(height).filter(|one| one.statement.height == height);
-        kept.or_else(|| {
-            let end = self.inherited.iter().find(|end| end.next.base == height);
-            end.map(|end| end.certificate.clone())
-        })
+        kept.or_else(|| self.inherited(|next| next.base == height).map(|end| end.certificate))
     }
 
     /// How the committees followed each other up to `epoch`, oldest first. `None` while a certificate is
@@ -183,8 +200,8 @@ where
     pub(in crate::driver) fn successions(&self, epoch: Epoch) -> Option<Vec<Succession>> {
         let reader = self.chain.reader();
         let prove = |next: EpochRecord| {
-            if let Some(end) = self.inherited.iter().find(|end| end.next.epoch == next.epoch) {
-                return Some(end.clone());
+            if let Some(end) = self.inherited(|known| known.epoch == next.epoch) {
+                return Some(end);
             }
             let end = reader.end_before(&next).ok()??;
             let certificate = self.certificate_at(next.base)?;

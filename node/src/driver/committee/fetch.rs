@@ -173,7 +173,7 @@ where
                 let heights = end.0 - count + 1..=end.0;
                 let mut bytes = Vec::with_capacity(HEADER_LENGTH * count as usize);
                 for height in heights {
-                    bytes.extend(self.block(Height(height))?.header.to_bytes());
+                    bytes.extend(self.chain.header_at(Height(height))?.to_bytes());
                 }
                 Some(bytes.into())
             }
@@ -444,20 +444,7 @@ where
     }
 
     fn ask(&self, peer: PeerName, question: Question) -> Option<Answer> {
-        let bytes = Bytes::from(codec::encode(&question));
-        match self.runtime.block_on(self.network.request(peer, bytes)) {
-            Ok(answer) => {
-                let answer = Answer::from_bytes(&answer);
-                if answer.is_none() {
-                    self.network.demote(peer, Demerit::Useless);
-                }
-                answer
-            }
-            Err(error) => {
-                tracing::debug!(%peer, %error, "a peer did not answer");
-                None
-            }
-        }
+        ask(&self.network, &self.runtime, peer, question)
     }
 
     fn blame(&self, peer: PeerName) {
@@ -467,6 +454,23 @@ where
     fn pause(&self) -> bool {
         let waited = self.stop.signal().recv_timeout(PAUSE);
         !waited.is_err_and(|error| error.is_disconnected())
+    }
+}
+
+/// A peer's answer, or `None` if there was none.
+pub(super) fn ask(network: &Network, runtime: &Handle, peer: PeerName, question: Question) -> Option<Answer> {
+    match runtime.block_on(network.request(peer, Bytes::from(codec::encode(&question)))) {
+        Ok(answer) => {
+            let answer = Answer::from_bytes(&answer);
+            if answer.is_none() {
+                network.demote(peer, Demerit::Useless);
+            }
+            answer
+        }
+        Err(error) => {
+            tracing::debug!(%peer, %error, "a peer did not answer");
+            None
+        }
     }
 }
 

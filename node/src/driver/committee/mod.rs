@@ -21,7 +21,9 @@
 //! - `keys`: this node's validator key, and the next one. `membership`: asks peers who may vote. `restored`: finds out
 //!   whether this folder is an older copy.
 //! - `certificates`: the proofs that blocks are final. `fetch`: fetches blocks from peers, and serves them.
-//! - `snapshots`: makes snapshots of the state. `snapshot_sync`: fetches one from peers. `proof`: proves that a
+//! - `old_certificates`: those in shelved segments. `refetch`: fetches the blocks of a damaged segment again.
+//! - `past`: the committee's part in snapshots and pruning. `snapshot_sync`: fetches a snapshot from peers.
+//!   `proof`: proves that a
 //!   snapshot's block is final.
 //! - `side`: answers the RPC's questions about the committee. `start`: starts all of these.
 
@@ -40,15 +42,17 @@ mod footprint;
 pub(super) mod keys;
 pub(super) mod members;
 mod membership;
+pub(super) mod old_certificates;
 pub(super) mod outlet;
+pub(super) mod past;
 mod payload;
 pub(super) mod proof;
 mod readiness;
 mod reads;
+pub(super) mod refetch;
 mod restored;
 mod side;
 mod snapshot_sync;
-mod snapshots;
 mod start;
 mod survey;
 pub(super) mod vote_journal;

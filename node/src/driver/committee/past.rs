@@ -1,121 +1,99 @@
-//! Makes a snapshot of the state at regular heights, once a certificate covers the block.
-//!
-//! It reads a view of the state while the ledger continues. The ledger waits only for the lock of one shard
-//! at a time. A node that executes faster than snapshots are made skips some. An epoch's last block never
-//! gets a snapshot: a node that began there would need a certificate by the previous committee.
+//! A committee's part in snapshots and pruning: the proof of a snapshot, the ends of epochs, and old certificates.
 
-use std::num::NonZeroU64;
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
 
-use synod_ledger::disk::Disk;
-use synod_ledger::snapshot::{MakeError, Manifest, SnapshotError, Snapshots, make};
-use synod_types::{B256, Header, Height};
+use synod_ledger::log::LogError;
+use synod_types::{B256, Commitment, Height};
 
 use super::certificates::Certificates;
 use super::epoch::Epochs;
 use super::proof::{LINKS, Proof};
+use crate::driver::archive::file::{Entry, whole_archive};
 use crate::driver::chain::Chain;
-use crate::driver::stop::Stop;
+use crate::driver::start::NodeError;
+use crate::driver::storage::disk::NodeDisk;
 
-/// How many headers go with a snapshot: contracts above it may ask for their hashes.
-const HEADERS: u64 = 256;
-/// How often the certified height is checked.
-const PAUSE: Duration = Duration::from_millis(200);
+/// The folder for the last block of each epoch, once the blocks around it are pruned.
+const EPOCHS: &str = "epochs";
 
-/// The thread that makes snapshots.
-pub(super) struct Making<D: Disk> {
-    pub(super) every: NonZeroU64,
-    pub(super) snapshots: Arc<Snapshots<D>>,
-    pub(super) chain: Arc<Chain<D>>,
-    pub(super) certificates: Certificates<D>,
-    pub(super) epochs: Epochs<D>,
-    pub(super) stop: Stop,
+#[derive(Clone)]
+pub(in crate::driver) struct CommitteePast {
+    /// The node's folder.
+    pub(super) folder: PathBuf,
+    pub(super) chain: Arc<Chain<NodeDisk>>,
+    pub(super) certificates: Certificates<NodeDisk>,
+    pub(super) epochs: Epochs<NodeDisk>,
 }
 
-impl<D> Making<D>
-where
-    D: Disk + Send + Sync + 'static,
-    D::File: Send + Sync,
-{
-    /// Starts the thread.
-    ///
-    /// # Errors
-    /// The system has no thread left.
-    pub(super) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
-        std::thread::Builder::new().name("snapshots".to_owned()).spawn(move || self.run())
-    }
-
-    fn run(self) {
-        let every = self.every.get();
-        let mut done = self.snapshots.newest().map_or(0, |newest| newest.height().0);
-        while !self.stop.is_stopping() {
-            let due = self.chain.settled_height().0 / every * every;
-            if due <= done {
-                // A new certificate wakes this thread. One that is ahead of this node's chain wakes it at
-                // once, so it also has to pause.
-                let woken = self.certificates.wait_for(Height(done + 1), Instant::now() + PAUSE);
-                if woken.is_some()
-                    && self.stop.signal().recv_timeout(PAUSE).is_err_and(|error| error.is_disconnected())
-                {
-                    return;
-                }
-                continue;
-            }
-            done = due;
-            if let Err(error) = self.one(Height(due)) {
-                return self.stop.fail(format!("snapshots/: {error}"));
-            }
-        }
-    }
-
-    /// Makes one snapshot, if everything that it needs is here.
-    fn one(&self, height: Height) -> Result<(), MakeError> {
-        let begun = Instant::now();
-        match self.make(height) {
-            None => tracing::debug!(%height, "this block gets no snapshot"),
-            Some(Ok(manifest)) => {
-                let (chunks, bytes) = (manifest.chunks().len(), manifest.bytes());
-                tracing::info!(%height, chunks, bytes, took = ?begun.elapsed(), "snapshot made");
-            }
-            Some(Err(MakeError::Snapshot(SnapshotError::Disk(error)))) if error.is_no_space() => {
-                tracing::error!(%height, %error, "the disk is full: no snapshot was made");
-            }
-            Some(Err(error)) => return Err(error),
-        }
-        let base = self.chain.reader().base();
-        Ok(self.snapshots.keep_newest((base > Height(0)).then_some(base))?)
-    }
-
-    fn make(&self, height: Height) -> Option<Result<Manifest, MakeError>> {
-        let reader = self.chain.reader();
-        let block = reader.recent_block_at(height)?;
-        if block.commitment.next_committee != B256::ZERO {
-            return None;
-        }
-        let certificate = self.certificates.covering(height)?;
+impl CommitteePast {
+    /// The proof that a block is final. An epoch's last block gets none, and so no snapshot: a node that began there would
+    /// need a certificate by the previous committee.
+    pub(in crate::driver) fn proof(&self, block: &Commitment) -> Option<Vec<u8>> {
+        let certificate =
+            self.certificates.covering(block.height).filter(|_| block.next_committee == B256::ZERO)?;
         let (certified, epoch) = (certificate.statement.height, certificate.statement.position.epoch);
-        if epoch != block.commitment.position.epoch || certified.0 - height.0 > LINKS {
+        if epoch != block.position.epoch || certified.0 - block.height.0 > LINKS {
             return None;
         }
-        let headers = (height.0 + 1..=certified.0).map(|above| self.header(Height(above)));
-        let headers = headers.collect::<Option<_>>()?;
-        let proof = Proof { ends: self.epochs.successions(epoch)?, certificate, headers };
-        let lowest = height.0.saturating_sub(HEADERS - 1).max(1);
-        let below: Vec<Header> =
-            (lowest..=height.0).map(|height| self.header(Height(height))).collect::<Option<_>>()?;
-        Some(make(&self.snapshots, reader.genesis(), &block, below, &proof.to_bytes()))
+        let headers = (block.height.0 + 1..=certified.0).map(|above| self.chain.header_at(Height(above)));
+        Some(
+            Proof {
+                ends: self.epochs.successions(epoch)?,
+                certificate,
+                headers: headers.collect::<Option<_>>()?,
+            }
+            .to_bytes(),
+        )
     }
 
-    fn header(&self, height: Height) -> Option<Header> {
-        let reader = self.chain.reader();
-        if let Some(block) = reader.recent_block_at(height) {
-            return Some(block.header);
+    /// Keeps the epochs' last blocks up to a height, with their certificates. Returns false if one of them is missing.
+    pub(in crate::driver) fn keep_ends(&self, floor: Height) -> Result<bool, NodeError> {
+        let Some(ends) = self.epochs.inherit_up_to(floor) else { return Ok(false) };
+        let (folder, reader) = (self.folder.join(EPOCHS), self.chain.reader());
+        for end in ends {
+            let path = folder.join(format!("{}.synod", end.next.base));
+            let Some(block) = reader.block_at(end.next.base)?.filter(|_| !path.exists()) else { continue };
+            let entries = [Entry::Block(Box::new(block)), Entry::Certificate(end.certificate)];
+            let written = std::fs::create_dir_all(&folder)
+                .and_then(|()| std::fs::File::open(&self.folder)?.sync_all())
+                .and_then(|()| {
+                    synod_files::write::replace(&path, &whole_archive(reader.rules().genesis, &entries))
+                });
+            written.map_err(|error| NodeError::Folder { path, problem: error.to_string() })?;
         }
-        if height <= reader.base() {
-            return self.snapshots.manifest(reader.base())?.header_at(height).copied();
+        Ok(true)
+    }
+
+    /// Removes the segments whose certificates are all below a height.
+    pub(in crate::driver) fn remove_below(&self, height: Height) -> Result<(), NodeError> {
+        match self.certificates.remove_below(height) {
+            Err(LogError::Disk(error)) if error.is_no_space() => Ok(()),
+            removed => removed.map_err(NodeError::Certificates),
         }
-        reader.block_at(height).ok().flatten().map(|block| block.header)
+    }
+
+    /// Shelves a segment of certificates. Returns whether one was due.
+    pub(in crate::driver) fn shelve_next(&self) -> Result<bool, LogError> {
+        self.certificates.shelve_next()
+    }
+
+    /// Checks one of `shares` parts of the shelved certificates.
+    pub(in crate::driver) fn check(&self, share: u32, shares: u32) -> Result<(), LogError> {
+        let shelf = self.certificates.shelf();
+        let own = shelf.summaries(|all| {
+            all.iter().filter(|one| one.begin.segment % shares == share % shares).copied().collect::<Vec<_>>()
+        });
+        for summary in own {
+            match shelf.check(&summary) {
+                Ok(None) => {}
+                _ if summary.begin.segment < shelf.floor().segment => {}
+                Ok(Some(table)) => shelf.replace_table(&summary, &table)?,
+                Err(error) => {
+                    tracing::warn!(%error, "some old certificates are damaged: later ones cover their blocks")
+                }
+            }
+        }
+        Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! Starts the ordering of a node under a committee.
 
 use std::collections::BTreeMap;
-use std::num::NonZeroU64;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use synod_consensus_core::agreement::Agreement;
 use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, RecordError, Succession};
 use synod_ledger::Ledger;
 use synod_ledger::log::{LogOptions, Salt};
-use synod_ledger::snapshot::Snapshots;
+use synod_ledger::snapshot::{Manifest, Snapshots};
 use synod_types::{Genesis, Height};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -27,12 +27,12 @@ use super::execution::{Executor, Task};
 use super::fetch::{Fetching, QUESTIONS, Question, Serving};
 use super::keys::OwnKeys;
 use super::outlet::CommitteeOutlet;
+use super::past::CommitteePast;
 use super::proof::Proof;
 use super::readiness::Readiness;
 use super::reads::Reads;
 use super::restored::Inquiry;
 use super::side::CommitteeSide;
-use super::snapshots::Making;
 use super::survey::{Survey, SyncTimes};
 use super::vote_journal::VoteJournal;
 use super::wire::{Reader, Writer};
@@ -47,6 +47,7 @@ use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
 use crate::driver::start::{NodeError, Parts, Running, Shared, Workers, prove_through, random};
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::driver::storage::history::SharedBlocks;
+use crate::driver::storage::keeper;
 use crate::network::{NetworkEvents, PeerName, Reply};
 
 /// Certificates are small, and only a few a second are written.
@@ -72,8 +73,7 @@ pub(in crate::driver) fn start(
 ) -> Result<(Running, Workers), NodeError> {
     let Parts { config, genesis, shared, stores, events, .. } = parts;
     let (certificates, unwritten) = open_certificates(&config.folder, config.storage.sync)?;
-    let snapshots = stores.snapshots.ok_or(NodeError::Ordering(genesis.ordering))?;
-    let wiring = Wiring::new(config, genesis, shared, keys, certificates, snapshots)?;
+    let wiring = Wiring::new(config, genesis, shared, keys, certificates, stores.snapshots)?;
 
     let (journal_folder, twin) = liar::prepare(config, &shared.stop)?;
     let beginner = wiring.beginner(journal_folder);
@@ -114,9 +114,7 @@ pub(in crate::driver) fn start(
         wiring.certificates.spawn(unwritten, shared.stop.clone()).map_err(NodeError::System)?,
     ];
     threads.extend(twin);
-    if let Some(making) = wiring.making() {
-        threads.push(making.spawn().map_err(NodeError::System)?);
-    }
+    threads.extend(keeper::spawn(config, shared, Arc::clone(&wiring.snapshots), Some(wiring.past()))?);
     let side = OrderingSide::Committee(Box::new(side));
     Ok((Running { status, prove: prove_through(commands), side }, Workers { threads, tasks }))
 }
@@ -361,16 +359,13 @@ impl<'a> Wiring<'a> {
         }
     }
 
-    /// `None` if the node makes no snapshots.
-    fn making(&self) -> Option<Making<NodeDisk>> {
-        Some(Making {
-            every: NonZeroU64::new(self.config.sync.snapshot_every)?,
-            snapshots: Arc::clone(&self.snapshots),
+    fn past(&self) -> CommitteePast {
+        CommitteePast {
+            folder: self.config.folder.clone(),
             chain: Arc::clone(&self.shared.chain),
             certificates: self.certificates.clone(),
             epochs: self.epochs.clone(),
-            stop: self.shared.stop.clone(),
-        })
+        }
     }
 }
 
@@ -386,12 +381,13 @@ pub(in crate::driver) fn open_certificates(
     let options = LogOptions {
         segment_bytes: CERTIFICATES_SEGMENT,
         step_bytes: CERTIFICATES_SEGMENT,
+        keeps: 0,
         ..LogOptions::votes(Salt(random()?))
     };
     Certificates::open(disk, options).map_err(NodeError::Certificates)
 }
 
-/// The earlier epochs, for a node whose log begins at a snapshot. The certificate that proves the snapshot
+/// The earlier epochs, for a node that lacks its first blocks. The certificate that proves its newest snapshot
 /// joins this node's own certificates.
 pub(in crate::driver) fn inherited(
     chain: &Chain<NodeDisk>,
@@ -402,9 +398,16 @@ pub(in crate::driver) fn inherited(
     if base == Height(0) {
         return Ok(Vec::new());
     }
-    let proof = snapshots.proof(base).map_err(|error| NodeError::Snapshots(error.into()))?;
-    let Some(Proof { ends, certificate, .. }) = Proof::from_bytes(&proof) else {
-        let problem = "blocks/ begins at a snapshot whose proof is damaged: remove blocks/, index/ and \
+    let is_usable =
+        |manifest: &&Manifest| manifest.height() >= base && chain.is_best(manifest.height(), manifest.hash());
+    let read = |manifest: &Manifest| {
+        let proof = Proof::from_bytes(&snapshots.proof(manifest.height()).ok()?)?;
+        proof.proves(chain.reader().genesis(), manifest.height(), manifest.hash()).then_some(proof)
+    };
+    let Some(Proof { ends, certificate, .. }) =
+        snapshots.manifests().iter().rev().filter(is_usable).find_map(read)
+    else {
+        let problem = "blocks/ lacks the first blocks, and no snapshot with a whole proof is left: remove blocks/, index/ and \
                        snapshots/, and the node syncs again";
         return Err(NodeError::Damaged(problem.to_owned()));
     };

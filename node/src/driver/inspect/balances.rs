@@ -8,8 +8,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use synod_ledger::log::blocks::{BlockLog, OpenedBlocks};
-use synod_ledger::log::{LogOptions, Salt};
+use synod_ledger::log::blocks::OpenedBlocks;
 use synod_types::{Address, BlockHash, Genesis, Height, U256};
 
 use crate::config::Config;
@@ -17,10 +16,10 @@ use crate::driver::chain::Chain;
 use crate::driver::committee::epoch::Epochs;
 use crate::driver::committee::proof::Proof;
 use crate::driver::committee::{inherited, open_certificates};
-use crate::driver::start::{NodeError, open_stores, random};
+use crate::driver::start::{NodeError, open_stores};
 use crate::driver::stop::Stop;
-use crate::driver::storage::disk::open_disk;
-use crate::driver::storage::history::{BLOCKS, HeaderChain};
+use crate::driver::storage::history::BLOCKS;
+use crate::driver::storage::open::open_log;
 use crate::home::{Home, HomeError};
 
 /// The last state that the committee decided.
@@ -81,20 +80,14 @@ pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesEr
     }
     let config = Config::read(&folder.join("node.toml")).map_err(NodeError::from)?;
 
-    let disk = open_disk(&folder.join(BLOCKS), true)?;
-    let options = LogOptions::blocks(Salt(random()?));
-    let mut headers = HeaderChain::default();
-    let opened = BlockLog::open_and_show(disk, options, &mut |record| headers.follow(record));
-    let OpenedBlocks::Whole(log, _) = opened.map_err(NodeError::from)? else {
+    let OpenedBlocks::Whole(log, _) = open_log(&config, &genesis, BLOCKS, &mut |_| {})? else {
         return Err(BalancesError::Damaged);
     };
-    let mut headers = headers.finish().map_err(NodeError::from)?;
-    let stores = open_stores(&config, &genesis, log, &mut headers, &Stop::new())?;
-    let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &headers));
+    let stores = open_stores(&config, &genesis, log, &Stop::new())?;
+    let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &[]));
 
     let (certificates, _) = open_certificates(folder, true)?;
-    let snapshots = stores.snapshots.as_ref().ok_or(BalancesError::NotCertified)?;
-    let ends = inherited(&chain, snapshots, &certificates)?;
+    let ends = inherited(&chain, &stores.snapshots, &certificates)?;
     let epochs = Epochs::new(Arc::clone(&chain), certificates.clone(), ends);
 
     let head = chain.reader().head();

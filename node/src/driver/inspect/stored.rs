@@ -9,9 +9,9 @@ use synod_ledger::disk::RealDisk;
 use synod_ledger::execution::committee::record_in_body;
 use synod_ledger::log::blocks::Record;
 use synod_ledger::log::{FrameNumber, LogError, LogOptions, ReadOnlyLog, Salt};
-use synod_types::{Block, BlockHash, Epoch, Genesis, Height, Transaction, codec};
+use synod_types::{Block, BlockHash, Epoch, Genesis, Height, Transaction};
 
-use crate::driver::committee::certificates::FRAME_LIMIT;
+use crate::driver::committee::old_certificates::decode;
 use crate::driver::storage::history::BLOCKS;
 use crate::home::{HomeError, read_genesis};
 
@@ -150,8 +150,4 @@ fn open(
     let disk = RealDisk::open_to_read(path).map_err(LogError::from);
     let log = disk.and_then(|disk| ReadOnlyLog::open(disk, options, visit));
     log.map_err(|source| StoredChainError::Log { path: path.to_owned(), source })
-}
-
-fn decode(payload: &[u8]) -> Vec<Certificate> {
-    codec::decode::<Vec<Certificate>, FRAME_LIMIT>(payload).unwrap_or_default()
 }

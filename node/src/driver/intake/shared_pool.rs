@@ -1,12 +1,13 @@
 //! The pool as the node's threads share it, with the tip that it belongs to and the payloads in flight.
 
+use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crossbeam_channel::Sender;
 use synod_ledger::Executed;
 use synod_ledger::execution::{Rules, fees, intrinsic_gas};
-use synod_ledger::state::{StateRead, View};
+use synod_ledger::state::{Account, StateRead, View};
 use synod_types::transaction::TransactionError;
 use synod_types::{Address, B256, Genesis, Height, TransactionId, VerifiedTransaction};
 use tokio::sync::{Notify, broadcast};
@@ -96,6 +97,7 @@ impl SharedPool {
 
     /// Inserts the valid transactions under one lock. If any is new, also returns by how many bytes the pool grew.
     pub(super) fn insert_all(&self, verdicts: Verdicts, origin: Origin) -> (Vec<Inserted>, Option<usize>) {
+        let read = self.read_ahead(verdicts.iter().flatten().map(VerifiedTransaction::sender));
         let (now, mut pool) = (self.clock.wall(), self.lock());
         // Read under the pool's lock, so that pool and view belong to the same tip.
         let view = self.head().view.clone();
@@ -104,7 +106,7 @@ impl SharedPool {
             let verified = verdict.map_err(Refused::Invalid)?;
             let id = verified.id();
             let inserted = pool
-                .insert(verified.clone(), origin, now, &TipAccounts(&view))
+                .insert(verified.clone(), origin, now, &TipAccounts(&view, &read))
                 .map_err(|rejection| Refused::Pool { id, rejection: Box::new(rejection) })?;
             is_news |= matches!(inserted, Insertion::Added { .. });
             Ok((verified, inserted))
@@ -115,9 +117,16 @@ impl SharedPool {
 
     /// Takes a transaction that a member urges this leader with. Returns whether its sender is now served first.
     pub(super) fn urged(&self, member: u8, transaction: &VerifiedTransaction) -> bool {
+        let read = self.read_ahead([transaction.sender()].into_iter());
         let (now, mut pool) = (self.clock.wall(), self.lock());
         let view = self.head().view.clone();
-        pool.urged(member, transaction, now, &TipAccounts(&view)).is_ok()
+        pool.urged(member, transaction, now, &TipAccounts(&view, &read)).is_ok()
+    }
+
+    /// Reads accounts at the tip. That may need the disk, so the pool must not be locked.
+    fn read_ahead(&self, accounts: impl Iterator<Item = Address>) -> ReadAhead {
+        let view = self.head().view.clone();
+        ReadAhead::of(view, accounts)
     }
 
     /// Brings the pool to a new tip. If transactions have returned to it, the caller reports the new demand.
@@ -129,11 +138,18 @@ impl SharedPool {
         reverted: Vec<VerifiedTransaction>,
         changed: Changed<'_>,
     ) -> ResetReport {
+        // The accounts that the new blocks wrote are in memory. After a rewind, any sender's may be needed.
+        let waiting = |_| self.lock().all().map(|listed| listed.transaction.sender()).collect::<Vec<_>>();
+        let senders = matches!(changed, Changed::Unknown).then_some(()).map(waiting).unwrap_or_default();
+        let read = ReadAhead::of(
+            view.clone(),
+            senders.into_iter().chain(reverted.iter().map(VerifiedTransaction::sender)),
+        );
         let mut pool = self.lock();
         *self.head() = Head { view: view.clone(), height };
         let report = pool.reset(NewTip {
             tip: Tip { height, base_fee: self.base_fee() },
-            view: &TipAccounts(view),
+            view: &TipAccounts(view, &read),
             changed,
             included,
             reverted,
@@ -237,12 +253,33 @@ impl SharedPool {
     }
 }
 
+/// Accounts that were read before the pool was locked, and the tip at that time.
+struct ReadAhead {
+    view: View,
+    accounts: HashMap<Address, Account>,
+}
+
+impl ReadAhead {
+    fn of(view: View, addresses: impl Iterator<Item = Address>) -> Self {
+        let mut accounts = HashMap::with_capacity(addresses.size_hint().1.unwrap_or(0));
+        for address in addresses {
+            accounts.entry(address).or_insert_with(|| view.account(&address));
+        }
+        Self { view, accounts }
+    }
+}
+
 /// The tip's accounts, as the pool asks for them.
-struct TipAccounts<'a>(&'a View);
+struct TipAccounts<'a>(&'a View, &'a ReadAhead);
 
 impl AccountView for TipAccounts<'_> {
     fn account(&self, address: &Address) -> AccountState {
-        let account = self.0.account(address);
+        let Self(tip, read) = self;
+        let known = read
+            .accounts
+            .get(address)
+            .and_then(|account| tip.carried_from(&read.view, address, account.clone()));
+        let account = known.unwrap_or_else(|| tip.account(address));
         AccountState { nonce: account.nonce, balance: account.balance, has_code: account.has_code() }
     }
 }

@@ -7,14 +7,16 @@ use synod_consensus_core::Input;
 use synod_consensus_core::pow::{Body, Job, Outcome, ProofOfWork};
 use synod_ledger::disk::Disk;
 use synod_ledger::execution::Proposal;
-use synod_ledger::{AppendError, Refused};
+use synod_ledger::log::LogError;
+use synod_ledger::log::blocks::BlockLogError;
+use synod_ledger::{AppendError, HistoryError, Refused};
 use synod_types::{Address, Block, BlockHash, Height, Position, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
 use super::templates::{Templates, pays};
 use crate::driver::answers::views;
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
-use crate::driver::storage::history::SharedBlocks;
+
 use crate::mempool::BlockRoom;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::TemplateView;
@@ -42,9 +44,7 @@ pub(super) enum Task {
 }
 
 /// The worker under proof of work.
-pub(super) struct Mining<D: Disk> {
-    /// Every block in the log, also those off the chain.
-    pub(super) blocks: SharedBlocks<D>,
+pub(super) struct Mining {
     /// The block that templates build on. Updated when it changes.
     pub(super) base: watch::Sender<Option<TemplateBase>>,
     /// The templates that outside miners have.
@@ -55,7 +55,7 @@ pub(super) struct Mining<D: Disk> {
 
 type MiningContext<D> = LedgerContext<D, ProofOfWork>;
 
-impl<D> Worker<D> for Mining<D>
+impl<D> Worker<D> for Mining
 where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
@@ -67,7 +67,7 @@ where
         match task {
             Task::Append { position, body } => append(position, &body, context),
             Task::Rewind { to } => rewind(to, context),
-            Task::Load { block_hash } => self.load(block_hash, context),
+            Task::Load { block_hash } => load(block_hash, context),
             Task::Job(job) => {
                 context.commit()?;
                 self.start(job, context);
@@ -127,19 +127,29 @@ where
     Ok(())
 }
 
-impl<D> Mining<D>
+fn load<D>(block_hash: BlockHash, context: &MiningContext<D>) -> Result<(), ExecutionError>
 where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    fn load(&self, block_hash: BlockHash, context: &MiningContext<D>) -> Result<(), ExecutionError> {
-        let block = self.blocks.any_block(block_hash)?;
-        let body = block.map(|block| Bytes::from(block.to_bytes()));
-        context.answer(Input::Loaded { block_hash, body });
-        Ok(())
-    }
+    // A block in a damaged old segment is fetched again, and is missing until then.
+    let block = match context.chain.block(block_hash) {
+        Err(HistoryError::Log(BlockLogError::Log(
+            LogError::Damaged { .. } | LogError::Unreadable { .. },
+        ))) => None,
+        block => block?,
+    };
+    let body = block.map(|block| Bytes::from(block.to_bytes()));
+    context.answer(Input::Loaded { block_hash, body });
+    Ok(())
+}
 
-    fn start(&mut self, job: Job, context: &mut MiningContext<D>) {
+impl Mining {
+    fn start<D: Disk<File: Send + Sync> + Send + 'static>(
+        &mut self,
+        job: Job,
+        context: &mut MiningContext<D>,
+    ) {
         let Job::Assemble { parent, height, bits, earliest } = job else { return };
         let base = TemplateBase { parent, height, bits, earliest };
         if let Some(reward_to) = self.reward_to
@@ -150,7 +160,11 @@ where
         self.base.send_replace(Some(base));
     }
 
-    fn template_for(&mut self, reward_to: Address, context: &mut MiningContext<D>) -> Option<TemplateView> {
+    fn template_for<D: Disk<File: Send + Sync> + Send + 'static>(
+        &mut self,
+        reward_to: Address,
+        context: &mut MiningContext<D>,
+    ) -> Option<TemplateView> {
         let base = self.base.borrow().clone()?;
         let (block, receipts) = build(&base, reward_to, context)?;
         let reward = context.ledger.rules().pow.reward_at(base.height.0);

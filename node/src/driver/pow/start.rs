@@ -21,6 +21,7 @@ use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread};
 use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
 use crate::driver::start::{NodeError, Parts, Running, Shared, Workers, prove_through, random};
 use crate::driver::storage::disk::{NodeDisk, open_disk};
+use crate::driver::storage::keeper;
 use crate::driver::storage::records::DiskRecords;
 
 /// Starts ordering, the ledger's thread and the miner.
@@ -49,7 +50,7 @@ pub(in crate::driver) fn start(
     let reward_to = config.mining.reward_to.filter(|_| config.mining.enabled);
     let execution = ExecutionThread {
         context: shared.ledger_context(stores.ledger, inputs.answers),
-        worker: Mining { blocks: stores.blocks, base, templates: Arc::clone(&side.templates), reward_to },
+        worker: Mining { base, templates: Arc::clone(&side.templates), reward_to },
         commands: command_queue,
         stop: shared.stop.clone(),
     };
@@ -65,11 +66,12 @@ pub(in crate::driver) fn start(
     };
 
     let (status, prove) = (ordering.status.subscribe(), prove_through(side.commands.clone()));
-    let threads = vec![
+    let mut threads = vec![
         execution.spawn().map_err(NodeError::System)?,
         ordering.spawn().map_err(NodeError::System)?,
         reader.spawn().map_err(NodeError::System)?,
     ];
+    threads.extend(keeper::spawn(config, shared, stores.snapshots, None)?);
     Ok((Running { status, prove, side: OrderingSide::Mining(side) }, Workers { threads, tasks: Vec::new() }))
 }
 

@@ -73,6 +73,11 @@ pub enum NodeError {
     /// A stored block cannot be read.
     #[error("blocks/: {0}")]
     History(#[from] HistoryError),
+    /// A miner has pruned blocks, and has lost their headers since.
+    #[error(
+        "blocks/: the chain's headers cannot be read ({0}): remove blocks/, index/ and snapshots/, and the node syncs again"
+    )]
+    Headers(HistoryError),
     /// Ordering's journal.
     #[error("votes/: {0}")]
     Records(#[from] RecordsError),

@@ -13,7 +13,8 @@
 //! | `mine-N` | when mining | searches for a nonce |
 //! | `certificates` | committee | writes certificates |
 //! | `fetch`, `serving` | committee | fetch blocks and snapshots from peers, and serve them |
-//! | `snapshots` | committee, unless switched off | makes snapshots |
+//! | `snapshots` | always | makes snapshots, and prunes the past below them |
+//! | `shelves` | always | shelves, checks and mends old segments |
 //! | `twin` | a lying member of a test network | runs a second node with the member's key |
 //!
 //! The network, the RPC, the web server and the server for miners are tokio tasks. So are the pool sync, the probes
@@ -49,7 +50,7 @@ pub(super) use self::parts::{Parts, Running, Shared, Workers, prove_through};
 use self::progress::Progress;
 use self::servers::Servers;
 use self::stores::Stores;
-pub(super) use self::stores::open_stores;
+pub(super) use self::stores::{INDEX, INDEX_COPY, open_ledger, open_stores};
 use super::answers::NodeBackend;
 use super::chain::Chain;
 use super::clock::Clock;
@@ -182,14 +183,34 @@ impl<'a> Startup<'a> {
         Opening { config, home, genesis, key, web, shares: *shares }
     }
 
-    /// Opens the block log, after a repair if it needs one, and rebuilds the state. Also returns the chain's headers.
+    /// Opens the block log, after a repair if it needs one, and rebuilds the state. Under proof of work it also returns
+    /// the chain's headers.
     async fn open_ledger(&self) -> Result<(Stores, Vec<Header>), NodeError> {
         let Self { config, genesis, stop, progress, .. } = self;
-        let (log, mut headers) = self.opening().block_log(progress).await?;
-        progress.say("opening the ledger");
-        let stores = stores::replay(config, genesis, log, &mut headers, stop, progress.replaying())?;
-        progress.say("connecting to peers");
-        Ok((stores, headers))
+        loop {
+            let log = self.opening().block_log(progress).await?;
+            let shelf = Arc::clone(log.shelf().expect("a node's block log has a shelf"));
+            progress.say("opening the ledger");
+            let opened =
+                stores::replay(config, genesis, log, stop, progress.replaying()).and_then(|stores| {
+                    let headers = if genesis.ordering.has_committee() {
+                        Ok(Vec::new())
+                    } else {
+                        stores.blocks.headers()
+                    };
+                    Ok((stores, headers.map_err(NodeError::Headers)?))
+                });
+            let suspect = opened.as_ref().err().and_then(|_| shelf.take_suspect());
+            let Some(segment) = suspect.filter(|segment| *segment >= shelf.floor().segment) else {
+                progress.say("connecting to peers");
+                return opened;
+            };
+            tracing::error!(
+                segment,
+                "an old segment or its table is damaged, and the start needs it: it is read again"
+            );
+            shelf.unshelve(segment).map_err(|error| NodeError::BlockLog(error.into()))?;
+        }
     }
 
     /// Starts the intake, and fills the pool from the pool log.

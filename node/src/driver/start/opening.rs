@@ -3,17 +3,16 @@
 use std::sync::Arc;
 
 use synod_ledger::disk::RealFolders;
-use synod_ledger::log::blocks::{BlockLog, OpenedBlocks, finish_replacement, forget_replaced};
+use synod_ledger::log::blocks::{BlockLog, OpenedBlocks, forget_replaced};
 use synod_ledger::log::{LogOptions, Salt};
-use synod_types::{Genesis, Header, SecretKey};
+use synod_types::{Genesis, SecretKey};
 
 use super::progress::Progress;
 use super::{NodeError, random};
 use crate::config::Config;
-use crate::driver::clock::Clock;
-use crate::driver::storage::disk::{NodeDisk, open_disk};
-use crate::driver::storage::history::{BLOCKS, HeaderChain};
-use crate::driver::storage::past;
+use crate::driver::storage::disk::NodeDisk;
+use crate::driver::storage::history::BLOCKS;
+use crate::driver::storage::open::open_own_log;
 use crate::driver::storage::repair::{Repair, cut};
 use crate::home::Home;
 use crate::network::{NetworkConfig, NetworkKey, NetworkLimits, PeerAddress};
@@ -52,47 +51,26 @@ impl Opening<'_> {
         }
     }
 
-    /// Opens the block log and reads its chain's headers. A log that is damaged in its middle is first
+    /// Opens the block log. A log that is damaged in its middle is first
     /// repaired from peers or, under a committee, cut before the damage.
-    pub(super) async fn block_log(
-        self,
-        progress: &Progress,
-    ) -> Result<(BlockLog<NodeDisk>, Vec<Header>), NodeError> {
+    pub(super) async fn block_log(self, progress: &Progress) -> Result<BlockLog<NodeDisk>, NodeError> {
         let (config, has_committee) = (self.config, self.genesis.ordering.has_committee());
-        let (folders, folder) = (RealFolders(config.folder.clone()), config.folder.join(BLOCKS));
-        finish_replacement(&folders, BLOCKS)?;
-        past::move_if_planned(&config.folder)?;
-        let note_loss = || match has_committee {
-            true => past::note_loss(&config.folder, Clock::start().wall()),
-            false => Ok(()),
-        };
         loop {
-            // Before opening mends the log: after that, nothing would show the loss.
-            if std::fs::read_dir(&folder).map_or(true, |mut files| files.next().is_none()) {
-                note_loss()?;
-            }
             let options = LogOptions::blocks(Salt(random()?));
-            let (disk, mut headers) = (open_disk(&folder, config.storage.sync)?, HeaderChain::default());
-            let mut reading = progress.reading(&folder);
-            let opened = BlockLog::open_and_show(disk, options, &mut |record| {
-                reading.follow(record);
-                headers.follow(record);
-            })?;
-            match opened {
+            match open_own_log(config, self.genesis, &mut progress.reading(&config.folder.join(BLOCKS)))? {
+                // A miner's log was read as a whole, and turned out to be whole after all.
+                OpenedBlocks::Whole(log, _) if log.shelf().is_none() => {}
                 OpenedBlocks::Whole(log, report) => {
                     tracing::info!(?report, "the block log is whole");
-                    if report.torn.is_some() || report.rolled_back_from.is_some() || report.marker_rebuilt {
-                        note_loss()?;
-                    }
+
                     match has_committee {
                         true => cut::forget_when_as_high(config, &log, options)?,
-                        false => forget_replaced(&folders, BLOCKS)?,
+                        false => forget_replaced(&RealFolders(config.folder.clone()), BLOCKS)?,
                     }
-                    return Ok((log, headers.finish()?));
+                    return Ok(log);
                 }
                 OpenedBlocks::Damaged(damaged) if has_committee => {
-                    note_loss()?;
-                    cut::cut_before_damage(config, damaged, options)?;
+                    cut::cut_before_damage(config, damaged, options)?
                 }
                 OpenedBlocks::Damaged(damaged) => {
                     Box::pin(Repair { opening: self, options }.run(damaged)).await?;

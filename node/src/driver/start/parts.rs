@@ -37,7 +37,7 @@ pub(in crate::driver) struct Parts<'a> {
     pub(in crate::driver) genesis: &'a Genesis,
     pub(in crate::driver) shared: &'a Shared,
     pub(in crate::driver) stores: Stores,
-    /// The chain's headers, from height 1.
+    /// Under proof of work, the chain's headers from height 1.
     pub(in crate::driver) headers: Vec<Header>,
     /// Messages from peers.
     pub(in crate::driver) events: NetworkEvents,
@@ -70,6 +70,7 @@ impl Shared {
             answers,
             clock: self.clock,
             group: Group::default(),
+            tip_log: Default::default(),
         }
     }
 }

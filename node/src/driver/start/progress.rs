@@ -1,9 +1,9 @@
 //! How far a node is with its start. `/ready` shows it until the node is up.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
-use synod_ledger::log::blocks::Record;
 use tokio::sync::watch;
 
 use crate::web::{Readiness, ReadyView};
@@ -11,19 +11,27 @@ use crate::web::{Readiness, ReadyView};
 /// The replay is reported once for this many blocks.
 const REPLAYED: u64 = 100;
 
-/// The current sentence.
+/// A long start logs its progress this often.
+const LOG_PAUSE: Duration = Duration::from_secs(10);
+
+/// The current sentence, and when one was last logged.
 #[derive(Debug, Clone)]
-pub(super) struct Progress(watch::Sender<String>);
+pub(super) struct Progress(watch::Sender<String>, Arc<Mutex<Instant>>);
 
 impl Progress {
     /// For a node that has just begun to start.
     pub(super) fn new() -> Self {
-        Self(watch::channel("the node is starting".to_owned()).0)
+        Self(watch::channel("the node is starting".to_owned()).0, Arc::new(Mutex::new(Instant::now())))
     }
 
     /// Reports what the node is doing.
     pub(super) fn say(&self, doing: &str) {
         self.0.send_replace(format!("the node is starting: {doing}"));
+        let mut logged = self.1.lock().unwrap_or_else(PoisonError::into_inner);
+        if logged.elapsed() >= LOG_PAUSE {
+            *logged = Instant::now();
+            tracing::info!("the node is starting: {doing}");
+        }
     }
 
     /// For the web server.
@@ -32,12 +40,17 @@ impl Progress {
         Arc::new(move || ReadyView::not_yet(sentence.borrow().clone()))
     }
 
-    /// Follows the reading of the block log.
-    pub(super) fn reading(&self, folder: &Path) -> Reading<'_> {
-        let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
-        let all = files.filter_map(|file| Some(file.metadata().ok()?.len())).sum();
+    /// Follows the reading of the block log. It is told how many bytes of old segments were shelved.
+    pub(super) fn reading(&self, folder: &Path) -> impl FnMut(u64) {
         self.say("reading the block log");
-        Reading { progress: self, all, read: 0, told: 0 }
+        let (mut all, folder) = (None, folder.to_owned());
+        move |read| {
+            let files = || std::fs::read_dir(&folder).into_iter().flatten().flatten();
+            let all: u64 = *all
+                .get_or_insert_with(|| files().filter_map(|file| Some(file.metadata().ok()?.len())).sum());
+            let percent = (read * 100 / all.max(1)).min(100);
+            self.say(&format!("reading the block log, {percent} % of {} MB", all.div_ceil(1_000_000)));
+        }
     }
 
     /// For the ledger, which replays the blocks after its last checkpoint.
@@ -48,29 +61,5 @@ impl Progress {
                 progress.say(&format!("replaying the chain, block {reached} of {last}"));
             }
         })
-    }
-}
-
-/// How much of the block log was read.
-pub(super) struct Reading<'a> {
-    progress: &'a Progress,
-    all: u64,
-    read: u64,
-    /// The percentage that was reported last.
-    told: u64,
-}
-
-impl Reading<'_> {
-    /// Counts another record.
-    pub(super) fn follow(&mut self, record: &Record<'_>) {
-        let Record::Appended { bytes, .. } = record else { return };
-        self.read += bytes.len() as u64;
-        // The last file is larger than its records, so the log may end before 100 %.
-        let percent = (self.read * 100 / self.all.max(1)).min(100);
-        if percent > self.told {
-            self.told = percent;
-            self.progress
-                .say(&format!("reading the block log, {percent} % of {} MB", self.all.div_ceil(1_000_000)));
-        }
     }
 }

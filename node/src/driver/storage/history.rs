@@ -4,11 +4,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use synod_ledger::BlockHistory;
 use synod_ledger::disk::{Disk, DiskError, PendingSync};
-use synod_ledger::history::{HistoryError, LoggedHistory, Undecoded};
+use synod_ledger::history::{HistoryError, LoggedHistory, Undecoded, header_of};
 use synod_ledger::log::Durable;
-use synod_ledger::log::blocks::{Record, Tip};
-use synod_types::block::HEADER_LENGTH;
-use synod_types::codec::{self, DecodeError};
+use synod_ledger::log::blocks::{BlockLogError, Tip};
+use synod_ledger::log::shelf::Shelf;
 use synod_types::{Block, BlockHash, Header, Height};
 
 /// The block log's folder in the node's folder.
@@ -56,47 +55,43 @@ impl<D: Disk> SharedBlocks<D> {
         let off = stored.filter(|stored| !blocks.log().is_on_chain(stored.block));
         off.map(|stored| Ok(Block::from_bytes(&stored.bytes)?.header)).collect()
     }
-}
 
-/// Gathers the chain's headers while the log is read at the start. Reading a million blocks a second time,
-/// only for their first 80 bytes, would take longer than the rest of the start.
-#[derive(Debug, Default)]
-pub(in crate::driver) struct HeaderChain {
-    /// The height of the block below the first header.
-    base: u64,
-    headers: Vec<Header>,
-    unreadable: Option<DecodeError>,
-}
-
-impl HeaderChain {
-    /// Takes the log's next record.
-    pub(in crate::driver) fn follow(&mut self, record: &Record<'_>) {
-        match record {
-            Record::Appended { bytes, .. } => {
-                let header = bytes.get(..HEADER_LENGTH).unwrap_or_default();
-                match codec::decode::<Header, HEADER_LENGTH>(header) {
-                    Ok(header) => self.headers.push(header),
-                    Err(error) => self.unreadable = self.unreadable.take().or(Some(error)),
-                }
-            }
-            Record::Rewound(to) => {
-                let kept = to.height.0.saturating_sub(self.base);
-                self.headers.truncate(usize::try_from(kept).unwrap_or(usize::MAX));
-            }
-            // The chain below this block is no longer in the log.
-            Record::Restarted(from) => {
-                self.base = from.height.0;
-                self.headers.clear();
-            }
-        }
-    }
-
-    /// The gathered headers.
+    /// The chain's headers from height 1 on. Under proof of work, those of pruned blocks are there, too.
     ///
     /// # Errors
-    /// [`HistoryError::Decode`] when a block in the log does not begin with a header.
-    pub(in crate::driver) fn finish(self) -> Result<Vec<Header>, HistoryError> {
-        self.unreadable.map_or(Ok(self.headers), |error| Err(error.into()))
+    /// [`HistoryError`].
+    pub fn headers(&self) -> Result<Vec<Header>, HistoryError> {
+        let mut headers = Vec::with_capacity(self.height().0 as usize);
+        self.lock().log().heads(&mut |head| headers.extend(header_of(head)))?;
+        Ok(headers)
+    }
+
+    /// The log's old segments, if it shelves them.
+    pub fn shelf(&self) -> Option<Arc<Shelf<D>>> {
+        self.lock().log().shelf().cloned()
+    }
+
+    /// The height below the log's first block, unless that is block 1.
+    pub fn base_height(&self) -> Option<Height> {
+        self.base().map(|base| base.height)
+    }
+
+    /// Shelves the segments that are due.
+    ///
+    /// # Errors
+    /// [`HistoryError`].
+    pub fn shelve(&self) -> Result<(), HistoryError> {
+        let Some(shelf) = self.shelf() else { return Ok(()) };
+        while shelf.shelve_next().map_err(BlockLogError::from)? {}
+        self.shrink(Height(0))
+    }
+
+    /// See [`LoggedHistory::shrink`].
+    ///
+    /// # Errors
+    /// [`HistoryError`].
+    pub fn shrink(&self, height: Height) -> Result<(), HistoryError> {
+        self.lock().shrink(height)
     }
 }
 
@@ -145,6 +140,10 @@ impl<D: Disk> BlockHistory for SharedBlocks<D> {
 
     fn block_at(&self, height: Height) -> Result<Option<Block>, HistoryError> {
         self.lock().block_at(height)
+    }
+
+    fn header_at(&self, height: Height) -> Result<Option<Header>, HistoryError> {
+        self.lock().header_at(height)
     }
 
     fn read_at(&self, height: Height) -> Result<Option<Undecoded<HistoryError>>, HistoryError> {

@@ -177,6 +177,7 @@ impl Backend for Mock {
             safe_height: Height(0),
             settled_height: tips.settled.height,
             base_height: self.base_height,
+            state_height: None,
             snapshot_height: None,
             settled_reversals: 0,
             base_fee: 1,

@@ -106,6 +106,7 @@ impl Backend for RepairBackend {
             safe_height: Height(0),
             settled_height: Height(0),
             base_height: Height(0),
+            state_height: None,
             snapshot_height: None,
             settled_reversals: 0,
             base_fee: u128::from(self.genesis.fees.base_fee_floor),

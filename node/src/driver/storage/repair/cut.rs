@@ -7,6 +7,8 @@
 //! `votes/`, which is not touched. So it votes on nothing at or below the newest certificate that it knew,
 //! and never contradicts its votes above it (GEN-3).
 //!
+//! A long log is not copied. Its segments from the damaged one on are set aside, and it is cut in place.
+//!
 //! The damaged log is kept as `blocks.aside` until a start finds the new log as high as the old one was.
 //! Until then, or after a jump to a snapshot, it may hold blocks that no other node has.
 
@@ -32,12 +34,21 @@ pub(in crate::driver) fn cut_before_damage(
     options: LogOptions,
 ) -> Result<(), NodeError> {
     let home = RealFolders(config.folder.clone());
-    let copy = config.folder.join(begin_copy(&home, BLOCKS)?);
-    let end = log.copy_before_damage(open_disk(&copy, config.storage.sync)?, options)?;
-    let (kept, had) = (height(end), height(log.tip()));
-    let at = log.lost().first().map(|lost| lost.at);
-    drop(log);
-    replace_by_copy(&home, BLOCKS)?;
+    let (first, had) = (log.lost().first().copied(), height(log.tip()));
+    let (at, kept) = (first.map(|lost| lost.at), height(first.and_then(|lost| lost.after)));
+    if let Some((segment, _)) = at.filter(|_| config.folder.join(BLOCKS).join("shelf").exists()) {
+        forget_replaced(&home, BLOCKS)?;
+        set_aside(config, segment).map_err(|error| NodeError::Folder {
+            path: config.folder.join(BLOCKS),
+            problem: error.to_string(),
+        })?;
+        log.cut_at_damage()?;
+    } else {
+        let copy = config.folder.join(begin_copy(&home, BLOCKS)?);
+        log.copy_before_damage(open_disk(&copy, config.storage.sync)?, options)?;
+        drop(log);
+        replace_by_copy(&home, BLOCKS)?;
+    }
     tracing::error!(
         ?at,
         kept,
@@ -46,6 +57,21 @@ pub(in crate::driver) fn cut_before_damage(
          the others from peers; until they are here, the damaged log is kept as blocks.aside"
     );
     Ok(())
+}
+
+/// Puts a copy of the damaged segment, and all later ones, into `blocks.aside`.
+fn set_aside(config: &Config, damaged: u32) -> std::io::Result<()> {
+    let (log, aside) = (config.folder.join(BLOCKS), config.folder.join(format!("{BLOCKS}.aside")));
+    std::fs::create_dir(&aside)?;
+    for entry in std::fs::read_dir(&log)? {
+        let name = entry?.file_name();
+        let number = name.to_str().and_then(|name| name.strip_suffix(".seg")?.parse::<u32>().ok());
+        let (from, to) = (log.join(&name), aside.join(&name));
+        if number == Some(damaged) || (number > Some(damaged) && std::fs::hard_link(&from, &to).is_err()) {
+            std::fs::copy(from, &to).and_then(|_| std::fs::File::open(&to)?.sync_all())?;
+        }
+    }
+    [&aside, &config.folder].into_iter().try_for_each(|folder| std::fs::File::open(folder)?.sync_all())
 }
 
 /// Removes `blocks.aside` if the new log is as high as that one was.

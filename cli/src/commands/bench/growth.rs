@@ -1,0 +1,217 @@
+//! `synod bench growth`: what a long chain with many accounts costs a node.
+//!
+//! One process writes the folder, a second one loads the ledger and ends as if it were killed. Then a real node starts on
+//! it. So the memory of each is its own.
+
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use clap::{Args, ValueEnum};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use synod_api::client::Url;
+use synod_node::config::{Config, Size};
+use synod_node::driver::growth::{self, Loaded, Written};
+use synod_node::ports::unused;
+
+use super::{Figures, Scratch};
+use crate::client::Node;
+use crate::client::locate::Located;
+use crate::failure::{Failure, Outcome};
+use crate::progress::Progress;
+
+const PATIENCE: Duration = Duration::from_secs(600);
+
+/// Measure a node's start, memory, disk and reads with a long chain and many accounts
+///
+/// It writes a node's folder directly, without a network. That needs 2 kB of disk for each block and 1 kB for each
+/// account.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Example:\n  synod bench growth --blocks 1000000 --accounts 1000000 --folder /mnt/disk/growth"
+)]
+pub(crate) struct Growth {
+    /// Blocks of the chain; those that do not make accounts have one payment each
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(..=1_000_000_000))]
+    blocks: u64,
+    /// Accounts
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(2..=100_000_000))]
+    accounts: u64,
+    /// The node's `storage.cache` [default: 256 MiB]
+    #[arg(long, value_name = "SIZE")]
+    cache: Option<Size>,
+    /// A new folder for the node, which is kept [default: a temporary folder]
+    #[arg(long, value_name = "FOLDER")]
+    folder: Option<PathBuf>,
+    #[arg(long, hide = true, requires = "folder")]
+    part: Option<Part>,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Part {
+    Write,
+    Load,
+}
+
+#[derive(Serialize, Deserialize)]
+struct UnderLoad {
+    #[serde(flatten)]
+    loaded: Loaded,
+    /// The most memory of the process that loaded the ledger.
+    peak_memory_bytes: u64,
+}
+
+#[derive(Serialize)]
+struct GrowthResult {
+    blocks: u64,
+    accounts: u64,
+    /// From the start of a node's process to its first answer, after `kill -9` under load.
+    start_ms: u64,
+    /// Its memory then.
+    memory_bytes: u64,
+    disk_bytes: u64,
+    accounts_disk_bytes: u64,
+    transfer_disk_bytes: Written,
+    #[serde(flatten)]
+    load: UnderLoad,
+}
+
+fn failed(error: impl std::fmt::Display) -> Failure {
+    Failure::failed("bench", error.to_string())
+}
+
+impl Growth {
+    pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
+        if let Some((part, folder)) = self.part.zip(self.folder.as_deref()) {
+            return self.run_part(part, folder, progress);
+        }
+        let scratch = Scratch::new(self.folder.clone())?;
+        let (folder, rpc) = (scratch.path.as_path(), unused().map_err(failed)?);
+        if folder.read_dir().is_ok_and(|mut files| files.next().is_some()) {
+            return Err(Failure::usage("not_empty", format!("{} is not empty", folder.display()))
+                .hint("name a new folder"));
+        }
+        let cache = self.cache.map(|size| format!("storage.cache = \"{size}\"\n")).unwrap_or_default();
+        let (p2p, web) = (unused().map_err(failed)?, unused().map_err(failed)?);
+        let settings = format!(
+            "rpc.listen = \"{rpc}\"\np2p.listen = [\"{p2p}\"]\nweb.listen = \"{web}\"\nstorage.sync = false\n{cache}"
+        );
+        for (name, text) in [("node.toml", settings), ("genesis.json", growth::genesis().to_json())] {
+            std::fs::write(folder.join(name), text).map_err(|error| Failure::file(folder, &error))?;
+        }
+        let (mut written, mut load) = (None, None);
+        progress.aside(|| {
+            (written, load) = (Some(self.part::<Written>("write", folder)), Some(self.part("load", folder)))
+        });
+        let (written, load) = (written.expect("it ran")?, load.expect("it ran")?);
+        progress.say("starting a node");
+        let (start, memory_bytes) = start_node(folder, &format!("http://{rpc}"))?;
+        let result = GrowthResult {
+            blocks: self.blocks,
+            accounts: self.accounts,
+            start_ms: start.as_millis() as u64,
+            memory_bytes,
+            disk_bytes: growth::disk_bytes(folder),
+            accounts_disk_bytes: growth::disk_bytes(&folder.join("index/accounts")),
+            transfer_disk_bytes: written,
+            load,
+        };
+        Ok(Figures::new(&result, result.text()))
+    }
+
+    fn part<T: DeserializeOwned>(&self, part: &str, folder: &Path) -> Outcome<T> {
+        let sizes = [format!("--blocks={}", self.blocks), format!("--accounts={}", self.accounts)];
+        let mut command = synod()?;
+        command.args(["bench", "growth", "--part", part]).args(sizes).arg("--folder").arg(folder);
+        let output = command.stderr(Stdio::inherit()).output().map_err(failed)?;
+        serde_json::from_slice(&output.stdout)
+            .map_err(|_| failed(format!("the process that should {part} the chain has failed")))
+    }
+
+    /// The figures are the text, too: the parent reads them, and the progress stays visible.
+    fn run_part(&self, part: Part, folder: &Path, progress: &Progress) -> Outcome<Figures> {
+        let config = Config::read(&folder.join("node.toml")).map_err(failed)?;
+        let reached = |doing: &str, done: u64, all: u64| {
+            if done.is_multiple_of(2_000) {
+                progress.say(format!("{doing}: {done} of {all}"));
+            }
+        };
+        let figures = match part {
+            Part::Write => serde_json::json!(
+                growth::write(&config, self.blocks, self.accounts, &reached).map_err(failed)?
+            ),
+            Part::Load => {
+                let loaded = growth::load(&config, self.accounts).map_err(failed)?;
+                serde_json::json!(UnderLoad {
+                    loaded,
+                    peak_memory_bytes: memory(std::process::id(), "VmHWM:")
+                })
+            }
+        };
+        Ok(Figures::new(&figures, figures.to_string()))
+    }
+}
+
+fn synod() -> Outcome<Command> {
+    Ok(Command::new(std::env::current_exe().map_err(failed)?))
+}
+
+/// Returns how long a node takes to answer, and its memory then.
+fn start_node(folder: &Path, url: &str) -> Outcome<(Duration, u64)> {
+    struct Killed(Child);
+    impl Drop for Killed {
+        fn drop(&mut self) {
+            let _gone = self.0.kill().and_then(|()| self.0.wait());
+        }
+    }
+    let client = Node::new(Located { url: Url::parse(url).map_err(failed)?, how_to_start: String::new() });
+    let (log, mut command) = (folder.join("node.log"), synod()?);
+    command.arg("node").arg("--config").arg(folder.join("node.toml")).arg("--log-file").arg(&log);
+    let begun = Instant::now();
+    let mut node = Killed(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().map_err(failed)?);
+    while client.status().is_err() {
+        if node.0.try_wait().map_err(failed)?.is_some() || begun.elapsed() > PATIENCE {
+            return Err(failed("the node did not start"));
+        }
+        client.pause(Duration::from_millis(5))?;
+    }
+    Ok((begun.elapsed(), memory(node.0.id(), "VmRSS:")))
+}
+
+/// A figure of a process's memory, in bytes; 0 if the system does not tell.
+fn memory(process: u32, name: &str) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
+    let kilobytes = status
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse::<u64>().ok());
+    kilobytes.unwrap_or(0) * 1024
+}
+
+impl GrowthResult {
+    fn text(&self) -> String {
+        let (load, megabytes) = (&self.load.loaded, |bytes: u64| bytes / 1_000_000);
+        format!(
+            "{} blocks, {} accounts\n\
+             start     {} ms after kill -9 under load\n\
+             memory    {} MB after the start; at most {} MB for the ledger under load\n\
+             disk      {} MB, of which {} MB are accounts; {} bytes for a transfer in a full block, {} for a lone one\n\
+             transfer  {:.1} µs among a thousand accounts, {:.1} µs between any two (processor time, without signatures)\n\
+             reads     a balance at an old height {:.0} µs, {:.0} µs without the system's cache; a block of SLOADs {:.0} ms",
+            self.blocks,
+            self.accounts,
+            self.start_ms,
+            megabytes(self.memory_bytes),
+            megabytes(self.load.peak_memory_bytes),
+            megabytes(self.disk_bytes),
+            megabytes(self.accounts_disk_bytes),
+            self.transfer_disk_bytes.in_full_block,
+            self.transfer_disk_bytes.alone,
+            load.warm_transfer_us,
+            load.any_transfer_us,
+            load.old_balance_us,
+            load.old_balance_uncached_us,
+            load.reading_block_ms,
+        )
+    }
+}

@@ -1,0 +1,217 @@
+//! `synod chain check`, `export` and `import`: they work on a node's folder, not through its RPC.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde::Serialize;
+use synod_node::driver::{
+    ArchiveError, Exported, FolderCheck, Imported, NodeError, Selection, check_folder, export_chain,
+    import_chain,
+};
+use synod_node::home::{GENESIS_FILE, HomeError};
+use synod_types::Height;
+
+use crate::context::Context;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::output::{count, row};
+use crate::progress::Progress;
+
+/// Read all blocks, certificates and snapshots in a node's folder, and check them
+///
+/// It changes nothing, and the node may run. Exit code 6 means that something is damaged.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  synod chain check /var/lib/synod\n  synod chain check node0")]
+pub(crate) struct Check {
+    /// The node's folder, or a node of the local network (node0)
+    folder: PathBuf,
+}
+
+/// Write a node's settled blocks and their certificates into an archive
+///
+/// The node may run. If the archive exists, the blocks that it lacks are added: run the same command every night, and
+/// it is a backup of the chain.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod chain export /var/lib/synod chain.synod\n  synod chain export node0 june.synod --after may.synod"
+)]
+pub(crate) struct Export {
+    /// The node's folder, or a node of the local network (node0)
+    folder: PathBuf,
+    /// The archive to write or to continue
+    archive: PathBuf,
+    /// Begin after the last block of this earlier archive
+    #[arg(long, value_name = "ARCHIVE", conflicts_with = "from")]
+    after: Option<PathBuf>,
+    /// The first block [default: the node's first one]
+    #[arg(long, value_name = "HEIGHT")]
+    from: Option<u64>,
+    /// The last block; under a committee, the first certified one from there on [default: the last settled one]
+    #[arg(long, value_name = "HEIGHT")]
+    to: Option<u64>,
+}
+
+/// Read archives into the folder of a stopped node
+///
+/// Only the folder's genesis is trusted: each certificate or proof of work is checked, and each block is executed. If the
+/// node lacks its first blocks and the archives have them, they are filled in.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod chain import /var/lib/synod chain.synod\n  synod chain import node3 may.synod june.synod"
+)]
+pub(crate) struct Import {
+    /// The node's folder, or a node of the local network (node0)
+    folder: PathBuf,
+    /// The archives, in any order
+    #[arg(required = true, value_name = "ARCHIVE")]
+    archives: Vec<PathBuf>,
+}
+
+/// A node's folder as it was named: itself, its `node.toml`, or a node of the local network.
+fn node_folder(named: &Path, context: &Context) -> Outcome<PathBuf> {
+    let testnet = context.home()?.testnet();
+    let beside =
+        named.parent().filter(|_| named.ends_with("node.toml")).map(|folder| Path::new(".").join(folder));
+    let local = [testnet.join(named), testnet.join(format!("node{}", named.display()))];
+    let mut candidates = [named.to_owned()].into_iter().chain(beside).chain(local);
+    candidates.find(|folder| folder.join(GENESIS_FILE).is_file() && folder.join("node.toml").is_file()).ok_or_else(|| {
+        Failure::usage("no_node_folder", format!("{} is not a node's folder", named.display()))
+            .hint("name the folder with node.toml and genesis.json first, or a node of the local network, such as node0")
+    })
+}
+
+fn failure(error: &ArchiveError) -> Failure {
+    let message = error.to_string();
+    match error {
+        ArchiveError::Node(NodeError::Home(HomeError::Locked(_))) => {
+            Failure::failed("node_running", "the node is running, and an import needs its folder alone")
+                .hint("stop the node first; on the local network: `synod testnet stop NODE`")
+        }
+        ArchiveError::Node(_) => Failure::failed("unreadable_folder", message),
+        ArchiveError::File { path, source } => Failure::file(path, source),
+        ArchiveError::Unreadable { .. } => Failure::new(Exit::Verification, "unreadable_archive", message),
+        ArchiveError::Refused { .. } => Failure::new(Exit::Verification, "block_refused", message),
+        ArchiveError::Missing(_) => Failure::failed("blocks_missing", message),
+    }
+}
+
+fn tell(progress: &Progress) -> impl Fn(&str, Height, Height) {
+    move |doing, height, last| match height.0 % 256 {
+        1 if height < last => progress.say(format!("{doing} block {height} of {last}")),
+        1 => progress.say(format!("{doing} block {height}")),
+        _ => {}
+    }
+}
+
+/// A result with its text for people.
+#[derive(Serialize)]
+#[serde(transparent)]
+struct Told<T>(T);
+
+impl Check {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let (folder, progress) = (node_folder(&self.folder, context)?, context.output.progress("checking"));
+        let checked = check_folder(&folder, &|name, done, all| {
+            progress.say(format!("checking {name}/, {done} of {all}"))
+        });
+        drop(progress);
+        let checked = Told(checked.map_err(|error| failure(&error.into()))?);
+        context.output.result(&checked);
+        let Some(first) = checked.0.damaged.first() else { return Ok(()) };
+        let hint = match (first.block, first.file.as_str()) {
+            (Some(block), _) => format!(
+                "a running node mends this from its peers when it reads there: ask it for `synod chain block {block}`, and \
+                 check again"
+            ),
+            (None, "snapshots/") => "the node replaces it with its next snapshots".to_owned(),
+            (None, "blocks/" | "certificates/") => {
+                "restart the node: it fetches what is lost from its peers".to_owned()
+            }
+            (None, file) if file.starts_with("certificates/") => {
+                "nothing needs to be done: later certificates cover these blocks".to_owned()
+            }
+            (None, _) => "restart the node: it checks its old segments in the background, and mends this one"
+                .to_owned(),
+        };
+        Err(Failure::new(Exit::Verification, "damaged", "the folder is damaged").hint(hint))
+    }
+}
+
+impl fmt::Display for Told<FolderCheck> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let FolderCheck { first, last, snapshots, damaged } = &self.0;
+        for damage in damaged {
+            row!(formatter, "{}: {}", damage.file, damage.problem)?;
+        }
+        let blocks = if last < first { "no blocks".to_owned() } else { format!("blocks {first} to {last}") };
+        let verdict = if damaged.is_empty() {
+            "nothing is damaged".to_owned()
+        } else {
+            count(damaged.len() as u64, "fault")
+        };
+        write!(formatter, "checked {blocks} and {}: {verdict}", count(*snapshots as u64, "snapshot"))
+    }
+}
+
+impl Export {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let (folder, progress) = (node_folder(&self.folder, context)?, context.output.progress("exporting"));
+        let selection = Selection { after: self.after, from: self.from.map(Height), to: self.to.map(Height) };
+        let is_partial = selection.after.is_some() || selection.from.is_some();
+        let exported = export_chain(&folder, &self.archive, &selection, &tell(&progress))
+            .map_err(|error| failure(&error))?;
+        drop(progress);
+        if exported.first > Height(1) && !is_partial {
+            context.output.warning(format!(
+                "this archive begins at block {}, so it cannot restore a chain alone",
+                exported.first
+            ));
+        }
+        context.output.result(&Told(exported));
+        Ok(())
+    }
+}
+
+impl fmt::Display for Told<Exported> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Exported { blocks, first, last, bytes } = self.0;
+        if last < first {
+            return write!(formatter, "the archive is empty: this node has no settled block from {first} on");
+        }
+        let (written, size) = (count(blocks, "block"), bytes as f64 / 1e6);
+        write!(formatter, "wrote {written}; the archive has blocks {first} to {last}, in {size:.1} MB")
+    }
+}
+
+impl Import {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let (folder, progress) =
+            (node_folder(&self.folder, context)?, context.output.progress("opening the node's chain"));
+        let imported =
+            import_chain(&folder, &self.archives, &tell(&progress)).map_err(|error| failure(&error))?;
+        drop(progress);
+        if imported.is_cut {
+            context.output.warning("the last archive is incomplete, so its end was left out; exporting into it again completes it");
+        }
+        if imported.lacks_beginning {
+            context.output.warning(
+                "older blocks are filled in only from block 1 on: add the archive that begins there",
+            );
+        }
+        context.output.result(&Told(imported));
+        Ok(())
+    }
+}
+
+impl fmt::Display for Told<Imported> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Imported { newer, older, base_height, height, .. } = self.0;
+        let older = if older > 0 { format!(" and {}", count(older, "older one")) } else { String::new() };
+        write!(
+            formatter,
+            "imported {}{older}; the node has blocks {} to {height}",
+            count(newer, "new block"),
+            base_height.0 + 1
+        )
+    }
+}

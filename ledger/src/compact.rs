@@ -1,0 +1,37 @@
+//! Short encodings for derived files. Most numbers in them are small, so they are written without leading zeros.
+
+use synod_types::U256;
+
+/// Writes a number as its length, then its bytes without leading zeros.
+pub(crate) fn put_number(out: &mut Vec<u8>, number: U256) {
+    let (bytes, length) = (number.to_be_bytes::<32>(), number.byte_len());
+    out.push(length as u8);
+    out.extend_from_slice(&bytes[32 - length..]);
+}
+
+/// Bytes that are being read. Each method returns `None` if they end too early or are malformed.
+pub(crate) struct Input<'a>(pub(crate) &'a [u8]);
+
+impl<'a> Input<'a> {
+    pub(crate) fn take(&mut self, length: usize) -> Option<&'a [u8]> {
+        self.0.split_off(..length)
+    }
+
+    pub(crate) fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
+        self.take(N)?.try_into().ok()
+    }
+
+    pub(crate) fn byte(&mut self) -> Option<u8> {
+        self.array().map(u8::from_be_bytes)
+    }
+
+    pub(crate) fn number<T: TryFrom<U256>>(&mut self) -> Option<T> {
+        let length = self.byte()?;
+        let bytes = self.take(usize::from(length)).filter(|bytes| bytes.first() != Some(&0))?;
+        U256::try_from_be_slice(bytes)?.try_into().ok()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}

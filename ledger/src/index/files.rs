@@ -1,0 +1,44 @@
+//! A folder on any disk, without the disk's type. The ledger's own type names only its block log.
+
+use crate::disk::{Disk, DiskError, DiskFile};
+
+pub(crate) type File = Box<dyn DiskFile + Send + Sync>;
+
+/// The methods of [`Disk`].
+pub(crate) trait Files: Send + Sync {
+    fn list(&self) -> Result<Vec<String>, DiskError>;
+    fn open(&self, name: &str) -> Result<File, DiskError>;
+    fn create(&self, name: &str) -> Result<File, DiskError>;
+    fn rename(&self, from: &str, to: &str) -> Result<(), DiskError>;
+    fn remove(&self, name: &str) -> Result<(), DiskError>;
+    fn sync_folder(&self) -> Result<(), DiskError>;
+}
+
+/// A disk as [`Files`].
+pub(crate) struct On<D>(pub(crate) D);
+
+impl<D: Disk<File: Send + Sync> + Send + Sync> Files for On<D> {
+    fn list(&self) -> Result<Vec<String>, DiskError> {
+        self.0.list()
+    }
+
+    fn open(&self, name: &str) -> Result<File, DiskError> {
+        Ok(Box::new(self.0.open(name)?))
+    }
+
+    fn create(&self, name: &str) -> Result<File, DiskError> {
+        Ok(Box::new(self.0.create(name)?))
+    }
+
+    fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
+        self.0.rename(from, to)
+    }
+
+    fn remove(&self, name: &str) -> Result<(), DiskError> {
+        self.0.remove(name)
+    }
+
+    fn sync_folder(&self) -> Result<(), DiskError> {
+        self.0.sync_folder()
+    }
+}

@@ -1,0 +1,123 @@
+//! Brings the index in line with the block log (STO-4): at a start, and after a rewind below the window.
+
+use std::collections::HashMap;
+use std::sync::PoisonError;
+
+use synod_types::{Block, BlockHash, Genesis, Height, mutant};
+
+use super::Index;
+use super::keys::Batch;
+use crate::movements::Movement;
+use crate::state::item::{Item, sorted};
+use crate::state::stored::Update;
+use crate::state::{Entries, System};
+use crate::store::StoreError;
+
+/// How much of the index belongs to the log's chain.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fit {
+    /// The index has no blocks yet.
+    Empty,
+    /// None of its blocks. The highest one has this height.
+    Nothing(Height),
+    /// The blocks up to this height.
+    UpTo(Height),
+}
+
+impl Index {
+    /// Finds the last block that the tables share with a chain, of which `hash_at` knows the heights `from` to `to`.
+    pub(crate) fn fit<E: From<StoreError>>(
+        &self,
+        (from, to): (Height, Height),
+        hash_at: impl Fn(Height) -> Result<BlockHash, E>,
+    ) -> Result<Fit, E> {
+        let Some(((first, last), (_, last_state))) = self.receipts.span().zip(self.state.span()) else {
+            return Ok(Fit::Empty);
+        };
+        let (mut low, mut high) = (first.max(from.0), last.min(last_state).min(to.0));
+        // Each table names its genesis, so block 0 needs no check.
+        let is_shared = |height| {
+            let is_known = height == 0 || mutant!("sto-4-branch");
+            Ok::<_, E>(is_known || self.has_block(Height(height), &hash_at(Height(height))?)?)
+        };
+        if low <= high && is_shared(high)? {
+            return Ok(Fit::UpTo(Height(high)));
+        }
+        if low >= high || !is_shared(low)? {
+            return Ok(Fit::Nothing(Height(last)));
+        }
+        while high - low > 1 {
+            let middle = low.midpoint(high);
+            *(if is_shared(middle)? { &mut low } else { &mut high }) = middle;
+        }
+        Ok(Fit::UpTo(Height(low)))
+    }
+
+    /// The height and the hash of the stored accounts' block.
+    pub(crate) fn checkpoint(&self) -> Option<(Height, BlockHash)> {
+        self.accounts.newest().map(|version| (version.height(), version.header().hash()))
+    }
+
+    /// Takes the accounts back to the state after `block`. Returns false if the earlier values do not reach there.
+    pub(crate) fn roll_back(&self, block: &Block) -> Result<bool, StoreError> {
+        let Some(earlier) = self.earlier(block.height(), self.version().height())? else { return Ok(false) };
+        let mut first = HashMap::from([Item::system(earlier.system)]);
+        earlier.each(&mut |(name, item)| _ = first.entry(name).or_insert(item))?;
+        let mut update = self.accounts.update();
+        update.apply(&sorted(first))?;
+        update.publish(block.header, block.commitment.clone()).map(|()| true)
+    }
+
+    /// Removes the tables' blocks above a height, or all of them. Pruning waits for new orders.
+    pub(crate) fn cut_above(&self, height: Option<Height>) -> Result<(), StoreError> {
+        let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        self.forget_below(Height(0), Height(0));
+        let height = height.map(|height| height.0);
+        let state_base = self.state.span().map(|(first, _)| first);
+        self.trouble.run(|| {
+            self.receipts.cut_above(height)?;
+            self.state.cut_above(height.filter(|height| state_base <= Some(*height)))
+        })
+    }
+
+    /// Begins a stored state, which is then filled in the order of its keys.
+    pub(crate) fn begin_anew(&self) -> Update<'_> {
+        self.accounts.begin_anew()
+    }
+
+    /// Fills a stored state with that of the genesis.
+    pub(crate) fn fill(update: &mut Update<'_>, entries: Entries) -> Result<(), StoreError> {
+        let accounts =
+            entries.accounts.into_iter().map(|(address, account)| Item::account(address, &account));
+        let records = entries.records.into_iter().map(|(key, record)| Item::record(key, Some(record)));
+        let changes = sorted(accounts.chain(records).chain([Item::system(entries.system)]));
+        changes.chunks(64 * 1024).try_for_each(|some| update.apply(some))?;
+        entries.code.iter().try_for_each(|(hash, code)| update.add_code(hash, code))
+    }
+
+    /// Makes a filled state the checkpoint at `block`. A series without tables begins there.
+    pub(crate) fn begin_at(
+        &self,
+        update: Update<'_>,
+        (block, system): (&Block, System),
+        genesis: &Genesis,
+    ) -> Result<(), StoreError> {
+        let height = block.height();
+        if self.state.span().is_none() {
+            let mut batch = Batch::default();
+            batch.system(height, system);
+            self.trouble.run(|| self.state.add((height.0, height.0), batch.sorted()))?;
+        }
+        if self.receipts.span().is_none() {
+            let mut batch = Batch::default();
+            batch.hash(height, &block.hash());
+            for (account, balance) in
+                genesis.alloc.iter().filter(|(_, balance)| height.0 == 0 && !balance.is_zero())
+            {
+                batch.movement(account, &Movement::genesis(*account, *balance));
+            }
+            self.trouble.run(|| self.receipts.add((height.0, height.0), batch.sorted()))?;
+        }
+        update.publish(block.header, block.commitment.clone())
+    }
+}

@@ -1,0 +1,112 @@
+//! Where an index lives: in a folder, or on a simulated machine.
+//!
+//! In a folder, `accounts/` is sled's and `past/` has the tables. Any other files there are those of an earlier release.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use synod_types::B256;
+
+use super::files::{Files, On};
+use crate::disk::{Disk, RealDisk, SimDisk};
+use crate::state::stored::{Version, Versions};
+use crate::store::memory::MemoryPages;
+use crate::store::{SledPages, StoreError, Trouble, forget_failure, noted_failure};
+
+/// sled's file shrinks only at its end. A start copies the accounts into a new one, if it is so many times as large as
+/// they are, and larger than the second number in bytes.
+const SWOLLEN: (u64, u64) = (8, if cfg!(test) { 8 << 20 } else { 1 << 30 });
+
+pub(crate) trait Home {
+    fn tables(&self) -> Result<(Arc<dyn Files>, Trouble), StoreError>;
+
+    fn accounts(&self, genesis: B256, cache_bytes: usize) -> Result<Versions, StoreError>;
+
+    /// Takes the accounts away, or the whole index. It must be closed.
+    fn discard(&self, is_whole: bool) -> io::Result<()>;
+}
+
+impl Home for PathBuf {
+    fn tables(&self) -> Result<(Arc<dyn Files>, Trouble), StoreError> {
+        noted_failure(self).map_or(Ok(()), Err)?;
+        Ok((Arc::new(On(RealDisk::open(&self.join("past"))?)), Trouble::of(self)))
+    }
+
+    fn accounts(&self, genesis: B256, cache_bytes: usize) -> Result<Versions, StoreError> {
+        let (folder, copy) = (self.join("accounts"), self.join("accounts.copy"));
+        let failed = |error: io::Error| StoreError::Failed(error.to_string());
+        let open = |folder: &Path| Versions::open(Arc::new(SledPages::open(folder)?), genesis, cache_bytes);
+        noted_failure(&folder).map_or(Ok(()), Err)?;
+        remove(&copy).map_err(failed)?;
+        let versions = open(&folder)?;
+        let size = std::fs::metadata(folder.join("db")).map_or(0, |file| file.len());
+        let is_swollen = |version: &Arc<Version>| size > (version.bytes() * SWOLLEN.0).max(SWOLLEN.1);
+        let Some(version) = versions.newest().filter(is_swollen) else { return Ok(versions) };
+        match open(&copy).and_then(|into| copy_version(&version, &into)) {
+            Err(StoreError::Full) => return remove(&copy).map(|()| versions).map_err(failed),
+            copied => copied?,
+        }
+        drop((version, versions));
+        remove(&folder).and_then(|()| std::fs::rename(&copy, &folder)).map_err(failed)?;
+        open(&folder)
+    }
+
+    /// The whole folder is renamed. An older index that was moved aside is removed, so that there is at most one.
+    fn discard(&self, is_whole: bool) -> io::Result<()> {
+        if !is_whole {
+            let accounts = self.join("accounts");
+            return remove(&accounts).and_then(|()| forget_failure(&accounts));
+        }
+        if self.exists() {
+            let mut aside = self.clone();
+            aside.as_mut_os_string().push(".aside");
+            remove(&aside)?;
+            std::fs::rename(self, aside)?;
+        }
+        forget_failure(self)
+    }
+}
+
+fn remove(folder: &Path) -> io::Result<()> {
+    if folder.exists() { std::fs::remove_dir_all(folder) } else { Ok(()) }
+}
+
+fn copy_version(version: &Version, into: &Versions) -> Result<(), StoreError> {
+    let (mut update, mut items) = (into.begin_anew(), version.items().peekable());
+    while items.peek().is_some() {
+        let some =
+            items.by_ref().take(16 * 1024).map(|entry| entry.map(|(leaf, item)| (leaf.key, Some(item))));
+        update.apply(&some.collect::<Result<Vec<_>, _>>()?)?;
+    }
+    for hash in version.code_hashes()? {
+        update.add_code(&hash, &version.code(&hash)?.unwrap_or_default())?;
+    }
+    update.publish(*version.header(), version.commitment().clone())
+}
+
+/// An index on a simulated machine. Its checkpoints are written without a thread, so a run can be repeated.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct SimulatedIndex(pub SimDisk);
+
+impl Home for SimulatedIndex {
+    fn tables(&self) -> Result<(Arc<dyn Files>, Trouble), StoreError> {
+        Ok((Arc::new(On(self.0.folder("past"))), Trouble::default()))
+    }
+
+    fn accounts(&self, genesis: B256, cache_bytes: usize) -> Result<Versions, StoreError> {
+        Versions::open(Arc::new(MemoryPages::open(&self.0.folder("accounts"))?), genesis, cache_bytes)
+    }
+
+    fn discard(&self, is_whole: bool) -> io::Result<()> {
+        for folder in
+            ["accounts", "past"].iter().take(1 + usize::from(is_whole)).map(|name| self.0.folder(name))
+        {
+            let removed =
+                folder.list().and_then(|names| names.iter().try_for_each(|name| folder.remove(name)));
+            removed.and_then(|()| folder.sync_folder()).map_err(io::Error::other)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,238 @@
+//! The entries of the tables. Each key begins with its kind, and has the height of its block in six bytes.
+//!
+//! | series | key | value |
+//! |---|---|---|
+//! | receipts | `r` height, index | the receipt |
+//! | | `i` eight bytes of a transaction's id, height, index | |
+//! | | `k` height | eight bytes of the block's hash |
+//! | | `h` these eight bytes, height | |
+//! | | `b` height | the bloom filter, if the block has events |
+//! | | `e` contract, height | |
+//! | | `a` account, place | |
+//! | | `c` account, place; `t` holder, place | the [`Movement`] |
+//! | state | `o` the name of an entry, height | its value before the block; nothing if it had none |
+//! | | `y` height | the system record after the block |
+//!
+//! The bits of a place are inverted, so that an account's newest entry comes first.
+
+use std::collections::BTreeSet;
+
+use synod_types::{Address, B256, BlockHash, Gas, Height, Receipt, TransactionId, U256, codec};
+
+use crate::compact::{Input, put_number};
+use crate::movements::{Movement, MovementKind, MovementPlace};
+use crate::recent::Executed;
+use crate::state::item::{Item, Name};
+use crate::state::{StateRead, System};
+
+pub(super) const RECEIPT: u8 = b'r';
+pub(super) const ID: u8 = b'i';
+pub(super) const BLOCK: u8 = b'k';
+pub(super) const HASH: u8 = b'h';
+pub(super) const BLOOM: u8 = b'b';
+pub(super) const EVENTS: u8 = b'e';
+pub(super) const NAMED: u8 = b'a';
+pub(super) const MONEY: u8 = b'c';
+pub(super) const TOKENS: u8 = b't';
+pub(super) const BEFORE: u8 = b'o';
+pub(super) const SYSTEM: u8 = b'y';
+
+const HIGHEST: u64 = (1 << 48) - 1;
+/// The gas limit bounds a receipt's events; no receipt reaches this size.
+const RECEIPT_LIMIT: usize = 64 * 1024 * 1024;
+
+pub(super) fn six(height: u64) -> [u8; 6] {
+    let [_, _, rest @ ..] = height.min(HIGHEST).to_be_bytes();
+    rest
+}
+
+pub(super) fn height_of(key: &[u8]) -> Option<u64> {
+    let (at, inverted) = match *key.first()? {
+        RECEIPT | BLOCK | BLOOM | SYSTEM => (1, 0),
+        ID | HASH => (9, 0),
+        EVENTS => (21, 0),
+        NAMED | MONEY | TOKENS => (21, HIGHEST),
+        BEFORE => (key.len().checked_sub(6)?, 0),
+        _ => return None,
+    };
+    Some(key.get(at..at + 6)?.iter().fold(0, |height, byte| height << 8 | u64::from(*byte)) ^ inverted)
+}
+
+/// Eight bytes from the middle of a hash: proof of work makes zeros at one end.
+pub(crate) fn short(hash: &B256) -> &[u8] {
+    &hash[8..16]
+}
+
+pub(super) fn place_bytes(place: MovementPlace) -> [u8; 14] {
+    let mut bytes = [0; 14];
+    bytes[..6].copy_from_slice(&six(place.height.0));
+    bytes[6..10].copy_from_slice(&place.index.to_be_bytes());
+    bytes[10..].copy_from_slice(&place.part.to_be_bytes());
+    bytes.map(|byte| !byte)
+}
+
+/// Entries in any order.
+#[derive(Default)]
+pub(super) struct Batch {
+    bytes: Vec<u8>,
+    /// The first 16 bytes of each key as a number, and where the key begins, where it ends, and where its value ends.
+    entries: Vec<(u128, [usize; 3])>,
+}
+
+impl Batch {
+    fn add(&mut self, kind: u8, key: &[&[u8]], value: impl FnOnce(&mut Vec<u8>)) {
+        let start = self.bytes.len();
+        self.bytes.push(kind);
+        key.iter().for_each(|part| self.bytes.extend_from_slice(part));
+        let (middle, mut first) = (self.bytes.len(), [0; 16]);
+        let length = first.len().min(middle - start);
+        first[..length].copy_from_slice(&self.bytes[start..start + length]);
+        value(&mut self.bytes);
+        self.entries.push((u128::from_be_bytes(first), [start, middle, self.bytes.len()]));
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub(super) fn sorted(&mut self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        let key = |[start, middle, _]: &[usize; 3]| &self.bytes[*start..*middle];
+        self.entries.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| key(&a.1).cmp(key(&b.1))));
+        let bytes = &self.bytes;
+        self.entries.iter().map(|(_, [start, middle, end])| (&bytes[*start..*middle], &bytes[*middle..*end]))
+    }
+
+    pub(super) fn hash(&mut self, height: Height, hash: &BlockHash) {
+        self.add(BLOCK, &[&six(height.0)], |value| value.extend_from_slice(short(&hash.0)));
+        self.add(HASH, &[short(&hash.0), &six(height.0)], |_| {});
+    }
+
+    /// Adds a block's entries in the series of receipts.
+    pub(super) fn receipts(&mut self, block: &Executed) {
+        let height = six(block.height().0);
+        self.hash(block.height(), &block.hash);
+        for (index, receipt) in (0_u32..).zip(&block.receipts) {
+            let index = index.to_be_bytes();
+            self.add(RECEIPT, &[&height, &index], |value| write_receipt(receipt, value));
+            self.add(ID, &[short(&receipt.transaction.0), &height, &index], |_| {});
+        }
+        if !block.commitment.logs_bloom.is_zero() {
+            self.add(BLOOM, &[&height], |value| {
+                value.extend_from_slice(block.commitment.logs_bloom.as_slice())
+            });
+        }
+        let logs = block.receipts.iter().flat_map(|receipt| &receipt.logs);
+        for contract in logs.map(|log| &log.address).collect::<BTreeSet<_>>() {
+            self.add(EVENTS, &[contract.as_slice(), &height], |_| {});
+        }
+        block.movements(&mut |account, movement| self.movement(account, movement));
+    }
+
+    pub(super) fn movement(&mut self, account: &Address, movement: &Movement) {
+        let place = place_bytes(movement.place);
+        match kind_of(movement.kind) {
+            NAMED => self.add(NAMED, &[account.as_slice(), &place[..10]], |_| {}),
+            kind => self
+                .add(kind, &[account.as_slice(), &place], |value| write_movement(account, movement, value)),
+        }
+    }
+
+    pub(super) fn system(&mut self, height: Height, system: System) {
+        self.add(SYSTEM, &[&six(height.0)], |value| Item::System(system).write_value(value));
+    }
+
+    /// Adds a block's entries in the series of the state.
+    pub(super) fn state(&mut self, block: &Executed) {
+        self.system(block.height(), block.view.system());
+        let Some(diff) = &block.diff else { return };
+        let accounts = diff.accounts.iter().map(|change| Item::account(change.address, &change.before));
+        let records = diff.records.iter().map(|change| Item::record(change.key, change.before));
+        let mut encoded = Vec::new();
+        for (name, item) in accounts.chain(records) {
+            encoded.clear();
+            name.write(&mut encoded);
+            self.add(BEFORE, &[&encoded, &six(block.height().0)], |value| {
+                item.iter().for_each(|item| item.write_value(value))
+            });
+        }
+    }
+}
+
+/// Reads an entry of the kind [`BEFORE`].
+pub(super) fn read_before(key: &[u8], value: &[u8]) -> Option<(Name, Option<Item>)> {
+    let name = Name::read(&mut Input(key.get(1..)?))?;
+    Some((name, if value.is_empty() { None } else { Some(name.read_value(&mut Input(value))?) }))
+}
+
+/// A plain transfer's receipt is written short, any other in the canonical encoding.
+pub(super) fn write_receipt(receipt: &Receipt, out: &mut Vec<u8>) {
+    let Receipt { transaction, succeeded, gas_used, effective_fee, created, output, logs } = receipt;
+    let is_plain = *succeeded && created.is_none() && output.is_empty() && logs.is_empty();
+    out.push(u8::from(is_plain));
+    if !is_plain {
+        return codec::encode_into(out, receipt);
+    }
+    out.extend_from_slice(transaction.0.as_slice());
+    put_number(out, U256::from(gas_used.0));
+    put_number(out, U256::from(*effective_fee));
+}
+
+pub(super) fn read_receipt(bytes: &[u8]) -> Option<Receipt> {
+    let mut input = Input(bytes);
+    if input.byte()? == 0 {
+        return codec::decode::<Receipt, RECEIPT_LIMIT>(input.0).ok();
+    }
+    Some(Receipt {
+        transaction: TransactionId(input.array()?.into()),
+        succeeded: true,
+        gas_used: Gas(input.number()?),
+        effective_fee: input.number()?,
+        created: None,
+        output: Default::default(),
+        logs: Vec::new(),
+    })
+}
+
+fn kind_of(kind: MovementKind) -> u8 {
+    match kind {
+        MovementKind::Transaction => NAMED,
+        MovementKind::Token | MovementKind::Nft => TOKENS,
+        _ => MONEY,
+    }
+}
+
+const KINDS: [MovementKind; 6] = {
+    use MovementKind::{Contract, Genesis, Nft, Reward, Tips, Token};
+    [Contract, Tips, Reward, Genesis, Token, Nft]
+};
+
+/// Each address is absent, the key's account, or written out.
+fn write_movement(account: &Address, movement: &Movement, out: &mut Vec<u8>) {
+    out.extend(KINDS.iter().position(|kind| *kind == movement.kind).map(|kind| kind as u8));
+    for address in [movement.from, movement.to, movement.token] {
+        match address {
+            None => out.push(0),
+            Some(address) if address == *account => out.push(1),
+            Some(address) => out.extend([2].into_iter().chain(address.into_array())),
+        }
+    }
+    put_number(out, movement.value);
+}
+
+pub(super) fn read_movement(key: &[u8], value: &[u8]) -> Option<Movement> {
+    let (height, mut rest, mut input) = (Height(height_of(key)?), Input(key.get(1..)?), Input(value));
+    let (account, _, index) =
+        (Address::from(rest.array()?), rest.take(6)?, !u32::from_be_bytes(rest.array()?));
+    if key[0] == NAMED {
+        return Some(Movement::transaction(height, index));
+    }
+    let place = MovementPlace { height, index, part: !u32::from_be_bytes(rest.array()?) };
+    let kind = *KINDS.get(usize::from(input.byte()?))?;
+    let mut address = || match input.byte()? {
+        0 => Some(None),
+        1 => Some(Some(account)),
+        _ => Some(Some(input.array()?.into())),
+    };
+    let (from, to, token) = (address()?, address()?, address()?);
+    Some(Movement { place, kind, from, to, token, value: input.number()? })
+}

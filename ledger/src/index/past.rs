@@ -1,0 +1,214 @@
+//! Questions to the tables: receipts, histories, events and earlier values.
+
+use std::sync::Arc;
+
+use alloy_primitives::Bloom;
+use synod_types::{Address, BlockHash, Height, Receipt, TransactionId};
+
+use super::Index;
+use super::keys::{
+    BEFORE, BLOCK, BLOOM, EVENTS, HASH, ID, MONEY, NAMED, RECEIPT, SYSTEM, TOKENS, height_of, place_bytes,
+    read_before, read_movement, read_receipt, short, six,
+};
+use super::series::{Part, Parts};
+use crate::compact::Input;
+use crate::movements::{Movement, MovementPlace, Movements};
+use crate::reader::Located;
+use crate::state::System;
+use crate::state::item::{Item, Name};
+use crate::store::{StoreError, Trouble};
+
+const UNREADABLE: StoreError = StoreError::Damaged("an entry of a table");
+
+/// Reads at most `limit` entries whose keys begin with `prefix`, in each part from `prefix ‖ from` on.
+fn collect<'a, T>(
+    parts: impl Iterator<Item = &'a Part>,
+    (prefix, from): (&[u8], &[u8]),
+    limit: usize,
+    read: impl Fn(&[u8], &[u8]) -> Option<T>,
+) -> Result<Vec<T>, StoreError> {
+    let (mut found, start) = (Vec::new(), [prefix, from].concat());
+    for part in parts {
+        if found.len() == limit {
+            break;
+        }
+        let mut entries = part.seek_within(&start, prefix)?;
+        while let Some((key, value)) = entries.entry() {
+            found.push(read(key, value).ok_or(UNREADABLE)?);
+            if found.len() == limit {
+                break;
+            }
+            entries.advance()?;
+        }
+    }
+    Ok(found)
+}
+
+/// The parts with blocks from one height to another.
+fn between(parts: &Parts, from: Height, to: Height) -> impl DoubleEndedIterator<Item = &Part> {
+    parts.iter().filter(move |part| part.last >= from.0 && part.first <= to.0)
+}
+
+fn key(kind: u8, parts: &[&[u8]]) -> Vec<u8> {
+    [&[kind][..], &parts.concat()].concat()
+}
+
+const LAST: Height = Height(u64::MAX);
+
+impl Index {
+    /// The transaction with this id, if its block is in the tables.
+    pub(crate) fn transaction(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
+        let place =
+            |key: &[u8], _: &[u8]| Some((Height(height_of(key)?), u32::from_be_bytes(*key.last_chunk()?)));
+        for part in self.receipts.parts().iter().rev() {
+            let places = collect([part].into_iter(), (&key(ID, &[short(&id.0)]), &[]), usize::MAX, place);
+            for (height, index) in self.trouble.watch(places)? {
+                if let Some(receipt) =
+                    self.receipt(height, index)?.filter(|receipt| receipt.transaction == *id)
+                {
+                    return Ok(Some(Located { height, index, receipt }));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    pub(crate) fn receipt(&self, height: Height, index: u32) -> Result<Option<Receipt>, StoreError> {
+        let prefix = key(RECEIPT, &[&six(height.0), &index.to_be_bytes()]);
+        Ok(self.of_block(height, &prefix, read_receipt)?.pop())
+    }
+
+    pub(crate) fn receipts(&self, height: Height) -> Result<Vec<Receipt>, StoreError> {
+        self.of_block(height, &key(RECEIPT, &[&six(height.0)]), read_receipt)
+    }
+
+    /// Whether the tables' block at a height has this hash, as far as eight bytes tell.
+    pub(crate) fn has_block(&self, height: Height, hash: &BlockHash) -> Result<bool, StoreError> {
+        let same = |value: &[u8]| Some(value == short(&hash.0));
+        Ok(self.of_block(height, &key(BLOCK, &[&six(height.0)]), same)? == [true])
+    }
+
+    /// The heights at which a block with this hash may be.
+    pub(crate) fn heights_of(&self, hash: &BlockHash) -> Result<Vec<Height>, StoreError> {
+        let (parts, prefix) = (self.receipts.parts(), key(HASH, &[short(&hash.0)]));
+        self.trouble
+            .watch(collect(parts.iter(), (&prefix, &[]), usize::MAX, |key, _| height_of(key).map(Height)))
+    }
+
+    fn of_block<T>(
+        &self,
+        height: Height,
+        prefix: &[u8],
+        read: impl Fn(&[u8]) -> Option<T>,
+    ) -> Result<Vec<T>, StoreError> {
+        let parts = self.receipts.parts();
+        self.trouble.watch(collect(between(&parts, height, height), (prefix, &[]), usize::MAX, |_, value| {
+            read(value)
+        }))
+    }
+
+    /// The bloom filters of the blocks with events in a short range.
+    pub(crate) fn blooms(&self, from: Height, to: Height) -> Result<Vec<(Height, Bloom)>, StoreError> {
+        let (parts, limit) = (self.receipts.parts(), (to.0 - from.0 + 1) as usize);
+        let read = |key: &[u8], value: &[u8]| Some((Height(height_of(key)?), Bloom::try_from(value).ok()?));
+        let mut found =
+            self.trouble.watch(collect(between(&parts, from, to), (&[BLOOM], &six(from.0)), limit, read))?;
+        found.retain(|(height, _)| *height <= to);
+        Ok(found)
+    }
+
+    /// The first blocks in a range with events of a contract, at most `limit`.
+    pub(crate) fn blocks_with_events(
+        &self,
+        contract: &Address,
+        (from, to): (Height, Height),
+        limit: usize,
+    ) -> Result<Vec<Height>, StoreError> {
+        let (parts, prefix) = (self.receipts.parts(), key(EVENTS, &[contract.as_slice()]));
+        let found = collect(between(&parts, from, to), (&prefix, &six(from.0)), limit, |key, _| {
+            height_of(key).map(Height)
+        });
+        Ok(self.trouble.watch(found)?.into_iter().filter(|height| *height <= to).collect())
+    }
+
+    /// An account's movements from `last` downwards, at most `limit`.
+    pub(crate) fn movements(
+        &self,
+        account: &Address,
+        wanted: Movements,
+        last: MovementPlace,
+        limit: usize,
+    ) -> Result<Vec<Movement>, StoreError> {
+        let (parts, from, mut found) = (self.receipts.parts(), place_bytes(last), Vec::new());
+        let kinds =
+            [(wanted.transactions, NAMED, 10), (wanted.money, MONEY, 14), (wanted.tokens, TOKENS, 14)];
+        for (_, kind, length) in kinds.into_iter().filter(|(is_wanted, ..)| *is_wanted) {
+            let (older, prefix) =
+                (between(&parts, Height(0), last.height).rev(), key(kind, &[account.as_slice()]));
+            found.extend(self.trouble.watch(collect(
+                older,
+                (&prefix, &from[..length]),
+                limit,
+                read_movement,
+            ))?);
+        }
+        found.sort_unstable_by_key(|movement| std::cmp::Reverse(movement.place));
+        found.truncate(limit);
+        Ok(found)
+    }
+
+    /// The changes since the block at `height`; `None` unless the tables have all of them up to `through`.
+    pub(crate) fn earlier(&self, height: Height, through: Height) -> Result<Option<Earlier>, StoreError> {
+        let parts = self.state.parts();
+        if parts.last().is_none_or(|last| last.last < through.0) {
+            return Ok(None);
+        }
+        let read = |_: &[u8], value: &[u8]| match Name::System.read_value(&mut Input(value))? {
+            Item::System(system) => Some(system),
+            _ => None,
+        };
+        let system =
+            collect(between(&parts, height, height), (&key(SYSTEM, &[&six(height.0)]), &[]), 1, read);
+        let trouble = Arc::clone(&self.trouble);
+        Ok(self.trouble.watch(system)?.pop().map(|system| Earlier { parts, height, system, trouble }))
+    }
+}
+
+/// The values at one block, of the entries that later blocks changed.
+pub(crate) struct Earlier {
+    parts: Parts,
+    height: Height,
+    pub(crate) system: System,
+    trouble: Arc<Trouble>,
+}
+
+impl std::fmt::Debug for Earlier {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "Earlier({})", self.height)
+    }
+}
+
+impl Earlier {
+    /// The value before the first later change; `None` if there is no such change.
+    pub(crate) fn value(&self, name: Name) -> Result<Option<Option<Item>>, StoreError> {
+        let (mut prefix, next) = (vec![BEFORE], Height(self.height.0 + 1));
+        name.write(&mut prefix);
+        let found = collect(between(&self.parts, next, LAST), (&prefix, &six(next.0)), 1, read_before);
+        Ok(self.trouble.watch(found)?.pop().map(|(_, item)| item))
+    }
+
+    /// Calls `each` with the value before every later change. The changes of one entry come oldest first.
+    pub(crate) fn each(&self, each: &mut dyn FnMut((Name, Option<Item>))) -> Result<(), StoreError> {
+        let mut read = |part: &Part| {
+            let mut entries = part.seek_within(&[BEFORE], &[BEFORE])?;
+            while let Some((key, value)) = entries.entry() {
+                if height_of(key) > Some(self.height.0) {
+                    each(read_before(key, value).ok_or(UNREADABLE)?);
+                }
+                entries.advance()?;
+            }
+            Ok(())
+        };
+        self.trouble.watch(between(&self.parts, Height(self.height.0 + 1), LAST).try_for_each(&mut read))
+    }
+}

@@ -1,0 +1,256 @@
+//! A table: a file of sorted keys with values, written once from its beginning to its end.
+//!
+//! The entries stand in pages of about 4 KiB. Each key omits the bytes that it shares with the one before. Above these
+//! pages are pages of the same form, with the last key and the place of each page below. The footer names the top one.
+//! So neither writing nor reading needs memory that grows with the file.
+//!
+//! ```text
+//! entry   shared u8, rest u8, length of the value (LEB128), the rest of the key, the value
+//! page    entries, CRC-32 of the page's offset and the entries
+//! footer  a page of: format u8, levels u8, place of the top page, first height u64, genesis hash
+//! place   offset u64, length u32
+//! ```
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use synod_types::B256;
+
+use super::files::File;
+use crate::compact::Input;
+use crate::store::StoreError;
+
+const FORMAT: u8 = 1;
+/// (Small in tests, so that small tables have several levels.)
+const PAGE_BYTES: usize = if cfg!(test) { 200 } else { 4 * 1024 };
+/// The gas limit bounds a receipt's events, and so a page.
+const PAGE_LIMIT: u32 = 128 << 20;
+const FOOTER_BYTES: u32 = 2 + 12 + 8 + 32 + 4;
+const BUFFER_BYTES: usize = if cfg!(test) { 8 * 1024 } else { 256 * 1024 };
+/// A long file is synced on the way, so that its last sync is short.
+const SYNC_BYTES: u64 = 32 << 20;
+const MALFORMED: StoreError = StoreError::Damaged("a page of a table");
+
+/// Writes a table.
+pub(super) struct TableWriter {
+    file: File,
+    /// The open page of each level with its last key, the lowest level first.
+    levels: Vec<(Vec<u8>, Vec<u8>)>,
+    buffer: Vec<u8>,
+    written: u64,
+}
+
+impl TableWriter {
+    pub(super) fn new(file: File) -> Self {
+        Self { file, levels: vec![Default::default()], buffer: Vec::new(), written: 0 }
+    }
+
+    /// Adds an entry. Its key is greater than the last one, and has at most 255 bytes.
+    pub(super) fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
+        self.add_at(0, key, value);
+        if self.buffer.len() < BUFFER_BYTES { Ok(()) } else { self.write() }
+    }
+
+    /// Completes the file and syncs it. It has no entries below the height `first`.
+    pub(super) fn finish(mut self, first: u64, genesis: &B256) -> Result<File, StoreError> {
+        let mut level = 0;
+        while level + 1 < self.levels.len() {
+            if !self.levels[level].0.is_empty() {
+                self.close(level);
+            }
+            level += 1;
+        }
+        let top = std::mem::take(&mut self.levels[level].0);
+        let top = self.emit(&top);
+        self.emit(&[&[FORMAT, level as u8][..], &top, &first.to_be_bytes(), genesis.as_slice()].concat());
+        self.write()?;
+        self.file.sync_data()?;
+        Ok(self.file)
+    }
+
+    fn add_at(&mut self, level: usize, key: &[u8], value: &[u8]) {
+        if level == self.levels.len() {
+            self.levels.push(Default::default());
+        }
+        let (page, last) = &mut self.levels[level];
+        let shared = last.iter().zip(key).take_while(|(one, other)| one == other).count();
+        page.extend([shared as u8, (key.len() - shared) as u8]);
+        let mut length = value.len();
+        while length >= 0x80 {
+            page.push(length as u8 | 0x80);
+            length >>= 7;
+        }
+        page.push(length as u8);
+        page.extend_from_slice(&key[shared..]);
+        page.extend_from_slice(value);
+        last.truncate(shared);
+        last.extend_from_slice(&key[shared..]);
+        if page.len() >= PAGE_BYTES {
+            self.close(level);
+        }
+    }
+
+    fn close(&mut self, level: usize) {
+        let (mut page, last) = std::mem::take(&mut self.levels[level]);
+        let place = self.emit(&page);
+        page.clear();
+        self.levels[level].0 = page;
+        self.add_at(level + 1, &last, &place);
+    }
+
+    fn emit(&mut self, page: &[u8]) -> Vec<u8> {
+        let offset = self.written + self.buffer.len() as u64;
+        self.buffer.extend_from_slice(page);
+        self.buffer.extend(checksum(offset, page));
+        [&offset.to_be_bytes()[..], &(page.len() as u32 + 4).to_be_bytes()].concat()
+    }
+
+    fn write(&mut self) -> Result<(), StoreError> {
+        self.file.write_at(self.written, &self.buffer)?;
+        let before = self.written;
+        self.written += self.buffer.len() as u64;
+        self.buffer.clear();
+        if before / SYNC_BYTES < self.written / SYNC_BYTES {
+            self.file.sync_data()?;
+        }
+        Ok(())
+    }
+}
+
+fn checksum(offset: u64, page: &[u8]) -> [u8; 4] {
+    let mut hasher = crc32fast::Hasher::new();
+    hasher.update(&offset.to_be_bytes());
+    hasher.update(page);
+    hasher.finalize().to_be_bytes()
+}
+
+/// An open table.
+pub(super) struct Table {
+    file: File,
+    /// How many levels are above the entries.
+    levels: usize,
+    top: Vec<u8>,
+    /// It has no entries below this height.
+    pub(super) first: u64,
+}
+
+impl Table {
+    pub(super) fn open(file: File, genesis: &B256) -> Result<Self, StoreError> {
+        let end = file.length()?.checked_sub(u64::from(FOOTER_BYTES)).ok_or(MALFORMED)?;
+        let footer = read_page(&file, &[&end.to_be_bytes()[..], &FOOTER_BYTES.to_be_bytes()].concat())?;
+        let mut input = Input(&footer);
+        let (Some([FORMAT, levels]), Some(top), Some(first)) = (input.array(), input.take(12), input.array())
+        else {
+            return Err(StoreError::Damaged("a table of another format"));
+        };
+        if input.0 != genesis.as_slice() {
+            return Err(StoreError::Damaged("it belongs to another network"));
+        }
+        let top = read_page(&file, top)?;
+        Ok(Self { file, levels: usize::from(levels), top, first: u64::from_be_bytes(first) })
+    }
+
+    /// A cursor at the first entry whose key is not below `key`.
+    pub(super) fn seek(self: &Arc<Self>, key: &[u8]) -> Result<Cursor, StoreError> {
+        let mut cursor = Cursor { table: Arc::clone(self), path: vec![Open::new(self.top.clone())] };
+        while let Some(page) = cursor.path.last_mut() {
+            if !page.step()? {
+                cursor.path.clear();
+            } else if page.key.as_slice() >= key && !cursor.descend()? {
+                break;
+            }
+        }
+        Ok(cursor)
+    }
+}
+
+fn read_page(file: &File, place: &[u8]) -> Result<Vec<u8>, StoreError> {
+    let mut input = Input(place);
+    let (offset, length) = input.array().zip(input.array()).ok_or(MALFORMED)?;
+    let (offset, length) = (u64::from_be_bytes(offset), u32::from_be_bytes(length));
+    if !(4..=PAGE_LIMIT).contains(&length) {
+        return Err(MALFORMED);
+    }
+    let mut page = vec![0; length as usize];
+    file.read_at(offset, &mut page)?;
+    let end = page.len() - 4;
+    if page[end..] != checksum(offset, &page[..end]) {
+        return Err(StoreError::Damaged("a wrong checksum in a table"));
+    }
+    page.truncate(end);
+    Ok(page)
+}
+
+/// Reads a table in the order of its keys.
+pub(super) struct Cursor {
+    table: Arc<Table>,
+    /// The open page of each level, the top one first. Empty after the last entry.
+    path: Vec<Open>,
+}
+
+impl Cursor {
+    /// The key and the value; `None` after the last entry.
+    pub(super) fn entry(&self) -> Option<(&[u8], &[u8])> {
+        self.path.last().map(|page| (&page.key[..], &page.bytes[page.value.clone()]))
+    }
+
+    pub(super) fn advance(&mut self) -> Result<(), StoreError> {
+        while let Some(page) = self.path.last_mut() {
+            if !page.step()? {
+                self.path.pop();
+            } else if !self.descend()? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Opens the page that the current entry names. Returns false on the lowest level.
+    fn descend(&mut self) -> Result<bool, StoreError> {
+        let Some((_, place)) = self.entry().filter(|_| self.path.len() <= self.table.levels) else {
+            return Ok(false);
+        };
+        let page = read_page(&self.table.file, place)?;
+        self.path.push(Open::new(page));
+        Ok(true)
+    }
+}
+
+/// A page, and the entry that was read last.
+struct Open {
+    bytes: Vec<u8>,
+    key: Vec<u8>,
+    value: Range<usize>,
+}
+
+impl Open {
+    fn new(bytes: Vec<u8>) -> Self {
+        Self { bytes, key: Vec::with_capacity(64), value: 0..0 }
+    }
+
+    /// Reads the next entry. Returns false at the end of the page.
+    fn step(&mut self) -> Result<bool, StoreError> {
+        if self.value.end == self.bytes.len() {
+            return Ok(false);
+        }
+        self.read().map(|()| true).ok_or(MALFORMED)
+    }
+
+    fn read(&mut self) -> Option<()> {
+        let mut input = Input(&self.bytes[self.value.end..]);
+        let ([shared, rest], mut length) = (input.array()?, 0);
+        for shift in [0, 7, 14, 21] {
+            let byte = input.byte()?;
+            length |= usize::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                break;
+            }
+        }
+        self.key.truncate(usize::from(shared));
+        self.key.extend_from_slice(input.take(usize::from(rest))?);
+        input.take(length)?;
+        let end = self.bytes.len() - input.0.len();
+        self.value = end - length..end;
+        Some(())
+    }
+}

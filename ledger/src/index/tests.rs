@@ -1,0 +1,220 @@
+//! A ledger with a tiny cache on a simulated disk gives the answers of one that has everything in memory, whatever happens
+//! to the disk in between.
+
+#![allow(clippy::unwrap_used)]
+
+mod faults;
+mod hostile;
+mod story;
+
+use synod_types::{Height, U256};
+
+use self::story::{Machine, Story, people};
+use crate::disk::{Disk, SimDisk};
+use crate::logs::{LogFilter, LogPlace};
+use crate::movements::{MovementKind, MovementPlace, Movements};
+use crate::state::{Record, StateRead};
+use crate::testing::account;
+use crate::{IndexFound, NoState, RewindError};
+
+#[test]
+fn every_old_state_receipt_and_history_is_that_of_a_ledger_in_memory() {
+    let (story, disk) = (Story::new(90, None), SimDisk::new(0));
+    let mut machine = Machine::start(&disk).unwrap();
+    for upto in [2, 17, 50, 90] {
+        machine.follow(&story.blocks[..upto]).unwrap();
+        machine.compare(&story);
+        drop(machine);
+        machine = Machine::start(&disk).unwrap();
+        machine.compare(&story);
+    }
+    assert_eq!(machine.report.replayed_from, Height(87));
+    assert!(!machine.ledger.state.is_complete(), "the state does not fit into the cache");
+    let tables = disk.folder("index").folder("past").list().unwrap();
+    assert!(tables.len() <= 16, "44 checkpoints of two tables were merged: {tables:?}");
+}
+
+/// Over random chains with rewards, tips, failed calls, contracts that pay, and money that is burnt.
+#[test]
+fn a_history_sums_to_the_balance() {
+    let story = Story::new(70, None);
+    let mut machine = Machine::start(&SimDisk::new(0)).unwrap();
+    machine.follow(&story.blocks).unwrap();
+    let (reader, mut kinds) = (machine.ledger.reader(), Vec::new());
+    let entries = reader.view().entries();
+    for who in people().chain(entries.accounts.iter().map(|(address, _)| *address)) {
+        let wanted = Movements { transactions: true, money: true, tokens: false };
+        let (mut gained, mut lost) = (U256::ZERO, U256::ZERO);
+        for mut one in reader.movements(&who, wanted, MovementPlace::end_of(Height(70)), usize::MAX).unwrap()
+        {
+            if one.kind == MovementKind::Transaction {
+                let (height, index) = (one.place.height.0 as usize, one.place.index as usize);
+                let transaction = &story.blocks[height - 1].transactions[index];
+                let receipt = &reader.receipts(one.place.height).unwrap().unwrap()[index];
+                (one.from, one.to) = (Some(transaction.sender()), transaction.body().to);
+                one.value = if receipt.succeeded { transaction.body().value } else { U256::ZERO };
+                lost += U256::from(
+                    u128::from(one.from == Some(who))
+                        * u128::from(receipt.gas_used.0)
+                        * receipt.effective_fee,
+                );
+            }
+            gained += if one.to == Some(who) { one.value } else { U256::ZERO };
+            lost += if one.from == Some(who) { one.value } else { U256::ZERO };
+            kinds.push((one.kind, one.to.is_some()));
+        }
+        let immature = entries.records.iter().filter_map(|(_, record)| match record {
+            Record::Reward(reward) if reward.recipient == who => Some(reward.amount),
+            _ => None,
+        });
+        assert_eq!(gained - lost, reader.view().account(&who).balance + immature.sum::<U256>(), "{who}");
+    }
+    use MovementKind::{Contract, Genesis, Reward, Tips};
+    for kind in [(Contract, true), (Contract, false), (Genesis, true), (Reward, true), (Tips, true)] {
+        assert!(kinds.contains(&kind), "{kind:?}");
+    }
+}
+
+#[test]
+fn tokens_are_found_by_holder_and_events_by_contract() {
+    let story = Story::new(40, None);
+    let mut machine = Machine::start(&SimDisk::new(0)).unwrap();
+    machine.follow(&story.blocks).unwrap();
+    let (reader, from) = (machine.ledger.reader(), LogPlace { height: Height(0), index: 0 });
+    let filter = LogFilter { addresses: vec![story.contract], topics: Vec::new() };
+    let events = reader.logs(&filter, from, Height(40), 10_000).unwrap().logs;
+    assert_eq!(events, story.ledger.reader().logs(&filter, from, Height(40), 10_000).unwrap().logs);
+    let of_two = events.iter().filter(|event| event.log.topics[1..].contains(&account(2).into_word()));
+    let expected: Vec<_> =
+        of_two.rev().map(|event| (event.place.height, U256::from_be_slice(&event.log.data))).collect();
+    let wanted = Movements { transactions: false, money: false, tokens: true };
+    let found = reader.movements(&account(2), wanted, MovementPlace::end_of(Height(40)), usize::MAX).unwrap();
+    assert!(
+        found.len() > 5
+            && found.iter().all(|one| (one.kind, one.token) == (MovementKind::Token, Some(story.contract)))
+    );
+    assert_eq!(found.iter().map(|one| (one.place.height, one.value)).collect::<Vec<_>>(), expected);
+}
+
+/// POW-14: the earlier values take the accounts back. The other branch deploys the same code again.
+#[test]
+fn pow_14_a_deep_rewind_replays_nothing() {
+    let (first, disk) = (Story::new(60, None), SimDisk::new(0));
+    for fork in [58, 41, 0] {
+        let (other, mut machine) = (Story::new(70, Some(fork)), Machine::start(&disk).unwrap());
+        machine.follow(&first.blocks).unwrap();
+        let to = machine.ledger.reader().header_at(Height(fork)).unwrap().unwrap().hash();
+        assert_eq!(machine.ledger.rewind(&to).unwrap().replayed_from, Height(fork));
+        machine.follow(&other.blocks).unwrap();
+        drop(machine);
+        Machine::start(&disk).unwrap().compare(&other);
+    }
+}
+
+#[test]
+fn code_of_an_undone_block_is_stored_when_another_block_deploys_it() {
+    let (first, other, disk) = (Story::new(2, None), Story::new(20, Some(0)), SimDisk::new(0));
+    let mut machine = Machine::start(&disk).unwrap();
+    machine.follow(&first.blocks).unwrap();
+    machine.follow(&other.blocks).unwrap();
+    drop(machine);
+    let view = Machine::start(&disk).unwrap().ledger.view();
+    assert!(view.code(&view.account(&other.contract).code_hash.unwrap()).is_some());
+}
+
+#[test]
+fn lost_accounts_come_from_the_newest_snapshot_and_the_tables_stay() {
+    let (story, disk) = (Story::new(50, None), SimDisk::new(0));
+    let mut machine = Machine::start(&disk).unwrap();
+    machine.follow(&story.blocks).unwrap();
+    machine.snapshot(&story, 40).unwrap();
+    drop(machine);
+    disk.folder("index").folder("accounts").remove("batches").unwrap();
+    let machine = Machine::start(&disk).unwrap();
+    assert_eq!((machine.report.replayed_from, &machine.report.index), (Height(40), &IndexFound::Empty));
+    assert_eq!(machine.ledger.reader().state_base(), Height(0));
+    machine.compare(&story);
+}
+
+#[test]
+fn pruned_is_not_unknown_and_a_rewind_below_it_is_refused() {
+    let (story, disk) = (Story::new(60, None), SimDisk::new(0));
+    let mut machine = Machine::start(&disk).unwrap();
+    machine.follow(&story.blocks).unwrap();
+    machine.snapshot(&story, 50).unwrap();
+    machine.prune(30, 40).unwrap();
+    for _ in 0..2 {
+        let reader = machine.ledger.reader();
+        assert_eq!((reader.base(), reader.state_base()), (Height(30), Height(40)));
+        let pruned = NoState::Pruned { asked: Height(39), oldest: Height(40), head: Height(60) };
+        assert_eq!(reader.view_at(Height(39)).unwrap_err(), pruned);
+        assert_eq!(
+            (reader.block_at(Height(30)).unwrap(), reader.receipts(Height(30)).unwrap()),
+            (None, None)
+        );
+        machine.compare(&story);
+        drop((machine, reader));
+        machine = Machine::start(&disk).unwrap();
+    }
+    for height in [10, 35] {
+        assert!(matches!(machine.ledger.rewind(&story.blocks[height].hash()), Err(RewindError::BelowKept)));
+    }
+    machine.compare(&story);
+}
+
+/// The slopes: by bytes and counts, so that a busy machine does not matter.
+#[test]
+fn memory_and_the_work_of_a_start_do_not_grow_and_the_disk_is_flat_once_it_is_pruned() {
+    let (story, disk) = (Story::new(400, None), SimDisk::new(0));
+    let size = |folder: SimDisk| {
+        folder.list().unwrap().iter().map(|name| folder.bytes(name).unwrap().len()).sum::<usize>()
+    };
+    let mut figures = Vec::new();
+    for upto in (40..=400).step_by(40) {
+        let mut machine = Machine::start(&disk).unwrap();
+        let (frames, replayed) =
+            (machine.frames_read, machine.report.height.0 - machine.report.replayed_from.0);
+        machine.follow(&story.blocks[..upto]).unwrap();
+        machine.snapshot(&story, upto as u64 - 5).unwrap();
+        machine.prune(upto as u64 - 30, upto as u64 - 30).unwrap();
+        let segments =
+            disk.folder("blocks").list().unwrap().iter().filter(|name| name.ends_with(".seg")).count();
+        figures.push([
+            frames,
+            replayed,
+            machine.ledger.trie.len() as u64,
+            segments as u64,
+            size(disk.folder("index").folder("past")) as u64,
+        ]);
+    }
+    assert!(story.ledger.view().entries().accounts.len() > 500);
+    for (at, name) in ["frames read", "blocks replayed", "leaves in memory", "segments", "bytes of tables"]
+        .iter()
+        .enumerate()
+    {
+        let most = |some: &[[u64; 5]]| some.iter().map(|figures| figures[at]).max().unwrap();
+        assert!(most(&figures[5..]) <= most(&figures[..5]) * 3 / 2, "{name}: {figures:?}");
+    }
+}
+
+/// STO-6: one thread appends, with checkpoints, merges and evictions. Another one reads old and new states all the time.
+#[test]
+fn sto_6_readers_see_whole_states_while_one_thread_writes() {
+    let story = Story::new(80, None);
+    let mut machine = Machine::start(&SimDisk::new(0)).unwrap();
+    let (reader, oracle) = (machine.ledger.reader(), story.ledger.reader());
+    std::thread::scope(|scope| {
+        let writing = scope.spawn(|| machine.follow(&story.blocks).unwrap());
+        loop {
+            let (is_last, head) = (writing.is_finished(), reader.head().height().0);
+            for height in [head, head / 2, head.saturating_sub(4)].map(Height) {
+                let (view, expected) = (reader.view_at(height).unwrap(), oracle.view_at(height).unwrap());
+                assert!(people().all(|who| view.account(&who) == expected.account(&who)), "{height}");
+                assert_eq!(view.entries().records, expected.entries().records);
+            }
+            if is_last {
+                break;
+            }
+        }
+    });
+}

@@ -1,0 +1,34 @@
+//! Hostile bytes in the index's entries (STO-9): they are refused or read, and never cause a panic.
+
+use synod_types::Height;
+
+use super::super::keys::{Batch, height_of, read_before, read_movement, read_receipt, six};
+use super::story::Story;
+use crate::hostile::{Decoder, alone, inputs, try_decoders};
+
+/// The first byte is the length of the key.
+fn read_entry(bytes: &[u8]) -> Option<Vec<u8>> {
+    let (length, rest) = bytes.split_first()?;
+    let (key, value) = rest.split_at_checked(usize::from(*length))?;
+    let _any = (read_before(key, value), read_movement(key, value), read_receipt(value));
+    height_of(key).map(|_| bytes.to_vec())
+}
+
+#[test]
+fn sto_9_hostile_bytes_in_the_index_cause_no_panic() {
+    alone(module_path!(), "sto_9_hostile_bytes_in_the_index_cause_no_panic", || {
+        let (block, mut batch) =
+            (Story::new(3, None).ledger.reader().state_at(Height(3)).unwrap(), Batch::default());
+        batch.receipts(&block);
+        batch.state(&block);
+        let samples = batch.sorted().map(|(key, value)| [&[key.len() as u8], key, value].concat()).collect();
+        try_decoders(&[Decoder::bytes("entry", samples, read_entry)], inputs(6_000));
+    });
+}
+
+/// Keys with a height sort by it, also where a byte overflows.
+#[test]
+fn sto_7_keys_are_big_endian() {
+    let heights = [0, 1, 255, 256, 257, 65_535, 65_536, u64::from(u32::MAX), 1 << 32, u64::MAX];
+    assert!(heights.map(six).is_sorted_by(|a, b| a < b));
+}

@@ -1,0 +1,197 @@
+//! An account's whole history: everything that changed its balance, and the transfers of its tokens.
+
+use alloy_primitives::b256;
+use synod_types::{Address, B256, Height, Log, U256};
+
+use crate::history::BlockHistory;
+use crate::reader::Reader;
+use crate::recent::Executed;
+use crate::state::{Record, RecordKey};
+use crate::store::StoreError;
+
+/// The first topic of `Transfer(address,address,uint256)`, in ERC-20 and ERC-721.
+const TRANSFER: B256 = b256!("ddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef");
+/// The index of tips and rewards: they come after all transactions.
+const END_OF_BLOCK: u32 = u32::MAX;
+/// The parts of a transaction from this one on are its events.
+const FIRST_EVENT: u32 = 1 << 31;
+
+/// The place of a movement in the chain.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct MovementPlace {
+    /// The block's height.
+    pub height: Height,
+    /// The transaction's index in it, or `u32::MAX` for the block's own movements.
+    pub index: u32,
+    /// 0 for the transaction itself. Its other movements follow.
+    pub part: u32,
+}
+
+impl MovementPlace {
+    /// The last place in a block.
+    pub fn end_of(height: Height) -> Self {
+        Self { height, index: u32::MAX, part: u32::MAX }
+    }
+
+    /// The place just before this one.
+    pub fn previous(self) -> Option<Self> {
+        match (self.part.checked_sub(1), self.index.checked_sub(1)) {
+            (Some(part), _) => Some(Self { part, ..self }),
+            (None, Some(index)) => Some(Self { index, part: u32::MAX, ..self }),
+            (None, None) => Some(Self::end_of(Height(self.height.0.checked_sub(1)?))),
+        }
+    }
+}
+
+/// The kind of a movement.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MovementKind {
+    /// A transaction that the account sent, that was sent to it, or that created it. Its amounts are in the block.
+    Transaction,
+    /// A payment by code that a transaction ran.
+    Contract,
+    /// The tips of a block.
+    Tips,
+    /// The reward for a block. It counts from that block on, although it cannot be spent until it is mature.
+    Reward,
+    /// The balance in the genesis.
+    Genesis,
+    /// An ERC-20 transfer.
+    Token,
+    /// An ERC-721 transfer. The value is the token's number.
+    Nft,
+}
+
+/// One entry of an account's history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Movement {
+    /// Its place.
+    pub place: MovementPlace,
+    /// Its kind.
+    pub kind: MovementKind,
+    /// The payer, if there is one.
+    pub from: Option<Address>,
+    /// The receiver; `None` for money that a contract destroyed.
+    pub to: Option<Address>,
+    /// The token's contract.
+    pub token: Option<Address>,
+    /// The amount.
+    pub value: U256,
+}
+
+impl Movement {
+    pub(crate) fn transaction(height: Height, index: u32) -> Self {
+        let place = MovementPlace { height, index, part: 0 };
+        Self { place, kind: MovementKind::Transaction, from: None, to: None, token: None, value: U256::ZERO }
+    }
+
+    pub(crate) fn genesis(account: Address, value: U256) -> Self {
+        Self { kind: MovementKind::Genesis, to: Some(account), value, ..Self::transaction(Height(0), 0) }
+    }
+}
+
+/// The kinds of movement to list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Movements {
+    /// The transactions that name the account.
+    pub transactions: bool,
+    /// All other changes of its balance.
+    pub money: bool,
+    /// Transfers of tokens.
+    pub tokens: bool,
+}
+
+impl Movements {
+    fn has(self, kind: MovementKind) -> bool {
+        match kind {
+            MovementKind::Transaction => self.transactions,
+            MovementKind::Token | MovementKind::Nft => self.tokens,
+            _ => self.money,
+        }
+    }
+}
+
+impl Executed {
+    /// Calls `each` with every movement of the block, once for each account that it concerns.
+    pub(crate) fn movements(&self, each: &mut dyn FnMut(&Address, &Movement)) {
+        let mut both = |accounts: [Option<Address>; 2], movement: Movement| {
+            let second = accounts[1].filter(|_| accounts[0] != accounts[1]);
+            [accounts[0], second].iter().flatten().for_each(|account| each(account, &movement));
+        };
+        let at = |index, part, kind| {
+            let plain = Movement::transaction(self.height(), index);
+            Movement { place: MovementPlace { part, ..plain.place }, kind, ..plain }
+        };
+        let mut tips = U256::ZERO;
+        for (index, (one, receipt)) in (0..).zip(self.transactions.iter().zip(&self.receipts)) {
+            both([Some(one.sender), one.recipient], at(index, 0, MovementKind::Transaction));
+            tips +=
+                U256::from(receipt.gas_used.0) * U256::from(receipt.effective_fee - self.commitment.base_fee);
+            for (part, log) in (FIRST_EVENT..).zip(&receipt.logs) {
+                let Some((kind, [from, to], value)) = token_transfer(log) else { continue };
+                let (from, to, token) = (Some(from), Some(to), Some(log.address));
+                both([from, to], Movement { from, to, token, value, ..at(index, part, kind) });
+            }
+        }
+        for (part, paid) in (1..).zip(&self.payments) {
+            let (from, to, value) = (Some(paid.from), paid.to, paid.value);
+            // A creator finds its new contract's first balance in the transaction itself.
+            let payer = from.filter(|_| !paid.is_first_balance);
+            both([payer, to], Movement { from, to, value, ..at(paid.index, part, MovementKind::Contract) });
+        }
+        let issued =
+            self.diff.as_ref().and_then(|diff| diff.record(&RecordKey::Reward(self.height()))?.after);
+        let reward = if let Some(Record::Reward(reward)) = issued { reward.amount } else { U256::ZERO };
+        let to = Some(self.commitment.fee_recipient);
+        for (part, kind, value) in [(1, MovementKind::Tips, tips), (2, MovementKind::Reward, reward)] {
+            if !value.is_zero() {
+                both([to, None], Movement { to, value, ..at(END_OF_BLOCK, part, kind) });
+            }
+        }
+    }
+}
+
+fn token_transfer(log: &Log) -> Option<(MovementKind, [Address; 2], U256)> {
+    let (kind, from, to, value) = match (&log.topics[..], log.data.len()) {
+        ([TRANSFER, from, to], 32) => (MovementKind::Token, from, to, U256::from_be_slice(&log.data)),
+        ([TRANSFER, from, to, id], 0) => (MovementKind::Nft, from, to, U256::from_be_bytes(id.0)),
+        _ => return None,
+    };
+    let address = |word: &B256| (word[..12] == [0; 12]).then(|| Address::from_word(*word));
+    Some((kind, [address(from)?, address(to)?], value))
+}
+
+impl<H: BlockHistory> Reader<H> {
+    /// An account's movements from the place `last` downwards, at most `limit`. Transactions and the other movements of
+    /// money together sum to its balance and its immature rewards, if the node has all blocks.
+    ///
+    /// # Errors
+    /// The index failed.
+    pub fn movements(
+        &self,
+        account: &Address,
+        wanted: Movements,
+        last: MovementPlace,
+        limit: usize,
+    ) -> Result<Vec<Movement>, StoreError> {
+        let (mut found, mut rest) = (Vec::new(), last);
+        for block in self.recent_blocks().iter().filter(|block| block.height() <= last.height) {
+            if block.diff.is_none() || found.len() >= limit {
+                break;
+            }
+            rest = MovementPlace::end_of(Height(block.height().0 - 1));
+            block.movements(&mut |concerned, movement| {
+                if concerned == account && wanted.has(movement.kind) && movement.place <= last {
+                    found.push(*movement);
+                }
+            });
+        }
+        found.sort_unstable_by_key(|movement| std::cmp::Reverse(movement.place));
+        found.truncate(limit);
+        if let Some(index) = self.index() {
+            found.extend(index.movements(account, wanted, rest, limit - found.len())?);
+        }
+        found.retain(|movement| !self.is_pruned(movement.place.height));
+        Ok(found)
+    }
+}

@@ -1,0 +1,260 @@
+//! Makes the state at the log's tip: from the index's checkpoint, a snapshot or the genesis, and the blocks above it.
+
+use std::sync::Arc;
+
+use synod_types::{Block, BlockHash, Header, Height, mutant};
+use synod_vm::Vm;
+
+use crate::chain::{apply_to_tree, push};
+use crate::execution::{BLOCK_HASHES, Beginning, Parent, Proposal, Rules, execute, genesis_entries};
+use crate::history::BlockHistory;
+use crate::index::writer::Writer;
+use crate::index::{Fit, Index};
+use crate::open::{IndexFound, OpenError, Options, Unusable};
+use crate::recent::{Executed, Recent, included};
+use crate::snapshot::Base;
+use crate::state::item::changed_by;
+use crate::state::{State, leaves};
+use crate::trie::{Change, Trie};
+
+/// Everything that a state is made from.
+pub(crate) struct Source<'a, H> {
+    pub(crate) rules: &'a Rules,
+    pub(crate) beginning: &'a Beginning,
+    pub(crate) history: &'a H,
+    pub(crate) options: &'a Options,
+}
+
+/// The result of a replay.
+pub(crate) struct Replayed {
+    pub(crate) state: State,
+    pub(crate) trie: Trie,
+    pub(crate) recent: Recent,
+    pub(crate) writer: Option<Writer>,
+    pub(crate) from: Height,
+    pub(crate) found: IndexFound,
+}
+
+impl<H: BlockHistory> Source<'_, H> {
+    /// Executes the log's blocks above the best start. Signatures are not checked again, since they were checked when
+    /// the blocks arrived. Each checkpoint and the last block must have the root that their headers name.
+    pub(crate) fn replay(&self, index: Option<&Arc<Index>>) -> Result<Replayed, OpenError<H::Error>> {
+        let (found, (block, mut state)) = match index {
+            None => (IndexFound::None, self.start_in_memory()?),
+            Some(index) => {
+                let (found, version) = (self.restore(index)?, index.version());
+                let (header, commitment) = (*version.header(), version.commitment().clone());
+                let block = Block { header, commitment, transactions: Vec::new() };
+                (found, (block, State::over(version, self.options.cache().state)?))
+            }
+        };
+        let (from, to) = (block.height(), self.history.height());
+        if from == Height(0) && to > from && self.read(Height(1))?.header.parent != block.hash() {
+            return Err(OpenError::OtherNetwork);
+        }
+        let older = self.hashes_below(&block.header, from)?;
+        let mut recent =
+            Recent::new(self.options.window(), Arc::new(Executed::loaded(block, state.view())), older);
+        let mut writer = index.map(|index| self.options.writer(index));
+        let mut vm = Vm::new();
+        for height in (from.0 + 1..=to.0).map(Height) {
+            let executed = replay_block(&mut vm, self.rules, &mut state, &recent, self.read(height)?)
+                .map_err(|reason| OpenError::Broken { height, reason })?;
+            push(Arc::new(executed), &mut recent, &state, index.zip(writer.as_mut()), self.options);
+            if let Some(failure) = index.and_then(|index| index.failure()) {
+                return Err(failure.clone().into());
+            }
+            self.options.on_progress.tell(height, to);
+        }
+        let trie = tree(&state, &recent);
+        if trie.root() != recent.head().commitment.state_root {
+            let reason = "its state root differs from that of the replay".to_owned();
+            return Err(OpenError::Broken { height: to, reason });
+        }
+        Ok(Replayed { state, trie, recent, writer, from, found })
+    }
+
+    /// The height below the log's first block.
+    fn base(&self) -> Height {
+        self.history.base().map_or(Height(0), |base| base.height)
+    }
+
+    fn start_in_memory(&self) -> Result<(Block, State), OpenError<H::Error>> {
+        if self.base() == Height(0) {
+            return Ok((
+                self.beginning.block().clone(),
+                State::new(genesis_entries(self.beginning.genesis())),
+            ));
+        }
+        let snapshot = self.snapshots()?.into_iter().next().ok_or(OpenError::NoBase(self.base()))?;
+        Ok((snapshot.block(), snapshot.load().map_err(OpenError::Base)?))
+    }
+
+    /// Leaves the index with a checkpoint on the log's chain, and nothing that has left the chain (STO-4).
+    fn restore(&self, index: &Index) -> Result<IndexFound, OpenError<H::Error>> {
+        let log = self.history.height();
+        let (shared, found) = match index.fit((self.base(), log), |height| self.hash_at(height))? {
+            Fit::UpTo(height) => (Some(height), IndexFound::Empty),
+            Fit::Empty => (None, IndexFound::Empty),
+            Fit::Nothing(height) if height > log => {
+                (None, IndexFound::Rebuilt { reason: Unusable::Newer { height, log } })
+            }
+            Fit::Nothing(height) => (None, IndexFound::Rebuilt { reason: Unusable::OtherBranch { height } }),
+        };
+        let is_usable = match shared.zip(index.checkpoint()) {
+            Some((shared, (height, _))) if height > shared => match self.block_at(shared)? {
+                Some(block) => index.roll_back(&block)?,
+                None => false,
+            },
+            Some((_, (height, hash))) if height >= self.base() => {
+                height == Height(0) || mutant!("sto-4-branch") || self.hash_at(height)? == hash
+            }
+            _ => false,
+        };
+        if is_usable {
+            index.cut_above(shared)?;
+            return Ok(IndexFound::Used { height: index.version().height() });
+        }
+        self.load_accounts(index, shared).map(|()| found)
+    }
+
+    /// Loads the newest state that the tables reach, so that they can stay. Without one, it takes the oldest state,
+    /// from which most of them can be made again.
+    fn load_accounts(&self, index: &Index, shared: Option<Height>) -> Result<(), OpenError<H::Error>> {
+        let (genesis, mut last_error) = (self.beginning.genesis(), OpenError::NoBase(self.base()));
+        let (reached, above): (Vec<_>, Vec<_>) =
+            self.snapshots()?.into_iter().partition(|snapshot| Some(snapshot.manifest.height()) <= shared);
+        let is_whole = self.base() == Height(0);
+        for snapshot in reached.iter().rev().chain(above.iter().filter(|_| !is_whole)) {
+            let mut update = index.begin_anew();
+            match snapshot.fill(&mut update)? {
+                Err(error) => last_error = OpenError::Base(error),
+                Ok(system) => {
+                    index.cut_above(shared.filter(|shared| snapshot.manifest.height() <= *shared))?;
+                    return Ok(index.begin_at(update, (&snapshot.block(), system), genesis)?);
+                }
+            }
+        }
+        if !is_whole {
+            return Err(last_error);
+        }
+        let (mut update, entries) = (index.begin_anew(), genesis_entries(genesis));
+        let system = entries.system;
+        Index::fill(&mut update, entries)?;
+        index.cut_above(shared)?;
+        Ok(index.begin_at(update, (self.beginning.block(), system), genesis)?)
+    }
+
+    /// The snapshots on the log's chain, above which it has all blocks. The lowest comes first.
+    pub(crate) fn snapshots(&self) -> Result<Vec<Base>, OpenError<H::Error>> {
+        let mut found = Vec::new();
+        for snapshot in self.options.all_snapshots() {
+            let (height, hash) = (snapshot.manifest.height(), snapshot.manifest.hash());
+            if (self.base()..=self.history.height()).contains(&height) && self.hash_at(height)? == hash {
+                found.push(snapshot);
+            }
+        }
+        found.sort_by_key(|snapshot| snapshot.manifest.height());
+        Ok(found)
+    }
+
+    /// The hash of the block at a height from the log's base to its tip.
+    fn hash_at(&self, height: Height) -> Result<BlockHash, OpenError<H::Error>> {
+        match self.history.base().filter(|base| base.height == height) {
+            Some(base) => Ok(base.hash),
+            None if height == Height(0) => Ok(self.beginning.block().hash()),
+            None => Ok(self.header_at(height)?.hash()),
+        }
+    }
+
+    /// A block that the log or a snapshot has, perhaps without its transactions.
+    fn block_at(&self, height: Height) -> Result<Option<Block>, OpenError<H::Error>> {
+        match height {
+            Height(0) => Ok(Some(self.beginning.block().clone())),
+            _ if height > self.base() => self.read(height).map(Some),
+            _ => Ok(self.snapshots()?.iter().find(|one| one.manifest.height() == height).map(Base::block)),
+        }
+    }
+
+    fn header_at(&self, height: Height) -> Result<Header, OpenError<H::Error>> {
+        if height > self.base() {
+            return self
+                .history
+                .header_at(height)
+                .map_err(OpenError::History)?
+                .ok_or_else(|| missing(height));
+        }
+        // The log lacks these blocks. Their headers came with a snapshot.
+        self.options.header_in_snapshots(height).ok_or(OpenError::NoBase(self.base()))
+    }
+
+    /// The hashes of the blocks below a block, as far down as contracts above it may ask, newest last.
+    fn hashes_below(&self, header: &Header, height: Height) -> Result<Vec<BlockHash>, OpenError<H::Error>> {
+        let lowest = height.0.saturating_sub(BLOCK_HASHES).saturating_add(1);
+        // Each block names its parent, down to the genesis block.
+        let parents = (lowest..height.0).map(|above| Ok(self.header_at(Height(above))?.parent));
+        parents.chain((height > Height(0)).then_some(Ok(header.parent))).collect()
+    }
+
+    fn read(&self, height: Height) -> Result<Block, OpenError<H::Error>> {
+        self.history.block_at(height).map_err(OpenError::History)?.ok_or_else(|| missing(height))
+    }
+}
+
+fn missing<E>(height: Height) -> OpenError<E> {
+    OpenError::Broken { height, reason: "it is missing".to_owned() }
+}
+
+/// The tree of the state: all of it if the state is in memory, or else the paths that have changed since the checkpoint.
+fn tree(state: &State, recent: &Recent) -> Trie {
+    let Some(stored) = state.stored().filter(|_| !state.is_complete()) else {
+        return leaves::tree(&state.view());
+    };
+    let diffs = recent.diffs_above(stored.height());
+    let changes = changed_by(diffs.iter().map(Arc::as_ref)).into_iter();
+    let changes: Vec<_> =
+        changes.map(|(key, item)| Change { key, value: item.and_then(|item| item.value_hash()) }).collect();
+    let mut trie = Trie::cold(stored.commitment().state_root);
+    apply_to_tree(&mut trie, state, &changes);
+    trie
+}
+
+fn replay_block(
+    vm: &mut Vm,
+    rules: &Rules,
+    state: &mut State,
+    recent: &Recent,
+    block: Block,
+) -> Result<Executed, String> {
+    let head = recent.head();
+    let parent = Parent { hash: head.hash, height: head.height(), ancestors: recent };
+    if block.header.parent != parent.hash {
+        return Err("its parent is another block".to_owned());
+    }
+    let (header, commitment, time) = (block.header, block.commitment.clone(), block.time());
+    let accepted = block.transactions.into_iter().map(|one| one.accepted_before(rules.genesis));
+    let proposal = Proposal {
+        time,
+        proposer: commitment.proposer,
+        fee_recipient: commitment.fee_recipient,
+        transactions: accepted.collect(),
+    };
+    let outcome = execute(vm, rules, &state.view(), &parent, proposal);
+    if let Some((transaction, reason)) = outcome.left_out.first() {
+        return Err(format!("transaction {}: {reason}", transaction.id()));
+    }
+    let transactions = included(&outcome);
+    let diff = Arc::new(outcome.diff);
+    state.apply(diff.clone());
+    let (hash, receipts, payments) = (header.hash(), outcome.receipts, outcome.payments);
+    Ok(Executed {
+        hash,
+        header,
+        commitment,
+        transactions,
+        receipts,
+        payments,
+        diff: Some(diff),
+        view: state.view(),
+    })
+}

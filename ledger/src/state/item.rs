@@ -1,0 +1,194 @@
+//! One entry of the state, of whatever kind, and its short encoding.
+
+use std::collections::HashMap;
+
+use serde::{Deserialize, Serialize};
+use synod_types::codec::fixed;
+use synod_types::{Address, B256, Height, U256};
+
+use super::{Account, Diff, Record, RecordKey, Reward, System, leaves};
+use crate::compact::{Input, put_number};
+use crate::trie::Leaf;
+
+/// The key of an entry, before it is hashed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Name {
+    Account(Address),
+    Record(RecordKey),
+    System,
+}
+
+/// One leaf's value. Snapshots hold it in the canonical encoding.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Item {
+    /// An account.
+    Account(#[serde(with = "fixed")] Address, Account),
+    /// A storage slot, or an immature reward.
+    Record(RecordKey, Record),
+    /// The books and the fee meter.
+    System(System),
+}
+
+/// New values by hashed key, sorted. `None` removes the entry.
+pub(crate) type Changes = Vec<(B256, Option<Item>)>;
+
+/// Sorts values by their hashed keys.
+pub(crate) fn sorted(values: impl IntoIterator<Item = (Name, Option<Item>)>) -> Changes {
+    let mut changes: Changes = values.into_iter().map(|(name, item)| (name.key(), item)).collect();
+    changes.sort_by_cached_key(|(key, _)| *key);
+    changes
+}
+
+/// The values after these diffs, of every entry that one of them changed. The newest diff comes first.
+pub(crate) fn changed_by<'a>(newest_first: impl Iterator<Item = &'a Diff>) -> Changes {
+    let (mut accounts, mut records, mut system) = (HashMap::new(), HashMap::new(), None);
+    for diff in newest_first {
+        for change in &diff.accounts {
+            accounts.entry(&change.address).or_insert(&change.after);
+        }
+        for change in &diff.records {
+            records.entry(&change.key).or_insert(&change.after);
+        }
+        system.get_or_insert(diff.system.1);
+    }
+    let accounts = accounts.into_iter().map(|(address, account)| Item::account(*address, account));
+    let records = records.into_iter().map(|(key, record)| Item::record(*key, *record));
+    sorted(accounts.chain(records).chain(system.map(Item::system)))
+}
+
+impl Name {
+    /// Its key in the state tree.
+    pub(crate) fn key(&self) -> B256 {
+        match self {
+            Self::Account(address) => leaves::account_key(address),
+            Self::Record(key) => leaves::record_key(key),
+            Self::System => leaves::system_key(),
+        }
+    }
+
+    /// No encoded name is the beginning of another one.
+    pub(crate) fn write(&self, out: &mut Vec<u8>) {
+        let (kind, first, second): (u8, &[u8], &[u8]) = match self {
+            Self::Account(address) => (0, address.as_slice(), &[]),
+            Self::Record(RecordKey::Reward(height)) => (1, &height.0.to_be_bytes(), &[]),
+            Self::Record(RecordKey::Slot(address, slot)) => (2, address.as_slice(), slot.as_slice()),
+            Self::System => (3, &[], &[]),
+        };
+        out.push(kind);
+        out.extend_from_slice(first);
+        out.extend_from_slice(second);
+    }
+
+    pub(crate) fn read(input: &mut Input<'_>) -> Option<Self> {
+        Some(match input.byte()? {
+            0 => Self::Account(input.array()?.into()),
+            1 => Self::Record(RecordKey::Reward(Height(u64::from_be_bytes(input.array()?)))),
+            2 => Self::Record(RecordKey::Slot(input.array()?.into(), input.array()?.into())),
+            3 => Self::System,
+            _ => return None,
+        })
+    }
+
+    /// Reads what [`Item::write_value`] wrote.
+    pub(crate) fn read_value(self, input: &mut Input<'_>) -> Option<Item> {
+        Some(match self {
+            Self::Account(address) => {
+                let (nonce, balance) = (input.number()?, input.number()?);
+                let code_hash = match input.byte()? {
+                    0 => None,
+                    1 => Some(Box::new(B256::new(input.array()?))),
+                    _ => return None,
+                };
+                Item::Account(address, Account { nonce, balance, code_hash })
+            }
+            Self::Record(key @ RecordKey::Reward(_)) => {
+                let reward = Reward { recipient: input.array()?.into(), amount: input.number()? };
+                Item::Record(key, Record::Reward(reward))
+            }
+            Self::Record(key @ RecordKey::Slot(..)) => Item::Record(key, Record::Slot(input.number()?)),
+            Self::System => Item::System(System {
+                period: input.number()?,
+                period_gas: input.number()?,
+                base_fee: input.number()?,
+                immature: input.number()?,
+                burnt: input.number()?,
+                issued: input.number()?,
+            }),
+        })
+    }
+}
+
+impl Item {
+    /// An account under its name. The empty one has no entry.
+    pub(crate) fn account(address: Address, account: &Account) -> (Name, Option<Self>) {
+        (Name::Account(address), (!account.is_empty()).then(|| Self::Account(address, account.clone())))
+    }
+
+    pub(crate) fn record(key: RecordKey, record: Option<Record>) -> (Name, Option<Self>) {
+        (Name::Record(key), record.map(|record| Self::Record(key, record)))
+    }
+
+    pub(crate) fn system(system: System) -> (Name, Option<Self>) {
+        (Name::System, Some(Self::System(system)))
+    }
+
+    pub(crate) fn name(&self) -> Name {
+        match self {
+            Self::Account(address, _) => Name::Account(*address),
+            Self::Record(key, _) => Name::Record(*key),
+            Self::System(_) => Name::System,
+        }
+    }
+
+    /// The hash of its value; `None` for an entry that no state can have.
+    pub(crate) fn value_hash(&self) -> Option<B256> {
+        match self {
+            Self::Account(_, account) => leaves::account_value(account),
+            Self::Record(RecordKey::Reward(_), record @ Record::Reward(_)) => {
+                Some(leaves::record_value(record))
+            }
+            Self::Record(RecordKey::Slot(..), record @ Record::Slot(value)) if !value.is_zero() => {
+                Some(leaves::record_value(record))
+            }
+            Self::Record(..) => None,
+            Self::System(system) => Some(leaves::system_value(system)),
+        }
+    }
+
+    /// Its leaf; `None` for an entry that no state can have.
+    pub(crate) fn leaf(&self) -> Option<Leaf> {
+        Some(Leaf { key: self.name().key(), value: self.value_hash()? })
+    }
+
+    /// Writes its value without its name. That is at least one byte.
+    pub(crate) fn write_value(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Account(_, account) => {
+                put_number(out, U256::from(account.nonce));
+                put_number(out, account.balance);
+                out.push(u8::from(account.has_code()));
+                out.extend(account.code_hash.iter().flat_map(|hash| hash.0));
+            }
+            Self::Record(_, Record::Reward(reward)) => {
+                out.extend_from_slice(reward.recipient.as_slice());
+                put_number(out, reward.amount);
+            }
+            Self::Record(_, Record::Slot(value)) => put_number(out, *value),
+            Self::System(System { period, period_gas, base_fee, immature, burnt, issued }) => {
+                let meter = [U256::from(*period), U256::from(*period_gas), U256::from(*base_fee)];
+                for number in meter.into_iter().chain([*immature, *burnt, *issued]) {
+                    put_number(out, number);
+                }
+            }
+        }
+    }
+
+    pub(crate) fn write(&self, out: &mut Vec<u8>) {
+        self.name().write(out);
+        self.write_value(out);
+    }
+
+    pub(crate) fn read(input: &mut Input<'_>) -> Option<Self> {
+        Name::read(input)?.read_value(input)
+    }
+}

@@ -1,0 +1,101 @@
+//! Pages in memory, with a file on a simulated disk. As with sled, nothing is synced, and a crash leaves the batches up to
+//! some one.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use synod_types::codec;
+
+use super::{Pages, StoreError, Trouble, VALUE_LIMIT, Write, seal, unseal};
+use crate::compact::Input;
+use crate::disk::{Disk, DiskError, DiskFile, SimDisk, SimFile};
+
+const FILE: &str = "batches";
+
+pub(crate) struct MemoryPages {
+    file: SimFile,
+    content: Mutex<Content>,
+    trouble: Trouble,
+}
+
+#[derive(Default)]
+struct Content {
+    pages: BTreeMap<Vec<u8>, Vec<u8>>,
+    /// Where the next batch goes.
+    end: u64,
+    /// The checksum of the last batch. The next one covers it, so no batch of an earlier life fits in.
+    chain: Vec<u8>,
+}
+
+impl Content {
+    fn take(&mut self, batch: Vec<Write>, sealed: &[u8]) {
+        for (key, value) in batch {
+            match value {
+                Some(value) => drop(self.pages.insert(key, value)),
+                None => drop(self.pages.remove(&key)),
+            }
+        }
+        self.end += 4 + sealed.len() as u64;
+        self.chain = sealed[..8].to_vec();
+    }
+
+    fn read(&mut self, input: &mut Input<'_>) -> Option<()> {
+        let length = u32::from_be_bytes(input.array()?);
+        let sealed = input.take(length as usize)?;
+        self.take(codec::decode::<_, { 1 << 24 }>(&unseal(&self.chain, sealed).ok()?).ok()?, sealed);
+        Some(())
+    }
+}
+
+impl MemoryPages {
+    pub(crate) fn open(disk: &SimDisk) -> Result<Self, StoreError> {
+        let file = match disk.open(FILE) {
+            Err(DiskError::NotFound { .. }) => {
+                disk.create(FILE).and_then(|file| disk.sync_folder().map(|()| file))?
+            }
+            file => file?,
+        };
+        let (mut bytes, mut content) = (vec![0; file.length()? as usize], Content::default());
+        file.read_at(0, &mut bytes)?;
+        let mut input = Input(&bytes);
+        while content.read(&mut input).is_some() {}
+        Ok(Self { file, content: Mutex::new(content), trouble: Trouble::default() })
+    }
+
+    fn content(&self) -> MutexGuard<'_, Content> {
+        self.content.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Pages for MemoryPages {
+    fn page(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        self.trouble.run(|| Ok(self.content().pages.get(key).cloned()))
+    }
+
+    fn keys(&self, prefix: &[u8]) -> Result<Vec<Vec<u8>>, StoreError> {
+        self.trouble
+            .run(|| Ok(self.content().pages.keys().filter(|key| key.starts_with(prefix)).cloned().collect()))
+    }
+
+    fn write(&self, batch: Vec<Write>) -> Result<(), StoreError> {
+        assert!(
+            batch.iter().flat_map(|(_, value)| value).all(|value| value.len() <= VALUE_LIMIT),
+            "a large value"
+        );
+        self.trouble.run(|| {
+            let mut content = self.content();
+            let sealed = seal(&content.chain, &codec::encode(&batch));
+            self.file.write_at(content.end, &[&(sealed.len() as u32).to_be_bytes()[..], &sealed].concat())?;
+            content.take(batch, &sealed);
+            Ok(())
+        })
+    }
+
+    fn flush(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn trouble(&self) -> &Trouble {
+        &self.trouble
+    }
+}

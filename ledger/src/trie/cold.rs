@@ -1,0 +1,203 @@
+//! A trie of which only a part is in memory.
+//!
+//! A *cold* link stands for all leaves with some prefix, and knows only their hash. It takes the place of a leaf. Before
+//! a batch is applied, [`Trie::warm`] replaces the cold links on its paths, and compares what it loads with their
+//! hashes. So nothing below a cold link has changed since it was stored.
+
+use serde::{Deserialize, Serialize};
+use synod_types::B256;
+use synod_types::codec::fixed;
+
+use super::proof::{End, Proof, Step};
+use super::{Leaf, Link, Node, Slot, Trie, bit, first_difference, hash};
+
+/// The first bits of keys. The other bits are zero. No two keys will ever share 248 bits, so a length fits into the
+/// last byte.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Prefix {
+    #[serde(with = "fixed")]
+    pub(crate) bits: B256,
+    pub(crate) length: u8,
+}
+
+impl Prefix {
+    pub(crate) fn of(key: &B256, length: u8) -> Self {
+        let (mut bits, whole) = (B256::ZERO, usize::from(length / 8));
+        bits[..whole].copy_from_slice(&key[..whole]);
+        bits[whole] = key[whole] & !(0xff >> (length % 8));
+        Self { bits, length }
+    }
+
+    pub(crate) fn covers(&self, key: &B256) -> bool {
+        Self::of(key, self.length).bits == self.bits
+    }
+
+    /// Its two halves.
+    pub(crate) fn halves(self) -> [Self; 2] {
+        let left = Self { length: self.length + 1, ..self };
+        let mut right = left;
+        right.bits[usize::from(self.length / 8)] |= 0x80 >> (self.length % 8);
+        [left, right]
+    }
+}
+
+/// A part of a tree. Parts do not overlap, and are sorted by key.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Piece {
+    Leaf(Leaf),
+    /// The leaves with this prefix, and their hash. There is at least one.
+    Cold(Prefix, B256),
+}
+
+impl Piece {
+    fn key(&self) -> &B256 {
+        match self {
+            Self::Leaf(leaf) => &leaf.key,
+            Self::Cold(prefix, _) => &prefix.bits,
+        }
+    }
+
+    fn hash(&self) -> B256 {
+        match self {
+            Self::Leaf(leaf) => leaf.hash(),
+            Self::Cold(_, hash) => *hash,
+        }
+    }
+}
+
+/// The root of the tree of these pieces; `None` without any.
+pub(crate) fn root_of(pieces: &[Piece]) -> Option<B256> {
+    let Some((depth, left, right)) = split(pieces) else { return pieces.first().map(Piece::hash) };
+    Some(hash::inner_hash(depth, &root_of(left)?, &root_of(right)?))
+}
+
+/// Divides several pieces at the first bit in which they differ.
+fn split(pieces: &[Piece]) -> Option<(u8, &[Piece], &[Piece])> {
+    let [first, .., last] = pieces else { return None };
+    let depth = first_difference(first.key(), last.key());
+    let (left, right) = pieces.split_at(pieces.partition_point(|piece| bit(piece.key(), depth) == 0));
+    Some((depth, left, right))
+}
+
+/// The stored tree. Its methods return only if they succeed.
+pub(crate) trait ColdPart {
+    /// The pieces below a prefix, each smaller than it.
+    fn below(&self, prefix: Prefix) -> Vec<Piece>;
+
+    /// Reports that the pieces do not have their known hash.
+    fn differs(&self) -> !;
+}
+
+impl Trie {
+    /// The trie with this root, of which nothing is loaded.
+    pub(crate) fn cold(root: B256) -> Self {
+        let mut trie = Self { root_hash: root, is_partial: true, ..Self::default() };
+        trie.root = Some(trie.add(&Piece::Cold(Prefix::default(), root)));
+        trie
+    }
+
+    /// Loads the paths of these keys.
+    pub(crate) fn warm<'a>(&mut self, keys: impl Iterator<Item = &'a B256>, stored: &dyn ColdPart) {
+        let Some(_) = self.root.filter(|_| self.is_partial) else { return };
+        for key in keys {
+            let (mut slot, mut link) = (Slot::Root, self.root.expect("loading removes nothing"));
+            loop {
+                if !link.is_leaf() {
+                    let (node, side) = (link.index(), bit(key, self.nodes[link.index()].depth));
+                    (slot, link) = (Slot::Child { node, side }, self.nodes[node].children[side]);
+                    continue;
+                }
+                match self.piece(link) {
+                    Piece::Cold(prefix, hash) if prefix.covers(key) => {
+                        self.free_leaves.push(link.index() as u32);
+                        link = self.load(prefix, hash, stored);
+                        self.set_link(slot, link);
+                    }
+                    _ => break,
+                }
+            }
+        }
+    }
+
+    /// A copy in which everything is cold, except the paths of these sorted keys. The stored tree must have every change
+    /// of other keys.
+    pub(crate) fn cooled(&self, keys: &[B256]) -> Self {
+        let mut copy = Self { root_hash: self.root_hash, is_partial: true, ..Self::default() };
+        copy.root = self.root.map(|root| copy.take(self, root, self.root_hash, &mut keys.to_vec()));
+        copy
+    }
+
+    /// As [`Trie::prove`]. Cold parts of the path are loaded, and not kept.
+    pub(crate) fn prove_through(&self, key: &B256, stored: &dyn ColdPart) -> Proof {
+        let (mut steps, Some(mut link)) = (Vec::new(), self.root) else { return self.prove(key) };
+        while !link.is_leaf() {
+            let (node, hashes) = (&self.nodes[link.index()], &self.hashes[link.index()]);
+            let side = bit(key, node.depth);
+            steps.push(Step { depth: node.depth, sibling: hashes[1 - side] });
+            link = node.children[side];
+        }
+        match self.piece(link) {
+            Piece::Leaf(leaf) => Proof { steps, end: Some(End { key: leaf.key, value_hash: leaf.value }) },
+            Piece::Cold(prefix, hash) => {
+                let mut below = Self::default();
+                below.root = Some(below.load(prefix, hash, stored));
+                let rest = below.prove_through(key, stored);
+                Proof { steps: [steps, rest.steps].concat(), end: rest.end }
+            }
+        }
+    }
+
+    fn take(&mut self, from: &Self, link: Link, hash: B256, keys: &mut [B256]) -> Link {
+        if link.is_leaf() {
+            return self.add(&from.piece(link));
+        }
+        let (Node { children, depth }, hashes) = (from.nodes[link.index()], from.hashes[link.index()]);
+        if keys.is_empty() {
+            let mut lowest = link;
+            while !lowest.is_leaf() {
+                lowest = from.nodes[lowest.index()].children[0];
+            }
+            return self.add(&Piece::Cold(Prefix::of(from.piece(lowest).key(), depth), hash));
+        }
+        // A key that was removed may leave the node's prefix, so the keys are not sorted by this bit.
+        keys.sort_unstable_by_key(|key| bit(key, depth));
+        let (left, right) = keys.split_at_mut(keys.partition_point(|key| bit(key, depth) == 0));
+        let left = self.take(from, children[0], hashes[0], left);
+        let right = self.take(from, children[1], hashes[1], right);
+        self.new_node(Node { children: [left, right], depth }, hashes)
+    }
+
+    fn load(&mut self, prefix: Prefix, hash: B256, stored: &dyn ColdPart) -> Link {
+        match self.graft(&stored.below(prefix)) {
+            Some((link, found)) if found == hash => link,
+            _ => stored.differs(),
+        }
+    }
+
+    fn graft(&mut self, pieces: &[Piece]) -> Option<(Link, B256)> {
+        let Some((depth, left, right)) = split(pieces) else {
+            return pieces.first().map(|piece| (self.add(piece), piece.hash()));
+        };
+        let (left, right) = (self.graft(left)?, self.graft(right)?);
+        let link = self.new_node(Node { children: [left.0, right.0], depth }, [left.1, right.1]);
+        Some((link, hash::inner_hash(depth, &left.1, &right.1)))
+    }
+
+    fn add(&mut self, piece: &Piece) -> Link {
+        match *piece {
+            Piece::Leaf(leaf) => self.new_leaf(leaf),
+            Piece::Cold(Prefix { mut bits, length }, hash) => {
+                bits[31] = length;
+                self.new_leaf(Leaf { key: bits, value: hash }).cold()
+            }
+        }
+    }
+
+    fn piece(&self, link: Link) -> Piece {
+        let leaf = self.leaves[link.index()];
+        match link.is_cold() {
+            true => Piece::Cold(Prefix::of(&leaf.key, leaf.key[31]), leaf.value),
+            false => Piece::Leaf(leaf),
+        }
+    }
+}

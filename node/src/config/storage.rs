@@ -1,0 +1,246 @@
+//! `[storage]`: how much the node keeps in memory and on its disk.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::de::{Error, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use synod_ledger::Options;
+
+use super::{Config, ConfigError, Span};
+
+const DAY_MS: u64 = 86_400_000;
+
+/// `[storage]`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct StorageConfig {
+    /// Whether writes are synced before anything depends on them. Only test networks may set `false`.
+    pub sync: bool,
+    /// The memory for accounts, slots, code and the state tree.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cache: Option<Size>,
+    /// How much of the past is kept: blocks, receipts and old state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep: Option<Keep>,
+    /// How much old state is kept, if that is less.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep_state: Option<Keep>,
+}
+
+impl Default for StorageConfig {
+    fn default() -> Self {
+        Self { sync: true, cache: None, keep: None, keep_state: None }
+    }
+}
+
+impl StorageConfig {
+    /// The size of the cache, in bytes.
+    pub fn cache_bytes(&self) -> usize {
+        self.cache.map_or(Options::CACHE_BYTES, |size| usize::try_from(size.0).unwrap_or(usize::MAX))
+    }
+}
+
+impl Config {
+    pub(super) fn check_storage(&self) -> Result<(), ConfigError> {
+        let prunes = self.storage.keep.unwrap_or_default() != Keep::Everything;
+        let (key, problem) = if !(64 << 10..=1 << 40).contains(&(self.storage.cache_bytes() as u64)) {
+            ("storage.cache", "must be from 64 KiB to 1 TiB; write it with a unit, such as \"512 MiB\"")
+        } else if prunes && self.sync.snapshot_every == 0 {
+            (
+                "storage.keep",
+                "removes blocks only below snapshots, but sync.snapshot_every = 0 makes none: remove one of the two",
+            )
+        } else if prunes && self.sync.full_history {
+            (
+                "storage.keep",
+                "removes old blocks, but sync.full_history asks for all of them: remove one of the two",
+            )
+        } else {
+            return Ok(());
+        };
+        Err(ConfigError::Value { key, problem: problem.to_owned() })
+    }
+}
+
+/// How much of the past a node keeps.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Keep {
+    /// All of it.
+    #[default]
+    Everything,
+    /// At least so many of the newest blocks.
+    Blocks(u64),
+    /// At least the blocks of this time.
+    Time(Span),
+}
+
+impl FromStr for Keep {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (number, unit) = number_and_unit(text);
+        let days = |days: u64| Some(Self::Time(Span::from_ms(number?.checked_mul(days * DAY_MS)?)));
+        let keep = match unit.as_str() {
+            "everything" | "all" if number.is_none() => Some(Self::Everything),
+            "" | "block" | "blocks" => number.map(Self::Blocks),
+            "w" | "week" | "weeks" => days(7),
+            "month" | "months" => days(31),
+            "y" | "year" | "years" => days(366),
+            // It could mean minutes, months or millions, and a wrong guess would remove blocks.
+            "m" => None,
+            _ => text.parse().ok().filter(|_| !text.contains(['.', ','])).map(Self::Time),
+        };
+        let keep = keep.filter(|keep| ![Self::Blocks(0), Self::Time(Span::default())].contains(keep));
+        keep.ok_or_else(|| {
+            "write \"everything\", a time such as \"30 days\", or a number of blocks from 1".to_owned()
+        })
+    }
+}
+
+impl fmt::Display for Keep {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Everything => formatter.write_str("everything"),
+            Self::Blocks(blocks) => write!(formatter, "{blocks} blocks"),
+            Self::Time(span) if span.ms().is_multiple_of(DAY_MS) => {
+                write!(formatter, "{} days", span.ms() / DAY_MS)
+            }
+            Self::Time(span) => span.fmt(formatter),
+        }
+    }
+}
+
+/// An amount of memory, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Size(pub u64);
+
+const UNITS: [(&str, u64); 8] = [
+    ("GiB", 1 << 30),
+    ("MiB", 1 << 20),
+    ("KiB", 1 << 10),
+    ("B", 1),
+    ("", 1),
+    ("GB", 1_000_000_000),
+    ("MB", 1_000_000),
+    ("kB", 1_000),
+];
+
+impl FromStr for Size {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (number, unit) = number_and_unit(text);
+        let unit = if matches!(unit.as_str(), "g" | "m" | "k") { unit + "ib" } else { unit };
+        let factor = UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(&unit));
+        let bytes = number.zip(factor).and_then(|(number, (_, factor))| number.checked_mul(*factor));
+        bytes
+            .map(Self)
+            .ok_or_else(|| "write a whole number with a unit, such as \"512 MiB\" or \"2 GB\"".to_owned())
+    }
+}
+
+impl fmt::Display for Size {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (unit, factor) =
+            UNITS.into_iter().find(|(_, factor)| self.0.is_multiple_of(*factor)).unwrap_or(("B", 1));
+        write!(formatter, "{} {unit}", self.0 / factor)
+    }
+}
+
+/// The whole number with which a text begins, and the rest in small letters.
+fn number_and_unit(text: &str) -> (Option<u64>, String) {
+    let text = text.trim();
+    let (number, unit) =
+        text.split_at(text.find(|one: char| !one.is_ascii_digit() && one != '_').unwrap_or(text.len()));
+    (number.replace('_', "").parse().ok(), unit.trim().to_lowercase())
+}
+
+/// Reads a value from a text or a whole number.
+struct TextOrNumber<T>(&'static str, std::marker::PhantomData<T>);
+
+impl<T: FromStr<Err = String>> Visitor<'_> for TextOrNumber<T> {
+    type Value = T;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.0)
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<T, E> {
+        text.parse().map_err(E::custom)
+    }
+
+    fn visit_i64<E: Error>(self, number: i64) -> Result<T, E> {
+        self.visit_str(&number.to_string())
+    }
+}
+
+macro_rules! as_text {
+    ($($type:ty: $form:literal),*) => {$(
+        impl Serialize for $type {
+            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serializer.collect_str(self)
+            }
+        }
+
+        impl<'de> Deserialize<'de> for $type {
+            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                deserializer.deserialize_any(TextOrNumber($form, std::marker::PhantomData))
+            }
+        }
+    )*};
+}
+
+as_text!(Keep: "\"everything\", a time such as \"30 days\", or a number of blocks", Size: "a size such as \"512 MiB\"");
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_past_is_read_as_people_write_it_or_refused() {
+        let days = |days: u64| Keep::Time(Span::from_ms(days * DAY_MS));
+        let good = [
+            (" Everything ", Keep::Everything),
+            ("100_000", Keep::Blocks(100_000)),
+            ("500 blocks", Keep::Blocks(500)),
+            ("30 days", days(30)),
+            ("30d", days(30)),
+            ("2 Weeks", days(14)),
+            ("6 months", days(186)),
+            ("1 year", days(366)),
+            ("90 min", Keep::Time(Span::from_ms(5_400_000))),
+        ];
+        for (text, keep) in good {
+            assert_eq!((text.parse(), keep.to_string().parse()), (Ok(keep), Ok(keep)), "{text}");
+        }
+        for text in
+            ["", "0", "0 days", "-5", "6m", "1M", "100,000", "100.000", "1.000 days", "10 GB", "5 all"]
+        {
+            assert!(text.parse::<Keep>().is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_size_has_a_unit() {
+        for (text, bytes) in
+            [("512 MiB", 512 << 20), ("2gb", 2_000_000_000), ("1G", 1 << 30), ("70000", 70_000)]
+        {
+            assert_eq!((text.parse(), Size(bytes).to_string().parse()), (Ok(Size(bytes)), Ok(Size(bytes))));
+        }
+        assert!(["1.5 GB", "MiB", "5 days"].iter().all(|text| text.parse::<Size>().is_err()));
+    }
+
+    #[test]
+    fn pruning_needs_snapshots_and_a_cache_needs_its_unit() {
+        let refused =
+            |text: &str| toml::from_str::<Config>(text).unwrap().check().err().map(|error| error.to_string());
+        assert_eq!(refused("storage.keep = 1000"), None);
+        assert_eq!(refused("storage.keep_state = 1000\nsync.snapshot_every = 0"), None);
+        assert!(refused("storage.keep = 1000\nsync.snapshot_every = 0").unwrap().contains("snapshot_every"));
+        assert!(
+            refused("storage.keep = '9 days'\nsync.full_history = true").unwrap().contains("full_history")
+        );
+        assert!(refused("storage.cache = 512").unwrap().contains("with a unit"));
+    }
+}

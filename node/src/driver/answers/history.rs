@@ -1,0 +1,169 @@
+//! `synod_history`: an account's movements as items, in pages.
+
+use synod_ledger::disk::Disk;
+use synod_ledger::movements::{Movement, MovementKind, MovementPlace, Movements};
+use synod_ledger::state::{StateRead, View};
+use synod_types::{Address, BlockHash, Height, U256, UnixMillis};
+
+use super::backend::NodeBackend;
+use super::{refusals, views};
+use crate::rpc::types::{ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, Refusal};
+
+/// The last place of the page before, and the account's money before it. A node without the first blocks finds the
+/// opening balance that way.
+struct Cursor {
+    place: MovementPlace,
+    money: U256,
+}
+
+impl<D: Disk> NodeBackend<D> {
+    pub(super) fn history_page(
+        &self,
+        account: Address,
+        cursor: Option<&str>,
+        limit: usize,
+        kinds: HistoryKinds,
+    ) -> Result<HistoryPage, Refusal> {
+        let (reader, wanted) = (self.chain.reader(), wanted(kinds));
+        let (head, cursor) = (reader.head(), cursor.map(|text| read_cursor(text, kinds)).transpose()?);
+        let height = head.height();
+        let (last, mut money) = match cursor {
+            Some(cursor) => (cursor.place.previous(), cursor.money),
+            None => {
+                let money = head.view.account(&account).balance + self.immature(&head.view, height, account);
+                (Some(MovementPlace::end_of(height)), money)
+            }
+        };
+        let movements = last.map_or(Ok(Vec::new()), |last| reader.movements(&account, wanted, last, limit));
+        let (movements, mut items) = (movements.map_err(refusals::internal)?, Vec::new());
+        for of_one_block in movements.chunk_by(|left, right| left.place.height == right.place.height) {
+            items.extend(self.items(of_one_block, height)?);
+        }
+        for (gained, lost) in items.iter().map(|item| item.gained_and_lost(account)) {
+            money = money.saturating_add(lost).saturating_sub(gained);
+        }
+        let next_cursor =
+            movements.last().filter(|_| movements.len() == limit).map(|last| match (kinds, last.place) {
+                (HistoryKinds::Transactions, place) => format!("{}.{}", place.height, place.index),
+                (_, place) => format!("{}.{}.{}.{money}", place.height, place.index, place.part),
+            });
+        let base_height = reader.base();
+        if wanted.money && next_cursor.is_none() && base_height > Height(0) {
+            let header = reader.header_at(base_height).map_err(refusals::internal)?;
+            let (hash, seconds) =
+                header.map(|header| (header.hash(), u64::from(header.time))).unwrap_or_default();
+            let opening =
+                blank(HistoryKind::Opening, (base_height, hash, UnixMillis(seconds * 1000)), height);
+            items.push(HistoryItem { to: Some(account), value: money, ..opening });
+        }
+        Ok(HistoryPage { items, next_cursor, height, base_height })
+    }
+
+    /// An account's rewards that are not mature yet, in the state at a height.
+    pub(super) fn immature(&self, view: &View, height: Height, account: Address) -> U256 {
+        if view.system().immature.is_zero() {
+            return U256::ZERO;
+        }
+        let oldest = height.0.saturating_sub(self.chain.reader().rules().pow.settled_depth);
+        (oldest..=height.0)
+            .filter_map(|height| view.reward(Height(height)))
+            .filter(|reward| reward.recipient == account)
+            .fold(U256::ZERO, |sum, reward| sum.saturating_add(reward.amount))
+    }
+
+    /// An account's movements in one block. The block is read once for all of them.
+    fn items(&self, movements: &[Movement], tip: Height) -> Result<Vec<HistoryItem>, Refusal> {
+        let (reader, height) = (self.chain.reader(), movements[0].place.height);
+        let Some(block) = reader.block_at(height).map_err(refusals::internal)? else { return Ok(Vec::new()) };
+        let indexes: Vec<u32> = movements.iter().map(|movement| movement.place.index).collect();
+        let receipts = reader.receipts_of(height, &indexes).map_err(refusals::internal)?;
+        let (hash, time) = (block.hash(), block.time());
+        let items = movements.iter().zip(receipts).filter_map(|(movement, receipt)| {
+            let Movement { place, from: sender, to, token, value, .. } = *movement;
+            let kind = match movement.kind {
+                MovementKind::Transaction => {
+                    let transaction = block.transactions.get(place.index as usize)?;
+                    return Some(views::history_item(
+                        transaction,
+                        (height, hash),
+                        time,
+                        place.index,
+                        &receipt?,
+                        tip,
+                    ));
+                }
+                MovementKind::Contract => HistoryKind::Contract,
+                MovementKind::Tips => HistoryKind::Tips,
+                MovementKind::Reward => HistoryKind::Reward,
+                MovementKind::Genesis => HistoryKind::Genesis,
+                MovementKind::Token => HistoryKind::Token,
+                MovementKind::Nft => HistoryKind::Nft,
+            };
+            let (id, index) = (
+                receipt.map(|receipt| receipt.transaction),
+                place.index.min(block.transactions.len() as u32),
+            );
+            Some(HistoryItem {
+                id,
+                index,
+                sender,
+                to,
+                token,
+                value,
+                ..blank(kind, (height, hash, time), tip)
+            })
+        });
+        Ok(items.collect())
+    }
+}
+
+fn wanted(kinds: HistoryKinds) -> Movements {
+    Movements {
+        transactions: kinds != HistoryKinds::Tokens,
+        money: matches!(kinds, HistoryKinds::Balance | HistoryKinds::All),
+        tokens: matches!(kinds, HistoryKinds::Tokens | HistoryKinds::All),
+    }
+}
+
+fn blank(
+    kind: HistoryKind,
+    (height, block_hash, time): (Height, BlockHash, UnixMillis),
+    tip: Height,
+) -> HistoryItem {
+    let (id, token, sender, to, value, fee) = Default::default();
+    let depth = tip.0.saturating_sub(height.0) + 1;
+    HistoryItem {
+        kind,
+        token,
+        id,
+        height,
+        block_hash,
+        time,
+        index: 0,
+        sender,
+        to,
+        value,
+        fee,
+        succeeded: true,
+        depth,
+    }
+}
+
+fn read_cursor(text: &str, kinds: HistoryKinds) -> Result<Cursor, Refusal> {
+    let read = || {
+        let (height, index, part, money) = match (kinds, &text.split('.').collect::<Vec<_>>()[..]) {
+            (HistoryKinds::Transactions, [height, index]) => (*height, *index, "0", "0"),
+            (_, [height, index, part, money]) => (*height, *index, *part, *money),
+            _ => return None,
+        };
+        let place = MovementPlace {
+            height: Height(height.parse().ok()?),
+            index: index.parse().ok()?,
+            part: part.parse().ok()?,
+        };
+        Some(Cursor { place, money: money.parse().ok()? })
+    };
+    read().ok_or_else(|| {
+        Refusal::new(ErrorCode::Malformed, "the cursor does not come from synod_history with these kinds")
+    })
+}

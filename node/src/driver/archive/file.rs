@@ -1,0 +1,112 @@
+//! The format of an archive. Blocks come in the order of their heights, each followed by its certificate if it has one.
+//!
+//! ```text
+//! "SYNODARC"  version u32  genesis hash [32]
+//! each entry: kind u8 (1 block, 2 certificate)  length u32  the canonical bytes  8 bytes of their SHA-256
+//! ```
+
+use std::fs::File;
+use std::io::{BufReader, Read};
+use std::path::{Path, PathBuf};
+
+use synod_consensus_core::committee::Certificate;
+use synod_types::codec::BLOCK_LIMIT;
+use synod_types::hash::sha256;
+use synod_types::{B256, Block};
+
+use super::{ArchiveError, failed};
+
+const MAGIC: &[u8; 8] = b"SYNODARC";
+const VERSION: u32 = 1;
+pub(super) const BLOCK: u8 = 1;
+pub(super) const CERTIFICATE: u8 = 2;
+
+pub(in crate::driver) enum Entry {
+    Block(Box<Block>),
+    Certificate(Certificate),
+}
+
+pub(super) fn beginning(genesis: B256) -> Vec<u8> {
+    [&MAGIC[..], &VERSION.to_be_bytes(), genesis.as_slice()].concat()
+}
+
+pub(super) fn entry(kind: u8, bytes: &[u8]) -> Vec<u8> {
+    [&[kind][..], &(bytes.len() as u32).to_be_bytes(), bytes, &sha256(&[bytes])[..8]].concat()
+}
+
+/// A short archive.
+pub(in crate::driver) fn whole_archive(genesis: B256, entries: &[Entry]) -> Vec<u8> {
+    let encoded = entries.iter().flat_map(|one| match one {
+        Entry::Block(block) => entry(BLOCK, &block.to_bytes()),
+        Entry::Certificate(certificate) => entry(CERTIFICATE, &certificate.to_bytes()),
+    });
+    beginning(genesis).into_iter().chain(encoded).collect()
+}
+
+/// Reads an archive from its beginning.
+pub(super) struct Archive {
+    path: PathBuf,
+    file: BufReader<File>,
+    /// The end of the last whole entry.
+    pub(super) offset: u64,
+    /// Whether the file ended within an entry, as after an export that was interrupted.
+    pub(super) is_cut: bool,
+}
+
+impl Archive {
+    pub(super) fn open(path: &Path, genesis: B256) -> Result<Self, ArchiveError> {
+        let file = BufReader::with_capacity(1 << 20, File::open(path).map_err(failed(path))?);
+        let mut archive = Self { path: path.to_owned(), file, offset: 44, is_cut: false };
+        let (found, expected) = (archive.read(44)?, beginning(genesis));
+        let problem = match found.len() {
+            44 if found == expected => return Ok(archive),
+            44 if found[..12] == expected[..12] => "this is an archive of another network",
+            44 if found.starts_with(MAGIC) => "a later version of synod wrote this archive: update synod",
+            _ if [&[0x1f, 0x8b][..], &[0x28, 0xb5, 0x2f, 0xfd], b"\xfd7zXZ", b"PK"]
+                .iter()
+                .any(|magic| found.starts_with(magic)) =>
+            {
+                "this file is compressed: unpack it first"
+            }
+            _ => "this is no archive of `synod chain export`",
+        };
+        Err(archive.unreadable(problem.to_owned()))
+    }
+
+    /// The next entry; `None` at the end.
+    pub(super) fn next(&mut self) -> Result<Option<Entry>, ArchiveError> {
+        let head = self.read(5)?;
+        let [kind, length @ ..] = match head[..].try_into() {
+            Ok(head) => head,
+            Err(_) => [0; 5],
+        };
+        let length = u32::from_be_bytes(length) as usize;
+        let rest = self.read(length.min(BLOCK_LIMIT) + 8)?;
+        if head.len() < 5 || (rest.len() < length + 8 && length <= BLOCK_LIMIT) {
+            self.is_cut = !head.is_empty();
+            return Ok(None);
+        }
+        let bytes = rest.split_at_checked(length).filter(|(bytes, sum)| **sum == sha256(&[bytes])[..8]);
+        let entry = bytes.and_then(|(bytes, _)| match kind {
+            BLOCK => Block::from_bytes(bytes).ok().map(|block| Entry::Block(Box::new(block))),
+            CERTIFICATE => Certificate::from_bytes(bytes).ok().map(Entry::Certificate),
+            _ => None,
+        });
+        let entry = entry.ok_or_else(|| {
+            self.unreadable(format!("it is damaged at byte {}: use another copy", self.offset))
+        })?;
+        self.offset += 5 + rest.len() as u64;
+        Ok(Some(entry))
+    }
+
+    /// At most so many bytes.
+    fn read(&mut self, length: usize) -> Result<Vec<u8>, ArchiveError> {
+        let mut bytes = Vec::with_capacity(length);
+        (&mut self.file).take(length as u64).read_to_end(&mut bytes).map_err(failed(&self.path))?;
+        Ok(bytes)
+    }
+
+    fn unreadable(&self, problem: String) -> ArchiveError {
+        ArchiveError::Unreadable { path: self.path.clone(), problem }
+    }
+}

@@ -1,0 +1,285 @@
+//! Reads archives into the folder of a stopped node. Only the folder's genesis is trusted.
+//!
+//! The archives are read twice. The first pass proves their blocks, so that no forged one ever enters the log. The second
+//! executes them, with every check of a running node.
+//!
+//! A node that lacks its first blocks gets a new log and a new index, from the archives and its own blocks. They replace
+//! the old ones when they are complete.
+
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+use synod_consensus_core::committee::Certificate;
+use synod_ledger::disk::{Folders, RealFolders};
+use synod_ledger::log::blocks::{OpenedBlocks, begin_copy, forget_replaced, replace_by_copy};
+use synod_ledger::{AppendError, Ledger, Reader};
+use synod_types::{B256, Block, Genesis, Height};
+
+use super::file::{Archive, Entry};
+use super::proving::Prover;
+use super::{ArchiveError, Reached, of_node, refused};
+use crate::config::Config;
+use crate::driver::committee::certificates::{Certificates, GROUP};
+use crate::driver::committee::open_certificates;
+use crate::driver::start::{INDEX, INDEX_COPY, NodeError, open_ledger, open_stores};
+use crate::driver::stop::Stop;
+use crate::driver::storage::disk::NodeDisk;
+use crate::driver::storage::history::{BLOCKS, SharedBlocks};
+use crate::driver::storage::open::{open_log, open_own_log};
+use crate::home::Home;
+
+/// So many blocks, or fewer with so many transactions, share one sync.
+const GROUP_BLOCKS: u64 = 256;
+const GROUP_TRANSACTIONS: usize = 2_000;
+
+type Blocks = SharedBlocks<NodeDisk>;
+
+/// The result of an import.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct Imported {
+    /// How many blocks were added above the node's tip.
+    pub newer: u64,
+    /// How many were added below its first one.
+    pub older: u64,
+    /// The node now has the blocks above this height.
+    pub base_height: Height,
+    /// Its tip.
+    pub height: Height,
+    /// Whether an archive ends within an entry, or with blocks that no certificate covers. That rest was left out.
+    pub is_cut: bool,
+    /// Whether the archives have blocks below the node's first one that could not be used, because they lack block 1.
+    pub lacks_beginning: bool,
+}
+
+/// Imports archives, in any order. They may overlap.
+///
+/// # Errors
+/// [`ArchiveError`]. Whatever was imported before stays, and the same call goes on from there.
+pub fn import_chain(
+    folder: &Path,
+    paths: &[PathBuf],
+    reached: Reached<'_>,
+) -> Result<Imported, ArchiveError> {
+    let home = Home::open(folder).map_err(of_node)?;
+    let (genesis, config) = (home.genesis(), Config::read(&folder.join("node.toml")).map_err(of_node)?);
+    let archives = Archives::sorted(paths, genesis.hash())?;
+    let log = whole(open_own_log(&config, genesis, &mut |_| {})?)?;
+    let stores = open_stores(&config, genesis, log, &Stop::new())?;
+    let certificates =
+        genesis.ordering.has_committee().then(|| open_certificates(folder, config.storage.sync));
+    let certificates = certificates.transpose()?.map(|(certificates, _)| certificates);
+    let (base, tip) = (stores.ledger.reader().base(), stores.ledger.head().height());
+    if base == Height(0) || archives.first != Height(1) {
+        let mut target = Target::new(stores.ledger, stores.blocks, certificates);
+        let (proven, is_cut) = archives.prove(&target.ledger.reader(), None, reached)?;
+        target.take(&archives, proven, reached)?;
+        let lacks_beginning = archives.first <= base;
+        return Ok(Imported {
+            newer: proven.0 - tip.0,
+            older: 0,
+            base_height: base,
+            height: proven,
+            is_cut,
+            lacks_beginning,
+        });
+    }
+    let (folders, own) = (RealFolders(config.folder.clone()), stores.ledger.reader());
+    let mut target = Target::copy(&config, genesis, certificates)?;
+    let (proven, is_cut) = archives.prove(&target.ledger.reader(), Some(&own), reached)?;
+    if proven < base {
+        let problem = format!(
+            "the archives end at block {proven}, and this node begins at {}: add an archive with the blocks between",
+            base.0 + 1
+        );
+        return Err(ArchiveError::Missing(problem));
+    }
+    target.take(&archives, proven, reached)?;
+    for height in (proven.0 + 1..=tip.0).map(Height) {
+        target.append(
+            &own.block_at(height).map_err(of_node)?.ok_or_else(|| refused(height, "is missing here"))?,
+        )?;
+        reached("copying the node's own blocks", height, tip);
+    }
+    target.commit()?;
+    drop((target, own, stores));
+    // The old index goes first. After a crash in between, the next start makes a new one from whichever log it finds.
+    folders
+        .remove_folder(INDEX)
+        .and_then(|()| folders.sync())
+        .map_err(|error| of_node(NodeError::BlockLog(error.into())))?;
+    replace_by_copy(&folders, BLOCKS)
+        .and_then(|()| Ok(folders.move_folder(INDEX_COPY, INDEX)?))
+        .map_err(of_node)?;
+    forget_replaced(&folders, BLOCKS).map_err(of_node)?;
+    let height = proven.max(tip);
+    Ok(Imported { newer: height.0 - tip.0, older: base.0, height, is_cut, ..Imported::default() })
+}
+
+fn whole(
+    opened: OpenedBlocks<NodeDisk>,
+) -> Result<synod_ledger::log::blocks::BlockLog<NodeDisk>, ArchiveError> {
+    match opened {
+        OpenedBlocks::Whole(log, _) => Ok(log),
+        OpenedBlocks::Damaged(_) => Err(of_node(NodeError::Damaged(
+            "start the node once, which repairs it; or move blocks/ away, and import the whole chain"
+                .to_owned(),
+        ))),
+    }
+}
+
+/// The files, by their first blocks.
+struct Archives {
+    paths: Vec<PathBuf>,
+    genesis: B256,
+    first: Height,
+}
+
+impl Archives {
+    fn sorted(paths: &[PathBuf], genesis: B256) -> Result<Self, ArchiveError> {
+        let mut found = Vec::new();
+        for path in paths {
+            let first = if let Some(Entry::Block(block)) = Archive::open(path, genesis)?.next()? {
+                block.height().0
+            } else {
+                u64::MAX
+            };
+            found.push((Height(first), path.clone()));
+        }
+        found.sort();
+        let first = found.first().map_or(Height(u64::MAX), |(first, _)| *first);
+        Ok(Self { paths: found.into_iter().map(|(_, path)| path).collect(), genesis, first })
+    }
+
+    /// Calls `each` with every entry. Returns whether the last file is cut.
+    fn read(&self, mut each: impl FnMut(Entry) -> Result<(), ArchiveError>) -> Result<bool, ArchiveError> {
+        let mut is_cut = false;
+        for path in &self.paths {
+            let mut archive = Archive::open(path, self.genesis)?;
+            while let Some(entry) = archive.next()? {
+                each(entry)?;
+            }
+            is_cut = archive.is_cut;
+        }
+        Ok(is_cut)
+    }
+
+    /// Returns the height up to which the blocks above `target`'s head are proven, and whether anything follows it. Where
+    /// `target` or `own` has a block, the archives must have the same.
+    fn prove(
+        &self,
+        target: &Reader<Blocks>,
+        own: Option<&Reader<Blocks>>,
+        reached: Reached<'_>,
+    ) -> Result<(Height, bool), ArchiveError> {
+        let mut prover = Prover::above(target)?;
+        let is_cut = self.read(|entry| match entry {
+            Entry::Certificate(one) if one.statement.height <= prover.proven => Ok(()),
+            Entry::Certificate(one) if one.statement.height < prover.tip.height => Ok(()),
+            Entry::Certificate(one) => prover.certificate(&one),
+            Entry::Block(block) => {
+                let (height, next) = (block.height(), prover.tip.height.0 + 1);
+                reached("checking", height, height);
+                if own
+                    .unwrap_or(target)
+                    .header_at(height)
+                    .map_err(of_node)?
+                    .is_some_and(|header| header != block.header)
+                {
+                    return Err(refused(
+                        height,
+                        "differs from this node's: the archive is of another branch",
+                    ));
+                }
+                if height.0 > next {
+                    let problem = format!(
+                        "blocks {next} to {} are missing: add the archive that has them",
+                        height.0 - 1
+                    );
+                    return Err(ArchiveError::Missing(problem));
+                }
+                if height.0 == next { prover.block(&block) } else { Ok(()) }
+            }
+        })?;
+        Ok((prover.proven, is_cut || prover.proven < prover.tip.height))
+    }
+}
+
+/// The ledger that takes the blocks.
+struct Target {
+    ledger: Ledger<Blocks>,
+    blocks: Blocks,
+    certificates: Option<Certificates<NodeDisk>>,
+    /// Of the blocks since the last commit: their certificates, and the number of their transactions.
+    group: (Vec<Certificate>, usize),
+}
+
+impl Target {
+    fn new(ledger: Ledger<Blocks>, blocks: Blocks, certificates: Option<Certificates<NodeDisk>>) -> Self {
+        Self { ledger, blocks, certificates, group: Default::default() }
+    }
+
+    /// An empty ledger beside the node's own.
+    fn copy(
+        config: &Config,
+        genesis: &Genesis,
+        certificates: Option<Certificates<NodeDisk>>,
+    ) -> Result<Self, ArchiveError> {
+        let copy = begin_copy(&RealFolders(config.folder.clone()), BLOCKS).map_err(of_node)?;
+        let log = whole(open_log(config, genesis, &copy, &mut |_| {})?)?;
+        let (ledger, blocks) = open_ledger(config, genesis, log, INDEX_COPY, |options| options)?;
+        Ok(Self::new(ledger, blocks, certificates))
+    }
+
+    fn take(
+        &mut self,
+        archives: &Archives,
+        proven: Height,
+        reached: Reached<'_>,
+    ) -> Result<(), ArchiveError> {
+        let mut certified = self.ledger.head().height();
+        archives.read(|entry| {
+            let head = self.ledger.head().height();
+            match entry {
+                Entry::Block(block) if block.height().0 == head.0 + 1 && block.height() <= proven => {
+                    reached("executing", block.height(), proven);
+                    return self.append(&block);
+                }
+                Entry::Certificate(one) if one.statement.height == head && head > certified => {
+                    certified = head;
+                    self.group.0.push(one);
+                }
+                _ => {}
+            }
+            Ok(())
+        })?;
+        self.commit()
+    }
+
+    fn append(&mut self, block: &Block) -> Result<(), ArchiveError> {
+        if block.height().0.is_multiple_of(GROUP_BLOCKS) || self.group.1 >= GROUP_TRANSACTIONS {
+            self.commit()?;
+        }
+        self.group.1 += block.transactions.len();
+        match self.ledger.append(block, &()) {
+            Ok(_) => Ok(()),
+            Err(AppendError::Refused(reason)) => {
+                Err(refused(block.height(), format!("is invalid: {reason}")))
+            }
+            Err(AppendError::History(error)) => Err(of_node(error)),
+        }
+    }
+
+    /// Certificates go first. A node fetches the blocks that one names, but nobody signs an old epoch's end again.
+    fn commit(&mut self) -> Result<(), ArchiveError> {
+        let (group, _) = std::mem::take(&mut self.group);
+        if let Some(certificates) = &self.certificates {
+            let stored = group.chunks(GROUP).try_for_each(|group| certificates.secure_all(group));
+            stored.and_then(|()| certificates.shelve_next()).map_err(NodeError::Certificates)?;
+        }
+        self.ledger.commit().map_err(of_node)?;
+        if let Some(error) = self.ledger.index_failure() {
+            return Err(of_node(synod_ledger::OpenError::Index(error.clone())));
+        }
+        self.blocks.shelve().map_err(of_node)
+    }
+}

@@ -1,0 +1,57 @@
+//! Decides which new tips get a line in the log. A quiet chain logs each one, a busy one a line a minute.
+
+use std::time::{Duration, Instant};
+
+use synod_ledger::Executed;
+
+/// So many lines may follow each other at once.
+const BURST: u32 = 20;
+const PACE: Duration = Duration::from_secs(60);
+
+#[derive(Default)]
+pub(super) struct TipLog {
+    /// Each line moves this time on by the pace. It may be ahead of the clock by the burst.
+    paid_until: Option<Instant>,
+    /// The tips since the last line.
+    skipped: u64,
+}
+
+impl TipLog {
+    pub(super) fn tell(&mut self, head: &Executed) {
+        const TARGET: &str = "synod_node::driver::execution";
+        let (height, block, transactions) = (head.height(), head.hash, head.transactions.len());
+        match self.take(Instant::now()) {
+            None => tracing::debug!(target: TARGET, %height, %block, transactions, "new tip"),
+            Some(0) => tracing::info!(target: TARGET, %height, %block, transactions, "new tip"),
+            Some(not_logged) => {
+                tracing::info!(target: TARGET, %height, %block, transactions, not_logged, "new tip")
+            }
+        }
+    }
+
+    /// If this tip gets a line, returns how many before it got none.
+    fn take(&mut self, now: Instant) -> Option<u64> {
+        let until = self.paid_until.map_or(now, |until| until.max(now)) + PACE;
+        if until > now + PACE * BURST {
+            self.skipped += 1;
+            return None;
+        }
+        self.paid_until = Some(until);
+        Some(std::mem::take(&mut self.skipped))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_busy_hour_has_a_line_a_minute_and_a_quiet_chain_one_for_each_tip() {
+        let lines = |pause: Duration, tips: u32| {
+            let (mut log, start) = (TipLog::default(), Instant::now());
+            (0..tips).filter_map(|tip| log.take(start + pause * tip)).count()
+        };
+        assert_eq!(lines(Duration::from_millis(100), 36_000), 20 + 59);
+        assert_eq!(lines(PACE, 1_000), 1_000);
+    }
+}
