@@ -163,7 +163,7 @@ impl<H: BlockHistory> Reader<H> {
             true => {
                 self.options.all_snapshots().map(|one| one.block()).find(|block| block.height() == height)
             }
-            false => self.read(height).map_err(|error| unreadable(error.to_string()))?,
+            false => self.block_at(height).map_err(|error| unreadable(error.to_string()))?,
         };
         Ok(Arc::new(Executed::loaded(block.ok_or_else(|| unreadable("its block is gone".to_owned()))?, view)))
     }
@@ -248,7 +248,8 @@ impl<H: BlockHistory> Reader<H> {
         let indexed =
             self.index.iter().filter(|_| recent.is_none()).flat_map(|index| index.heights_of(hash)).flatten();
         let is_unlisted = self.index.as_ref().is_none_or(|index| index.base() > Height(0));
-        for height in recent.into_iter().chain(indexed).chain(is_unlisted.then_some(Height(0))) {
+        let kept = recent.into_iter().chain(indexed).filter(|height| !self.is_pruned(*height));
+        for height in kept.chain(is_unlisted.then_some(Height(0))) {
             if let Some(block) = self.block_at(height)?.filter(|block| block.hash() == *hash) {
                 return Ok(Some(block));
             }
@@ -269,15 +270,11 @@ impl<H: BlockHistory> Reader<H> {
         }
     }
 
-    /// The block at a height of the current chain. `None` if there is none yet, or it is pruned.
+    /// The block at a height of the current chain.
     ///
     /// # Errors
     /// The log failed.
     pub fn block_at(&self, height: Height) -> Result<Option<Block>, H::Error> {
-        if height > Height(0) && self.is_pruned(height) { Ok(None) } else { self.read(height) }
-    }
-
-    fn read(&self, height: Height) -> Result<Option<Block>, H::Error> {
         if height == Height(0) {
             return Ok(Some(self.beginning.block().clone()));
         }

@@ -4,8 +4,8 @@
 //! node.toml      the settings                   votes/         a member's memory of its votes
 //! genesis.json   the network's genesis          blocks/        the block log
 //! node.key       the key that peers know        certificates/  proofs that blocks are final
-//! validator.key  the key for a member's votes   snapshots/     the state at certified blocks
-//! members.json   other members' addresses       index/         checkpoints and look-up tables
+//! validator.key  the key for a member's votes   snapshots/     the state at settled blocks
+//! members.json   other members' addresses       index/         the accounts, and tables of the past
 //! pool.log       submitted transactions         evidence/      proof of members' contradictions
 //! node.pid       the process id                 follower/      the journal of a node without a vote
 //! lock           held while a node runs         logs/          log files of test networks
@@ -74,7 +74,11 @@ impl Home {
     /// # Errors
     /// [`HomeError`]: the folder or the genesis is invalid, or another process uses the folder.
     pub fn open(folder: &Path) -> Result<Self, HomeError> {
-        let genesis = read_genesis(folder)?;
+        Self::with(folder, read_genesis(folder)?)
+    }
+
+    /// As [`Home::open`], with the genesis that was read already.
+    pub(crate) fn with(folder: &Path, genesis: Genesis) -> Result<Self, HomeError> {
         let lock = take_lock(folder)?;
         let home = Self { folder: folder.to_owned(), genesis, _lock: lock };
         // While the lock is held, others trust the pid file. An earlier node's id may belong to any process by now.

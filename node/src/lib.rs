@@ -21,6 +21,8 @@ pub mod faults;
 pub mod getwork;
 pub mod home;
 pub mod identity;
+#[doc(hidden)]
+pub mod lean_genesis;
 pub mod logging;
 pub mod rpc;
 pub mod run;

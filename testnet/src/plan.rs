@@ -216,6 +216,7 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
         testnet: true,
         fork,
         unprotected_transactions: has_new_rules,
+        left_out: None,
         contracts: has_new_rules
             .then(|| (CREATE2_DEPLOYER, Contract::create2_deployer()))
             .into_iter()

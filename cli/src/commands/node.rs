@@ -80,8 +80,8 @@ impl NodeCommand {
             if check { failure.without_hint(CHECK) } else { failure }
         };
         let mut config = Config::read(&self.config).map_err(|error| failure(&error.into()))?;
-        let genesis =
-            home::read_genesis(&config.folder).map_err(|error| failure(&NodeError::from(error).into()))?;
+        let genesis = synod_node::lean_genesis::read(&config.folder)
+            .map_err(|error| failure(&NodeError::from(error).into()))?;
         let mut settings = self.settings.resolve(context, genesis.testnet)?;
         if context.output.is_json() {
             // The log goes to standard error, where a program expects nothing but JSON.

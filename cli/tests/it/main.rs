@@ -31,4 +31,5 @@ mod snapshots;
 mod support;
 mod switch;
 mod verify;
+mod years;
 mod zab;

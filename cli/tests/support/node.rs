@@ -218,6 +218,7 @@ pub fn genesis(testnet: bool, salt: u8) -> Genesis {
         testnet,
         fork: Default::default(),
         unprotected_transactions: false,
+        left_out: None,
         contracts: BTreeMap::new(),
     }
 }

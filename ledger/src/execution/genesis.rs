@@ -39,6 +39,7 @@ impl Beginning {
 
 /// The first state: the allocated balances, the contracts, and the fee meter with the initial base fee.
 pub fn genesis_entries(genesis: &Genesis) -> Entries {
+    let genesis = genesis.whole();
     let funded = genesis.alloc.iter().filter(|(_, balance)| !balance.is_zero());
     let mut accounts: BTreeMap<_, _> =
         funded.map(|(address, balance)| (*address, Account::funded(*balance))).collect();

@@ -111,8 +111,9 @@ impl Index {
         if self.receipts.span().is_none() {
             let mut batch = Batch::default();
             batch.hash(height, &block.hash());
+            let whole = (height.0 == 0).then(|| genesis.whole());
             for (account, balance) in
-                genesis.alloc.iter().filter(|(_, balance)| height.0 == 0 && !balance.is_zero())
+                whole.iter().flat_map(|whole| &whole.alloc).filter(|(_, balance)| !balance.is_zero())
             {
                 batch.movement(account, &Movement::genesis(*account, *balance));
             }

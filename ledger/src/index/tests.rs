@@ -42,7 +42,11 @@ fn a_history_sums_to_the_balance() {
     machine.follow(&story.blocks).unwrap();
     let (reader, mut kinds) = (machine.ledger.reader(), Vec::new());
     let entries = reader.view().entries();
-    for who in people().chain(entries.accounts.iter().map(|(address, _)| *address)) {
+    let created = story.ledger.reader().recent_blocks().into_iter().flat_map(|block| block.receipts.clone());
+    for who in people()
+        .chain(created.filter_map(|receipt| receipt.created))
+        .chain(entries.accounts.iter().map(|(address, _)| *address))
+    {
         let wanted = Movements { transactions: true, money: true, tokens: false };
         let (mut gained, mut lost) = (U256::ZERO, U256::ZERO);
         for mut one in reader.movements(&who, wanted, MovementPlace::end_of(Height(70)), usize::MAX).unwrap()
@@ -149,7 +153,7 @@ fn pruned_is_not_unknown_and_a_rewind_below_it_is_refused() {
         let pruned = NoState::Pruned { asked: Height(39), oldest: Height(40), head: Height(60) };
         assert_eq!(reader.view_at(Height(39)).unwrap_err(), pruned);
         assert_eq!(
-            (reader.block_at(Height(30)).unwrap(), reader.receipts(Height(30)).unwrap()),
+            (reader.block(&story.blocks[29].hash()).unwrap(), reader.receipts(Height(30)).unwrap()),
             (None, None)
         );
         machine.compare(&story);
@@ -200,8 +204,8 @@ fn memory_and_the_work_of_a_start_do_not_grow_and_the_disk_is_flat_once_it_is_pr
 /// STO-6: one thread appends, with checkpoints, merges and evictions. Another one reads old and new states all the time.
 #[test]
 fn sto_6_readers_see_whole_states_while_one_thread_writes() {
-    let story = Story::new(80, None);
-    let mut machine = Machine::start(&SimDisk::new(0)).unwrap();
+    let (story, folder) = (Story::new(80, None), tempfile::tempdir().unwrap());
+    let mut machine = Machine::start_with(&SimDisk::new(0), Some(folder.path().join("index"))).unwrap();
     let (reader, oracle) = (machine.ledger.reader(), story.ledger.reader());
     std::thread::scope(|scope| {
         let writing = scope.spawn(|| machine.follow(&story.blocks).unwrap());

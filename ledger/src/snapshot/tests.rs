@@ -195,7 +195,7 @@ fn sto_4_an_index_above_a_snapshot_is_used_and_rebuilt_from_there() {
     assert_eq!(reader.receipts(Height(280)).unwrap(), None);
     drop(reader);
     chain.close();
-    std::fs::write(index.join("db"), b"nonsense").unwrap();
+    std::fs::write(index.join("accounts/db"), b"nonsense").unwrap();
     let (chain, report) = Ledger::open(genesis(), log, options()).unwrap();
     assert!(matches!(report.index, IndexFound::Rebuilt { .. }), "{report:?}");
     assert_eq!((report.replayed_from, report.height), (Height(280), Height(340)));

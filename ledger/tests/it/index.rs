@@ -182,8 +182,8 @@ fn sto_4_a_damaged_index_is_moved_aside_or_does_no_harm() {
         let length = bytes.len() as u64;
         match case % 3 {
             0 => bytes.truncate((length * case / 24) as usize),
-            1 => bytes[(case * 997 % 65_536) as usize] ^= 0x10,
-            _ => bytes[(case * 1_777 % 65_536) as usize..][..64].fill(0xa5),
+            1 => bytes[(case * 997 % length) as usize] ^= 0x10,
+            _ => bytes[(case * 1_777 % (length - 64)) as usize..][..64].fill(0xa5),
         }
         std::fs::write(&file, bytes).unwrap();
         let (chain, report) = start(log_of(&blocks), &damaged);

@@ -4,6 +4,7 @@
 //! hash is over the canonical encoding, so spaces and the order of keys do not matter.
 
 mod contracts;
+mod left_out;
 
 use std::collections::BTreeMap;
 
@@ -18,6 +19,8 @@ use crate::hash::sha256;
 use crate::keys::PublicKey;
 use crate::number::{Gas, UnixMillis};
 pub use contracts::{CREATE2_DEPLOYER, Contract};
+#[doc(hidden)]
+pub use left_out::{LeftOut, Reload};
 
 /// The domain tag of the genesis hash.
 const GENESIS_TAG: &[u8] = b"synod/genesis/v1";
@@ -73,6 +76,9 @@ pub struct Genesis {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[serde(serialize_with = "named::contracts", deserialize_with = "contracts::each_key_once")]
     pub contracts: BTreeMap<Address, Contract>,
+    /// `None`, except in a running node that has dropped a large `alloc` from its memory. It is no part of the document.
+    #[serde(skip)]
+    pub left_out: Option<LeftOut>,
 }
 
 /// A member of the first committee.
@@ -297,7 +303,9 @@ impl Genesis {
 
     /// The hash that identifies the network.
     pub fn hash(&self) -> B256 {
-        sha256(&[GENESIS_TAG, &codec::encode(self)])
+        self.left_out
+            .as_ref()
+            .map_or_else(|| sha256(&[GENESIS_TAG, &codec::encode(self)]), |left_out| left_out.hash)
     }
 
     /// The forks of the virtual machine, by height.
@@ -559,6 +567,7 @@ mod tests {
             testnet: true,
             fork: Default::default(),
             unprotected_transactions: false,
+            left_out: None,
             contracts: Default::default(),
         }
     }

@@ -13,7 +13,7 @@ pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn genesis<B: Backend>(call: Call<'_, B>) -> Answer {
-    Ok(json(&call.context()?.backend.genesis()))
+    call.read(|backend| Ok(backend.genesis())).await
 }
 
 pub(super) async fn fees<B: Backend>(call: Call<'_, B>) -> Answer {

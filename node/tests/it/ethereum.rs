@@ -45,6 +45,7 @@ fn genesis() -> Genesis {
         testnet: true,
         fork: Default::default(),
         unprotected_transactions: false,
+        left_out: None,
         contracts: Default::default(),
     }
 }

@@ -38,6 +38,9 @@ pub(super) type Votes<R> = DiskRecords<SimDisk, R>;
 /// A machine's storage.
 pub(super) struct Storage {
     disk: SimDisk,
+    /// The ledger's index. It loses power with the log, but is never restored or replaced with it. So the ledger meets
+    /// indexes that are behind, ahead, and on another branch.
+    pub(super) index: SimDisk,
     choices: Choices,
     boots: u64,
     image: Option<(Image, Committed)>,
@@ -61,6 +64,7 @@ impl Storage {
     pub(super) fn new(seed: u64) -> Self {
         Self {
             disk: SimDisk::new(seed),
+            index: SimDisk::new(seed),
             choices: Choices::new(seed),
             boots: 0,
             image: None,
@@ -188,6 +192,7 @@ impl Storage {
             _ => self.disk.power_cut(PowerCut::Tear, &mut self.choices),
         }
         self.disk.set_faults(Faults::default());
+        self.index.power_cut(PowerCut::Tear, &mut Choices::new(self.boots));
     }
 
     /// Checks after a boot that everything durable is still there (A5). Blocks that were being written may be there,

@@ -92,7 +92,16 @@ impl NodeLedger {
         let blocks = self.storage.open(&self.common.genesis)?;
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&self.seed.to_be_bytes());
-        let options = Options { layers: LAYERS, ..Options::new(seed) };
+        // Half of the nodes have their accounts on a disk, behind a cache that holds only some of them.
+        let simulated =
+            self.seed.is_multiple_of(2).then(|| synod_ledger::SimulatedIndex(self.storage.index.clone()));
+        let options = Options {
+            layers: LAYERS,
+            checkpoint_every: 4,
+            cache_bytes: 4_000,
+            simulated,
+            ..Options::new(seed)
+        };
         let opened = Ledger::open(self.common.genesis.clone(), blocks.clone(), options);
         let (ledger, _) = opened.map_err(|error| super::disk::Refused(error.to_string()))?;
         self.running = Some(Running { ledger, blocks });

@@ -284,6 +284,7 @@ fn genesis(pow: ProofOfWork) -> Genesis {
         testnet: true,
         fork: Default::default(),
         unprotected_transactions: false,
+        left_out: None,
         contracts: Default::default(),
     }
 }

@@ -117,6 +117,7 @@ impl NetworkOptions {
             testnet: false,
             fork: ForkName::default(),
             unprotected_transactions: false,
+            left_out: None,
         };
         Ok((genesis, measured))
     }

@@ -104,6 +104,11 @@ impl crate::AlreadyVerified for Trusted {
 
 impl Machine {
     pub(super) fn start(disk: &SimDisk) -> Result<Self, Failed> {
+        Self::start_with(disk, None)
+    }
+
+    /// With a folder, the index is in it, and has its own thread.
+    pub(super) fn start_with(disk: &SimDisk, index: Option<std::path::PathBuf>) -> Result<Self, Failed> {
         let shelf = open_shelf(disk.folder("blocks"), log_options(), true)?;
         while shelf.shelve_next()? {}
         let OpenedBlocks::Whole(log, found) =
@@ -116,7 +121,8 @@ impl Machine {
             layers: 3,
             checkpoint_every: 2,
             cache_bytes: 8_000,
-            simulated: Some(SimulatedIndex(disk.folder("index"))),
+            simulated: index.is_none().then(|| SimulatedIndex(disk.folder("index"))),
+            index,
             snapshots: Bases::of(&snapshots),
             ..Options::new([1; 32])
         };
@@ -163,7 +169,8 @@ impl Machine {
         let reader = self.ledger.reader();
         reader.forget_below(Height(receipts), Height(state));
         reader.tidy()?;
-        Ok(self.ledger.log().shrink(reader.base().min(Height(receipts)))?)
+        let kept = reader.base().min(Height(receipts));
+        Ok(self.ledger.log().shrink(kept)?)
     }
 
     /// Checks that everything it claims to have is as in the story.

@@ -102,7 +102,7 @@ where
     }
 
     fn genesis(&self) -> serde_json::Value {
-        serde_json::to_value(&**self.chain.reader().genesis()).expect("a genesis serializes")
+        serde_json::to_value(&**self.chain.reader().genesis().whole()).expect("a genesis serializes")
     }
 
     fn fees(&self) -> FeesView {
@@ -580,11 +580,12 @@ impl<D: Disk> NodeBackend<D> {
 
     /// The block that a reference names. Most are on the best chain, where the height finds them fastest.
     fn block_of(&self, (height, hash): (Height, BlockHash)) -> Result<Block, Refusal> {
-        match self.chain.reader().block_at(height).map_err(refusals::internal)? {
+        let reader = self.chain.reader();
+        if (Height(1)..=reader.base()).contains(&height) {
+            return Err(self.missing(&BlockReference::Height(height)));
+        }
+        match reader.block_at(height).map_err(refusals::internal)? {
             Some(block) if block.hash() == hash => Ok(block),
-            None if height <= self.chain.reader().base() => {
-                Err(self.missing(&BlockReference::Height(height)))
-            }
             _ => self.read_block(hash),
         }
     }

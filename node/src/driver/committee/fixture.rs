@@ -60,6 +60,7 @@ pub(in crate::driver) fn genesis() -> Genesis {
         testnet: true,
         fork: Default::default(),
         unprotected_transactions: false,
+        left_out: None,
         contracts: Default::default(),
     }
 }

@@ -51,7 +51,7 @@ impl CommitteePast {
     pub(in crate::driver) fn keep_ends(&self, floor: Height) -> Result<bool, NodeError> {
         let Some(ends) = self.epochs.inherit_up_to(floor) else { return Ok(false) };
         let (folder, reader) = (self.folder.join(EPOCHS), self.chain.reader());
-        for end in ends {
+        for end in ends.into_iter().filter(|end| end.next.base > reader.base()) {
             let path = folder.join(format!("{}.synod", end.next.base));
             let Some(block) = reader.block_at(end.next.base)?.filter(|_| !path.exists()) else { continue };
             let entries = [Entry::Block(Box::new(block)), Entry::Certificate(end.certificate)];

@@ -66,6 +66,7 @@ use crate::config::Config;
 use crate::faults;
 use crate::home::Home;
 use crate::identity::{self, Password};
+use crate::lean_genesis;
 use crate::mempool::journal::PoolLog;
 use crate::network::{self, Network};
 use crate::serving::descriptors::Shares;
@@ -80,7 +81,7 @@ impl Node {
     /// # Errors
     /// The first thing that would keep the node from starting.
     pub fn check(config: &Config) -> Result<(), NodeError> {
-        let genesis = crate::home::read_genesis(&config.folder)?;
+        let genesis = lean_genesis::read(&config.folder)?;
         config.check_with(&genesis)?;
         if !faults::are_possible(config, &genesis) && faults::has_switches(&config.folder) {
             let problem =
@@ -161,7 +162,7 @@ struct Startup<'a> {
 impl<'a> Startup<'a> {
     /// Locks the folder, starts the web server so that monitors see the progress, and opens the node's key.
     async fn begin(config: &'a Config, password: Option<&Password>) -> Result<Self, NodeError> {
-        let home = Home::open(&config.folder)?;
+        let home = Home::with(&config.folder, lean_genesis::read(&config.folder)?)?;
         let genesis = home.genesis().clone();
         if faults::are_possible(config, &genesis) {
             faults::refresh(&config.folder);
@@ -267,6 +268,7 @@ impl<'a> Startup<'a> {
         }
         let guard = guard.start(self.stop.clone()).map_err(NodeError::System)?;
         self.home.write_pid()?;
+        lean_genesis::release();
         tracing::info!(name = %self.config.name, rpc = %servers.rpc.address(), peer = %network.name(), "the node is up");
         Ok(Node { stop: self.stop, home: self.home, network, servers, web: self.web, guard })
     }

@@ -131,7 +131,7 @@ impl Backend for RepairBackend {
     }
 
     fn genesis(&self) -> serde_json::Value {
-        serde_json::to_value(&*self.genesis).expect("a genesis serializes")
+        serde_json::to_value(&**self.genesis.whole()).expect("a genesis serializes")
     }
 
     fn fees(&self) -> FeesView {

@@ -1,0 +1,56 @@
+//! A genesis without its first balances and contracts. A node needs them only for its first state, and a million of them
+//! would stay in its memory for years.
+
+use std::fmt;
+use std::ops::Deref;
+use std::sync::Arc;
+
+use alloy_primitives::B256;
+
+use super::Genesis;
+
+/// Gives the whole genesis again.
+pub type Reload = Arc<dyn Fn() -> Arc<Genesis> + Send + Sync>;
+
+/// Stands for the entries that a genesis in memory lacks.
+#[derive(Clone)]
+pub struct LeftOut {
+    pub(super) hash: B256,
+    reload: Reload,
+}
+
+impl fmt::Debug for LeftOut {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "LeftOut({})", self.hash)
+    }
+}
+
+impl PartialEq for LeftOut {
+    fn eq(&self, other: &Self) -> bool {
+        self.hash == other.hash
+    }
+}
+
+impl Eq for LeftOut {}
+
+impl Genesis {
+    /// A copy without `alloc` and `contracts`, with the same hash. Only [`Genesis::whole`] has these two then.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lean(&self, reload: Reload) -> Self {
+        let (left_out, (alloc, contracts)) =
+            (Some(LeftOut { hash: self.hash(), reload }), Default::default());
+        let (members, fees, limits, pow) =
+            (self.members.clone(), self.fees.clone(), self.limits.clone(), self.pow.clone());
+        Self { alloc, contracts, left_out, members, fees, limits, pow, ..*self }
+    }
+
+    /// The genesis with all its entries.
+    #[doc(hidden)]
+    pub fn whole(&self) -> Box<dyn Deref<Target = Self> + '_> {
+        match &self.left_out {
+            Some(left_out) => Box::new((left_out.reload)()),
+            None => Box::new(self),
+        }
+    }
+}

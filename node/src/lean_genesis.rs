@@ -1,0 +1,81 @@
+//! Reads a node's genesis so that a large one is parsed once, and does not stay in memory.
+
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use synod_types::hash::sha256;
+use synod_types::{B256, Genesis};
+
+use crate::home::{GENESIS_FILE, HomeError, read_genesis};
+
+/// A shorter file is simply read whenever it is needed.
+const LARGE_BYTES: u64 = 1 << 20;
+
+/// The last large genesis of this process.
+struct Known {
+    /// The hash of its file.
+    file: B256,
+    lean: Genesis,
+    /// Kept while a node starts, because a first start needs it several times.
+    whole: Option<Arc<Genesis>>,
+}
+
+fn known() -> MutexGuard<'static, Option<Known>> {
+    static KNOWN: Mutex<Option<Known>> = Mutex::new(None);
+    KNOWN.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// As [`read_genesis`]. A large genesis comes without its entries: see [`Genesis::whole`].
+///
+/// # Errors
+/// [`HomeError`].
+pub fn read(folder: &Path) -> Result<Genesis, HomeError> {
+    let path = folder.join(GENESIS_FILE);
+    let is_large = path
+        .metadata()
+        .is_ok_and(|file| (LARGE_BYTES..=crate::home::GENESIS_LIMIT as u64).contains(&file.len()));
+    let Some(file) = is_large.then(|| std::fs::read(&path).ok()).flatten().map(|bytes| sha256(&[&bytes]))
+    else {
+        return read_genesis(folder);
+    };
+    if let Some(known) = known().as_ref().filter(|known| known.file == file) {
+        return Ok(known.lean.clone());
+    }
+    let (whole, folder) = (Arc::new(read_genesis(folder)?), folder.to_owned());
+    let hash = whole.hash();
+    let lean = whole.lean(Arc::new(move || {
+        let kept = known().as_ref().filter(|known| known.file == file).and_then(|known| known.whole.clone());
+        let read = || read_genesis(&folder).ok().filter(|genesis| genesis.hash() == hash).map(Arc::new);
+        kept.or_else(read).expect("genesis.json was changed or removed while the node runs")
+    }));
+    *known() = Some(Known { file, lean: lean.clone(), whole: Some(whole) });
+    Ok(lean)
+}
+
+/// Drops the whole genesis, once the node is up.
+pub(crate) fn release() {
+    known().iter_mut().for_each(|known| known.whole = None);
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_ledger::execution::genesis_block;
+    use synod_types::{Address, U256};
+
+    use super::*;
+
+    #[test]
+    fn a_large_genesis_has_its_hash_and_its_block_without_its_accounts() {
+        let folder = tempfile::tempdir().unwrap();
+        let alloc =
+            (0..30_000_u32).map(|number| (Address::left_padding_from(&number.to_be_bytes()), U256::ONE));
+        let genesis = Genesis { alloc: alloc.collect(), ..synod_ledger::testing::genesis() };
+        std::fs::write(folder.path().join(GENESIS_FILE), genesis.to_json()).unwrap();
+        let lean = read(folder.path()).unwrap();
+        release();
+        assert_eq!(
+            (lean.alloc.len(), lean.hash(), genesis_block(&lean)),
+            (0, genesis.hash(), genesis_block(&genesis))
+        );
+    }
+}
