@@ -173,17 +173,19 @@ fn sto_4_a_damaged_index_is_moved_aside_or_does_no_harm() {
     let blocks = indexed(&index);
     let copy = kept.path().join("copy");
     let mut rebuilt = 0;
-    for case in 0..24_u64 {
+    for case in 0..24 {
         let damaged = kept.path().join(format!("damaged-{case}"));
         copy_folder(&index, &copy);
         std::fs::rename(&copy, &damaged).unwrap();
         let file = damaged.join("accounts/db");
         let mut bytes = std::fs::read(&file).unwrap();
-        let length = bytes.len() as u64;
+        // Most of the file is padding, where damage means nothing.
+        let used: Vec<usize> = (0..bytes.len()).filter(|&at| bytes[at] != 0).collect();
+        let at = used[used.len() * case / 24];
         match case % 3 {
-            0 => bytes.truncate((length * case / 24) as usize),
-            1 => bytes[(case * 997 % length) as usize] ^= 0x10,
-            _ => bytes[(case * 1_777 % (length - 64)) as usize..][..64].fill(0xa5),
+            0 => bytes.truncate(at),
+            1 => bytes[at] ^= 0x10,
+            _ => bytes[at..].iter_mut().take(64).for_each(|byte| *byte = 0xa5),
         }
         std::fs::write(&file, bytes).unwrap();
         let (chain, report) = start(log_of(&blocks), &damaged);
