@@ -114,6 +114,11 @@ impl Record {
     fn read(raw: Bytes, created_at: u64, network: &Network) -> Outcome<Self> {
         let invalid = |error: &dyn std::fmt::Display| Failure::failed("malformed", error.to_string());
         let transaction = Transaction::from_bytes(&raw).map_err(|error| invalid(&error))?;
+        // A copy with a higher fee would lose them.
+        if !transaction.body().authorizations.is_empty() {
+            return Err(invalid(&"the wallet does not handle transactions with authorizations (EIP-7702)")
+                .hint("send or replace it with the tool that signed it"));
+        }
         let chain = Chain { takes_ethereum: true, ..Chain::native(network.chain_id, network.genesis_hash) };
         let verified = transaction.verify(&chain).map_err(|error| invalid(&error))?;
         Ok(Self {

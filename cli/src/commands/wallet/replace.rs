@@ -10,7 +10,7 @@ use synod_types::address::format_address;
 use synod_types::{Bytes, Gas, Transaction, TransactionId, U256};
 
 use super::payment::{Payment, Sent, WaitOptions, open, parse_id};
-use super::trial::renew_gas;
+use super::trial::{renew_gas, runs_code};
 use crate::client::{Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
@@ -76,8 +76,10 @@ impl Bump {
 
 impl Cancel {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let taken = self.replacement.run(context, |_, transaction| {
-            transaction.to = Some(transaction.sender);
+        let taken = self.replacement.run(context, |session, transaction| {
+            // A payment to an account that delegates would run its code.
+            let delegates = runs_code(session, transaction.sender)?;
+            transaction.to = Some(if delegates { synod_types::Address::ZERO } else { transaction.sender });
             transaction.value = U256::ZERO;
             transaction.data = Bytes::new();
             transaction.access_list = Vec::new();

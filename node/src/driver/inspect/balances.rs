@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use synod_ledger::log::blocks::OpenedBlocks;
+use synod_ledger::state::StateRead;
 use synod_types::{Address, BlockHash, Genesis, Height, U256};
 
 use crate::config::Config;
@@ -109,9 +110,16 @@ pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesEr
         return Err(BalancesError::OnlyGenesis);
     }
     let view = chain.reader().view_at(height).map_err(|_| BalancesError::Unproven(height))?;
+    let fork = chain.reader().rules().fork_at(height);
     let (mut accounts, mut contracts) = (Vec::new(), Vec::new());
     for (address, account) in view.entries().accounts {
-        let side = if account.has_code() { &mut contracts } else { &mut accounts };
+        // An account that delegates (EIP-7702) has code, but its key still spends its money.
+        let code = account.code_hash.and_then(|hash| view.code(&hash));
+        let side = if code.is_some_and(|code| fork.delegate(&code).is_none()) {
+            &mut contracts
+        } else {
+            &mut accounts
+        };
         if account.balance > U256::ZERO {
             side.push((address, account.balance));
         }
