@@ -9,7 +9,6 @@ use synod_types::genesis::{CREATE2_DEPLOYER, Contract};
 use synod_types::{Address, ForkName, Gas, Genesis};
 
 use crate::choice::forks;
-use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
 /// The flags.
@@ -34,7 +33,7 @@ impl MachineOptions {
     ///
     /// # Errors
     /// When the fork is Cancun and another rule is wanted.
-    pub(super) fn apply(&self, context: &Context, genesis: &mut Genesis) -> Outcome<()> {
+    pub(super) fn apply(&self, genesis: &mut Genesis) -> Outcome<()> {
         genesis.fork = self.fork.unwrap_or(ForkName::NEWEST);
         if genesis.fork == ForkName::Cancun {
             return self.refuse_newer_rules(&genesis.contracts);
@@ -42,13 +41,14 @@ impl MachineOptions {
         genesis.contracts.entry(CREATE2_DEPLOYER).or_insert_with(Contract::create2_deployer);
         genesis.limits.transaction_gas = self.transaction_gas.map(Gas);
         genesis.unprotected_transactions = self.unprotected_transactions;
-        if self.unprotected_transactions {
-            context.output.warning(
-                "--unprotected-transactions: a transaction without a chain id is valid on every chain that takes them, so \
-                 anybody can repeat here what an account signed elsewhere, and the reverse",
-            );
-        }
         Ok(())
+    }
+
+    /// The risk of the chosen rules, if they have one.
+    pub(super) fn warning(&self) -> Option<String> {
+        let risk = "--unprotected-transactions: a transaction without a chain id is valid on every chain that takes them, so \
+                    anybody can repeat here what an account signed elsewhere, and the reverse";
+        self.unprotected_transactions.then(|| risk.to_owned())
     }
 
     fn refuse_newer_rules(&self, contracts: &BTreeMap<Address, Contract>) -> Outcome<()> {

@@ -141,7 +141,7 @@ impl Init {
                 let miners = nodes.count().saturating_mul(self.settings.mine.unwrap_or(1).max(1));
                 let members = self.committee.members(nodes.voters())?;
                 let (mut genesis, measured) = self.network.build(context, ordering, members, miners)?;
-                self.machine.apply(context, &mut genesis)?;
+                self.machine.apply(&mut genesis)?;
                 (genesis, measured)
             }
         };
@@ -153,8 +153,9 @@ impl Init {
         let password =
             nodes.need_password().then(|| self.password.choose(whose, &context.output)).transpose()?;
         let progress = context.output.progress("sealing keys");
-        let (made, warnings) = nodes.write(&genesis, password.as_ref())?;
+        let (made, mut warnings) = nodes.write(&genesis, password.as_ref())?;
         drop(progress);
+        warnings.extend(self.machine.warning());
         for warning in &warnings {
             context.output.warning(warning);
         }

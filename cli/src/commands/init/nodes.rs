@@ -184,7 +184,9 @@ impl Nodes {
             // A node whose key is in the genesis belongs to the new network, too.
             let is_founder =
                 is_new || genesis.members.iter().any(|member| Some(member.key) == keys.validator);
-            if is_founder && genesis.ordering.has_committee() {
+            // Earlier releases can join a network of the fork Cancun, and they refuse this setting.
+            if is_founder && genesis.ordering.has_committee() && genesis.fork != synod_types::ForkName::Cancun
+            {
                 config.committee.heartbeat = synod_node::config::CommitteeConfig::NEW_HEARTBEAT;
             }
             config.rpc.listen.set_port(config.rpc.listen.port().saturating_add(node.neighbours));
