@@ -42,6 +42,9 @@ pub enum CallError {
     /// The caller's own waiting transactions use up the gas for one question.
     #[error("the sender's waiting transactions leave too little gas to try this one")]
     Crowded,
+    /// The blocks of a simulation are out of order, too many or too full.
+    #[error("{0}")]
+    Plan(&'static str),
     /// The chain was reorganised in the meantime.
     #[error("the chain changed during this request: try again")]
     Moved,
@@ -213,6 +216,60 @@ impl<H: BlockHistory> Reader<H> {
             return Err(CallError::Stopped);
         }
         Ok(Some(Watched { height, block_hash, index, execution, tracer: tracer.tracer }))
+    }
+
+    /// Executes all transactions of a block again, each with a tracer from `tracer`, and gives the results to `each`. It
+    /// stops when `each` returns false. The block may be the next one.
+    ///
+    /// # Errors
+    /// [`CallError`].
+    pub fn trace_block<T: Tracer>(
+        &self,
+        body: &synod_types::Block,
+        bounds: &Bounds<'_>,
+        tracer: impl Fn() -> T,
+        mut each: impl FnMut(TransactionId, Execution, T) -> bool,
+    ) -> Result<(), CallError> {
+        let Some(below_height) = body.height().0.checked_sub(1).filter(|_| !body.transactions.is_empty())
+        else {
+            return Ok(());
+        };
+        let (parent, below) = self.block_and_below(Height(below_height))?;
+        if body.header.parent != parent.hash {
+            return Err(CallError::Moved);
+        }
+        let transactions =
+            body.transactions.iter().map(|one| one.clone().accepted_before(self.rules().genesis));
+        let block = Traced {
+            time: body.time(),
+            fee_recipient: body.commitment.fee_recipient,
+            transactions: transactions.collect(),
+        };
+        let ancestors = OnParent { parent: &parent, below: &below };
+        let on = Parent { hash: parent.hash, height: parent.height(), ancestors: &ancestors };
+        let mut is_stopped = false;
+        let ran = execution::trace_each(self.rules(), &parent.view, &on, &block, |transaction, run| {
+            let mut tracer = Limited::new(tracer(), bounds.memory_bytes, bounds.is_time_up);
+            let execution = run(&mut tracer);
+            is_stopped = tracer.was_stopped() || (bounds.is_time_up)();
+            !is_stopped && each(transaction.id(), execution, tracer.tracer)
+        });
+        ran.map_err(|_: LeftOut| CallError::Moved)?;
+        if is_stopped { Err(CallError::Stopped) } else { Ok(()) }
+    }
+
+    /// Shows the state after a block, and the block's data.
+    ///
+    /// # Errors
+    /// [`CallError`].
+    pub fn inspect<A>(
+        &self,
+        at: Height,
+        look: impl FnOnce(&dyn Host, &synod_vm::Block) -> A,
+    ) -> Result<At<A>, CallError> {
+        let (block, below) = self.block_and_below(at)?;
+        let answer = look(&BlockHost::new(&DiffBuilder::new(&block.view), &below), &self.environment(&block));
+        Ok(At { height: block.height(), block_hash: block.hash, answer })
     }
 
     /// An account's code at a block, with its hash. `None` for an account without code.

@@ -9,7 +9,7 @@
 //! - `epochs`: the committees of a chain.
 //! - [`state`]: the accounts at the tip and at each recent block, shared with readers.
 //! - [`call`]: calls and traces on the state of a block. [`trial`]: calls as the next block would run
-//!   them. [`overrides`]: what they see differently from the chain.
+//!   them. [`overrides`]: what they see differently from the chain. [`simulation`]: blocks of such calls.
 //! - [`logs`]: contracts' events over a range of blocks.
 //! - [`trie`]: the state tree and its root. [`prove`]: proofs that can be checked offline.
 //! - [`log`] and [`disk`]: the block log, which is the source of truth, over real and simulated disks.
@@ -38,6 +38,7 @@ pub mod prove;
 pub mod reader;
 mod recent;
 mod replay;
+pub mod simulation;
 pub mod snapshot;
 pub mod state;
 mod store;

@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use synod_types::{Address, B256, Bytes, U256};
-use synod_vm::{Account, Host, Transaction};
+use synod_vm::code::code_hash;
+use synod_vm::{Account, Host, StateDiff, Transaction};
 
 /// The overrides of one call.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -74,15 +75,15 @@ impl Question<'_> {
         block: &synod_vm::Block,
         run: impl FnOnce(&dyn Host, &synod_vm::Block) -> T,
     ) -> T {
-        match self.overrides {
-            None => run(host, block),
-            Some(overrides) => run(&Overridden::new(host, overrides), &overrides.block.over(block)),
-        }
+        let Some(overrides) = self.overrides else { return run(host, block) };
+        let mut state = Overridden::new(host);
+        state.set(&overrides.accounts);
+        run(&state, &overrides.block.over(block))
     }
 }
 
 impl BlockOverride {
-    fn over(&self, block: &synod_vm::Block) -> synod_vm::Block {
+    pub(crate) fn over(&self, block: &synod_vm::Block) -> synod_vm::Block {
         synod_vm::Block {
             number: self.number.unwrap_or(block.number),
             time_seconds: self.time_seconds.unwrap_or(block.time_seconds),
@@ -96,42 +97,74 @@ impl BlockOverride {
     }
 }
 
-/// A state with other contents of some accounts.
-struct Overridden<'a> {
+/// A state with other contents of some accounts, and other hashes of some blocks.
+pub(crate) struct Overridden<'a> {
     host: &'a dyn Host,
-    accounts: &'a BTreeMap<Address, AccountOverride>,
-    code: BTreeMap<B256, &'a Bytes>,
+    accounts: BTreeMap<Address, Account>,
+    storage: BTreeMap<Address, Slots>,
+    code: BTreeMap<B256, Bytes>,
+    pub(crate) block_hashes: BTreeMap<u64, B256>,
+}
+
+#[derive(Default)]
+struct Slots {
+    values: BTreeMap<U256, U256>,
+    has_no_others: bool,
 }
 
 impl<'a> Overridden<'a> {
-    fn new(host: &'a dyn Host, overrides: &'a Overrides) -> Self {
-        let code = overrides.accounts.values().filter_map(|account| account.code.as_ref());
-        let code = code.map(|code| (alloy_primitives::keccak256(code), code)).collect();
-        Self { host, accounts: &overrides.accounts, code }
+    /// The same state as `host`.
+    pub(crate) fn new(host: &'a dyn Host) -> Self {
+        let (accounts, storage, code, block_hashes) = Default::default();
+        Self { host, accounts, storage, code, block_hashes }
+    }
+
+    /// Gives accounts other contents.
+    pub(crate) fn set(&mut self, accounts: &BTreeMap<Address, AccountOverride>) {
+        for (address, other) in accounts {
+            let mut account = self.account(address).unwrap_or_default();
+            account.balance = other.balance.unwrap_or(account.balance);
+            account.nonce = other.nonce.unwrap_or(account.nonce);
+            if let Some(code) = &other.code {
+                account.code_hash = code_hash(code);
+                self.code.insert(account.code_hash, code.clone());
+            }
+            self.accounts.insert(*address, account);
+            let slots = self.storage.entry(*address).or_default();
+            if other.has_no_other_slots {
+                *slots = Slots { values: BTreeMap::new(), has_no_others: true };
+            }
+            slots.values.extend(&other.slots);
+        }
+    }
+
+    /// Applies the changes of a transaction.
+    pub(crate) fn apply(&mut self, diff: StateDiff) {
+        self.code.extend(diff.code);
+        for (address, change) in diff.accounts {
+            self.accounts.insert(address, change.after.unwrap_or_default());
+            let changed = change.storage.into_iter().map(|(slot, (_, after))| (slot, after));
+            self.storage.entry(address).or_default().values.extend(changed);
+        }
     }
 }
 
 impl Host for Overridden<'_> {
     fn account(&self, address: &Address) -> Option<Account> {
-        let found = self.host.account(address);
-        let Some(other) = self.accounts.get(address) else { return found };
-        let found = found.unwrap_or_default();
-        let account = Account {
-            balance: other.balance.unwrap_or(found.balance),
-            nonce: other.nonce.unwrap_or(found.nonce),
-            code_hash: other.code.as_ref().map_or(found.code_hash, alloy_primitives::keccak256),
-        };
-        (!account.is_empty()).then_some(account)
+        match self.accounts.get(address) {
+            Some(account) => (!account.is_empty()).then_some(*account),
+            None => self.host.account(address),
+        }
     }
 
     fn code(&self, hash: &B256) -> Bytes {
-        self.code.get(hash).map_or_else(|| self.host.code(hash), |code| (*code).clone())
+        self.code.get(hash).map_or_else(|| self.host.code(hash), Bytes::clone)
     }
 
     fn storage(&self, address: &Address, slot: &U256) -> U256 {
-        match self.accounts.get(address) {
-            Some(other) if other.has_no_other_slots || other.slots.contains_key(slot) => {
-                other.slots.get(slot).copied().unwrap_or_default()
+        match self.storage.get(address) {
+            Some(slots) if slots.has_no_others || slots.values.contains_key(slot) => {
+                slots.values.get(slot).copied().unwrap_or_default()
             }
             _ => self.host.storage(address, slot),
         }
@@ -142,6 +175,6 @@ impl Host for Overridden<'_> {
     }
 
     fn block_hash(&self, number: u64) -> B256 {
-        self.host.block_hash(number)
+        self.block_hashes.get(&number).copied().unwrap_or_else(|| self.host.block_hash(number))
     }
 }

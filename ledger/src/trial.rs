@@ -2,18 +2,20 @@
 //!
 //! A call sees the next block's number, the time now, and the state after the caller's own waiting
 //! transactions. These run first, by nonce. All of them share one limit of gas, memory and time with the
-//! call.
+//! call. Before them the next block's other transactions may run, within that block's own limits.
 
-use synod_types::{U256, UnixMillis, VerifiedTransaction};
+use synod_types::block::transactions_root;
+use synod_types::{Block, Commitment, Receipt, U256, UnixMillis, VerifiedTransaction};
 use synod_vm::tracer::{Limited, NoTracer, Tracer};
-use synod_vm::{Estimate, Execution, Refusal, Status, Transaction, Vm};
+use synod_vm::{Estimate, Execution, Host, Refusal, Status, Transaction, Vm};
 
 use crate::call::{At, Below, Bounds, CallError, OnParent};
 use crate::execution::contract::for_machine;
-use crate::execution::{Draft, Parent};
+use crate::execution::{Draft, Parent, Proposal, Roots, execute, receipts_root, seal};
 use crate::history::BlockHistory;
 use crate::overrides::Question;
 use crate::reader::Reader;
+use crate::recent::Executed;
 use crate::state::View;
 
 /// The time of a question, and the caller's waiting transactions.
@@ -21,6 +23,8 @@ use crate::state::View;
 pub struct Next {
     /// The time now. A block is never earlier than its parent.
     pub now: UnixMillis,
+    /// The transactions that the next block would hold. They run before all else.
+    pub block: Vec<VerifiedTransaction>,
     /// The caller's waiting transactions, by nonce. One that cannot run yet is left out, with all that follow
     /// it.
     pub waiting: Vec<VerifiedTransaction>,
@@ -80,28 +84,69 @@ impl<H: BlockHistory> Reader<H> {
         self.ask_next(next, bounds, |run, draft| run.estimate(draft, question))
     }
 
+    /// Shows the state after the transactions of `next`, and the next block's data. The answer names the tip.
+    ///
+    /// # Errors
+    /// [`CallError`].
+    pub fn inspect_next<A>(
+        &self,
+        next: &Next,
+        bounds: &Bounds<'_>,
+        look: impl FnOnce(&dyn Host, &synod_vm::Block) -> A,
+    ) -> Result<At<A>, CallError> {
+        self.ask_next(next, bounds, |_, draft| Ok(look(&draft.host(), draft.environment())))
+    }
+
+    /// The next block as it would be with these transactions, and its receipts. Its state root is not computed: it has
+    /// the tip's.
+    pub fn next_block(
+        &self,
+        now: UnixMillis,
+        transactions: Vec<VerifiedTransaction>,
+    ) -> (Block, Vec<Receipt>) {
+        self.on_tip(|head, parent| {
+            let Commitment { proposer, fee_recipient, state_root: state, .. } = head.commitment;
+            let proposal = Proposal { time: now.max(head.time()), proposer, fee_recipient, transactions };
+            let outcome = execute(&mut Vm::new(), self.rules(), &head.view, parent, proposal);
+            let transactions: Vec<_> = outcome.included.iter().map(|one| one.transaction().clone()).collect();
+            let roots = Roots {
+                transactions: transactions_root(&transactions),
+                state,
+                receipts: receipts_root(&outcome.receipts),
+            };
+            let (header, commitment) = seal(self.rules(), head.hash, &outcome, roots, head.header.bits);
+            (Block { header, commitment, transactions }, outcome.receipts)
+        })
+    }
+
     fn ask_next<A>(
         &self,
         next: &Next,
         bounds: &Bounds<'_>,
         ask: impl FnOnce(&mut Run<'_>, &Draft<'_, View>) -> Result<A, CallError>,
     ) -> Result<At<A>, CallError> {
+        self.on_tip(|head, parent| {
+            let time = next.now.max(head.time());
+            let mut draft = Draft::new(self.rules(), &head.view, parent, time, head.commitment.fee_recipient);
+            let mut run = Run { vm: Vm::new(), bounds, gas_left: bounds.gas };
+            draft.include(&mut run.vm, self.rules(), parent, &next.block);
+            if next.as_latest {
+                draft.number_as(head.height());
+            }
+            run.go_through(&next.waiting, &mut draft)?;
+            let answer = ask(&mut run, &draft)?;
+            Ok(At { height: head.height(), block_hash: head.hash, answer })
+        })
+    }
+
+    fn on_tip<A>(&self, build: impl FnOnce(&Executed, &Parent<'_>) -> A) -> A {
         let (head, below) = self.with_recent(|recent| {
             let head = recent.head().clone();
             let below = Below::of(recent, head.height());
             (head, below)
         });
         let ancestors = OnParent { parent: &head, below: &below };
-        let parent = Parent { hash: head.hash, height: head.height(), ancestors: &ancestors };
-        let time = next.now.max(head.time());
-        let mut draft = Draft::new(self.rules(), &head.view, &parent, time, head.commitment.fee_recipient);
-        if next.as_latest {
-            draft.number_as(head.height());
-        }
-        let mut run = Run { vm: Vm::new(), bounds, gas_left: bounds.gas };
-        run.go_through(&next.waiting, &mut draft)?;
-        let answer = ask(&mut run, &draft)?;
-        Ok(At { height: head.height(), block_hash: head.hash, answer })
+        build(&head, &Parent { hash: head.hash, height: head.height(), ancestors: &ancestors })
     }
 }
 

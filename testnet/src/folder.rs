@@ -449,6 +449,7 @@ mod tests {
             heartbeat: synod_node::config::Span::default(),
             chain_id: None,
             fork: None,
+            native_as_type_2: false,
         }
     }
 

@@ -67,6 +67,9 @@ pub struct Options {
     /// The fork; the newest if there is none. Under Cancun the network has no rule that earlier releases lack.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fork: Option<ForkName>,
+    /// Whether the nodes get the setting `rpc.native_as_type_2`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub native_as_type_2: bool,
 }
 
 /// The ordering of networks that were made when proof of work was the only one.
@@ -271,7 +274,11 @@ fn node(options: &Options, salt: B256, index: usize, ports: &mut Ports) -> Resul
     let config = Config {
         name: format!("node{index}"),
         folder: PathBuf::from("."),
-        rpc: RpcConfig { listen: ports.find(options.rpc_port, number)?, ..RpcConfig::default() },
+        rpc: RpcConfig {
+            listen: ports.find(options.rpc_port, number)?,
+            native_as_type_2: options.native_as_type_2,
+            ..RpcConfig::default()
+        },
         // With faults, members must not learn each other's real addresses, which would bypass the proxy.
         pool: PoolConfig::default(),
         p2p: P2pConfig { listen: vec![p2p], learn: !options.faults, ..P2pConfig::default() },
@@ -363,6 +370,7 @@ mod tests {
             heartbeat: Span::default(),
             chain_id: None,
             fork: None,
+            native_as_type_2: false,
         }
     }
 

@@ -172,6 +172,7 @@ mod tests {
             heartbeat: synod_node::config::Span::default(),
             chain_id: None,
             fork: None,
+            native_as_type_2: false,
         };
         let plan = Plan::new(&options).expect("free ports");
         let (p2p, link) = (plan.nodes[2].p2p, plan.links[0].listen);

@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use std::process::{Child, Command};
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::support;
 use crate::support::Home;
@@ -445,4 +445,59 @@ fn whoever_pays_too_little_for_a_busy_hour_is_served_in_a_quiet_one() {
     let pay = ["wallet", "send", "--to", bob, "1"];
     let paid = home.run(&[&pay[..], &fees, &["1.1gwei"]].concat()).json();
     assert_eq!(paid["status"], "settled", "{paid}");
+}
+
+#[test]
+fn a_real_network_begins_with_the_contracts_of_a_geth_genesis_and_its_node_signs_nothing() {
+    let (home, ports) = (Home::new(), ports());
+    let contract = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
+    let account = json!({ "balance": "0x7", "code": "0x5f545f5260205ff3", "storage": { "0x0": "0x2a" } });
+    let geth = json!({ "config": { "chainId": 15 }, "alloc": { contract: account } });
+    std::fs::write(home.folder().join("geth.json"), geth.to_string()).unwrap();
+    let flags = ["--difficulty", "1000", "--alloc-file", "geth.json", "--transaction-gas", "16777216"];
+    let made = home.run(&init("net", &ports, &flags)).json();
+    assert_eq!(
+        (&made["fork"], &made["contracts"], &made["supply"]),
+        (&json!("osaka"), &json!(2), &json!("7"))
+    );
+    let (_node, rpc) = (start(&home, "net"), format!("http://{}", ports[0]));
+    until(&home, &["chain", "status", "--json", "--rpc", &rpc], |status| status["ready"] == true);
+    let ask = |method, parameters| support::ask(&rpc, method, parameters);
+    assert_eq!(ask("eth_call", json!([{ "to": contract }])).unwrap(), format!("{:#066x}", 42));
+    assert_eq!(ask("synod_fees", json!([])).unwrap()["transaction_gas"], 1 << 24);
+    assert_eq!(ask("synod_genesis", json!([])).unwrap().get("unprotected_transactions"), None);
+    assert_eq!(ask("eth_accounts", json!([])).unwrap(), json!([]));
+    let known = synod_testnet::accounts::WELL_KNOWN[0];
+    for (method, parameters) in
+        [("eth_sendTransaction", json!([{ "from": known }])), ("eth_sign", json!([known, "0x"]))]
+    {
+        assert!(ask(method, parameters).unwrap_err().message.contains("holds no keys"));
+    }
+    assert_eq!(ask("hardhat_metadata", json!([])).unwrap_err().code.number(), -32601);
+}
+
+#[test]
+fn cancun_has_no_rule_that_earlier_releases_lack_and_a_risk_is_named() {
+    let home = Home::new();
+    let make = |folder, flags: &[&str]| {
+        home.run(&[&["init", "--json", folder, "--difficulty", "1000"], flags].concat())
+    };
+    let nodes = ["a=127.0.0.1:1", "b=127.0.0.1:2", "c=127.0.0.1:3"].map(|node| ["--node", node]).concat();
+    home.run(&[&["init", "--json", "old", "--fork", "cancun", "--ordering", "paxos"], &nodes[..]].concat())
+        .json();
+    assert!(!std::fs::read_to_string(home.folder().join("old/a/node.toml")).unwrap().contains("[committee]"));
+    let genesis = std::fs::read_to_string(home.folder().join("old/genesis.json")).unwrap();
+    for field in ["fork", "contracts", "unprotected", "transaction_gas"] {
+        assert!(!genesis.contains(field), "{genesis}");
+    }
+    assert_eq!(
+        make("both", &["--fork", "cancun", "--unprotected-transactions"]).error_code(2),
+        "needs_osaka"
+    );
+    assert!(!home.folder().join("both").exists());
+    assert!(
+        make("open", &["--unprotected-transactions"]).json()["warnings"]
+            .to_string()
+            .contains("anybody can repeat")
+    );
 }

@@ -30,6 +30,7 @@ mod snapshots;
 #[path = "../support/mod.rs"]
 mod support;
 mod switch;
+mod tools;
 mod verify;
 mod years;
 mod zab;

@@ -138,3 +138,12 @@ pub fn port_flags() -> Vec<String> {
     let flags = [("--rpc-port", 0), ("--p2p-port", 8), ("--web-port", 32), ("--getwork-port", 40)];
     flags.into_iter().flat_map(|(flag, at)| [flag.to_owned(), (first + at).to_string()]).collect()
 }
+
+/// Calls a method of the node at `url`.
+pub fn ask(url: &str, method: &str, parameters: Value) -> Result<Value, synod_api::types::Refusal> {
+    use synod_api::client::{self, Patience, Url};
+    let patience = Patience::of(std::time::Duration::from_secs(60));
+    let body =
+        client::http::post(&Url::parse(url).unwrap(), &client::request(1, method, parameters), patience);
+    client::answer(&body.unwrap()).unwrap()
+}

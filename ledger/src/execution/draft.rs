@@ -1,10 +1,11 @@
 //! The next block, as a call without a transaction sees it. It is never built.
 
-use synod_types::{Address, Height, UnixMillis};
-use synod_vm::Execution;
+use synod_types::{Address, Height, UnixMillis, VerifiedTransaction};
+use synod_vm::{Execution, Vm};
 
+use super::charge::Room;
 use super::contract::{self, Ancestors, BlockHost};
-use super::{Parent, Rules, fees, rewards};
+use super::{Parent, Rules, committee, fees, rewards};
 use crate::state::{DiffBuilder, StateRead};
 
 /// The state and the environment of a block on its parent, before and between transactions.
@@ -29,6 +30,26 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
         let base_fee = fees::open_period(rules, time, changes.system());
         let environment = contract::environment(rules, height, &parent.hash, time, base_fee, fee_recipient);
         Self { changes, environment, ancestors: parent.ancestors }
+    }
+
+    /// Runs transactions by the rules of a block. Those that a block would leave out change nothing.
+    pub(crate) fn include(
+        &mut self,
+        vm: &mut Vm,
+        rules: &Rules,
+        parent: &Parent<'_>,
+        transactions: &[VerifiedTransaction],
+    ) {
+        if transactions.is_empty() {
+            return;
+        }
+        let synod_vm::Block { time_seconds, base_fee, coinbase, .. } = self.environment;
+        let (record, time) =
+            (committee::record_in_force(rules, self.changes.parent()), UnixMillis(time_seconds * 1000));
+        let mut room = Room::new(rules, parent, record, time, base_fee.to(), coinbase);
+        for transaction in transactions {
+            let _left_out = room.run(vm, transaction, &mut self.changes);
+        }
     }
 
     /// Shows contracts another block number than the next one.

@@ -52,6 +52,7 @@ use synod_types::{
 };
 use synod_vm::Vm;
 use synod_vm::fork::Fork;
+pub(crate) use trace::trace_each;
 pub use trace::{Traced, trace};
 
 use crate::state::{Diff, DiffBuilder, StateRead};

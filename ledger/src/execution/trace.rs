@@ -1,4 +1,4 @@
-//! Executes one transaction of a block again, with a tracer.
+//! Executes transactions of a block again, with a tracer.
 
 use synod_types::Address;
 use synod_types::{UnixMillis, VerifiedTransaction};
@@ -45,4 +45,28 @@ pub fn trace<S: StateRead + ?Sized, T: Tracer>(
     }
     room.check(last, &mut changes)?;
     Ok(Some(room.watch(vm, last, &changes, tracer)))
+}
+
+/// Runs all transactions of a block in order. `each` gets a function for each of them, which runs it with a tracer and
+/// changes nothing. The run ends when `each` returns false.
+///
+/// # Errors
+/// As [`trace`].
+pub(crate) fn trace_each<S: StateRead + ?Sized, T: Tracer>(
+    rules: &Rules,
+    state: &S,
+    parent: &Parent<'_>,
+    block: &Traced,
+    mut each: impl FnMut(&VerifiedTransaction, &mut dyn FnMut(&mut T) -> Execution) -> bool,
+) -> Result<(), LeftOut> {
+    let (mut vm, mut changes) = (Vm::new(), DiffBuilder::new(state));
+    let mut room = open_block(rules, parent, seal::clamp_time(block.time), block.fee_recipient, &mut changes);
+    for transaction in &block.transactions {
+        room.check(transaction, &mut changes)?;
+        if !each(transaction, &mut |tracer| room.watch(&mut vm, transaction, &changes, tracer)) {
+            break;
+        }
+        room.run(&mut vm, transaction, &mut changes)?;
+    }
+    Ok(())
 }

@@ -52,7 +52,8 @@ fn a_trial_sees_the_next_block_and_the_time_now_but_never_one_before_the_tip() {
     let (reader, head) = (chain.reader(), chain.head());
     let seconds = head.time().seconds();
     for (now, expected) in [(seconds + 100, seconds + 100), (seconds - 100, seconds)] {
-        let next = Next { now: UnixMillis(now * 1000), waiting: Vec::new(), as_latest: false };
+        let next =
+            Next { block: Vec::new(), now: UnixMillis(now * 1000), waiting: Vec::new(), as_latest: false };
         let tried = reader.call_next(&next, &question(None, CLOCK), &UNHURRIED).unwrap();
         assert_eq!((tried.height, tried.block_hash), (head.height(), head.hash));
         assert_eq!(words(&tried.answer.output), [expected, 4]);
@@ -69,7 +70,7 @@ fn the_senders_waiting_transactions_run_first_as_far_as_they_can() {
     let (create, call) = ((None, deploying(&COUNTER)), (Some(counter), Bytes::new()));
     let all = waiting(&chain, &[create, call.clone(), call]);
     let count = |waiting: Vec<VerifiedTransaction>| {
-        let next = Next { now, waiting, as_latest: false };
+        let next = Next { block: Vec::new(), now, waiting, as_latest: false };
         let tried = reader.call_next(&next, &question(Some(counter), []), &UNHURRIED).unwrap().answer;
         assert_eq!(tried.status, Status::Success);
         words(&tried.output)
@@ -77,7 +78,7 @@ fn the_senders_waiting_transactions_run_first_as_far_as_they_can() {
     assert_eq!(count(all.clone()), [3]);
     assert_eq!(count(vec![all[0].clone(), all[2].clone()]), [1], "the last one lacks the one before it");
     assert_eq!(count(Vec::new()), [0; 0], "there is no contract yet");
-    let next = Next { now, waiting: all, as_latest: false };
+    let next = Next { block: Vec::new(), now, waiting: all, as_latest: false };
     let created = reader.call_next(&next, &question(None, deploying(&COUNTER)), &UNHURRIED).unwrap();
     assert_eq!(created.answer.created, Some(create_address(&account(11), 3)));
     let estimate = reader.estimate_next(&next, &question(Some(counter), []), &UNHURRIED).unwrap().answer;
@@ -90,7 +91,12 @@ fn rpc_3_all_of_a_trial_shares_one_limit_of_gas_and_time() {
     let (reader, now) = (chain.reader(), chain.head().time());
     let loops = (None, Bytes::from_static(&ENDLESS));
     // Each waiting transaction uses up its four million gas.
-    let next = Next { now, waiting: waiting(&chain, &[loops.clone(), loops.clone()]), as_latest: false };
+    let next = Next {
+        block: Vec::new(),
+        now,
+        waiting: waiting(&chain, &[loops.clone(), loops.clone()]),
+        as_latest: false,
+    };
     let small = reader.call_next(&next, &question(None, CLOCK), &UNHURRIED).unwrap().answer;
     assert_eq!(small.status, Status::Success, "two million are left, and enough");
     let large = reader.call_next(&next, &question(None, ENDLESS), &UNHURRIED);
@@ -99,8 +105,12 @@ fn rpc_3_all_of_a_trial_shares_one_limit_of_gas_and_time() {
     let reverts = question(None, [0x5f, 0x5f, 0xfd]);
     assert_ne!(reader.call_next(&next, &reverts, &UNHURRIED).unwrap().answer.status, Status::Success);
     assert!(matches!(reader.estimate_next(&next, &reverts, &UNHURRIED).unwrap().answer, Estimate::Fails(_)));
-    let next =
-        Next { now, waiting: waiting(&chain, &[loops.clone(), loops.clone(), loops]), as_latest: false };
+    let next = Next {
+        block: Vec::new(),
+        now,
+        waiting: waiting(&chain, &[loops.clone(), loops.clone(), loops]),
+        as_latest: false,
+    };
     let none = reader.estimate_next(&next, &question(None, CLOCK), &UNHURRIED);
     assert!(matches!(none, Err(CallError::Crowded)), "{none:?}");
     let late = Bounds { is_time_up: &|| true, ..UNHURRIED };
@@ -122,7 +132,7 @@ fn a_trial_sees_its_overrides_and_the_chain_does_not() {
     let poor = Address::repeat_byte(0xb0);
     let rich = AccountOverride { balance: Some(U256::from(7)), ..AccountOverride::default() };
     let block = BlockOverride { number: Some(5_000), time_seconds: Some(99), ..BlockOverride::default() };
-    let next = Next { now: head.time(), waiting: Vec::new(), as_latest: true };
+    let next = Next { block: Vec::new(), now: head.time(), waiting: Vec::new(), as_latest: true };
     for (other, expected) in [(counter, vec![42]), (clock, vec![99, 5_000])] {
         let overrides = Overrides { accounts: [(contract, other), (poor, rich.clone())].into(), block };
         let paying = Transaction { sender: poor, value: U256::from(7), ..question(Some(contract), []) };

@@ -142,6 +142,8 @@ pub struct Pool {
     local_bytes: usize,
     /// How many transactions follow their account's nonce without a gap.
     unbroken: usize,
+    /// How many transactions create a contract or have authorizations.
+    nonce_setters: usize,
     replaced: Replaced,
     /// The senders whose transactions moved into the common window, until these were sent to peers again.
     moved_up: BTreeMap<Address, window::MovedUp>,
@@ -172,6 +174,7 @@ impl Pool {
             bytes: 0,
             local_bytes: 0,
             unbroken: 0,
+            nonce_setters: 0,
             replaced: Replaced::default(),
             moved_up: BTreeMap::new(),
             turns: Turns::default(),
@@ -204,6 +207,7 @@ impl Pool {
             self.expiries.insert((height, sender, nonce));
         }
         self.credit(&entry, U256::wrapping_add);
+        self.nonce_setters += usize::from(entry.sets_other_nonces());
         self.bytes += entry.bytes;
         self.local_bytes += entry.local_bytes();
         if let Some(queue) = self.queues.get_mut(&sender) {
@@ -223,6 +227,7 @@ impl Pool {
             self.expiries.remove(&(height, sender, nonce));
         }
         self.credit(&entry, U256::wrapping_sub);
+        self.nonce_setters -= usize::from(entry.sets_other_nonces());
         self.bytes -= entry.bytes;
         self.local_bytes -= entry.local_bytes();
         Some(entry)

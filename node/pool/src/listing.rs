@@ -40,6 +40,11 @@ impl Pool {
         self.unbroken
     }
 
+    /// Whether a waiting transaction creates a contract or has authorizations, and so changes another nonce than its own.
+    pub fn sets_other_nonces(&self) -> bool {
+        self.nonce_setters > 0
+    }
+
     /// Whether none waits.
     pub fn is_empty(&self) -> bool {
         self.ids.is_empty()

@@ -49,6 +49,12 @@ impl Entry {
         self.offered.unwrap_or(self.received)
     }
 
+    /// Whether it changes nonces besides its sender's next one: it creates a contract, or has authorizations.
+    pub(super) fn sets_other_nonces(&self) -> bool {
+        let body = self.transaction.body();
+        body.to.is_none() || !body.authorizations.is_empty()
+    }
+
     pub(super) fn local_bytes(&self) -> usize {
         if self.origin == Origin::Local { self.bytes } else { 0 }
     }

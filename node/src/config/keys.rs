@@ -49,6 +49,7 @@ keys! {
     rpc.max_subscriptions: "the most subscriptions of one WebSocket", "", "";
     rpc.max_filter_values: "the most contracts in a filter, and the most values of each topic", "", "";
     rpc.calls_per_second: "the rate of each other machine, which may make twice as many at once; further calls wait", "", "";
+    rpc.native_as_type_2: "show native transactions to Ethereum's tools as unsigned ones of type 2, which all of them can read", "", "";
     pool.max_per_account: "the most waiting transactions of one account, at least 64", "", "";
     p2p.listen: "where peers connect, at most 8 addresses", "--p2p-listen", "SYNOD_P2P_LISTEN";
     p2p.peers:

@@ -105,6 +105,9 @@ pub struct RpcConfig {
     /// The calls a second of each other machine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub calls_per_second: Option<u32>,
+    /// Whether Ethereum's methods show native transactions with type 2 instead of 0x53.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub native_as_type_2: bool,
 }
 
 /// `[web]`.
@@ -200,6 +203,7 @@ impl Default for RpcConfig {
             max_subscriptions: None,
             max_filter_values: None,
             calls_per_second: None,
+            native_as_type_2: false,
         }
     }
 }

@@ -18,20 +18,23 @@
 use std::future::Future;
 
 use synod_ledger::overrides::Overrides;
+use synod_ledger::simulation::{Plan, SimulatedBlock};
 use synod_types::block::HEADER_LENGTH;
+use synod_types::ethereum::Authorization;
 use synod_types::transaction::Chain;
 use synod_types::{
-    Address, B256, Block, BlockHash, Height, Receipt, Transaction, TransactionId, VerifiedTransaction,
+    Address, B256, Block, BlockHash, Bytes, Commitment, Header, Height, Receipt, Transaction, TransactionId,
+    U256, VerifiedTransaction,
 };
 use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
 use super::types::{
-    AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView, CommitteeView,
-    Cursor, EstimateView, Event, EvidenceView, FeesView, HistoryPage, LogsFilter, LogsPage, LogsRequest,
-    PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal, SolveView, StatusView,
-    StorageView, SubmitView, TemplateView, TraceView, TransactionStatusView,
+    AccessView, AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView,
+    CommitteeView, Cursor, ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryPage, LogsFilter,
+    LogsPage, LogsRequest, PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal,
+    SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView, TransactionStatusView,
 };
 
 /// The ends of the chain that subscribers follow.
@@ -91,6 +94,45 @@ pub struct Trial {
     pub at: Option<BlockReference>,
     /// The call's overrides.
     pub overrides: Option<Overrides>,
+    /// The call's authorizations (EIP-7702).
+    pub authorizations: Vec<Authorization>,
+    /// Whether a call in the next block also runs behind that block's transactions of other senders.
+    pub is_behind_others: bool,
+}
+
+impl Trial {
+    /// The call as the VM takes it.
+    pub(crate) fn for_machine(&self, gas_limit: u64) -> synod_vm::Transaction {
+        let call = &self.call;
+        let access = |declared: &AccessView| {
+            (declared.address, declared.slots.iter().map(|slot| (*slot).into()).collect())
+        };
+        synod_vm::Transaction {
+            sender: call.from.unwrap_or_default(),
+            to: call.to,
+            value: call.value,
+            data: call.data.clone(),
+            gas_limit,
+            max_fee_per_gas: U256::from(call.max_fee),
+            max_tip_per_gas: U256::from(call.max_tip),
+            access_list: call.access_list.iter().map(access).collect(),
+            authorizations: (!self.authorizations.is_empty()).then(|| self.authorizations.clone()),
+            ..Default::default()
+        }
+    }
+}
+
+/// An account after the next block.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PendingAccount {
+    /// Its next nonce, also after its further waiting transactions up to the first gap.
+    pub nonce: u64,
+    /// Its balance, in wei.
+    pub balance: U256,
+    /// Its code.
+    pub code: Bytes,
+    /// The value of the slot that was asked for.
+    pub slot: B256,
 }
 
 /// A run under a tracer.
@@ -165,6 +207,16 @@ pub trait Backend: Send + Sync + 'static {
 
     /// The ids of transactions as they enter the pool. A listener that reads too slowly misses the oldest.
     fn arrivals(&self) -> broadcast::Receiver<TransactionId>;
+
+    /// Whether the node signs with the well-known keys of Ethereum's tools. Only a test network's node on loopback does.
+    fn unlocks_test_accounts(&self) -> bool {
+        false
+    }
+
+    /// Whether Ethereum's methods show native transactions with type 2.
+    fn shows_native_as_type_2(&self) -> bool {
+        false
+    }
 
     // Reading: run on reader threads, may block on the disk.
 
@@ -266,6 +318,75 @@ pub trait Backend: Send + Sync + 'static {
     /// # Errors
     /// Only when the node cannot read.
     fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal>;
+
+    /// The next block as this node would fill it from its pool now, with its receipts. By default it is empty.
+    ///
+    /// # Errors
+    /// Only when the node cannot read.
+    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
+        let head = self.whole_block(BlockReference::Latest)?;
+        let (parent, time) = (head.hash(), self.status().clock.max(head.time()));
+        let commitment = Commitment {
+            height: Height(head.height().0.saturating_add(1)),
+            logs_bloom: Default::default(),
+            gas_used: Default::default(),
+            base_fee: self.fees().next_base_fee,
+            ..head.commitment
+        };
+        let header =
+            Header { parent, time: u32::try_from(time.seconds()).unwrap_or(u32::MAX), ..head.header };
+        Ok((Block { header, commitment, transactions: Vec::new() }, Vec::new()))
+    }
+
+    /// An account and one of its slots after [`Self::pending_block`].
+    ///
+    /// # Errors
+    /// Only when the node cannot read.
+    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
+        let account = self.account(address, None)?;
+        Ok(PendingAccount {
+            nonce: account.pending_nonce,
+            balance: account.balance,
+            code: self.code(address, None)?.code,
+            slot: self.storage(address, slot, None)?.value,
+        })
+    }
+
+    /// The nonce of [`Self::pending_account`], if it is known without running the block. Wallets ask for it before each
+    /// payment.
+    ///
+    /// # Errors
+    /// Only when the node cannot read.
+    fn pending_nonce(&self, address: Address) -> Result<Option<u64>, Refusal> {
+        Ok(Some(self.account(address, None)?.pending_nonce))
+    }
+
+    /// Simulates blocks on top of one, or with `None` on top of [`Self::pending_block`].
+    ///
+    /// # Errors
+    /// As [`Self::call`].
+    fn simulate(&self, _plan: &Plan, _at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal> {
+        Err(Refusal::new(ErrorCode::NotReady, "this node cannot run calls now"))
+    }
+
+    /// Runs all transactions of a block again, each under a tracer from `tracer`, until `each` returns false.
+    ///
+    /// # Errors
+    /// As [`Self::call`].
+    fn watch_block<T: Tracer>(
+        &self,
+        block: &Block,
+        tracer: impl Fn() -> T,
+        mut each: impl FnMut(TransactionId, Execution, T) -> bool,
+    ) -> Result<(), Refusal> {
+        for id in block.transactions.iter().map(|one| one.id(self.chain().genesis)) {
+            let (execution, tracer) = self.watch(&Traced::Transaction(id), tracer())?;
+            if !each(id, execution, tracer) {
+                break;
+            }
+        }
+        Ok(())
+    }
 
     /// The result of a call that is not sent.
     ///

@@ -17,6 +17,7 @@ use jsonrpsee::types::{Extensions, Id, Params, SubscriptionId};
 
 use super::caller::Caller;
 use super::depth::is_deeper_than;
+use super::ethereum::no_method;
 use super::limits::RpcLimits;
 use super::message::{self, Entry, Message, Request};
 use super::rate::Rates;
@@ -196,13 +197,6 @@ impl Batch {
 
 fn cut_short(reason: &str) -> Refusal {
     Refusal::new(ErrorCode::LimitExceeded, reason).hint("send this call in another batch")
-}
-
-/// Tools recognise this refusal by geth's sentence. A text that is no method's name is not repeated (RPC-6).
-fn no_method(method: &str) -> Refusal {
-    let is_plain = method.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.".contains(&byte));
-    let name = if is_plain && method.len() <= 48 { method } else { "of this name" };
-    Refusal::new(ErrorCode::MethodNotFound, format!("the method {name} does not exist/is not available"))
 }
 
 fn no_socket() -> Refusal {

@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 use super::arguments::Arguments;
 use super::backend::Backend;
 use super::caller::{Caller, Lane};
-use super::ethereum::Followers;
+use super::ethereum::{Followers, TestAccounts};
 use super::limits::RpcLimits;
 use super::methods::Method;
 use super::readers::Readers;
@@ -29,12 +29,15 @@ pub(super) struct Context<B> {
     executors: Readers,
     pub(super) long_polls: Semaphore,
     pub(super) followers: Arc<Followers>,
+    /// `None` unless the node signs for them.
+    pub(super) test_accounts: Option<TestAccounts>,
     pub(super) stop: StopHandle,
 }
 
 impl<B: Backend> Context<B> {
     pub(super) fn new(backend: Arc<B>, limits: &RpcLimits, stop: StopHandle) -> Self {
         Self {
+            test_accounts: backend.unlocks_test_accounts().then(TestAccounts::new),
             backend,
             limits: limits.clone(),
             readers: Readers::new(limits.readers, limits.waiting_reads),
@@ -140,11 +143,33 @@ impl<'a, B: Backend> Call<'a, B> {
         self.answer_on(Lane::Reads, as_json(read)).await
     }
 
-    /// Reads, and writes the answer's JSON, on a thread of the lane. Many calls may be admitted while there is room for
-    /// one large answer, so the room is checked again when the call runs.
+    /// Reads, and writes the answer's JSON, on a thread of the lane.
     async fn answer_on(self, lane: Lane, read: Reading<B>) -> Answer {
+        self.steps()?.on(lane, read).await
+    }
+
+    /// The call, for a method that reads more than once. All parameters have been read.
+    pub(super) fn steps(self) -> Result<Steps<'a, B>, Refusal> {
         let Self { arguments, context, caller } = self;
-        arguments.end()?;
+        arguments.end().map(|()| Steps { context, caller })
+    }
+}
+
+/// A call whose parameters have been read.
+pub(super) struct Steps<'a, B> {
+    pub(super) context: &'a Context<B>,
+    caller: &'a Arc<Caller>,
+}
+
+impl<B: Backend> Steps<'_, B> {
+    /// Reads on a thread of the lane. Many calls may be admitted while there is room for one large answer, so the room is
+    /// checked again when the call runs.
+    pub(super) async fn on<T, F>(&self, lane: Lane, read: F) -> Result<T, Refusal>
+    where
+        T: Send + 'static,
+        F: FnOnce(&B) -> Result<T, Refusal> + Send + 'static,
+    {
+        let Self { context, caller } = *self;
         let turn = caller.turn(lane).await;
         loop {
             caller.room().await?;

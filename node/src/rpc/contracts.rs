@@ -9,12 +9,14 @@ use super::types::{ErrorCode, LogsFilter, LogsRequest, Refusal};
 const TOPICS: usize = 4;
 
 pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial = Trial { call: call.arguments.required()?, at: call.arguments.optional()?, overrides: None };
+    let trial =
+        Trial { call: call.arguments.required()?, at: call.arguments.optional()?, ..Trial::default() };
     call.execute(move |backend| backend.call(&trial)).await
 }
 
 pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial = Trial { call: call.arguments.required()?, at: call.arguments.optional()?, overrides: None };
+    let trial =
+        Trial { call: call.arguments.required()?, at: call.arguments.optional()?, ..Trial::default() };
     call.execute(move |backend| backend.estimate_gas(&trial)).await
 }
 

@@ -38,7 +38,9 @@ mod subscriptions;
 mod tests;
 
 pub use arguments::{Form, Parameter};
-pub use backend::{Backend, Boundary, ChangesQuery, Pending, TemplateBase, Tips, Traced, Trial};
+pub use backend::{
+    Backend, Boundary, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial,
+};
 pub use limits::{RpcConfig, RpcLimits};
 pub use server::{RpcServer, ServerError};
 pub use synod_api::types;

@@ -18,7 +18,7 @@ use synod_types::{Address, B256, Bytes, Gas, U256, UnixMillis};
 
 /// Without call data it reverts with one byte. Otherwise it stores the first word in slot 0, emits it with the topic 7,
 /// and returns it.
-const KEEPER: [u8; 26] = [
+pub(crate) const KEEPER: [u8; 26] = [
     0x36, 0x60, 8, 0x57, 0x60, 1, 0x5f, 0xfd, 0x5b, 0x5f, 0x35, 0x80, 0x5f, 0x55, 0x5f, 0x52, 0x60, 7, 0x60,
     0x20, 0x5f, 0xa1, 0x60, 0x20, 0x5f, 0xf3,
 ];
@@ -29,7 +29,7 @@ fn key() -> EthereumKey {
     EthereumKey::from_bytes(&[7; 32]).unwrap()
 }
 
-fn genesis() -> Genesis {
+pub(crate) fn genesis() -> Genesis {
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
     Genesis {
         chain_id: 77,
@@ -50,7 +50,7 @@ fn genesis() -> Genesis {
     }
 }
 
-fn config(folder: &Path) -> Config {
+pub(crate) fn config(folder: &Path) -> Config {
     let free = || -> SocketAddr { synod_node::ports::unused().unwrap() };
     Config {
         name: "solo".to_owned(),
@@ -68,18 +68,19 @@ fn config(folder: &Path) -> Config {
     }
 }
 
-struct Tool(HttpClient);
+#[derive(Clone)]
+pub(crate) struct Tool(pub(crate) HttpClient);
 
 impl Tool {
-    async fn ask(&self, method: &str, parameters: Value) -> Value {
+    pub(crate) async fn ask(&self, method: &str, parameters: Value) -> Value {
         self.try_to(method, parameters).await.unwrap_or_else(|error| panic!("{method}: {error:?}"))
     }
 
-    async fn try_to(&self, method: &str, parameters: Value) -> Result<Value, Error> {
+    pub(crate) async fn try_to(&self, method: &str, parameters: Value) -> Result<Value, Error> {
         self.0.request(method, parameters.as_array().unwrap().clone()).await
     }
 
-    async fn refusal(&self, method: &str, parameters: Value) -> String {
+    pub(crate) async fn refusal(&self, method: &str, parameters: Value) -> String {
         match self.try_to(method, parameters).await {
             Err(Error::Call(error)) => error.message().to_owned(),
             other => panic!("{method}: {other:?}"),
@@ -123,7 +124,7 @@ impl Tool {
     }
 }
 
-fn number(quantity: &Value) -> u64 {
+pub(crate) fn number(quantity: &Value) -> u64 {
     let digits = quantity.as_str().unwrap().strip_prefix("0x").unwrap();
     assert!(digits == "0" || !digits.starts_with('0'), "{quantity} is not minimal");
     u64::from_str_radix(digits, 16).unwrap()

@@ -9,4 +9,5 @@ mod hostile_pool;
 mod page;
 mod repair;
 mod solo;
+mod tools;
 mod waiting;

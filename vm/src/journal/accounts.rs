@@ -67,7 +67,7 @@ impl Journal<'_> {
         code
     }
 
-    fn code_by_hash(&mut self, hash: &B256) -> Arc<Code> {
+    pub(super) fn code_by_hash(&mut self, hash: &B256) -> Arc<Code> {
         if *hash == KECCAK256_EMPTY {
             return Arc::default();
         }

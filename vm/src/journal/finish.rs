@@ -4,8 +4,8 @@ use super::{AccountId, Entry, Journal, SlotId};
 use crate::diff::{AccountDiff, StateDiff};
 use crate::host::Account;
 use crate::tracer::{Accessed, AccessedAccount};
-use alloy_primitives::{Log, U256};
-use std::collections::BTreeMap;
+use alloy_primitives::{Address, Log, U256};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The result of a journal.
 pub(crate) struct Finished {
@@ -34,15 +34,16 @@ impl Journal<'_> {
         Finished { diff, logs: std::mem::take(&mut self.tables.logs), burnt }
     }
 
-    /// All accounts and slots that the transaction has loaded, as they were before it.
-    pub(crate) fn accessed(&self) -> Accessed {
-        let before = |entry: &Entry| {
-            let code =
-                entry.original.filter(Account::has_code).map(|account| self.host.code(&account.code_hash));
-            let (account, code) = (entry.original, code.unwrap_or_default());
-            (entry.address, AccessedAccount { account, code, slots: BTreeMap::new() })
-        };
-        let mut accounts: BTreeMap<_, _> = self.tables.accounts.iter().map(before).collect();
+    /// All accounts and slots that the transaction has loaded, as they were before it. `warm` are the accounts that
+    /// were warm from its start, apart from its access list.
+    pub(crate) fn accessed(&mut self, warm: &BTreeSet<Address>) -> Accessed {
+        let mut accounts = BTreeMap::new();
+        for id in self.ids() {
+            let &Entry { address, original: account, created, .. } = self.entry(id);
+            let code = self.code_by_hash(&account.unwrap_or_default().code_hash).bytes().clone();
+            let is_warm = created || warm.contains(&address) || self.fork.precompile(&address).is_some();
+            accounts.insert(address, AccessedAccount { account, code, slots: BTreeMap::new(), is_warm });
+        }
         for (&(account, key), &SlotId(id)) in &self.tables.slot_index {
             let slots = &mut accounts.entry(self.address(account)).or_default().slots;
             slots.insert(key, self.tables.slots[id as usize].original);

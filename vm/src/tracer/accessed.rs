@@ -23,6 +23,17 @@ pub struct AccessedAccount {
     pub code: Bytes,
     /// The accessed slots, also the empty ones.
     pub slots: BTreeMap<U256, U256>,
+    /// Whether it is warm without an access list, as the sender is.
+    pub is_warm: bool,
+}
+
+impl Accessed {
+    /// The access list that declares all of it (EIP-2930). Warm accounts are listed only for their slots.
+    pub fn access_list(&self) -> Vec<(Address, Vec<U256>)> {
+        let needed =
+            self.accounts.iter().filter(|(_, account)| !account.is_warm || !account.slots.is_empty());
+        needed.map(|(address, account)| (*address, account.slots.keys().copied().collect())).collect()
+    }
 }
 
 impl Tracer for Accessed {

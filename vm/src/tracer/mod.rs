@@ -7,11 +7,13 @@ mod accessed;
 mod calls;
 mod limited;
 mod steps;
+mod transfers;
 
 pub use accessed::{Accessed, AccessedAccount};
 pub use calls::{CallRecord, CallTracer};
 pub use limited::Limited;
 pub use steps::{SlotAccess, StepOptions, StepRecord, StepTracer};
+pub use transfers::TransferTracer;
 
 use crate::machine::Status;
 use alloy_primitives::{Address, Log, U256};

@@ -10,6 +10,8 @@ use crate::journal::{AccountId, Journal};
 use crate::machine::{End, Machine, Status};
 use crate::tracer::{CallKind, NoTracer, Tracer};
 use alloy_primitives::{Address, Bytes, U256};
+use std::collections::BTreeSet;
+use synod_types::ethereum::Authorization;
 
 impl Vm {
     /// Executes a transaction on `host`, which does not change: the changes are in [`Execution::diff`].
@@ -189,7 +191,8 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
         journal.credit(coinbase, tip);
 
         if T::ACCESSES {
-            tracer.accessed(journal.accessed());
+            let warm = warm_without_a_list(&mut journal, self.transaction, block);
+            tracer.accessed(journal.accessed(&warm));
         }
         let finished = journal.finish();
         Execution {
@@ -209,6 +212,23 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
             tip,
         }
     }
+}
+
+/// The accounts that a transaction gets warm for free, apart from precompiled and new contracts.
+fn warm_without_a_list(
+    journal: &mut Journal<'_>,
+    transaction: &Transaction,
+    block: &Block,
+) -> BTreeSet<Address> {
+    let to = transaction.to.map(|to| journal.load(&to));
+    let delegate =
+        to.and_then(|to| journal.access_delegate(to)).map(|(delegate, _)| journal.address(delegate));
+    let authorities = transaction.authorizations.iter().flatten().map(Authorization::authority);
+    [Some(transaction.sender), transaction.to, delegate, Some(block.coinbase)]
+        .into_iter()
+        .chain(authorities)
+        .flatten()
+        .collect()
 }
 
 /// EIP-3529: at most a fifth of the gas is refunded.

@@ -61,6 +61,9 @@ pub(crate) struct Up {
     /// The fork of Ethereum's virtual machine [default: osaka]
     #[arg(long, value_parser = forks())]
     fork: Option<ForkName>,
+    /// Show native transactions to Ethereum's tools as type 2; Go's client and `cast run` need it
+    #[arg(long)]
+    native_as_type_2: bool,
     /// Run all links through a proxy, so that `synod testnet fault` can cut them
     #[arg(long)]
     faults: bool,
@@ -181,6 +184,7 @@ impl Up {
             heartbeat: self.heartbeat.unwrap_or_default(),
             chain_id: self.chain_id,
             fork: Some(self.fork.unwrap_or(ForkName::NEWEST)),
+            native_as_type_2: self.native_as_type_2,
         }
     }
 
@@ -233,6 +237,9 @@ impl Up {
         let has = existing.fork.unwrap_or_default();
         if let Some(fork) = self.fork.filter(|fork| *fork != has) {
             ignored.push(format!("--fork {fork} (it has {has})"));
+        }
+        if self.native_as_type_2 && !existing.native_as_type_2 {
+            ignored.push("--native-as-type-2 (rpc.native_as_type_2 in each node.toml sets it)".to_owned());
         }
         if self.faults && !existing.faults {
             ignored.push("--faults".to_owned());

@@ -57,6 +57,7 @@ codes! {
     GasTooLow = "gas_too_low", -32000, "the gas limit is below the least that the transaction costs";
     TooLarge = "too_large", -32000, "more gas or bytes than any block has room for";
     Reverted = "reverted", 3, "the contract reverted the call; `data` is what it gave as the reason";
+    NotIncluded = "not_included", 4, "no block took the transaction in time, and it still waits; `data` is its hash";
     Failed = "failed", -32000, "the call ran and failed, such as for lack of gas";
     FilterNotFound = "filter_not_found", -32000, "no such filter, or nobody asked for it in the last 5 minutes";
     NotFound = "not_found", -32001, "no such block, transaction or account";
@@ -134,8 +135,8 @@ impl Refusal {
 
     /// The `data` member of the JSON-RPC error.
     pub fn to_data(&self) -> Value {
-        if let (ErrorCode::Reverted, Some(data)) = (self.code, &self.details) {
-            // Ethereum's tools decode it by the contract's ABI.
+        if let (ErrorCode::Reverted | ErrorCode::NotIncluded, Some(data)) = (self.code, &self.details) {
+            // Ethereum's tools expect these bytes alone: the contract's reason, or the transaction's hash.
             return data.clone();
         }
         let data = Data {

@@ -9,6 +9,7 @@ use synod_consensus_core::Status;
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::AccountProof;
 use synod_ledger::disk::Disk;
+use synod_ledger::simulation::{Plan, SimulatedBlock};
 use synod_ledger::state::StateRead;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{
@@ -31,7 +32,7 @@ use crate::driver::pow::MiningSide;
 use crate::mempool::{Listed, Waiting};
 use crate::network::Network;
 use crate::rpc::backend::{
-    Backend, Boundary, ChangesQuery, Pending, TemplateBase, Tips, Traced, Trial, lowest_above,
+    Backend, Boundary, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial, lowest_above,
 };
 use crate::rpc::changes;
 use crate::rpc::types::{
@@ -146,6 +147,15 @@ where
 
     fn arrivals(&self) -> broadcast::Receiver<TransactionId> {
         self.intake.pool.arrivals()
+    }
+
+    fn unlocks_test_accounts(&self) -> bool {
+        let genesis = self.chain.reader().genesis();
+        genesis.testnet && genesis.ethereum_transactions && self.config.rpc.listen.ip().is_loopback()
+    }
+
+    fn shows_native_as_type_2(&self) -> bool {
+        self.config.rpc.native_as_type_2
     }
 
     fn validators(&self) -> Result<CommitteeView, Refusal> {
@@ -382,6 +392,31 @@ where
                 listed: pool.all().take(limit).map(listed).collect(),
             },
         })
+    }
+
+    fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
+        Ok(self.chain.reader().next_block(self.clock.wall(), self.next_transactions()))
+    }
+
+    fn pending_account(&self, address: Address, slot: B256) -> Result<PendingAccount, Refusal> {
+        self.account_after_next(address, slot)
+    }
+
+    fn pending_nonce(&self, address: Address) -> Result<Option<u64>, Refusal> {
+        Ok(self.plain_nonce(address))
+    }
+
+    fn simulate(&self, plan: &Plan, at: Option<BlockReference>) -> Result<Vec<SimulatedBlock>, Refusal> {
+        self.run_plan(plan, at)
+    }
+
+    fn watch_block<T: Tracer>(
+        &self,
+        block: &Block,
+        tracer: impl Fn() -> T,
+        each: impl FnMut(TransactionId, Execution, T) -> bool,
+    ) -> Result<(), Refusal> {
+        self.bounded(|bounds| self.chain.reader().trace_block(block, bounds, tracer, each))
     }
 
     fn call(&self, trial: &Trial) -> Result<CallView, Refusal> {

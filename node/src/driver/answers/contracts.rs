@@ -6,18 +6,18 @@ use synod_ledger::call::{At, Bounds, CallError};
 use synod_ledger::disk::Disk;
 use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_BLOCKS, PAGE_LOGS, matching};
 use synod_ledger::overrides::Question;
+use synod_ledger::simulation::{Base, Plan, SimulatedBlock, simulate};
 use synod_ledger::state::StateRead;
-use synod_ledger::trial::Next;
 use synod_types::{Address, B256, Block, BlockHash, Height, Log, U256};
 use synod_vm::tracer::{NoTracer, Tracer};
-use synod_vm::{Estimate, Execution, Refusal as Refused, Status, Transaction, gas};
+use synod_vm::{Estimate, Execution, Host, Refusal as Refused, Status, Transaction, gas};
 
 use super::backend::{NodeBackend, POOL_PAGE};
 use super::refusals;
 use crate::rpc::Trial;
 use crate::rpc::types::{
-    AccessView, BlockReference, CallRequest, CallView, CodeView, ErrorCode, EstimateView, LogItem, LogView,
-    LogsFilter, LogsPage, LogsRequest, Refusal, StorageView, revert_reason,
+    BlockReference, CallView, CodeView, ErrorCode, EstimateView, LogItem, LogView, LogsFilter, LogsPage,
+    LogsRequest, Refusal, StorageView, revert_reason,
 };
 
 /// How much memory all frames of one call may use, in bytes.
@@ -34,7 +34,10 @@ const EVENT_BYTES: usize = 512 * 1024;
 pub(crate) fn trial_limits() -> Vec<(&'static str, String)> {
     let (time, memory, data) = (TIME.as_secs(), MEMORY_BYTES >> 20, EVENT_BYTES >> 10);
     vec![
-        ("a call, an estimate or a trace", format!("a block's gas, {memory} MiB of memory, {time} s")),
+        (
+            "a call, an estimate, a simulation or a trace",
+            format!("a block's gas, {memory} MiB of memory, {time} s"),
+        ),
         ("a page of `synod_logs`", format!("{PAGE_LOGS} events, {PAGE_BLOCKS} blocks")),
         ("a block's events in `synod_subscribe`", format!("{EVENT_LOGS}, {data} KiB of their data")),
         ("`synod_pool`", format!("{POOL_PAGE} transactions")),
@@ -70,8 +73,8 @@ impl<D: Disk> NodeBackend<D> {
                 check_block(&ran.0, hash)?;
                 Ok(ran)
             }
-            at => {
-                let next = self.next(&trial.call, at.is_some());
+            _ => {
+                let next = self.next(trial);
                 self.bounded(|bounds| reader.call_next_traced(&next, question, tracer, bounds))
             }
         }
@@ -88,8 +91,8 @@ impl<D: Disk> NodeBackend<D> {
                 check_block(&tried, hash)?;
                 tried
             }
-            at => {
-                let next = self.next(&trial.call, at.is_some());
+            _ => {
+                let next = self.next(trial);
                 self.bounded(|bounds| reader.estimate_next(&next, question, bounds))?
             }
         };
@@ -102,31 +105,36 @@ impl<D: Disk> NodeBackend<D> {
         Ok(EstimateView { gas, output, reason, height: tried.height, block_hash: tried.block_hash })
     }
 
-    /// The time now, and the caller's waiting transactions unless the call is for the latest block.
-    fn next(&self, call: &CallRequest, as_latest: bool) -> Next {
-        let waiting = call.from.filter(|_| !as_latest).map(|from| {
-            let pool = self.intake.pool.lock();
-            let waiting = pool.of_sender(from).map(|listed| listed.transaction);
-            let before = waiting.filter(|one| call.nonce.is_none_or(|nonce| one.body().nonce < nonce));
-            before.cloned().collect()
-        });
-        Next { now: self.clock.wall(), waiting: waiting.unwrap_or_default(), as_latest }
+    /// Simulates blocks on top of one, or on top of the next one.
+    pub(super) fn run_plan(
+        &self,
+        plan: &Plan,
+        at: Option<BlockReference>,
+    ) -> Result<Vec<SimulatedBlock>, Refusal> {
+        let reader = self.chain.reader();
+        let Some(at) = at else {
+            let next = self.whole_next();
+            return self.bounded(|bounds| {
+                let base = |host: &dyn Host, block: &_| {
+                    simulate(&Base { host, block, hash: B256::ZERO, now_seconds: 0 }, plan, bounds)
+                };
+                reader.inspect_next(&next, bounds, base)?.answer
+            });
+        };
+        let (height, hash) = self.reference(at)?;
+        let now_seconds = if at == BlockReference::Latest { self.clock.wall().seconds() } else { 0 };
+        let ran = self.bounded(|bounds| {
+            reader.inspect(height, |host, block| {
+                simulate(&Base { host, block, hash: hash.0, now_seconds }, plan, bounds)
+            })
+        })?;
+        check_block(&ran, hash)?;
+        ran.answer.map_err(untried)
     }
 
     /// The call as the VM takes it.
     fn tried(&self, trial: &Trial) -> Transaction {
-        let call = &trial.call;
-        Transaction {
-            sender: call.from.unwrap_or_default(),
-            to: call.to,
-            value: call.value,
-            data: call.data.clone(),
-            gas_limit: call.gas_limit.unwrap_or_else(|| self.affordable_gas(trial)),
-            max_fee_per_gas: U256::from(call.max_fee),
-            max_tip_per_gas: U256::from(call.max_tip),
-            access_list: call.access_list.iter().map(access).collect(),
-            ..Transaction::default()
-        }
+        trial.for_machine(trial.call.gas_limit.unwrap_or_else(|| self.affordable_gas(trial)))
     }
 
     /// The gas of a call that names no limit: as much as a block has, but no more than its sender can pay for. If the
@@ -139,7 +147,13 @@ impl<D: Disk> NodeBackend<D> {
         let view = earlier.unwrap_or_else(|| self.chain.reader().view());
         let balance = other.unwrap_or_else(|| view.account(&from).balance);
         let waiting = if trial.at.is_none() { self.intake.pool.lock().outgoing(from) } else { U256::ZERO };
-        let left = balance.saturating_sub(waiting).saturating_sub(call.value);
+        let is_paid_first =
+            trial.at.is_none() && trial.is_behind_others && !self.intake.pool.lock().incoming(from).is_zero();
+        let after_next = (is_paid_first && other.is_none())
+            .then(|| self.account_after_next(from, B256::ZERO).ok())
+            .flatten();
+        let balance = after_next.map_or(balance.saturating_sub(waiting), |account| account.balance);
+        let left = balance.saturating_sub(call.value);
         let gas = (left / U256::from(call.max_fee)).saturating_to::<u64>();
         if gas < gas::TRANSACTION { most } else { gas.min(most) }
     }
@@ -273,10 +287,6 @@ pub(super) fn reason(status: Status, output: &[u8]) -> Option<String> {
     }
 }
 
-fn access(declared: &AccessView) -> (Address, Vec<U256>) {
-    (declared.address, declared.slots.iter().map(|slot| U256::from_be_bytes(slot.0)).collect())
-}
-
 pub(super) fn log(log: &alloy_primitives::Log) -> LogView {
     LogView { address: log.address, topics: log.data.topics().to_vec(), data: log.data.data.clone() }
 }
@@ -328,6 +338,7 @@ fn untried(error: CallError) -> Refusal {
             .hint("make the call smaller, or ask a node of your own with higher limits"),
         CallError::Crowded => Refusal::new(ErrorCode::LimitExceeded, error.to_string())
             .hint("try again when they are in a block"),
+        CallError::Plan(_) => Refusal::new(ErrorCode::Malformed, error.to_string()),
         CallError::Moved => Refusal::new(ErrorCode::Busy, error.to_string()).hint("try again"),
         CallError::Store(_) | CallError::History(_) => refusals::internal(error),
     }
@@ -341,6 +352,11 @@ fn cannot_begin(refused: &Refused) -> (ErrorCode, &'static str) {
         Refused::IntrinsicGasTooLow { .. } => (ErrorCode::GasTooLow, "raise the gas limit"),
         Refused::FeeBelowBaseFee { .. } => (ErrorCode::FeeTooLow, "raise the fee, or leave it out"),
         Refused::InitCodeTooLong { .. } => (ErrorCode::TooLarge, "split the contract"),
+        Refused::NonceTooLow { .. } => (ErrorCode::NonceTooLow, "leave the nonce out"),
+        Refused::NonceTooHigh { .. } => (ErrorCode::NonceTooHigh, "leave the nonce out"),
+        Refused::NoDelegation => {
+            (ErrorCode::Malformed, "leave the authorizations out, or use a network of the fork Osaka")
+        }
         _ => (ErrorCode::Malformed, "see synod_call's parameters"),
     }
 }

@@ -12,6 +12,7 @@ mod backend;
 mod contracts;
 mod history;
 mod metrics;
+mod pending;
 mod refusals;
 mod status;
 mod traces;

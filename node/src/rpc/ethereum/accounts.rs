@@ -5,13 +5,18 @@ use alloy_primitives::{Address, B256, U64, U256};
 use super::at_block;
 use super::reference::Reference;
 use crate::rpc::backend::Backend;
-use crate::rpc::context::{Answer, Call};
+use crate::rpc::caller::Lane;
+use crate::rpc::context::{Answer, Call, Steps, json};
+use crate::rpc::types::Refusal;
 
 pub(super) async fn balance<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address: Address = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
+    let Some(at) = at.made(call.backend()) else {
+        return call.execute(move |backend| Ok(backend.pending_account(address, B256::ZERO)?.balance)).await;
+    };
     call.look_up(move |backend| {
-        backend.account(address, Some(at.state(backend))).map(|account| account.balance).map_err(at_block)
+        backend.account(address, Some(at)).map(|account| account.balance).map_err(at_block)
     })
     .await
 }
@@ -19,31 +24,46 @@ pub(super) async fn balance<B: Backend>(mut call: Call<'_, B>) -> Answer {
 pub(super) async fn nonce<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address: Address = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
-    call.look_up(move |backend| {
-        let account = backend.account(address, Some(at.state(backend))).map_err(at_block)?;
-        Ok(U64::from(if at == Reference::Pending { account.pending_nonce } else { account.nonce }))
-    })
-    .await
+    let Some(at) = at.made(call.backend()) else {
+        return pending_nonce(&call.steps()?, address).await.map(|nonce| json(&U64::from(nonce)));
+    };
+    call.look_up(move |backend| Ok(U64::from(backend.account(address, Some(at)).map_err(at_block)?.nonce)))
+        .await
+}
+
+/// An account's next nonce after all that waits. Usually that is a short look-up.
+pub(super) async fn pending_nonce<B: Backend>(
+    steps: &Steps<'_, B>,
+    address: Address,
+) -> Result<u64, Refusal> {
+    match steps.on(Lane::LookUps, move |backend| backend.pending_nonce(address)).await? {
+        Some(nonce) => Ok(nonce),
+        None => {
+            steps
+                .on(Lane::Executions, move |backend| Ok(backend.pending_account(address, B256::ZERO)?.nonce))
+                .await
+        }
+    }
 }
 
 pub(super) async fn code<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address: Address = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
-    call.look_up(move |backend| {
-        backend.code(address, Some(at.state(backend))).map(|view| view.code).map_err(at_block)
-    })
-    .await
+    let Some(at) = at.made(call.backend()) else {
+        return call.execute(move |backend| Ok(backend.pending_account(address, B256::ZERO)?.code)).await;
+    };
+    call.look_up(move |backend| backend.code(address, Some(at)).map(|view| view.code).map_err(at_block)).await
 }
 
 pub(super) async fn storage<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address: Address = call.arguments.required()?;
     let slot: U256 = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
+    let Some(at) = at.made(call.backend()) else {
+        return call.execute(move |backend| Ok(backend.pending_account(address, slot.into())?.slot)).await;
+    };
     call.look_up(move |backend| {
-        backend
-            .storage(address, B256::from(slot), Some(at.state(backend)))
-            .map(|view| view.value)
-            .map_err(at_block)
+        backend.storage(address, slot.into(), Some(at)).map(|view| view.value).map_err(at_block)
     })
     .await
 }

@@ -4,10 +4,10 @@ use alloy_primitives::{Address, B64, B256, Bloom, Bytes, U64, U128, U256, b256};
 use serde::Serialize;
 use synod_consensus_core::pow::Target;
 use synod_ledger::execution::contract::prev_randao;
-use synod_types::transaction::Chain;
-use synod_types::{Block, TransactionId, UnixMillis};
+use synod_ledger::simulation::SimulatedBlock;
+use synod_types::{Block, BlockHash, TransactionId};
 
-use super::transaction::TransactionAnswer;
+use super::transaction::{Style, TransactionAnswer};
 
 /// The hash of a list without uncles.
 const NO_UNCLES: B256 = b256!("1dcc4de8dec75d7aab85b567b6ccd41ad312451b948a7413f0a142fd40d49347");
@@ -43,41 +43,55 @@ pub(super) struct BlockAnswer {
 
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
-enum Transactions {
+pub(super) enum Transactions {
     Hashes(Vec<TransactionId>),
     Whole(Vec<TransactionAnswer>),
 }
 
 impl BlockAnswer {
-    /// A block with its transactions, whole or by their hashes.
-    pub(super) fn new(block: &Block, full: bool, chain: Chain) -> Self {
+    /// A block with its transactions, whole or by their hashes. `hash` is the block's, unless it is the next one.
+    pub(super) fn new(block: &Block, hash: Option<BlockHash>, full: bool, style: Style) -> Self {
         let transactions = if full {
             Transactions::Whole(
-                (0..).map_while(|index| TransactionAnswer::in_block(block, index, chain)).collect(),
+                (0..).map_while(|index| TransactionAnswer::in_block(block, hash, index, style)).collect(),
             )
         } else {
-            Transactions::Hashes(block.transactions.iter().map(|one| one.id(chain.genesis)).collect())
+            Transactions::Hashes(block.transactions.iter().map(|one| one.id(style.chain.genesis)).collect())
         };
-        Self { transactions: Some(transactions), ..Self::head(block) }
+        let head = Self::head(block);
+        Self {
+            hash: hash.map(|hash| hash.0),
+            nonce: hash.and(head.nonce),
+            transactions: Some(transactions),
+            ..head
+        }
     }
 
-    /// The next block as far as it is known: empty, on top of `head`.
-    pub(super) fn next(head: &Block, base_fee: u128, now: UnixMillis) -> Self {
+    /// A simulated block. No roots are computed for it, so they are zero unless it is empty.
+    pub(super) fn simulated(simulated: &SimulatedBlock, transactions: Transactions) -> Self {
+        let SimulatedBlock { block, hash, parent, calls } = simulated;
+        let root = if calls.is_empty() { EMPTY_ROOT } else { B256::ZERO };
         Self {
-            hash: None,
-            parent_hash: head.hash().0,
-            transactions_root: EMPTY_ROOT,
-            receipts_root: EMPTY_ROOT,
-            logs_bloom: Bloom::ZERO,
-            number: U64::from(head.height().0.saturating_add(1)),
-            gas_used: U64::ZERO,
-            timestamp: U64::from(now.max(head.time()).seconds()),
-            mix_hash: prev_randao(&head.hash()),
-            nonce: None,
-            base_fee_per_gas: U128::from(base_fee),
+            hash: Some(*hash),
+            parent_hash: *parent,
+            sha3_uncles: NO_UNCLES,
+            miner: block.coinbase,
+            state_root: B256::ZERO,
+            transactions_root: root,
+            receipts_root: root,
+            logs_bloom: alloy_primitives::logs_bloom(calls.iter().flat_map(|call| &call.execution.logs)),
+            difficulty: U256::ZERO,
+            number: U64::from(block.number),
+            gas_limit: U64::from(block.gas_limit),
+            gas_used: U64::from(calls.iter().map(|call| call.execution.gas_used).sum::<u64>()),
+            timestamp: U64::from(block.time_seconds),
+            extra_data: Bytes::new(),
+            mix_hash: block.prev_randao,
+            nonce: Some(B64::ZERO),
+            base_fee_per_gas: block.base_fee.saturating_to(),
             size: U64::ZERO,
-            transactions: Some(Transactions::Hashes(Vec::new())),
-            ..Self::head(head)
+            transactions: Some(transactions),
+            uncles: Vec::new(),
         }
     }
 

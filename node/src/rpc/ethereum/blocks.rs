@@ -1,11 +1,13 @@
 //! Blocks, the transactions in them, and their receipts.
 
 use alloy_primitives::{B256, U64};
+use serde::Serialize;
 use synod_types::{Block, BlockHash, Receipt, Transaction, TransactionId};
 
 use super::block::BlockAnswer;
+use super::receipt::ReceiptAnswer;
 use super::reference::Reference;
-use super::transaction::{Place, TransactionAnswer};
+use super::transaction::{Place, Style, TransactionAnswer, raw};
 use super::{if_found, receipt};
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
@@ -17,60 +19,69 @@ pub(super) async fn number<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn by_number<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let at: Reference = call.arguments.required()?;
-    let full = call.arguments.optional()?.unwrap_or(false);
-    call.read(move |backend| match at.made(backend) {
-        Some(at) => whole(backend, at, full),
-        None => next(backend).map(Some),
-    })
-    .await
+    let at = call.arguments.required()?;
+    whole(call, at).await
 }
 
 pub(super) async fn by_hash<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let hash: B256 = call.arguments.required()?;
+    let at = of_hash(call.arguments.required()?);
+    whole(call, at).await
+}
+
+async fn whole<B: Backend>(mut call: Call<'_, B>, at: Reference) -> Answer {
     let full = call.arguments.optional()?.unwrap_or(false);
-    call.read(move |backend| whole(backend, BlockReference::Hash(BlockHash(hash)), full)).await
-}
-
-fn whole<B: Backend>(backend: &B, at: BlockReference, full: bool) -> Result<Option<BlockAnswer>, Refusal> {
-    let block = if_found(backend.whole_block(at))?;
-    Ok(block.map(|block| BlockAnswer::new(&block, full, backend.chain())))
-}
-
-fn next<B: Backend>(backend: &B) -> Result<BlockAnswer, Refusal> {
-    let head = backend.whole_block(BlockReference::Latest)?;
-    Ok(BlockAnswer::next(&head, backend.fees().next_base_fee, backend.status().clock))
+    about(call, at, move |block, hash, style| BlockAnswer::new(block, hash, full, style)).await
 }
 
 pub(super) async fn transactions_by_number<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let at: Reference = call.arguments.required()?;
-    call.read(move |backend| at.made(backend).map_or(Ok(Some(U64::ZERO)), |at| count(backend, at))).await
+    let at = call.arguments.required()?;
+    about(call, at, |block, _, _| U64::from(block.transactions.len())).await
 }
 
 pub(super) async fn transactions_by_hash<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let hash: B256 = call.arguments.required()?;
-    call.read(move |backend| count(backend, BlockReference::Hash(BlockHash(hash)))).await
-}
-
-fn count<B: Backend>(backend: &B, at: BlockReference) -> Result<Option<U64>, Refusal> {
-    let block = if_found(backend.whole_block(at))?;
-    Ok(block.map(|block| U64::from(block.transactions.len())))
+    let at = of_hash(call.arguments.required()?);
+    about(call, at, |block, _, _| U64::from(block.transactions.len())).await
 }
 
 /// No block has uncles.
 pub(super) async fn uncles<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
-    call.read(move |backend| Ok(if_found(backend.whole_block(at.state(backend)))?.map(|_| U64::ZERO))).await
+    call.read(
+        move |backend| Ok(if_found(backend.whole_block(at.at_most_latest(backend)))?.map(|_| U64::ZERO)),
+    )
+    .await
 }
 
 pub(super) async fn transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let at: Reference = call.arguments.required()?;
-    let index: U64 = call.arguments.required()?;
+    let (at, index): (_, U64) = (call.arguments.required()?, call.arguments.required()?);
+    about(call, at, move |block, hash, style| {
+        TransactionAnswer::in_block(block, hash, index.saturating_to(), style)
+    })
+    .await
+}
+
+pub(super) async fn raw_transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let (at, index): (_, U64) = (call.arguments.required()?, call.arguments.required()?);
+    about(call, at, move |block, _, _| block.transactions.get(index.saturating_to::<usize>()).map(raw)).await
+}
+
+fn of_hash(hash: B256) -> Reference {
+    Reference::Block(BlockReference::Hash(BlockHash(hash)))
+}
+
+/// Answers with something about a block, or with `null` if there is no such block. The next block is executed for it,
+/// and has no hash.
+async fn about<B: Backend, T: Serialize>(
+    call: Call<'_, B>,
+    at: Reference,
+    tell: impl FnOnce(&Block, Option<BlockHash>, Style) -> T + Send + 'static,
+) -> Answer {
+    let style = Style::of(call.backend());
+    let Some(at) = at.made(call.backend()) else {
+        return call.execute(move |backend| Ok(tell(&backend.pending_block()?.0, None, style))).await;
+    };
     call.read(move |backend| {
-        let Some(at) = at.made(backend) else { return Ok(None) };
-        let Some(block) = if_found(backend.whole_block(at))? else { return Ok(None) };
-        let index = u32::try_from(index.to::<u64>()).unwrap_or(u32::MAX);
-        Ok(TransactionAnswer::in_block(&block, index, backend.chain()))
+        Ok(if_found(backend.whole_block(at))?.map(|block| tell(&block, Some(block.hash()), style)))
     })
     .await
 }
@@ -80,21 +91,29 @@ pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.look_up(move |backend| known_transaction(backend, id)).await
 }
 
+pub(super) async fn raw_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let id: TransactionId = call.arguments.required()?;
+    call.look_up(move |backend| Ok(decoded(&backend.transaction(id)?)?.as_ref().map(raw))).await
+}
+
 /// A transaction of a block or of the pool.
 pub(super) fn known_transaction<B: Backend>(
     backend: &B,
     id: TransactionId,
 ) -> Result<Option<TransactionAnswer>, Refusal> {
     let found = backend.transaction(id)?;
-    let Some(view) = &found.transaction else { return Ok(None) };
-    let transaction = Transaction::from_bytes(&view.raw).map_err(|_| Refusal::internal())?;
-    Ok(Some(TransactionAnswer::new(&transaction, id, place_of(&found), backend.chain().id)))
+    Ok(decoded(&found)?.map(|one| TransactionAnswer::new(&one, id, place_of(&found), Style::of(backend))))
+}
+
+fn decoded(found: &TransactionStatusView) -> Result<Option<Transaction>, Refusal> {
+    let transaction = found.transaction.as_ref().map(|view| Transaction::from_bytes(&view.raw));
+    transaction.transpose().map_err(|_| Refusal::internal())
 }
 
 fn place_of(found: &TransactionStatusView) -> Option<Place> {
     let price = found.receipt.as_ref()?.effective_fee;
     Some(Place {
-        block: found.block_hash?,
+        block: Some(found.block_hash?),
         height: found.height?,
         seconds: found.block_time?.seconds(),
         index: found.index?,
@@ -104,25 +123,33 @@ fn place_of(found: &TransactionStatusView) -> Option<Place> {
 
 pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id: TransactionId = call.arguments.required()?;
-    call.read(move |backend| {
-        let found = backend.transaction(id)?;
-        let Some(Place { height, index, .. }) = place_of(&found) else { return Ok(None) };
-        let Some((block, receipts)) = executed(backend, BlockReference::Height(height))? else {
-            return Ok(None);
-        };
-        // After a reorganisation, another transaction may be there.
-        let is_there = receipts.get(index as usize).is_some_and(|receipt| receipt.transaction == id);
-        Ok(is_there.then(|| receipt::of_transaction(&block, &receipts, index)).flatten())
-    })
-    .await
+    call.read(move |backend| receipt_of(backend, id)).await
+}
+
+/// The receipt of a transaction that a block holds.
+pub(super) fn receipt_of<B: Backend>(
+    backend: &B,
+    id: TransactionId,
+) -> Result<Option<ReceiptAnswer>, Refusal> {
+    let found = backend.transaction(id)?;
+    let Some(Place { height, index, .. }) = place_of(&found) else { return Ok(None) };
+    let Some((block, receipts)) = executed(backend, BlockReference::Height(height))? else { return Ok(None) };
+    // After a reorganisation, another transaction may be there.
+    let is_there = receipts.get(index as usize).is_some_and(|receipt| receipt.transaction == id);
+    Ok(is_there.then(|| receipt::of_transaction(&block, &receipts, index, Style::of(backend))).flatten())
 }
 
 pub(super) async fn receipts<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.required()?;
+    let style = Style::of(call.backend());
+    let Some(at) = at.made(call.backend()) else {
+        let of_next =
+            move |(block, receipts): (Block, Vec<Receipt>)| receipt::of_block(&block, None, &receipts, style);
+        return call.execute(move |backend| backend.pending_block().map(of_next)).await;
+    };
     call.read(move |backend| {
-        let Some(at) = at.made(backend) else { return Ok(None) };
         let executed = executed(backend, at)?;
-        Ok(executed.map(|(block, receipts)| receipt::of_block(&block, &receipts)))
+        Ok(executed.map(|(block, receipts)| receipt::of_block(&block, Some(block.hash()), &receipts, style)))
     })
     .await
 }

@@ -8,6 +8,7 @@ use serde_json::value::RawValue;
 use synod_vm::tracer::{CallKind, CallRecord, CallTracer};
 use synod_vm::{Execution, Status};
 
+use super::calls::error_of;
 use crate::rpc::types::{ErrorCode, LogView, Refusal, revert_reason};
 
 /// The most calls of one trace, and the most bytes of their data. Its JSON must fit into an answer.
@@ -71,8 +72,7 @@ pub(super) fn write(
         let mut object = CallObject::from(record);
         if record.depth == 0 {
             // The transaction's own gas includes its cost before any code ran.
-            let used = execution.gas_used + execution.gas_refunded;
-            object.gas = U64::from(record.gas.saturating_add(used.saturating_sub(record.gas_used)));
+            object.gas = U64::from(execution.gas_limit);
             object.gas_used = U64::from(execution.gas_used);
         }
         if options.with_log && !failed {
@@ -130,11 +130,9 @@ impl From<&CallRecord> for CallObject {
     fn from(call: &CallRecord) -> Self {
         // These two run another account's code on the caller's own storage, so geth names the caller as `from`.
         let is_own = matches!(call.kind, CallKind::DelegateCall | CallKind::CallCode);
-        let (error, revert_reason) = match call.status {
-            None | Some(Status::Success) => (None, None),
-            Some(Status::Revert) => (Some("execution reverted".to_owned()), revert_reason(&call.output)),
-            Some(Status::Halt(halt)) => (Some(halt.to_string()), None),
-        };
+        let error = call.status.and_then(error_of);
+        let revert_reason =
+            (call.status == Some(Status::Revert)).then(|| revert_reason(&call.output)).flatten();
         Self {
             r#type: name(call.kind),
             from: if is_own { call.address } else { call.caller },

@@ -1,18 +1,24 @@
-//! Trial runs of calls: `eth_call`, `eth_estimateGas`.
+//! Trial runs of calls: `eth_call`, `eth_estimateGas`, `eth_createAccessList`.
 
-use alloy_primitives::{Bytes, U64, hex};
-use synod_vm::Halt;
+use alloy_primitives::{B256, Bytes, U64, U256, hex};
+use serde::Serialize;
+use synod_vm::tracer::Accessed;
+use synod_vm::{Halt, Status};
 
 use super::overrides::{BlockObject, StateObject, overrides};
 use super::reference::Reference;
 use super::request::Unsigned;
+use super::transaction::AccessAnswer;
 use super::{at_block, beginning_with};
-use crate::rpc::backend::{Backend, Trial};
+use crate::rpc::backend::{Backend, Traced, Trial};
 use crate::rpc::context::{Answer, Call};
-use crate::rpc::types::{ErrorCode, Refusal};
+use crate::rpc::types::{AccessView, BlockReference, ErrorCode, Refusal};
+
+/// How often `eth_createAccessList` runs a call. A list changes the gas that is left, and so perhaps what the call does.
+const MOST_RUNS: usize = 4;
 
 pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial = trial(&mut call, Reference::default())?;
+    let trial = trial(&mut call, Some(BlockReference::Latest), true)?;
     call.execute(move |backend| {
         let tried = backend.call(&trial).map_err(at_block)?;
         if tried.succeeded { Ok(tried.output) } else { Err(failed(&tried.output, tried.reason)) }
@@ -20,15 +26,65 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     .await
 }
 
-/// By default the sender's pending transactions run first, because scripts send the next one without waiting.
+/// Without a block, the sender's pending transactions run first, because scripts send the next one without waiting.
 pub(super) async fn estimate_gas<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let trial = trial(&mut call, Reference::Pending)?;
+    let trial = trial(&mut call, None, true)?;
+    call.execute(move |backend| estimate(backend, &trial).map(U64::from)).await
+}
+
+/// The gas that a call needs.
+pub(super) fn estimate<B: Backend>(backend: &B, trial: &Trial) -> Result<u64, Refusal> {
+    let tried = backend.estimate_gas(trial).map_err(at_block);
+    let gas = tried.and_then(|tried| tried.gas.ok_or_else(|| failed(&tried.output, tried.reason)));
+    gas.map_err(|refusal| beyond_allowance(refusal, trial.call.gas_limit))
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Listed {
+    access_list: Vec<AccessAnswer>,
+    gas_used: U64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
+}
+
+/// The accounts and slots that a call accesses, and the gas that it uses with this list. A call that fails has a list
+/// too. Without a block it runs as an estimate does.
+pub(super) async fn access_list<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let mut trial = trial(&mut call, None, false)?;
     call.execute(move |backend| {
-        let tried = backend.estimate_gas(&trial).map_err(at_block);
-        let gas = tried.and_then(|tried| tried.gas.ok_or_else(|| failed(&tried.output, tried.reason)));
-        gas.map(U64::from).map_err(|refusal| beyond_allowance(refusal, trial.call.gas_limit))
+        let mut runs = 0;
+        loop {
+            let what = Traced::Trial(Box::new(trial.clone()));
+            let (execution, accessed) = backend.watch(&what, Accessed::default()).map_err(at_block)?;
+            let view = |(address, slots): (_, Vec<U256>)| AccessView {
+                address,
+                slots: slots.into_iter().map(B256::from).collect(),
+            };
+            let found: Vec<_> = accessed.access_list().into_iter().map(view).collect();
+            runs += 1;
+            if found == trial.call.access_list || runs == MOST_RUNS {
+                let answer = |AccessView { address, slots }| AccessAnswer { address, storage_keys: slots };
+                let access_list = trial.call.access_list.into_iter().map(answer).collect();
+                return Ok(Listed {
+                    access_list,
+                    gas_used: U64::from(execution.gas_used),
+                    error: error_of(execution.status),
+                });
+            }
+            trial.call.access_list = found;
+        }
     })
     .await
+}
+
+/// geth's words for a run that failed.
+pub(super) fn error_of(status: Status) -> Option<String> {
+    match status {
+        Status::Success => None,
+        Status::Revert => Some("execution reverted".to_owned()),
+        Status::Halt(halt) => Some(halt.to_string()),
+    }
 }
 
 /// Adds geth's words if an estimate failed because even the most gas that it may try is too little.
@@ -41,13 +97,20 @@ fn beyond_allowance(refusal: Refusal, gas: Option<u64>) -> Refusal {
     beginning_with(&format!("gas required exceeds allowance{allowance}"), refusal)
 }
 
-/// The four parameters of both methods.
-fn trial<B: Backend>(call: &mut Call<'_, B>, default: Reference) -> Result<Trial, Refusal> {
+/// The call, its block, and its overrides of accounts and perhaps of the block.
+fn trial<B: Backend>(
+    call: &mut Call<'_, B>,
+    default: Option<BlockReference>,
+    overrides_block: bool,
+) -> Result<Trial, Refusal> {
     let request: Unsigned = call.arguments.required()?;
-    let at: Reference = call.arguments.optional()?.unwrap_or(default);
+    let at: Option<Reference> = call.arguments.optional()?;
     let state: Option<StateObject> = call.arguments.optional()?;
-    let block: Option<BlockObject> = call.arguments.optional()?;
-    request.trial(at.made(call.backend()), overrides(state, block)?)
+    let block: Option<BlockObject> = if overrides_block { call.arguments.optional()? } else { None };
+    match at {
+        Some(at) => request.trial_at(at, overrides(state, block)?, call.backend()),
+        None => request.trial(default, overrides(state, block)?),
+    }
 }
 
 /// The refusal for a call that failed. Tools decode a contract's revert data by its ABI. Other failures have only a

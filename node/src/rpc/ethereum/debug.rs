@@ -1,29 +1,34 @@
-//! `debug_traceTransaction` and `debug_traceCall`: the calls or the instructions of a transaction.
+//! `debug_trace*`: the calls, the instructions or the accessed state of a transaction, a call or a whole block.
 
 use alloy_primitives::B256;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use synod_types::TransactionId;
-use synod_vm::tracer::{StepOptions, StepTracer};
+use synod_vm::Execution;
+use synod_vm::tracer::{Accessed, StepOptions, StepTracer, Tracer};
 
 use super::call_tree::{self, CallTreeOptions};
 use super::overrides::{BlockObject, StateObject, overrides};
+use super::prestate::{self, PrestateOptions};
 use super::reference::Reference;
 use super::request::Unsigned;
-use super::{as_tools_know_it, struct_logs};
+use super::{as_tools_know_it, at_block, struct_logs};
 use crate::rpc::backend::{Backend, Traced};
-use crate::rpc::context::{Answer, Call};
+use crate::rpc::context::{Answer, Call, json};
 use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The most steps of one trace, and the most bytes of their records.
 pub(super) const STEPS: usize = 100_000;
 const STEPS_BYTES: usize = 64 * 1024 * 1024;
+/// The most bytes of a block's traces. An answer may have 16 MiB.
+const BLOCK_BYTES: usize = 15 * 1024 * 1024;
 
 /// The form of the trace. Options that do not change it, such as `timeout`, are ignored.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct TraceOptions {
     tracer: Option<String>,
-    tracer_config: Option<CallTreeOptions>,
+    tracer_config: Option<TracerConfig>,
     disable_stack: bool,
     disable_storage: bool,
     enable_memory: bool,
@@ -34,10 +39,36 @@ pub(super) struct TraceOptions {
     block_overrides: Option<BlockObject>,
 }
 
+/// The options of all tracers. Each ignores the others'.
+#[derive(Debug, Clone, Copy, Default, Deserialize)]
+struct TracerConfig {
+    #[serde(flatten)]
+    calls: CallTreeOptions,
+    #[serde(flatten)]
+    prestate: PrestateOptions,
+}
+
+/// The transactions to trace.
+enum Subject {
+    One(Traced),
+    Block(Reference),
+}
+
+/// A transaction's trace among those of its block.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct BlockItem {
+    tx_hash: TransactionId,
+    result: Box<RawValue>,
+}
+
 pub(super) async fn transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let hash: B256 = call.arguments.required()?;
     let options = call.arguments.optional()?.unwrap_or_default();
-    trace(call, Traced::Transaction(TransactionId(hash)), options).await
+    call.execute(move |backend| {
+        trace(backend, &Subject::One(Traced::Transaction(TransactionId(hash))), &options)
+    })
+    .await
 }
 
 pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
@@ -45,47 +76,89 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
     let mut options: TraceOptions = call.arguments.optional()?.unwrap_or_default();
     let overrides = overrides(options.state_overrides.take(), options.block_overrides.take())?;
-    let trial = request.trial(at.made(call.backend()), overrides)?;
-    trace(call, Traced::Trial(Box::new(trial)), options).await
+    let trial = request.trial_at(at, overrides, call.backend())?;
+    call.execute(move |backend| trace(backend, &Subject::One(Traced::Trial(Box::new(trial))), &options)).await
 }
 
-async fn trace<B: Backend>(call: Call<'_, B>, what: Traced, options: TraceOptions) -> Answer {
+pub(super) async fn block<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let at: Reference = call.arguments.required()?;
+    let options = call.arguments.optional()?.unwrap_or_default();
+    call.execute(move |backend| trace(backend, &Subject::Block(at), &options)).await
+}
+
+fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> Answer {
+    let config = options.tracer_config.unwrap_or_default();
     match options.tracer.as_deref() {
         Some("callTracer") => {
-            let shape = options.tracer_config.unwrap_or_default();
-            call.execute(move |backend| {
-                let (execution, calls) =
-                    backend.watch(&what, call_tree::tracer(shape)).map_err(as_tools_know_it)?;
-                call_tree::write(&execution, &calls, shape)
-            })
-            .await
+            let tracer = || call_tree::tracer(config.calls);
+            subject.run(backend, tracer, |execution, calls| call_tree::write(execution, calls, config.calls))
         }
-        None | Some("") => {
-            let wanted = if options.limit == 0 { usize::MAX } else { options.limit };
-            let recorded = StepOptions {
-                stack: !options.disable_stack,
-                memory: options.enable_memory,
-                steps: wanted.min(STEPS),
-                bytes: STEPS_BYTES,
-            };
-            let parts = struct_logs::Parts {
-                stack: !options.disable_stack,
-                storage: !options.disable_storage,
-                return_data: options.enable_return_data,
-            };
-            call.execute(move |backend| {
-                let tracer = StepTracer::new(recorded).with_return_data(parts.return_data);
-                let (execution, steps) = backend.watch(&what, tracer).map_err(as_tools_know_it)?;
-                if steps.omitted() > 0 && steps.records().len() < wanted {
-                    return Err(struct_logs::too_long());
-                }
-                struct_logs::write(&execution, steps.records(), parts)
-            })
-            .await
-        }
+        Some("prestateTracer") => subject.run(backend, Accessed::default, |execution, accessed| {
+            prestate::write(execution, accessed, config.prestate)
+        }),
+        None | Some("") => steps(backend, subject, options),
         Some(_) => {
-            let sentence = "this node has the callTracer and the struct logger, and no other tracer";
+            let sentence =
+                "this node has the callTracer, the prestateTracer and the struct logger, and no other tracer";
             Err(Refusal::new(ErrorCode::Unavailable, sentence))
         }
     }
+}
+
+fn steps<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> Answer {
+    let wanted = if options.limit == 0 { usize::MAX } else { options.limit };
+    let (stack, return_data) = (!options.disable_stack, options.enable_return_data);
+    let parts = struct_logs::Parts { stack, storage: !options.disable_storage, return_data };
+    let tracer = || {
+        let recorded = StepOptions {
+            stack,
+            memory: options.enable_memory,
+            steps: wanted.min(STEPS),
+            bytes: STEPS_BYTES,
+        };
+        StepTracer::new(recorded).with_return_data(return_data)
+    };
+    subject.run(backend, tracer, |execution, steps| {
+        if steps.omitted() > 0 && steps.records().len() < wanted {
+            return Err(struct_logs::too_long());
+        }
+        struct_logs::write(execution, steps.records(), parts)
+    })
+}
+
+impl Subject {
+    /// Runs the transactions, and writes each one's trace.
+    fn run<B: Backend, T: Tracer>(
+        &self,
+        backend: &B,
+        tracer: impl Fn() -> T,
+        write: impl Fn(&Execution, &T) -> Answer,
+    ) -> Answer {
+        let block = match self {
+            Self::One(what) => {
+                let (execution, tracer) = backend.watch(what, tracer()).map_err(as_tools_know_it)?;
+                return write(&execution, &tracer);
+            }
+            Self::Block(at) => match at.made(backend) {
+                Some(at) => backend.whole_block(at).map_err(at_block)?,
+                None => backend.pending_block()?.0,
+            },
+        };
+        let (mut items, mut bytes) = (Vec::new(), 0);
+        let each = |tx_hash, execution, tracer| {
+            let result = write(&execution, &tracer).and_then(|result| {
+                bytes += result.get().len();
+                if bytes > BLOCK_BYTES { Err(too_long()) } else { Ok(BlockItem { tx_hash, result }) }
+            });
+            items.push(result);
+            items.last().is_some_and(Result::is_ok)
+        };
+        backend.watch_block(&block, tracer, each).map_err(at_block)?;
+        Ok(json(&items.into_iter().collect::<Result<Vec<_>, _>>()?))
+    }
+}
+
+fn too_long() -> Refusal {
+    Refusal::new(ErrorCode::LimitExceeded, "the block's traces are longer than one answer")
+        .hint("trace its transactions one by one with debug_traceTransaction")
 }

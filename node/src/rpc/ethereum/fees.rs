@@ -46,17 +46,17 @@ pub(super) async fn history<B: Backend>(mut call: Call<'_, B>) -> Answer {
         let sentence = "percentiles are at most 100 numbers from 0 to 100 that rise";
         return Err(Refusal::new(ErrorCode::Malformed, sentence));
     }
-    call.read(move |backend| read(backend, count.to(), newest.state(backend), percentiles.as_deref())).await
+    call.read(move |backend| read(backend, count.to(), newest.made(backend), percentiles.as_deref())).await
 }
 
 fn read<B: Backend>(
     backend: &B,
     count: u64,
-    newest: BlockReference,
+    newest: Option<BlockReference>,
     percentiles: Option<&[f64]>,
 ) -> Result<History, Refusal> {
     let (lowest, head) = backend.heights();
-    if let BlockReference::Height(newest) = newest
+    if let Some(BlockReference::Height(newest)) = newest
         && newest > head
     {
         return Err(beyond_head("request beyond head block", newest, head));
@@ -64,7 +64,10 @@ fn read<B: Backend>(
     if count == 0 {
         return Ok(History::default());
     }
-    let newest = backend.whole_block(newest)?.height();
+    let (newest, mut next) = match newest {
+        Some(newest) => (backend.whole_block(newest)?.height(), None),
+        None => backend.pending_block().map(|next| (next.0.height(), Some(next)))?,
+    };
     let oldest = newest.0.saturating_add(1).saturating_sub(count.min(MOST_BLOCKS)).max(lowest.0);
     let mut history = History {
         oldest_block: U64::from(oldest),
@@ -73,13 +76,15 @@ fn read<B: Backend>(
     };
     for height in oldest..=newest.0 {
         let at = BlockReference::Height(Height(height));
-        let block = if let (Some(reward), Some(percentiles)) = (&mut history.reward, percentiles) {
-            let Some((block, receipts)) = executed(backend, at)? else { break };
-            reward.push(tips(&block, &receipts, percentiles));
-            block
-        } else {
-            backend.whole_block(at)?
+        let found = match next.take_if(|_| height == newest.0) {
+            None if percentiles.is_some() => executed(backend, at)?,
+            None => Some((backend.whole_block(at)?, Vec::new())),
+            next => next,
         };
+        let Some((block, receipts)) = found else { break };
+        if let (Some(reward), Some(percentiles)) = (&mut history.reward, percentiles) {
+            reward.push(tips(&block, &receipts, percentiles));
+        }
         let bound = &block.commitment;
         history.base_fee_per_gas.push(U128::from(bound.base_fee));
         history.gas_used_ratio.push(bound.gas_used.0 as f64 / bound.gas_limit.0.max(1) as f64);

@@ -7,9 +7,11 @@
 
 use std::time::{Duration, Instant};
 
-use synod_types::Height;
+use synod_ledger::logs::{LogFilter, matching};
+use synod_types::{BlockHash, Height};
 
 use super::receipt::LogAnswer;
+use super::reference::Reference;
 use super::request::{Filter, Search, reversed};
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call};
@@ -29,11 +31,29 @@ pub(super) async fn logs<B: Backend>(mut call: Call<'_, B>) -> Answer {
     call.read(move |backend| find(backend, &search)).await
 }
 
-/// All events that match a filter.
+/// All events that match a filter. Those of the next block have zeros for its hash.
 pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
+    if search.to != Reference::Pending {
+        return in_chain(backend, search);
+    }
+    let (next, receipts) = backend.pending_block()?;
+    let tip = Reference::Block(BlockReference::Height(Height(next.height().0.saturating_sub(1))));
+    let is_alone =
+        [Reference::Pending, Reference::Block(BlockReference::Height(next.height()))].contains(&search.from);
+    let from = if search.from == Reference::default() { tip } else { search.from };
+    let mut found =
+        if is_alone { Vec::new() } else { in_chain(backend, &Search { from, to: tip, ..search.clone() })? };
+    let filter =
+        LogFilter { addresses: search.events.addresses.clone(), topics: search.events.topics.clone() };
+    let expected = matching(&filter, next.height(), (BlockHash::default(), next.time()), &receipts);
+    found.extend(expected.iter().map(LogAnswer::from));
+    check_size(found.len(), found.iter().map(LogAnswer::size).sum()).map(|()| found)
+}
+
+fn in_chain<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, Refusal> {
     // In this order, a block that comes meanwhile cannot reverse the range.
-    let from = height_of(backend, search.from.state(backend))?;
-    let to = height_of(backend, search.to.state(backend))?;
+    let from = height_of(backend, search.from.at_most_latest(backend))?;
+    let to = height_of(backend, search.to.at_most_latest(backend))?;
     let head = backend.heights().1;
     if from > to {
         return Err(if from > head { beyond_head(BEYOND, from, head) } else { reversed(from, to) });
@@ -55,9 +75,7 @@ pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAn
         let logs: Vec<LogAnswer> = page.logs.into_iter().map(LogAnswer::from).collect();
         bytes += logs.iter().map(LogAnswer::size).sum::<usize>();
         found.extend(logs);
-        if found.len() > MOST || bytes > MOST_BYTES {
-            return Err(too_many(&format!("query returned more than {MOST} results")));
-        }
+        check_size(found.len(), bytes)?;
         request.cursor = page.next_cursor;
         if request.cursor.is_none() {
             break;
@@ -77,6 +95,13 @@ pub(super) fn find<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAn
 pub(super) fn beyond_head(words: &str, asked: Height, head: Height) -> Refusal {
     Refusal::new(ErrorCode::Malformed, format!("{words}: requested {asked}, head {head}"))
         .hint("ask again when this node has the block; eth_blockNumber tells")
+}
+
+fn check_size(events: usize, bytes: usize) -> Result<(), Refusal> {
+    if events > MOST || bytes > MOST_BYTES {
+        return Err(too_many(&format!("query returned more than {MOST} results")));
+    }
+    Ok(())
 }
 
 fn too_many(words: &str) -> Refusal {

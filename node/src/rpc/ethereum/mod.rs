@@ -3,14 +3,15 @@
 //! - [`table`]: all methods and their functions.
 //! - [`mod@reference`]: references to blocks. [`request`], [`overrides`]: calls and event filters.
 //! - [`block`], [`transaction`], [`receipt`]: the answers, in the form of the public execution-apis schemas.
-//! - [`accounts`], [`blocks`], [`calls`], [`fees`], [`logs`], [`network`], [`pool`], [`submit`]: the methods.
-//! - [`debug`]: traces, written by [`call_tree`] and [`struct_logs`].
+//! - [`accounts`], [`blocks`], [`calls`], [`fees`], [`logs`], [`network`], [`pool`], [`simulate`], [`submit`]: the methods.
+//! - [`signing`], [`typed_data`]: the well-known accounts of test networks. [`simulators`]: what only anvil and Hardhat
+//!   Network have.
+//! - [`debug`]: traces, written by [`call_tree`], [`prestate`] and [`struct_logs`].
 //! - [`subscribe`]: new heads, events and pending transactions over WebSocket. [`filters`]: the same for clients that
 //!   poll. Both read events through [`events`].
 //!
 //! Quantities are hex without leading zeros. Block hashes are in the byte order that contracts see from `BLOCKHASH`,
-//! the reverse of `synod_*`. Native transactions have the type 0x53. Their `v`, `r` and `s` are zero, because Ethereum
-//! has no such signature. The node holds no keys, so it signs nothing.
+//! the reverse of `synod_*`.
 
 mod accounts;
 mod block;
@@ -25,14 +26,19 @@ mod logs;
 mod network;
 mod overrides;
 mod pool;
+mod prestate;
 mod receipt;
 mod reference;
 mod request;
+mod signing;
+mod simulate;
+mod simulators;
 mod struct_logs;
 mod submit;
 mod subscribe;
 mod table;
 mod transaction;
+mod typed_data;
 
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::RpcModule;
@@ -44,6 +50,8 @@ use super::methods::Method;
 use super::types::{ErrorCode, Refusal};
 use events::RecentEvents;
 use filters::Filters;
+pub(super) use signing::TestAccounts;
+pub(super) use simulators::no_method;
 
 /// The state that subscriptions and filters share.
 #[derive(Debug)]
@@ -70,6 +78,17 @@ pub(super) fn limits() -> Vec<(&'static str, String)> {
         ("a filter that nobody polls", format!("{} s", filters::KEPT.as_secs())),
         ("`eth_feeHistory`", format!("{} blocks, {} percentiles", fees::MOST_BLOCKS, fees::MOST_PERCENTILES)),
         ("`txpool_content`", format!("{} transactions, {} MiB of them", pool::MOST, mib(pool::MOST_BYTES))),
+        ("`eth_simulateV1`", format!("{} blocks", synod_ledger::simulation::MOST_BLOCKS)),
+        ("`eth_signTypedData_v4`", format!("{} KiB", typed_data::MOST_BYTES >> 10)),
+        ("the wait of `eth_sendTransaction`", format!("{} s", signing::WAIT.as_secs())),
+        (
+            "the wait of `eth_sendRawTransactionSync`",
+            format!(
+                "{} s, or as asked up to {} s",
+                submit::USUAL_WAIT.as_secs(),
+                submit::LONGEST_WAIT.as_secs()
+            ),
+        ),
         (
             "a trace",
             format!(
@@ -104,10 +123,14 @@ fn if_found<T>(found: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
 fn as_tools_know_it(refusal: Refusal) -> Refusal {
     let has = |detail: &str| refusal.details.as_ref().is_some_and(|details| details.get(detail).is_some());
     let words = match refusal.code {
+        ErrorCode::NonceTooLow | ErrorCode::NonceTooHigh if refusal.message.starts_with("nonce too") => {
+            return refusal;
+        }
         ErrorCode::WrongChain if has("signed_for") => "invalid chain id for signer",
         ErrorCode::WrongChain => "only replay-protected (EIP-155) transactions allowed over RPC",
         ErrorCode::BadSignature => "invalid sender",
         ErrorCode::TooLarge if has("block_gas") => "exceeds block gas limit",
+        ErrorCode::TooLarge if has("transaction_gas") => "transaction gas limit too high",
         ErrorCode::TooLarge => "oversized data",
         ErrorCode::NonceTooLow => "nonce too low",
         ErrorCode::NonceTooHigh => "nonce too high",

@@ -1,10 +1,11 @@
 //! The node and its network: `eth_chainId`, `eth_syncing`, `net_*`, `web3_*`.
 
-use alloy_primitives::{Address, U64, hex, keccak256};
+use alloy_primitives::{U64, hex, keccak256};
 use serde::Serialize;
 
 use crate::rpc::backend::Backend;
 use crate::rpc::context::{Answer, Call, json};
+use crate::rpc::types::StatusView;
 
 pub(super) async fn chain_id<B: Backend>(call: Call<'_, B>) -> Answer {
     Ok(json(&U64::from(call.context()?.backend.chain().id)))
@@ -12,11 +13,6 @@ pub(super) async fn chain_id<B: Backend>(call: Call<'_, B>) -> Answer {
 
 pub(super) async fn network_id<B: Backend>(call: Call<'_, B>) -> Answer {
     Ok(json(&call.context()?.backend.chain().id.to_string()))
-}
-
-pub(super) async fn accounts<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.context()?;
-    Ok(json(&[Address::ZERO; 0]))
 }
 
 #[derive(Serialize)]
@@ -49,7 +45,12 @@ pub(super) async fn peer_count<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn client_version<B: Backend>(call: Call<'_, B>) -> Answer {
-    Ok(json(&format!("synod/{}", call.context()?.backend.status().full_version())))
+    Ok(json(&client_name(&call.context()?.backend.status())))
+}
+
+/// Tools choose their ways by this name, so it is never another client's.
+pub(super) fn client_name(status: &StatusView) -> String {
+    format!("synod/{}", status.full_version())
 }
 
 pub(super) async fn keccak<B: Backend>(mut call: Call<'_, B>) -> Answer {

@@ -7,7 +7,7 @@ use serde::Serialize;
 use synod_types::VerifiedTransaction;
 use synod_types::address::format_address;
 
-use super::transaction::TransactionAnswer;
+use super::transaction::{Style, TransactionAnswer};
 use crate::rpc::backend::{Backend, Pending};
 use crate::rpc::context::{Answer, Call};
 use crate::rpc::types::{ErrorCode, Refusal};
@@ -55,7 +55,7 @@ pub(super) async fn inspect<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 fn whole<B: Backend>(backend: &B, one: &VerifiedTransaction) -> TransactionAnswer {
-    TransactionAnswer::new(one.transaction(), one.id(), None, backend.chain().id)
+    TransactionAnswer::new(one.transaction(), one.id(), None, Style::of(backend))
 }
 
 /// One line, in geth's words.

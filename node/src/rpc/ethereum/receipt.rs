@@ -4,9 +4,9 @@ use alloy_primitives::{Address, B256, Bloom, Bytes, U64, U128};
 use serde::Serialize;
 use synod_ledger::logs::{FoundLog, LogPlace};
 use synod_types::receipt::logs_bloom;
-use synod_types::{Block, BlockHash, Log, Receipt, TransactionId};
+use synod_types::{Block, BlockHash, Height, Log, Receipt, TransactionId};
 
-use super::transaction::type_of;
+use super::transaction::Style;
 use crate::rpc::types::LogItem;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -94,15 +94,31 @@ pub(super) struct ReceiptAnswer {
     status: U64,
 }
 
-/// The receipts of a block, in order.
-pub(super) fn of_block(block: &Block, receipts: &[Receipt]) -> Vec<ReceiptAnswer> {
-    let hash = block.hash();
-    places(receipts).filter_map(|place| answer(block, hash, &place)).collect()
+impl ReceiptAnswer {
+    /// The height of its block.
+    pub(super) fn height(&self) -> Height {
+        Height(self.block_number.to())
+    }
+}
+
+/// The receipts of a block, in order. `hash` is the block's; the next block has zeros in its place.
+pub(super) fn of_block(
+    block: &Block,
+    hash: Option<BlockHash>,
+    receipts: &[Receipt],
+    style: Style,
+) -> Vec<ReceiptAnswer> {
+    places(receipts).filter_map(|place| answer(block, hash.unwrap_or_default(), &place, style)).collect()
 }
 
 /// The receipt of one transaction of a block.
-pub(super) fn of_transaction(block: &Block, receipts: &[Receipt], index: u32) -> Option<ReceiptAnswer> {
-    answer(block, block.hash(), &places(receipts).nth(index as usize)?)
+pub(super) fn of_transaction(
+    block: &Block,
+    receipts: &[Receipt],
+    index: u32,
+    style: Style,
+) -> Option<ReceiptAnswer> {
+    answer(block, block.hash(), &places(receipts).nth(index as usize)?, style)
 }
 
 /// A receipt, and how much gas and how many events come before it in its block.
@@ -123,7 +139,7 @@ fn places(receipts: &[Receipt]) -> impl Iterator<Item = Place<'_>> {
     })
 }
 
-fn answer(block: &Block, block_hash: BlockHash, place: &Place<'_>) -> Option<ReceiptAnswer> {
+fn answer(block: &Block, block_hash: BlockHash, place: &Place<'_>, style: Style) -> Option<ReceiptAnswer> {
     let Place { receipt, index, gas_before, logs_before } = *place;
     let transaction = block.transactions.get(index as usize)?;
     let log = |(log_index, log): (u32, &Log)| {
@@ -137,7 +153,7 @@ fn answer(block: &Block, block_hash: BlockHash, place: &Place<'_>) -> Option<Rec
         })
     };
     Some(ReceiptAnswer {
-        r#type: type_of(transaction),
+        r#type: style.type_of(transaction),
         transaction_hash: receipt.transaction,
         transaction_index: U64::from(index),
         block_hash: block_hash.0,
@@ -158,8 +174,10 @@ fn answer(block: &Block, block_hash: BlockHash, place: &Place<'_>) -> Option<Rec
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::mempool::fixture::{Terms, signed};
-    use synod_types::{Commitment, Gas, Header, Height, Position};
+    use crate::mempool::fixture::{CHAIN, Terms, signed};
+    use synod_types::{Commitment, Gas, Header, Position};
+
+    const STYLE: Style = Style { chain: CHAIN, native_as_type_2: false };
 
     /// A block whose transactions used 21,000, 21,001 and 21,002 gas and emitted no event, one, and two.
     fn block() -> (Block, Vec<Receipt>) {
@@ -200,7 +218,7 @@ mod tests {
     #[test]
     fn gas_and_events_are_counted_from_the_blocks_first_transaction_on() {
         let (block, receipts) = block();
-        let all = of_block(&block, &receipts);
+        let all = of_block(&block, Some(block.hash()), &receipts, STYLE);
         let gas: Vec<u64> = all.iter().map(|one| one.cumulative_gas_used.to()).collect();
         assert_eq!(gas, [21_000, 42_001, 63_003]);
         let logs = all.iter().flat_map(|one| &one.logs);
@@ -208,8 +226,8 @@ mod tests {
             logs.map(|log| (log.transaction_index.to(), log.log_index.to())).collect();
         assert_eq!(numbers, [(1, 0), (2, 1), (2, 2)]);
         for (index, one) in (0..).zip(&all) {
-            assert_eq!(of_transaction(&block, &receipts, index).as_ref(), Some(one));
+            assert_eq!(of_transaction(&block, &receipts, index, STYLE).as_ref(), Some(one));
         }
-        assert_eq!(of_transaction(&block, &receipts, 3), None);
+        assert_eq!(of_transaction(&block, &receipts, 3, STYLE), None);
     }
 }

@@ -15,7 +15,7 @@ pub(super) enum Reference {
     Block(BlockReference),
     /// The lowest block that the node has.
     Earliest,
-    /// The next block, with the pending transactions.
+    /// The next block, as this node would fill it from its pool now.
     Pending,
 }
 
@@ -29,8 +29,8 @@ impl Reference {
         }
     }
 
-    /// The block whose state answers the request. The next block's state is not known yet, so it is the latest one's.
-    pub(super) fn state(self, backend: &impl Backend) -> BlockReference {
+    /// The block, or the latest one in place of the next.
+    pub(super) fn at_most_latest(self, backend: &impl Backend) -> BlockReference {
         self.made(backend).unwrap_or(BlockReference::Latest)
     }
 }

@@ -3,20 +3,25 @@
 use alloy_primitives::{Address, B256, Bytes, U64, U128, U256};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::Value;
 use synod_ledger::overrides::Overrides;
-use synod_types::ethereum::EthereumError;
-use synod_types::{BlockHash, Height};
+use synod_types::ethereum::{Authorization, EthereumError, EthereumKind, EthereumRequest};
+use synod_types::transaction::{AccessListItem, TransactionError};
+use synod_types::{BlockHash, Gas, Height};
 
+use super::as_tools_know_it;
 use super::reference::Reference;
 use super::submit::unreadable;
-use crate::rpc::backend::Trial;
+use crate::rpc::backend::{Backend, Trial};
 use crate::rpc::contracts::check_filter;
-use crate::rpc::types::{AccessView, BlockReference, CallRequest, ErrorCode, LogsFilter, Refusal};
+use crate::rpc::types::{AccessView, BlockReference, CallRequest, ErrorCode, FeesView, LogsFilter, Refusal};
 
 /// A call, or a transaction that is not signed.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Unsigned {
+    r#type: Option<Value>,
+    chain_id: Option<Value>,
     from: Option<Address>,
     to: Option<Address>,
     gas: Option<U64>,
@@ -32,10 +37,10 @@ pub(super) struct Unsigned {
     /// Of a blob transaction (EIP-4844).
     blob_versioned_hashes: Option<Vec<IgnoredAny>>,
     /// Of a transaction that sets accounts' code (EIP-7702).
-    authorization_list: Option<Vec<IgnoredAny>>,
+    authorization_list: Option<Vec<Authorization>>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Access {
     address: Address,
@@ -43,32 +48,117 @@ struct Access {
 }
 
 impl Unsigned {
+    /// The account that shall sign it.
+    pub(super) fn sender(&self) -> Option<Address> {
+        self.from
+    }
+
+    /// The transaction to sign. Its type follows from its members unless it is named, and missing prices are enough for
+    /// the next blocks. A missing gas limit is 0.
+    ///
+    /// # Errors
+    /// It names another chain, or a type that its members do not fit.
+    pub(super) fn transaction(
+        mut self,
+        chain_id: u64,
+        nonce: u64,
+        fees: &FeesView,
+    ) -> Result<EthereumRequest, Refusal> {
+        if let Some(theirs) =
+            number_in(self.chain_id.as_ref(), "chainId")?.filter(|theirs| *theirs != chain_id)
+        {
+            return Err(as_tools_know_it(Refusal::from(&TransactionError::WrongChain {
+                theirs,
+                ours: chain_id,
+            })));
+        }
+        let kind = self.kind()?;
+        let price = |price: Option<U128>| price.map(|price| price.to::<u128>());
+        let (fee, tip) =
+            (price(self.max_fee_per_gas.or(self.gas_price)), price(self.max_priority_fee_per_gas));
+        let (max_fee, max_tip) = if kind.has_tip() {
+            let tip = tip.unwrap_or(fees.suggested_tip.min(fee.unwrap_or(u128::MAX)));
+            (fee.unwrap_or(fees.next_base_fee.saturating_mul(2).saturating_add(tip)), tip)
+        } else {
+            let price = fee.unwrap_or(fees.next_base_fee.saturating_add(fees.suggested_tip));
+            (price, price)
+        };
+        let authorizations = self.authorization_list.take().unwrap_or_default();
+        let CallRequest { to, data, value, gas_limit, access_list, .. } = self.read()?;
+        let access_list =
+            access_list.into_iter().map(|AccessView { address, slots }| AccessListItem { address, slots });
+        Ok(EthereumRequest {
+            kind,
+            chain_id: Some(chain_id),
+            nonce,
+            max_tip,
+            max_fee,
+            gas_limit: Gas(gas_limit.unwrap_or_default()),
+            to,
+            value,
+            data,
+            access_list: access_list.collect(),
+            authorizations,
+        })
+    }
+
+    fn kind(&self) -> Result<EthereumKind, Refusal> {
+        let has_access_list = self.access_list.as_ref().is_some_and(|list| !list.is_empty());
+        let has_authorizations = self.authorization_list.as_ref().is_some_and(|list| !list.is_empty());
+        let has_one_price = self.gas_price.is_some() && self.max_fee_per_gas.is_none();
+        let malformed = |sentence| Err(Refusal::new(ErrorCode::Malformed, sentence));
+        match number_in(self.r#type.as_ref(), "type")? {
+            _ if self.nonce == Some(U64::MAX) => malformed("no account can use this nonce"),
+            None | Some(4) if has_authorizations && self.to.is_some() => Ok(EthereumKind::SetCode),
+            _ if has_authorizations => {
+                malformed("a transaction with authorizations has type 4 and a recipient")
+            }
+            None if !has_one_price => Ok(EthereumKind::DynamicFee),
+            None | Some(0) if !has_access_list => Ok(EthereumKind::Legacy),
+            None | Some(0 | 1) => Ok(EthereumKind::AccessList),
+            Some(2) => Ok(EthereumKind::DynamicFee),
+            Some(3) => Err(unreadable(EthereumError::Blobs)),
+            Some(_) => malformed("the type must be 0, 1, 2, or 4 with an authorizationList"),
+        }
+    }
+
     /// The trial of this call. As in geth, a call without a price sees a base fee of 0, unless it overrides that.
     ///
     /// # Errors
     /// As [`Self::read`].
     pub(super) fn trial(
-        self,
+        mut self,
         at: Option<BlockReference>,
         mut overrides: Option<Overrides>,
     ) -> Result<Trial, Refusal> {
+        let authorizations = self.authorization_list.take().unwrap_or_default();
         let call = self.read()?;
         if call.max_fee == 0 {
             overrides.get_or_insert_default().block.base_fee.get_or_insert(U256::ZERO);
         }
-        Ok(Trial { call, at, overrides })
+        Ok(Trial { call, at, overrides, authorizations, is_behind_others: false })
+    }
+
+    /// The same at a block that a tool names.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub(super) fn trial_at(
+        self,
+        at: Reference,
+        overrides: Option<Overrides>,
+        backend: &impl Backend,
+    ) -> Result<Trial, Refusal> {
+        Ok(Trial { is_behind_others: true, ..self.trial(at.made(backend), overrides)? })
     }
 
     /// The call. Libraries that fill every member send `0x0` and `0x` for those that are not set.
     ///
     /// # Errors
-    /// It is of a type that the ledger does not accept. Without its blobs or authorizations it would do something else.
+    /// It has blobs, which the ledger does not accept. Without them it would do something else.
     fn read(self) -> Result<CallRequest, Refusal> {
-        let has_items = |list: &Option<Vec<IgnoredAny>>| list.as_ref().is_some_and(|list| !list.is_empty());
-        let unknown = has_items(&self.blob_versioned_hashes).then_some(EthereumError::Blobs);
-        let unknown = unknown.or(has_items(&self.authorization_list).then_some(EthereumError::SetCode));
-        if let Some(error) = unknown {
-            return Err(unreadable(error));
+        if self.blob_versioned_hashes.is_some_and(|list| !list.is_empty()) {
+            return Err(unreadable(EthereumError::Blobs));
         }
         let fee = |fee: Option<U128>| fee.map(|fee| fee.to::<u128>());
         let price = fee(self.gas_price);
@@ -85,6 +175,12 @@ impl Unsigned {
             access_list: self.access_list.unwrap_or_default().into_iter().map(access).collect(),
         })
     }
+}
+
+/// A member that only signing reads. Calls ignore it, whatever it holds.
+fn number_in(member: Option<&Value>, name: &str) -> Result<Option<u64>, Refusal> {
+    let number = member.map(|value| U64::deserialize(value).map(|number| number.to())).transpose();
+    number.map_err(|_| Refusal::new(ErrorCode::Malformed, format!("{name} must be a number in hex")))
 }
 
 /// Events of some contracts in some blocks.
@@ -206,7 +302,6 @@ mod tests {
         assert_eq!((request.gas_limit, request.data), (Some(21_000), Bytes::from(vec![1])));
         assert_eq!(read("{}").unwrap(), CallRequest::default());
         assert_eq!(read(r#"{"authorizationList": []}"#).unwrap(), CallRequest::default());
-        assert!(read(r#"{"authorizationList": [{}]}"#).unwrap_err().message.contains("EIP-7702"));
         assert!(read(r#"{"blobVersionedHashes": ["0x01"]}"#).unwrap_err().message.contains("blob"));
     }
 

@@ -1,37 +1,101 @@
-//! `eth_sendRawTransaction`, and the methods that this node refuses.
+//! `eth_sendRawTransaction`, its variant that waits for the receipt, and the methods that this node refuses.
 
-use synod_types::Transaction;
+use std::time::Duration;
+
+use alloy_primitives::U64;
 use synod_types::codec::TRANSACTION_LIMIT;
 use synod_types::ethereum::{EthereumError, EthereumTransaction};
 use synod_types::transaction::TransactionError;
+use synod_types::{Transaction, TransactionId};
 
+use super::blocks::receipt_of;
+use super::receipt::ReceiptAnswer;
 use super::{as_tools_know_it, beginning_with};
 use crate::rpc::backend::Backend;
-use crate::rpc::context::{Answer, Call, json};
+use crate::rpc::caller::Lane;
+use crate::rpc::context::{Answer, Call, Steps, json};
 use crate::rpc::types::{ErrorCode, Refusal, SubmitOutcome};
+
+/// How long `eth_sendRawTransactionSync` waits by default, and at most.
+pub(super) const USUAL_WAIT: Duration = Duration::from_secs(20);
+pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 pub(super) async fn raw_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let raw = call.arguments.bytes()?;
-    let context = call.context()?;
+    let backend = &*call.context()?.backend;
+    Ok(json(&submit(backend, read(raw)?).await?))
+}
+
+/// Answers with the receipt (EIP-7966).
+pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let raw = call.arguments.bytes()?;
+    let millis = call.arguments.optional::<U64>()?.filter(|millis| !millis.is_zero());
+    let wait = millis.map_or(USUAL_WAIT, |millis| Duration::from_millis(millis.to())).min(LONGEST_WAIT);
+    let steps = call.steps()?;
+    let id = submit(&*steps.context.backend, read(raw)?).await?;
+    receipt_within(&steps, id, wait).await.map(|receipt| json(&receipt)).ok_or_else(|| {
+        let sentence = format!(
+            "the transaction was added to the pool but was in no block within {} ms",
+            wait.as_millis()
+        );
+        Refusal::new(ErrorCode::NotIncluded, sentence).details(id.to_string().into())
+    })
+}
+
+fn read(raw: Vec<u8>) -> Result<EthereumTransaction, Refusal> {
     if raw.len() > TRANSACTION_LIMIT {
         let sentence = format!("a transaction is at most {TRANSACTION_LIMIT} bytes");
         return Err(as_tools_know_it(Refusal::new(ErrorCode::TooLarge, sentence)));
     }
-    let signed = EthereumTransaction::from_raw(raw.into());
-    let signed = signed.map_err(unreadable)?;
-    let (tip, fee) = (signed.request().max_tip, signed.request().max_fee);
+    EthereumTransaction::from_raw(raw.into()).map_err(unreadable)
+}
+
+/// Puts a transaction that no block holds into the pool.
+pub(super) async fn submit<B: Backend>(
+    backend: &B,
+    signed: EthereumTransaction,
+) -> Result<TransactionId, Refusal> {
+    let request = signed.request();
+    if !request.authorizations.is_empty() && !backend.chain().takes_authorizations {
+        return Err(unreadable(EthereumError::SetCode));
+    }
+    let (tip, fee) = (request.max_tip, request.max_fee);
     if tip > fee {
         let refusal = Refusal::from(&TransactionError::TipAboveFee { tip, fee });
         return Err(beginning_with("max priority fee per gas higher than max fee per gas", refusal));
     }
-    let submitted = context.backend.submit(Transaction::Ethereum(signed)).await.map_err(as_tools_know_it)?;
+    let submitted = backend.submit(Transaction::Ethereum(signed)).await.map_err(as_tools_know_it)?;
     // A tool that reuses a nonce signs the same bytes again. The hash would tell it that it has paid once more.
     if submitted.outcome == SubmitOutcome::Included {
         let refusal = Refusal::new(ErrorCode::NonceTooLow, "a block holds this transaction already")
             .hint("to pay once more, sign with the account's next nonce");
         return Err(as_tools_know_it(refusal));
     }
-    Ok(json(&submitted.id))
+    Ok(submitted.id)
+}
+
+/// Waits until a block holds the transaction and `eth_blockNumber` has reached that block. `None` when the time is up
+/// or the node stops. A look that fails is repeated at the next block.
+pub(super) async fn receipt_within<B: Backend>(
+    steps: &Steps<'_, B>,
+    id: TransactionId,
+    wait: Duration,
+) -> Option<ReceiptAnswer> {
+    let mut tips = steps.context.backend.tips();
+    let found = async {
+        loop {
+            let tip = tips.borrow_and_update().head.height;
+            let receipt = steps.on(Lane::Reads, move |backend| receipt_of(backend, id)).await.ok().flatten();
+            if let Some(receipt) = receipt.filter(|receipt| receipt.height() <= tip) {
+                return Some(receipt);
+            }
+            tips.changed().await.ok()?;
+        }
+    };
+    tokio::select! {
+        found = tokio::time::timeout(wait, found) => found.ok().flatten(),
+        () = steps.context.stop.clone().shutdown() => None,
+    }
 }
 
 /// The refusal for a transaction that this ledger cannot read.
@@ -40,13 +104,6 @@ pub(super) fn unreadable(error: EthereumError) -> Refusal {
         matches!(error, EthereumError::Blobs | EthereumError::SetCode | EthereumError::UnknownType(_));
     let refusal = Refusal::from(&TransactionError::from(error));
     if is_of_other_type { beginning_with("transaction type not supported", refusal) } else { refusal }
-}
-
-/// The node signs nothing, not even on test networks.
-pub(super) async fn without_keys<B: Backend>(_: Call<'_, B>) -> Answer {
-    let sentence = "this node holds no keys: it takes transactions that a wallet signed";
-    Err(Refusal::new(ErrorCode::Unavailable, sentence)
-        .hint("sign in MetaMask, with cast --private-key, or with hardhat's `accounts`; then eth_sendRawTransaction"))
 }
 
 /// Blob transactions are refused, so blobs have no price.

@@ -3,7 +3,9 @@
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::RpcModule;
 
-use super::{accounts, blocks, calls, debug, fees, filters, logs, network, pool, submit};
+use super::{
+    accounts, blocks, calls, debug, fees, filters, logs, network, pool, signing, simulate, simulators, submit,
+};
 use crate::rpc::arguments::Parameter;
 use crate::rpc::backend::Backend;
 use crate::rpc::context::Context;
@@ -23,6 +25,9 @@ methods! {
     "eth_getTransactionByHash" [HASH] => blocks::transaction, "a transaction, also while it is pending";
     "eth_getTransactionByBlockNumberAndIndex" [BLOCK, INDEX] => blocks::transaction_at, "a transaction";
     "eth_getTransactionByBlockHashAndIndex" [HASH, INDEX] => blocks::transaction_at, "a transaction";
+    "eth_getRawTransactionByHash" [HASH] => blocks::raw_transaction, "a transaction's bytes";
+    "eth_getRawTransactionByBlockNumberAndIndex" [BLOCK, INDEX] => blocks::raw_transaction_at, "the same";
+    "eth_getRawTransactionByBlockHashAndIndex" [HASH, INDEX] => blocks::raw_transaction_at, "the same";
     "eth_getTransactionReceipt" [HASH] => blocks::receipt, "its receipt";
     "eth_getBalance" [ADDRESS, BLOCK.optional()] => accounts::balance, "wei";
     "eth_getTransactionCount" [ADDRESS, BLOCK.optional()] => accounts::nonce, "the next nonce; with `pending`, behind what waits";
@@ -32,6 +37,9 @@ methods! {
         "what a call would return";
     "eth_estimateGas" [CALL, BLOCK.optional(), ACCOUNTS.optional(), BLOCK_DATA.optional()] => calls::estimate_gas,
         "the gas that a call needs";
+    "eth_createAccessList" [CALL, BLOCK.optional(), ACCOUNTS.optional()] => calls::access_list,
+        "the accounts and slots that a call accesses, and its gas with that list";
+    "eth_simulateV1" [SIMULATION, BLOCK.optional()] => simulate::simulate, "blocks of calls that build on each other";
     "eth_getLogs" [FILTER] => logs::logs, "events, at most 10,000, of any number of blocks";
     "eth_newFilter" [FILTER] => filters::of_events, "a filter of events from now on";
     "eth_newBlockFilter" [] => filters::of_blocks, "a filter of new blocks";
@@ -43,10 +51,16 @@ methods! {
     "eth_maxPriorityFeePerGas" [] => fees::tip, "a tip that is enough for the next block";
     "eth_feeHistory" [COUNT, BLOCK, PERCENTILES.optional()] => fees::history, "base fees and tips of up to 128 blocks";
     "eth_sendRawTransaction" [TRANSACTION] => submit::raw_transaction, "submits a signed transaction that no block holds yet; its hash";
-    "eth_accounts" [] => network::accounts, "an empty list: the node holds no keys";
-    "eth_sendTransaction" [CALL] => submit::without_keys, "refused: sign in a wallet";
-    "eth_sign" [ADDRESS, DATA] => submit::without_keys, "refused";
-    "eth_signTransaction" [CALL] => submit::without_keys, "refused";
+    "eth_sendRawTransactionSync" [TRANSACTION, TIMEOUT.optional()] => submit::raw_transaction_sync,
+        "the same, and waits for a block; its receipt";
+    "eth_accounts" [] => signing::accounts, "the unlocked accounts of a test network; elsewhere an empty list";
+    "eth_sendTransaction" [CALL] => signing::send_transaction, "with an unlocked account: signs and submits; the hash";
+    "eth_signTransaction" [CALL] => signing::sign_transaction, "with an unlocked account: the signed bytes";
+    "eth_sign" [ADDRESS, DATA] => signing::sign, "with an unlocked account: a message's signature (EIP-191)";
+    "personal_sign" [MESSAGE, ADDRESS, PASSWORD.optional()] => signing::personal_sign, "with an unlocked account: the same";
+    "eth_signTypedData_v4" [ADDRESS, TYPED_DATA] => signing::sign_typed_data,
+        "with an unlocked account: the signature of typed data (EIP-712)";
+    "eth_signTypedData" [ADDRESS, TYPED_DATA] => signing::sign_typed_data, "with an unlocked account: the same";
     "eth_getProof" [ADDRESS, SLOTS, BLOCK.optional()] => submit::without_proofs, "refused: `synod_proof` proves a balance";
     "eth_blobBaseFee" [] => submit::without_blobs, "refused: this chain keeps no blobs";
     "net_version" [] => network::network_id, "the chain's id, in decimal digits";
@@ -59,8 +73,11 @@ methods! {
     "txpool_contentFrom" [ADDRESS] => pool::content_from, "those of one account";
     "txpool_inspect" [] => pool::inspect, "the same in one line each";
     "debug_traceTransaction" [HASH, TRACE.optional()] => debug::transaction,
-        "the steps of a transaction in a recent block, or with the `callTracer` its calls";
+        "the steps of a transaction in a block; with the `callTracer` its calls, with the `prestateTracer` its accounts";
     "debug_traceCall" [CALL, BLOCK.optional(), TRACE.optional()] => debug::call, "the same for a call that is not sent";
+    "debug_traceBlockByNumber" [BLOCK, TRACE.optional()] => debug::block, "the same for each transaction of a block";
+    "debug_traceBlockByHash" [HASH, TRACE.optional()] => debug::block, "the same";
+    "hardhat_metadata" [] => simulators::metadata, "on a test network: the node's version, the genesis hash as `instanceId`, and the tip";
 }
 
 /// Registered by [`super::subscribe`], together with [`UNSUBSCRIBE`].
@@ -101,11 +118,19 @@ const FILTER: Parameter = Parameter::new(
 const FULL: Parameter = Parameter::new("full", "true or false");
 const HASH: Parameter = Parameter::new("hash", "0x and 64 hex digits");
 const INDEX: Parameter = Parameter::new("index", "a number in hex");
+const MESSAGE: Parameter = Parameter::new("message", "0x and hex digits, or a text");
 const NAME: Parameter = Parameter::new("filter", "a filter's id");
+const PASSWORD: Parameter = Parameter::new("password", "anything; it is ignored");
 const PERCENTILES: Parameter = Parameter::new("percentiles", "a list of numbers from 0 to 100");
+const SIMULATION: Parameter = Parameter::new(
+    "simulation",
+    "an object of blockStateCalls (each with calls, stateOverrides and blockOverrides as in eth_call), validation, \
+     traceTransfers and returnFullTransactions",
+);
 const SLOT: Parameter = Parameter::new("slot", "a number in hex");
 const SLOTS: Parameter = Parameter::new("slots", "a list of numbers in hex");
 const SUBSCRIPTION: Parameter = Parameter::new("subscription", "what eth_subscribe returned");
+const TIMEOUT: Parameter = Parameter::new("timeout", "a number of milliseconds");
 const TOPIC: Parameter = Parameter::new("topic", "newHeads, logs or newPendingTransactions");
 const TRACE: Parameter = Parameter::new(
     "options",
@@ -113,3 +138,7 @@ const TRACE: Parameter = Parameter::new(
 );
 const TRANSACTION: Parameter =
     Parameter::new("transaction", "a signed transaction's bytes: 0x and hex digits");
+const TYPED_DATA: Parameter = Parameter::new(
+    "typed_data",
+    "an object of types, primaryType, domain and message, or its JSON as a text",
+);

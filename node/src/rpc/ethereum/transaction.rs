@@ -1,10 +1,16 @@
 //! A transaction, as Ethereum's tools read it.
+//!
+//! A native transaction has no form that is both true and known to all tools. Its own type, 0x53, makes go-ethereum and
+//! alloy refuse its whole block. A node can show it with type 2 instead: its fields mean the same there. `v`, `r` and `s`
+//! stay 0, which both take as unsigned, so nobody recovers a wrong sender. `native` then marks it.
 
 use alloy_primitives::{Address, B256, Bytes, U64, U128, U256};
 use serde::Serialize;
-use synod_types::ethereum::{EthereumKind, EthereumSignature};
+use synod_types::ethereum::{Authorization, EthereumKind};
 use synod_types::transaction::{AccessListItem, Chain};
 use synod_types::{Block, BlockHash, Height, Transaction, TransactionId};
+
+use crate::rpc::backend::Backend;
 
 /// The type of native transactions. Ethereum does not use this number.
 const NATIVE_TYPE: u8 = 0x53;
@@ -12,7 +18,8 @@ const NATIVE_TYPE: u8 = 0x53;
 /// A transaction's place in its block, and the price that it paid.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Place {
-    pub(super) block: BlockHash,
+    /// The next block has no hash yet.
+    pub(super) block: Option<BlockHash>,
     pub(super) height: Height,
     /// The block's time, in seconds since 1970.
     pub(super) seconds: u64,
@@ -21,15 +28,37 @@ pub(super) struct Place {
     pub(super) price: u128,
 }
 
-/// The number of a transaction's type.
-pub(super) fn type_of(transaction: &Transaction) -> U64 {
-    match transaction {
-        Transaction::Ethereum(signed) => U64::from(signed.request().kind.number()),
-        _ => U64::from(NATIVE_TYPE),
+/// How a node shows its chain's transactions.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Style {
+    pub(super) chain: Chain,
+    pub(super) native_as_type_2: bool,
+}
+
+impl Style {
+    pub(super) fn of(backend: &impl Backend) -> Self {
+        Self { chain: backend.chain(), native_as_type_2: backend.shows_native_as_type_2() }
+    }
+
+    /// The number of a transaction's type.
+    pub(super) fn type_of(self, transaction: &Transaction) -> U64 {
+        U64::from(match transaction {
+            Transaction::Ethereum(signed) => signed.request().kind.number(),
+            _ if self.native_as_type_2 => EthereumKind::DynamicFee.number(),
+            _ => NATIVE_TYPE,
+        })
     }
 }
 
-#[derive(Debug, Serialize)]
+/// A transaction's bytes. A native one has no others than its own, so they follow its own type (EIP-2718).
+pub(super) fn raw(transaction: &Transaction) -> Bytes {
+    match transaction {
+        Transaction::Ethereum(signed) => signed.raw().clone(),
+        native => [vec![NATIVE_TYPE], native.to_bytes()].concat().into(),
+    }
+}
+
+#[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct TransactionAnswer {
     r#type: U64,
@@ -53,61 +82,47 @@ pub(super) struct TransactionAnswer {
     chain_id: Option<U64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     access_list: Option<Vec<AccessAnswer>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    authorization_list: Vec<Authorization>,
     #[serde(skip_serializing_if = "Option::is_none")]
     y_parity: Option<U64>,
     v: U64,
     r: U256,
     s: U256,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    native: bool,
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct AccessAnswer {
-    address: Address,
-    storage_keys: Vec<B256>,
+pub(super) struct AccessAnswer {
+    pub(super) address: Address,
+    pub(super) storage_keys: Vec<B256>,
 }
 
 impl TransactionAnswer {
-    /// A transaction of a block.
-    pub(super) fn in_block(block: &Block, index: u32, chain: Chain) -> Option<Self> {
+    /// A transaction of a block. `hash` is the block's, unless it is the next one.
+    pub(super) fn in_block(block: &Block, hash: Option<BlockHash>, index: u32, style: Style) -> Option<Self> {
         let transaction = block.transactions.get(index as usize)?;
         let (body, base_fee) = (transaction.body(), block.commitment.base_fee);
         let price = base_fee.saturating_add(body.max_tip).min(body.max_fee);
-        let place = Place {
-            block: block.hash(),
-            height: block.height(),
-            seconds: block.time().seconds(),
-            index,
-            price,
-        };
-        Some(Self::new(transaction, transaction.id(chain.genesis), Some(place), chain.id))
+        let place =
+            Place { block: hash, height: block.height(), seconds: block.time().seconds(), index, price };
+        Some(Self::new(transaction, transaction.id(style.chain.genesis), Some(place), style))
     }
 
-    /// A transaction of a block, or without a place a pending one.
+    /// A transaction of a block, or without a place one of the pool.
     pub(super) fn new(
         transaction: &Transaction,
         hash: TransactionId,
         place: Option<Place>,
-        chain_id: u64,
+        style: Style,
     ) -> Self {
         let body = transaction.body();
-        let signed = match transaction {
-            Transaction::Ethereum(signed) => Some(signed),
-            _ => None,
-        };
-        let kind = signed.map(|signed| signed.request().kind);
-        let has_tip = kind.is_none_or(EthereumKind::has_tip);
         let access =
             |item: &AccessListItem| AccessAnswer { address: item.address, storage_keys: item.slots.clone() };
-        let signature = signed.map(|signed| *signed.signature());
-        let number = |half: B256| U256::from_be_bytes(half.0);
-        Self {
-            r#type: type_of(transaction),
-            hash,
-            block_hash: place.map(|place| place.block.0),
-            block_number: place.map(|place| U64::from(place.height.0)),
-            block_timestamp: place.map(|place| U64::from(place.seconds)),
-            transaction_index: place.map(|place| U64::from(place.index)),
+        let unsigned = Self {
+            r#type: style.type_of(transaction),
             from: transaction.sender(),
             to: body.to,
             nonce: U64::from(body.nonce),
@@ -115,23 +130,71 @@ impl TransactionAnswer {
             value: body.value,
             input: body.data.clone(),
             gas_price: U128::from(place.map_or(body.max_fee, |place| place.price)),
-            max_fee_per_gas: has_tip.then_some(U128::from(body.max_fee)),
-            max_priority_fee_per_gas: has_tip.then_some(U128::from(body.max_tip)),
-            chain_id: Some(U64::from(chain_id)),
-            access_list: (kind != Some(EthereumKind::Legacy))
-                .then(|| body.access_list.iter().map(access).collect()),
-            y_parity: signature
-                .filter(|_| kind != Some(EthereumKind::Legacy))
-                .map(|signature| U64::from(u8::from(signature.is_odd))),
-            v: signature.map_or(U64::ZERO, |signature| v(kind, &signature, chain_id)),
-            r: signature.map_or(U256::ZERO, |signature| number(signature.r)),
-            s: signature.map_or(U256::ZERO, |signature| number(signature.s)),
+            max_fee_per_gas: Some(U128::from(body.max_fee)),
+            max_priority_fee_per_gas: Some(U128::from(body.max_tip)),
+            chain_id: Some(U64::from(style.chain.id)),
+            access_list: Some(body.access_list.iter().map(access).collect()),
+            authorization_list: body.authorizations.to_vec(),
+            ..Self::at(hash, place)
+        };
+        let Transaction::Ethereum(signed) = transaction else {
+            let y_parity = style.native_as_type_2.then_some(U64::ZERO);
+            return Self { native: style.native_as_type_2, y_parity, ..unsigned };
+        };
+        let (request, signature) = (signed.request(), signed.signature());
+        let (has_tip, is_typed) = (request.kind.has_tip(), request.kind != EthereumKind::Legacy);
+        let parity = u64::from(signature.is_odd);
+        // A legacy transaction has the chain's id in its `v` (EIP-155), if it names one.
+        let v = if is_typed { parity } else { request.chain_id.map_or(27, |id| id * 2 + 35) + parity };
+        Self {
+            max_fee_per_gas: unsigned.max_fee_per_gas.filter(|_| has_tip),
+            max_priority_fee_per_gas: unsigned.max_priority_fee_per_gas.filter(|_| has_tip),
+            chain_id: request.chain_id.map(U64::from),
+            access_list: unsigned.access_list.filter(|_| is_typed),
+            y_parity: is_typed.then_some(U64::from(parity)),
+            v: U64::from(v),
+            r: signature.r.into(),
+            s: signature.s.into(),
+            ..unsigned
         }
     }
-}
 
-/// The parity of the signature's point. Legacy transactions add the chain's id to it (EIP-155).
-fn v(kind: Option<EthereumKind>, signature: &EthereumSignature, chain_id: u64) -> U64 {
-    let parity = u64::from(signature.is_odd);
-    U64::from(if kind == Some(EthereumKind::Legacy) { chain_id * 2 + 35 + parity } else { parity })
+    /// A call of a simulated block. Nobody signed it.
+    pub(super) fn simulated(call: &synod_vm::Transaction, hash: B256, place: Place, chain_id: u64) -> Self {
+        let kind =
+            if call.authorizations.is_some() { EthereumKind::SetCode } else { EthereumKind::DynamicFee };
+        let access = |(address, slots): &(Address, Vec<U256>)| AccessAnswer {
+            address: *address,
+            storage_keys: slots.iter().map(|slot| (*slot).into()).collect(),
+        };
+        Self {
+            r#type: U64::from(kind.number()),
+            from: call.sender,
+            to: call.to,
+            nonce: U64::from(call.nonce),
+            gas: U64::from(call.gas_limit),
+            value: call.value,
+            input: call.data.clone(),
+            gas_price: U128::from(place.price),
+            max_fee_per_gas: Some(call.max_fee_per_gas.saturating_to()),
+            max_priority_fee_per_gas: Some(call.max_tip_per_gas.saturating_to()),
+            chain_id: Some(U64::from(chain_id)),
+            access_list: Some(call.access_list.iter().map(access).collect()),
+            authorization_list: call.authorizations.clone().unwrap_or_default(),
+            y_parity: Some(U64::ZERO),
+            ..Self::at(TransactionId(hash), Some(place))
+        }
+    }
+
+    /// Only the hash and the place.
+    fn at(hash: TransactionId, place: Option<Place>) -> Self {
+        Self {
+            hash,
+            block_hash: place.and_then(|place| place.block).map(|block| block.0),
+            block_number: place.map(|place| U64::from(place.height.0)),
+            block_timestamp: place.map(|place| U64::from(place.seconds)),
+            transaction_index: place.map(|place| U64::from(place.index)),
+            ..Self::default()
+        }
+    }
 }

@@ -45,23 +45,31 @@ async fn every_method_takes_the_parameters_of_its_row() {
         "filter" => name.clone(),
         "full" => json!(true),
         "percentiles" => json!([10, 50.5]),
+        "simulation" => json!({ "blockStateCalls": [{}] }),
+        "timeout" => json!(1),
         "slots" => json!([]),
         "topic" => json!("logs"),
         _ => json!(hash),
     };
     for method in ethereum::methods() {
         let is_refused = method.returns.starts_with("refused");
+        let needs_keys = method.returns.starts_with("with an unlocked account");
         let mut params: Vec<Value> = method.parameters.iter().map(example).collect();
         if ["eth_getLogs", "eth_newFilter"].contains(&method.name) {
             params = vec![json!({ "fromBlock": "earliest", "topics": [null, hash] })];
         }
         let answer = socket.call(method.name, json!(params)).await;
-        if method.name == "eth_sendRawTransaction" {
+        if method.name.starts_with("eth_sendRawTransaction") {
             assert!(answer["error"]["message"].as_str().unwrap().contains("type 18"), "{answer}");
             continue;
         }
         assert_ne!(answer["error"]["data"]["code"], "malformed", "{}: {answer}", method.name);
-        assert_eq!(answer["error"]["data"]["code"] == "unavailable", is_refused, "{}: {answer}", method.name);
+        assert_eq!(
+            answer["error"]["data"]["code"] == "unavailable",
+            is_refused || needs_keys,
+            "{}: {answer}",
+            method.name
+        );
         if is_refused {
             continue;
         }
@@ -236,9 +244,12 @@ async fn what_the_node_cannot_do_is_refused_by_name() {
             json!([raw_with_tip(0, 101)]),
             "max priority fee per gas higher than max fee per gas",
         ),
-        ("eth_call", json!([{ "authorizationList": [{}] }]), "EIP-7702"),
+        ("eth_call", json!([{ "authorizationList": [{}] }]), "the parameter call"),
+        ("evm_snapshot", json!([]), "anvil --fork-url"),
+        ("hardhat_setBalance", json!([]), "anvil --fork-url"),
+        ("anvil_mine", json!([]), "anvil --fork-url"),
         ("eth_blobBaseFee", json!([]), "blobs"),
-        ("debug_traceCall", json!([{}, "latest", { "tracer": "prestateTracer" }]), "callTracer"),
+        ("debug_traceCall", json!([{}, "latest", { "tracer": "4byteTracer" }]), "callTracer"),
     ] {
         let answer = http.call(method, params).await;
         assert!(answer["error"]["message"].as_str().unwrap().contains(word), "{method}: {answer}");

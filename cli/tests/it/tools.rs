@@ -1,0 +1,61 @@
+//! A committee of real processes, as Ethereum's development tools use it.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+use synod_testnet::accounts::WELL_KNOWN;
+use synod_types::Address;
+use synod_types::ethereum::{Authorization, EthereumKey};
+use synod_types::genesis::CREATE2_DEPLOYER;
+
+use crate::support::ask;
+use crate::support::net::Net;
+
+#[test]
+fn unlocked_accounts_send_at_once_and_scripts_read_right_after() {
+    let (net, started) = Net::up(&["--chain-id", "31337", "--no-sync", "--native-as-type-2"]);
+    let rpc = net.rpc(1);
+    let result = |method: &str, parameters: Value| ask(&rpc, method, parameters).unwrap();
+    assert_eq!(
+        (&started["endpoints"]["chain_id"], result("eth_chainId", json!([]))),
+        (&json!(31_337), json!("0x7a69"))
+    );
+    assert_eq!(result("eth_accounts", json!([])), json!(WELL_KNOWN));
+    // Equal payments: with equal nonces they would be one transaction.
+    let pay = || {
+        let hash = result(
+            "eth_sendTransaction",
+            json!([{ "from": WELL_KNOWN[0], "to": WELL_KNOWN[1], "value": "0x1" }]),
+        );
+        result("eth_getTransactionByHash", json!([hash]))["nonce"].as_str().unwrap().to_owned()
+    };
+    let nonces: BTreeSet<_> =
+        std::thread::scope(|scope| [(); 16].map(|()| scope.spawn(pay)).map(|paid| paid.join().unwrap()))
+            .into();
+    assert_eq!(nonces, (0..16).map(|nonce| format!("{nonce:#x}")).collect());
+
+    // The deployer makes a contract that adds 1 to its slot 0. Another account then delegates to it.
+    let data = format!("0x{}665f546001015f555f5260076019f3", "00".repeat(32));
+    let deploying = json!({ "from": WELL_KNOWN[2], "to": CREATE2_DEPLOYER, "data": data });
+    let counter: Address = serde_json::from_value(result("eth_call", json!([deploying]))).unwrap();
+    result("eth_sendTransaction", json!([deploying]));
+    let key = EthereumKey::from_bytes(&[8; 32]).unwrap();
+    let list = [Authorization::signed(31_337, counter, 0, &key)];
+    let hash = result(
+        "eth_sendTransaction",
+        json!([{ "from": WELL_KNOWN[2], "to": key.address(), "authorizationList": list }]),
+    );
+    assert_eq!(result("eth_getTransactionReceipt", json!([hash]))["status"], "0x1");
+    // The wallet finds out that a payment to this account runs code, and needs more than 21,000 gas.
+    let paid = net
+        .pay_by(1, &["wallet", "send", "--from", "dev1", "--to", &key.address().to_string(), "1", "--yes"]);
+    assert_eq!(result("eth_getStorageAt", json!([key.address(), "0x0"])), format!("{:#066x}", 2));
+    assert_eq!(result("eth_getTransactionByHash", json!([paid["id"]]))["type"], "0x2");
+
+    // A new network would take over its money, as that of any account with a key.
+    net.json(&["testnet", "stop", "1"]);
+    let file = net.0.path().join("balances.txt");
+    let kept = net.json(&["validator", "balances", "1", "--out", file.to_str().unwrap()]);
+    assert_eq!(kept["contracts"], json!([]));
+    assert!(std::fs::read_to_string(file).unwrap().contains(&key.address().to_string()));
+}

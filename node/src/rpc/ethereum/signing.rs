@@ -1,0 +1,158 @@
+//! The ten well-known accounts of Hardhat and anvil, for which a test network's node signs when it listens on loopback.
+//!
+//! Their keys are public, and only test networks fund them. Any other node has no [`TestAccounts`], and so no keys.
+
+use std::time::Duration;
+
+use alloy_primitives::{Address, B256, Bytes, eip191_hash_message, hex};
+use serde::de::IgnoredAny;
+use serde_json::Value;
+use synod_types::ethereum::{EthereumKey, EthereumSignature, EthereumTransaction};
+use synod_types::{Gas, TransactionId};
+use tokio::sync::Mutex;
+
+use super::accounts::pending_nonce;
+use super::calls::estimate;
+use super::request::Unsigned;
+use super::submit::{receipt_within, submit};
+use super::typed_data;
+use crate::rpc::backend::{Backend, Trial};
+use crate::rpc::caller::Lane;
+use crate::rpc::context::{Answer, Call, Context, Steps, json};
+use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
+
+/// How long `eth_sendTransaction` waits for a committee's block.
+pub(super) const WAIT: Duration = Duration::from_secs(4);
+
+/// The first ten keys of the words "test test test test test test test test test test test junk".
+const KEYS: [[u8; 32]; 10] = [
+    hex!("ac0974bec39a17e36ba4a6b4d238ff944bacb478cbed5efcae784d7bf4f2ff80"),
+    hex!("59c6995e998f97a5a0044966f0945389dc9e86dae88c7a8412f4603b6b78690d"),
+    hex!("5de4111afa1a4b94908f83103eb1f1706367c2e68ca870fc3fb9a804cdab365a"),
+    hex!("7c852118294e51e653712a81e05800f419141751be58f605c371e15141b007a6"),
+    hex!("47e179ec197488593b187f80a00eb0da91f1b9d0b13f8733639f19c30a34926a"),
+    hex!("8b3a350cf5c34c9194ca85829a2df0ec3153be0318b5e2d3348e872092edffba"),
+    hex!("92db14e403b83dfe3df233f83dfa3a0d7096f21ca9b0d6d6b8d88b2b4ec1564e"),
+    hex!("4bbbf85ce3377467afe5d46f804f221813b2bb87f24d81f60f1fcdbf7cbf4356"),
+    hex!("dbda1821b80551c9d65939329250298aa3472ba22feea921c0cf5d620ea67b97"),
+    hex!("2a871d0798f97d79848a013d4936a73bf4cc922c825d33c1cf7073dff6d409c6"),
+];
+
+/// The accounts, in the order of `eth_accounts`.
+#[derive(Debug)]
+pub(in crate::rpc) struct TestAccounts([TestAccount; 10]);
+
+#[derive(Debug)]
+struct TestAccount {
+    key: EthereumKey,
+    /// Held from the choice of a nonce until the pool has the transaction, so concurrent calls get consecutive nonces.
+    sending: Mutex<()>,
+}
+
+impl TestAccounts {
+    pub(in crate::rpc) fn new() -> Self {
+        let key = |bytes| EthereumKey::from_bytes(&bytes).expect("the keys are valid");
+        Self(KEYS.map(|bytes| TestAccount { key: key(bytes), sending: Mutex::new(()) }))
+    }
+}
+
+pub(super) async fn accounts<B: Backend>(call: Call<'_, B>) -> Answer {
+    let accounts = call.context()?.test_accounts.iter().flat_map(|accounts| &accounts.0);
+    Ok(json(&accounts.map(|account| account.key.address()).collect::<Vec<_>>()))
+}
+
+/// Under a committee it answers when a block holds the transaction, because scripts read right after it.
+pub(super) async fn send_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let request: Unsigned = call.arguments.required()?;
+    let steps = call.steps()?;
+    let id = send(&steps, request).await?;
+    if steps.context.backend.validators().is_ok() {
+        // The transaction was taken. Its hash is the answer, even if the node is too busy to look for it.
+        let _late = receipt_within(&steps, id, WAIT).await;
+    }
+    Ok(json(&id))
+}
+
+async fn send<B: Backend>(steps: &Steps<'_, B>, request: Unsigned) -> Result<TransactionId, Refusal> {
+    let account = account(steps.context, request.sender())?;
+    let _sending = account.sending.lock().await;
+    submit(&*steps.context.backend, signed(steps, request, &account.key).await?).await
+}
+
+/// The answer is the transaction's bytes.
+pub(super) async fn sign_transaction<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let request: Unsigned = call.arguments.required()?;
+    let steps = call.steps()?;
+    let key = &account(steps.context, request.sender())?.key;
+    Ok(json(signed(&steps, request, key).await?.raw()))
+}
+
+/// Fills in the nonce, the prices and the gas limit where they are missing, and signs.
+async fn signed<B: Backend>(
+    steps: &Steps<'_, B>,
+    request: Unsigned,
+    key: &EthereumKey,
+) -> Result<EthereumTransaction, Refusal> {
+    let mut trial = request.clone().trial(None, None)?;
+    let nonce = match trial.call.nonce {
+        Some(nonce) => nonce,
+        None => pending_nonce(steps, key.address()).await?,
+    };
+    trial.call.nonce = Some(nonce);
+    let backend = &steps.context.backend;
+    let mut transaction = request.transaction(backend.chain().id, nonce, &backend.fees())?;
+    if trial.call.gas_limit.is_none() {
+        transaction.gas_limit = steps.on(Lane::Executions, move |backend| gas_for(backend, &trial)).await?;
+    }
+    Ok(transaction.sign(key))
+}
+
+/// The estimate, and a fifth more unless it is a plain payment: others may change the state before the transaction runs.
+fn gas_for<B: Backend>(backend: &B, trial: &Trial) -> Result<Gas, Refusal> {
+    let needed = estimate(backend, trial)?;
+    if needed == synod_vm::gas::TRANSACTION {
+        return Ok(Gas(needed));
+    }
+    let block_gas = backend.whole_block(BlockReference::Latest)?.commitment.gas_limit;
+    Ok(Gas(needed.saturating_add(needed / 5)).min(backend.fees().transaction_gas.unwrap_or(block_gas)))
+}
+
+/// Signs a message with EIP-191's prefix.
+pub(super) async fn sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let (address, message) = (call.arguments.required()?, call.arguments.bytes()?);
+    Ok(json(&signature(&account(call.context()?, Some(address))?.key, &eip191_hash_message(message))))
+}
+
+/// The same with the parameters swapped. Wallets take a message that is no hex as text.
+pub(super) async fn personal_sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let (message, address): (String, _) = (call.arguments.required()?, call.arguments.required()?);
+    call.arguments.optional::<IgnoredAny>()?;
+    let bytes = message.strip_prefix("0x").and_then(|digits| hex::decode(digits).ok());
+    let hash = eip191_hash_message(bytes.unwrap_or_else(|| message.into_bytes()));
+    Ok(json(&signature(&account(call.context()?, Some(address))?.key, &hash)))
+}
+
+pub(super) async fn sign_typed_data<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let (address, data): (_, Value) = (call.arguments.required()?, call.arguments.required()?);
+    let steps = call.steps()?;
+    let key = account(steps.context, Some(address))?.key.clone();
+    steps.on(Lane::Executions, move |_| Ok(json(&signature(&key, &typed_data::signing_hash(data)?)))).await
+}
+
+/// r, s, and v as 27 or 28.
+fn signature(key: &EthereumKey, hash: &B256) -> Bytes {
+    let EthereumSignature { r, s, is_odd } = key.sign(hash);
+    [&r[..], &s[..], &[27 + u8::from(is_odd)]].concat().into()
+}
+
+fn account<B>(context: &Context<B>, address: Option<Address>) -> Result<&TestAccount, Refusal> {
+    let elsewhere = "sign in MetaMask, with cast --private-key, or with hardhat's `accounts`; then eth_sendRawTransaction";
+    let Some(accounts) = &context.test_accounts else {
+        let sentence = "this node holds no keys: it takes transactions that a wallet signed";
+        return Err(Refusal::new(ErrorCode::Unavailable, sentence).hint(elsewhere));
+    };
+    accounts.0.iter().find(|account| Some(account.key.address()) == address).ok_or_else(|| {
+        let sentence = "unknown account: this node signs only for the ten accounts of eth_accounts";
+        Refusal::new(ErrorCode::Unavailable, sentence).hint(format!("name one of them, or {elsewhere}"))
+    })
+}

@@ -1,0 +1,152 @@
+//! `eth_simulateV1`: blocks of calls that build on each other. [`synod_ledger::simulation`] runs them.
+
+use alloy_primitives::{Bytes, U64};
+use serde::{Deserialize, Serialize};
+use synod_ledger::logs::{FoundLog, LogPlace};
+use synod_ledger::simulation::{Plan, PlannedBlock, PlannedCall, SimulatedBlock};
+use synod_types::{BlockHash, Height, Log, TransactionId, UnixMillis};
+use synod_vm::{Execution, Status};
+
+use super::at_block;
+use super::block::{BlockAnswer, Transactions};
+use super::calls::error_of;
+use super::overrides::{BlockObject, StateObject, overrides};
+use super::receipt::LogAnswer;
+use super::reference::Reference;
+use super::request::Unsigned;
+use super::transaction::{Place, TransactionAnswer};
+use crate::rpc::backend::Backend;
+use crate::rpc::context::{Answer, Call};
+use crate::rpc::types::{ErrorCode, Refusal, revert_reason};
+
+/// The number of the error of a call that halted, as the method's definition has it.
+const HALTED: i32 = -32015;
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Request {
+    block_state_calls: Vec<BlockRequest>,
+    trace_transfers: Option<bool>,
+    validation: Option<bool>,
+    return_full_transactions: Option<bool>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct BlockRequest {
+    block_overrides: Option<BlockObject>,
+    state_overrides: Option<StateObject>,
+    calls: Option<Vec<Unsigned>>,
+}
+
+#[derive(Debug, Serialize)]
+struct BlockResult {
+    #[serde(flatten)]
+    block: BlockAnswer,
+    calls: Vec<CallResult>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct CallResult {
+    status: U64,
+    return_data: Bytes,
+    gas_used: U64,
+    logs: Vec<LogAnswer>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<CallFailure>,
+}
+
+#[derive(Debug, Serialize)]
+struct CallFailure {
+    code: i32,
+    message: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data: Option<Bytes>,
+}
+
+pub(super) async fn simulate<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let request: Request = call.arguments.required()?;
+    let at: Reference = call.arguments.optional()?.unwrap_or_default();
+    if request.block_state_calls.is_empty() {
+        return Err(Refusal::new(ErrorCode::Malformed, "empty input: blockStateCalls needs a block"));
+    }
+    let plan = Plan {
+        blocks: request.block_state_calls.into_iter().map(planned).collect::<Result<_, _>>()?,
+        validates: request.validation.unwrap_or(false),
+        traces_transfers: request.trace_transfers.unwrap_or(false),
+    };
+    let full = request.return_full_transactions.unwrap_or(false);
+    call.execute(move |backend| {
+        let blocks = backend.simulate(&plan, at.made(backend)).map_err(at_block)?;
+        Ok(blocks.iter().map(|block| block_result(block, full)).collect::<Vec<_>>())
+    })
+    .await
+}
+
+fn planned(block: BlockRequest) -> Result<PlannedBlock, Refusal> {
+    let call = |call: Unsigned| {
+        let trial = call.trial(None, None)?;
+        Ok(PlannedCall {
+            call: trial.for_machine(0),
+            nonce: trial.call.nonce,
+            gas_limit: trial.call.gas_limit,
+        })
+    };
+    Ok(PlannedBlock {
+        overrides: overrides(block.state_overrides, block.block_overrides)?.unwrap_or_default(),
+        calls: block.calls.into_iter().flatten().map(call).collect::<Result<_, Refusal>>()?,
+    })
+}
+
+fn block_result(simulated: &SimulatedBlock, full: bool) -> BlockResult {
+    let (block, block_hash) = (&simulated.block, BlockHash(simulated.hash));
+    let (height, seconds) = (Height(block.number), block.time_seconds);
+    let (mut calls, mut whole, mut log_indexes) = (Vec::new(), Vec::new(), 0..);
+    for (index, one) in (0..).zip(&simulated.calls) {
+        let log = |(log, log_index): (&alloy_primitives::Log, u32)| {
+            LogAnswer::from(&FoundLog {
+                place: LogPlace { height, index: log_index },
+                block_hash,
+                time: UnixMillis(seconds.saturating_mul(1000)),
+                transaction: TransactionId(one.hash),
+                transaction_index: index,
+                log: Log { address: log.address, topics: log.topics().to_vec(), data: log.data.data.clone() },
+            })
+        };
+        calls.push(call_result(
+            &one.execution,
+            one.execution.logs.iter().zip(&mut log_indexes).map(log).collect(),
+        ));
+        if full {
+            let price = block.base_fee.saturating_add(one.call.max_tip_per_gas).min(one.call.max_fee_per_gas);
+            let place =
+                Place { block: Some(block_hash), height, seconds, index, price: price.saturating_to() };
+            whole.push(TransactionAnswer::simulated(&one.call, one.hash, place, block.chain_id));
+        }
+    }
+    let hashes = || Transactions::Hashes(simulated.calls.iter().map(|one| TransactionId(one.hash)).collect());
+    BlockResult {
+        block: BlockAnswer::simulated(simulated, if full { Transactions::Whole(whole) } else { hashes() }),
+        calls,
+    }
+}
+
+fn call_result(execution: &Execution, logs: Vec<LogAnswer>) -> CallResult {
+    let output = &execution.output;
+    let error = error_of(execution.status).map(|message| match execution.status {
+        Status::Revert => CallFailure {
+            code: ErrorCode::Reverted.number(),
+            message: revert_reason(output).map(|reason| format!("{message}: {reason}")).unwrap_or(message),
+            data: Some(output.clone()),
+        },
+        _ => CallFailure { code: HALTED, message, data: None },
+    });
+    CallResult {
+        status: U64::from(u8::from(error.is_none())),
+        return_data: output.clone(),
+        gas_used: U64::from(execution.gas_used),
+        logs,
+        error,
+    }
+}

@@ -1,0 +1,57 @@
+//! The methods of anvil and Hardhat Network. Synod is a real network, so it sets no balance and turns back no time.
+
+use alloy_primitives::B256;
+use serde::Serialize;
+
+use super::network::client_name;
+use crate::rpc::backend::Backend;
+use crate::rpc::context::{Answer, Call, json};
+use crate::rpc::types::{ErrorCode, Refusal};
+
+/// The refusal for a method that the node lacks. Tools recognise it by geth's sentence, and most show no more than the
+/// message. A text that is no method's name is not repeated (RPC-6).
+pub(in crate::rpc) fn no_method(method: &str) -> Refusal {
+    let is_plain = method.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.".contains(&byte));
+    let name = if is_plain && method.len() <= 48 { method } else { "of this name" };
+    let sentence = format!("the method {name} does not exist/is not available");
+    let Some(("evm" | "hardhat" | "anvil", action)) = method.split_once('_') else {
+        return Refusal::new(ErrorCode::MethodNotFound, sentence);
+    };
+    let fork = "`anvil --fork-url` with this node's address has all such methods";
+    let command = match action {
+        "snapshot" | "revert" => "; `synod testnet snapshot` and `restore` take a whole test network back",
+        "mine" => "; `synod testnet mine` makes blocks on a test network",
+        "setBalance" => "; `synod testnet faucet` pays an account on a test network",
+        _ => "",
+    };
+    Refusal::new(
+        ErrorCode::MethodNotFound,
+        format!("{sentence}: Synod is a real network and no simulator; {fork}"),
+    )
+    .hint(format!("{fork}{command}"))
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Metadata {
+    client_version: String,
+    chain_id: u64,
+    instance_id: B256,
+    latest_block_number: u64,
+    latest_block_hash: B256,
+}
+
+/// On chain 31337, Hardhat Ignition asks whether the chain is still the one that it deployed to.
+pub(super) async fn metadata<B: Backend>(call: Call<'_, B>) -> Answer {
+    let status = call.context()?.backend.status();
+    if !status.testnet {
+        return Err(no_method("hardhat_metadata"));
+    }
+    Ok(json(&Metadata {
+        client_version: client_name(&status),
+        chain_id: status.chain_id,
+        instance_id: status.genesis_hash,
+        latest_block_number: status.head.height.0,
+        latest_block_hash: status.head.hash.0,
+    }))
+}
