@@ -5,7 +5,7 @@ const solc = require("solc");
 const input = {
   language: "Solidity",
   sources: { "Notes.sol": { content: fs.readFileSync("Notes.sol", "utf8") } },
-  settings: { evmVersion: "cancun", outputSelection: { "*": { "*": ["abi", "evm.bytecode.object"] } } },
+  settings: { outputSelection: { "*": { "*": ["abi", "evm.bytecode.object"] } } },
 };
 const output = JSON.parse(solc.compile(JSON.stringify(input)));
 for (const error of output.errors || []) console.error(error.formattedMessage);

@@ -1,6 +1,7 @@
 #!/bin/sh
 # ethers, viem and web3.py, as their users install them, against four nodes on this machine: payments, a
-# contract, its events and errors, fees, blocks, traces. Needs Node.js with npm, and Python 3 with venv.
+# contract, its events and errors, fees, blocks, traces, unlocked accounts, the fork Osaka.
+# Needs Node.js with npm, and Python 3 with venv.
 # `--ordering pow` takes miners instead of a committee; network.sh has more.
 # SCHEMAS=FOLDER, a clone of github.com/ethereum/execution-apis, also checks the answers against its schemas.
 set -eu
@@ -16,6 +17,7 @@ python/bin/pip install --quiet web3
 node compile.js
 node ethers.js
 node viem.mjs
+node development.mjs
 python/bin/python web3_client.py
 if [ -n "${SCHEMAS:-}" ]; then
   python/bin/pip install --quiet jsonschema pyyaml

@@ -4,6 +4,7 @@
 # Needs Node.js with npm, and Python 3. `--ordering pow` takes miners instead of a committee; network.sh has more.
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
+set -- --native-as-type-2 "$@"
 . "$root/testnet/clients/network.sh"
 
 cp -R "$root"/testnet/clients/suites/. "$folder"
@@ -40,8 +41,11 @@ expect "cast: WETH9" "$(cast call "$WETH" 'balanceOf(address)' "$me" | cast to-d
 expect "cast: events" "$(cast logs --json --from-block 0 --address "$WETH" | field length)" 2
 export WETH
 echo "cast: WETH9 as expected"
+native="$("$SYNOD" wallet send --json --yes --again --rpc "$RPC" --from dev0 --to "$WETH" 1 | field id)"
+quietly cast run "$native"
+echo "cast: a native transaction replayed"
 
-quietly forge script script/Deploy.s.sol --rpc-url "$RPC" --private-key "$KEY" --broadcast
+quietly forge script script/Deploy.s.sol --rpc-url "$RPC" --unlocked --sender "$me" --broadcast
 echo "forge: ERC-20, ERC-721 and a Governor deployed by a script"
 quietly hardhat ignition deploy ignition/modules/Suite.js --network synod
 echo "hardhat: the same contracts deployed by Ignition"

@@ -49,4 +49,6 @@ for tag in ("latest", "pending", "safe", "finalized", "earliest"):
 assert web3.eth.get_transaction(noted.transactionHash).hash == noted.transactionHash
 assert len(web3.eth.get_block_receipts(noted.blockNumber)) == 1
 assert web3.eth.fee_history(4, "latest", [10, 90]).baseFeePerGas
+paid = web3.eth.send_transaction({"from": web3.eth.accounts[5], "to": account.address, "value": 1})
+assert web3.eth.wait_for_transaction_receipt(paid, poll_latency=0.1).status == 1
 print("web3.py: all as expected")

@@ -10,8 +10,7 @@ export default defineConfig({
   solidity: {
     version: require("solc/package.json").version,
     path: require.resolve("solc/soljson.js"),
-    settings: { evmVersion: "cancun" },
   },
-  networks: { synod: { type: "http", url: process.env.RPC, accounts: [process.env.KEY] } },
+  networks: { synod: { type: "http", url: process.env.RPC } },
   ignition: { requiredConfirmations: 1 },
 });

@@ -15,7 +15,8 @@ contract Deploy {
     function run() external {
         VM.startBroadcast();
         Gold gold = new Gold();
-        new Council(gold);
+        // With a salt, forge goes through the CREATE2 deployer.
+        new Council{salt: bytes32(uint256(1))}(gold);
         new Deed().mint(msg.sender, 7);
         gold.delegate(msg.sender);
         VM.stopBroadcast();
