@@ -41,7 +41,7 @@ expect "cast: WETH9" "$(cast call "$WETH" 'balanceOf(address)' "$me" | cast to-d
 expect "cast: events" "$(cast logs --json --from-block 0 --address "$WETH" | field length)" 2
 export WETH
 echo "cast: WETH9 as expected"
-native="$("$SYNOD" wallet send --json --yes --again --rpc "$RPC" --from dev0 --to "$WETH" 1 | field id)"
+native="$("$SYNOD" wallet send --json --yes --again --rpc "$RPC" --from dev0 --to dev1 1 | field id)"
 quietly cast run "$native"
 echo "cast: a native transaction replayed"
 

@@ -74,7 +74,7 @@ async fn only_a_test_network_on_loopback_has_keys() {
         }
     };
     let everywhere = |config: &mut Config| {
-        config.rpc.listen = SocketAddr::from((Ipv4Addr::UNSPECIFIED, config.rpc.listen.port()))
+        config.rpc.listen = SocketAddr::from((Ipv4Addr::UNSPECIFIED, config.rpc.listen.port()));
     };
     with_node(genesis(), everywhere, has_none).await;
     with_node(genesis(), |_| (), async |tool| {

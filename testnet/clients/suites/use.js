@@ -43,7 +43,7 @@ const send = async (contract, functionName, args, value = 0n) =>
 const [forged, ignited] = [
   Object.fromEntries(
     read(`broadcast/Deploy.s.sol/${id}/run-latest.json`)
-      .transactions.filter((one) => one.transactionType === "CREATE")
+      .transactions.filter((one) => one.transactionType.startsWith("CREATE"))
       .map((one) => [one.contractName, one.contractAddress]),
   ),
   Object.fromEntries(

@@ -59,7 +59,7 @@ fn account(json: &RawValue) -> Outcome<(U256, Contract)> {
     {
         match name.as_str() {
             "balance" => {
-                balance = number(value).ok_or_else(|| refused("its balance is not a whole number of wei"))?
+                balance = number(value).ok_or_else(|| refused("its balance is not a whole number of wei"))?;
             }
             "nonce" => {
                 let nonce = number(value).and_then(|nonce| nonce.try_into().ok());
