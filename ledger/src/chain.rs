@@ -431,7 +431,7 @@ impl<H: BlockHistory> Ledger<H> {
         drop(recent);
         // The writer may make this thread wait. Readers must not wait with it.
         index.into_iter().for_each(|(_, writer)| {
-            floors.iter().for_each(|(floor, weight)| writer.push(floor.clone(), *weight))
+            floors.iter().for_each(|(floor, weight)| writer.push(floor.clone(), *weight));
         });
         self.make_room();
         executed

@@ -118,7 +118,7 @@ impl Batch {
         }
         if !block.commitment.logs_bloom.is_zero() {
             self.add(BLOOM, &[&height], |value| {
-                value.extend_from_slice(block.commitment.logs_bloom.as_slice())
+                value.extend_from_slice(block.commitment.logs_bloom.as_slice());
             });
         }
         let logs = block.receipts.iter().flat_map(|receipt| &receipt.logs);
@@ -152,7 +152,7 @@ impl Batch {
             encoded.clear();
             name.write(&mut encoded);
             self.add(BEFORE, &[&encoded, &six(block.height().0)], |value| {
-                item.iter().for_each(|item| item.write_value(value))
+                item.iter().for_each(|item| item.write_value(value));
             });
         }
     }

@@ -24,7 +24,7 @@ impl TipLog {
             None => tracing::debug!(target: TARGET, %height, %block, transactions, "new tip"),
             Some(0) => tracing::info!(target: TARGET, %height, %block, transactions, "new tip"),
             Some(not_logged) => {
-                tracing::info!(target: TARGET, %height, %block, transactions, not_logged, "new tip")
+                tracing::info!(target: TARGET, %height, %block, transactions, not_logged, "new tip");
             }
         }
     }

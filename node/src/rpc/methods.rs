@@ -118,7 +118,7 @@ methods! {
     "synod_logs" [LOGS] => contracts::logs,
         "events of contracts";
     "synod_trace" [ID] => contracts::trace,
-        "the calls of a transaction in a recent block, as a tree";
+        "the calls of a transaction, as a tree";
     "synod_validators" [] => committee::validators,
         "the committee and its members";
     "synod_certificate" [BLOCK.optional()] => committee::certificate,

@@ -102,7 +102,7 @@ impl Growth {
         }
         let (mut written, mut load) = (None, None);
         progress.aside(|| {
-            (written, load) = (Some(self.part::<Written>("write", folder)), Some(self.part("load", folder)))
+            (written, load) = (Some(self.part::<Written>("write", folder)), Some(self.part("load", folder)));
         });
         let (written, load) = (written.expect("it ran")?, load.expect("it ran")?);
         progress.say("starting a node");

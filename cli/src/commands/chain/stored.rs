@@ -112,7 +112,7 @@ impl Check {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let (folder, progress) = (node_folder(&self.folder, context)?, context.output.progress("checking"));
         let checked = check_folder(&folder, &|name, done, all| {
-            progress.say(format!("checking {name}/, {done} of {all}"))
+            progress.say(format!("checking {name}/, {done} of {all}"));
         });
         drop(progress);
         let checked = Told(checked.map_err(|error| failure(&error.into()))?);

@@ -21,7 +21,7 @@ impl<D: Disk> Shelf<D> {
     pub fn mend(
         &self,
         summary: &Summary,
-        rebuild: &mut dyn FnMut(FrameNumber, &[Row]) -> Option<Vec<u8>>,
+        mut rebuild: impl FnMut(FrameNumber, &[Row]) -> Option<Vec<u8>>,
     ) -> Result<bool, LogError> {
         let (segment, mut at) = (summary.begin.segment, summary.begin);
         let (old, rows) = (

@@ -73,7 +73,7 @@ fn appends_rewinds_removals_and_another_release_leave_one_chain() {
                     );
                 }
                 1 if log.shelf().is_some() => {
-                    log.remove_below(Height(first + choices.below(end - first))).unwrap()
+                    log.remove_below(Height(first + choices.below(end - first))).unwrap();
                 }
                 2 => log = whole(BlockLog::open(disk.clone(), options(3)).unwrap()).0,
                 3..6 => log = open(&disk).0,
@@ -141,9 +141,9 @@ fn a_damaged_or_missing_segment_is_found_and_takes_back_only_its_own_blocks() {
         let (disk, name) = (SimDisk::new(0), format!("{segment:010}.seg"));
         let chain = long_log(&disk, first).1;
         if is_missing {
-            disk.remove(&name).unwrap()
+            disk.remove(&name).unwrap();
         } else {
-            assert!(disk.flip(&name, 8_400, 1))
+            assert!(disk.flip(&name, 8_400, 1));
         }
         let log = open(&disk).0;
         let shelf = Arc::clone(log.shelf().unwrap());

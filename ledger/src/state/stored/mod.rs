@@ -127,7 +127,7 @@ impl Version {
         loop {
             match &*self.store.page(&link)? {
                 Page::Branch(links) => {
-                    link = links[links.partition_point(|link| link.prefix.bits <= key) - 1]
+                    link = links[links.partition_point(|link| link.prefix.bits <= key) - 1];
                 }
                 Page::Bucket(bucket) => {
                     let found = bucket.leaves.binary_search_by_key(&key, |leaf| leaf.key);

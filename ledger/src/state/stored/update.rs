@@ -21,9 +21,12 @@ pub(crate) struct Versions {
     store: Arc<Store>,
     genesis: B256,
     newest: RwLock<Option<Arc<Version>>>,
-    /// Each replaced version with the pages that the next one lacks, oldest first.
-    replaced: Mutex<VecDeque<(Weak<Version>, Vec<Vec<u8>>)>>,
+    /// Oldest first.
+    replaced: Mutex<VecDeque<Replaced>>,
 }
+
+/// A replaced version, with the keys of the pages that the next one lacks.
+type Replaced = (Weak<Version>, Vec<Vec<u8>>);
 
 impl Versions {
     pub(crate) fn open(pages: Arc<dyn Pages>, genesis: B256, cache_bytes: usize) -> Result<Self, StoreError> {

@@ -76,10 +76,7 @@ impl Archive {
     /// The next entry; `None` at the end.
     pub(super) fn next(&mut self) -> Result<Option<Entry>, ArchiveError> {
         let head = self.read(5)?;
-        let [kind, length @ ..] = match head[..].try_into() {
-            Ok(head) => head,
-            Err(_) => [0; 5],
-        };
+        let [kind, length @ ..]: [u8; 5] = head[..].try_into().unwrap_or_default();
         let length = u32::from_be_bytes(length) as usize;
         let rest = self.read(length.min(BLOCK_LIMIT) + 8)?;
         if head.len() < 5 || (rest.len() < length + 8 && length <= BLOCK_LIMIT) {

@@ -69,7 +69,7 @@ impl Prover {
                 return Err(refused(end.height(), "ends an epoch, but has no certificate"));
             }
             By::Certificates(_, end) => {
-                *end = (block.commitment.next_committee != B256::ZERO).then(|| Box::new(block.clone()))
+                *end = (block.commitment.next_committee != B256::ZERO).then(|| Box::new(block.clone()));
             }
             By::Work(rules, times) => {
                 let (header, median) = (&block.header, median_time(times.make_contiguous()));

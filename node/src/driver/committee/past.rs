@@ -90,7 +90,7 @@ impl CommitteePast {
                 _ if summary.begin.segment < shelf.floor().segment => {}
                 Ok(Some(table)) => shelf.replace_table(&summary, &table)?,
                 Err(error) => {
-                    tracing::warn!(%error, "some old certificates are damaged: later ones cover their blocks")
+                    tracing::warn!(%error, "some old certificates are damaged: later ones cover their blocks");
                 }
             }
         }

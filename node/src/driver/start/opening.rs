@@ -70,7 +70,7 @@ impl Opening<'_> {
                     return Ok(log);
                 }
                 OpenedBlocks::Damaged(damaged) if has_committee => {
-                    cut::cut_before_damage(config, damaged, options)?
+                    cut::cut_before_damage(config, damaged, options)?;
                 }
                 OpenedBlocks::Damaged(damaged) => {
                     Box::pin(Repair { opening: self, options }.run(damaged)).await?;

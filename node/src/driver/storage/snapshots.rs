@@ -96,7 +96,7 @@ impl Making {
             }
             // A reorganisation came in between.
             Some(Err(MakeError::Root(_) | MakeError::Headers)) if self.committee.is_none() => {
-                self.snapshots.remove(height)?
+                self.snapshots.remove(height)?;
             }
             Some(Err(error)) => return Err(error),
         }
