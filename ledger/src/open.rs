@@ -297,7 +297,7 @@ impl<H: BlockHistory> Ledger<H> {
 }
 
 /// The reason why an index cannot be used, and whether its tables are the cause.
-type Unusable<E> = (OpenError<E>, bool);
+type FailedIndex<E> = (OpenError<E>, bool);
 
 impl<H: BlockHistory> Source<'_, H> {
     /// Opens the index and replays the log. If that fails, the accounts are made again, and after that the whole index.
@@ -324,7 +324,7 @@ impl<H: BlockHistory> Source<'_, H> {
         }
     }
 
-    fn try_index(&self, home: &dyn Home) -> Result<(Arc<Index>, Replayed), Unusable<H::Error>> {
+    fn try_index(&self, home: &dyn Home) -> Result<(Arc<Index>, Replayed), FailedIndex<H::Error>> {
         let index = Arc::new(Index::open(home, self.rules.genesis, self.options.cache().pages).map_err(
             |broken| match broken {
                 Broken::Accounts(error) => (OpenError::Index(error), false),

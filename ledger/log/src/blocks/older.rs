@@ -81,7 +81,7 @@ pub fn mend_segment<D: Disk>(
     summary: &Summary,
     fetch: &mut dyn FnMut(Height, &Head) -> Option<Fetched>,
 ) -> Result<bool, LogError> {
-    shelf.mend(summary, &mut |frame, rows| {
+    shelf.mend(summary, |frame, rows| {
         let mut payload = Vec::new();
         if summary.restarts && frame == summary.begin.frame {
             let base = Tip { height: Height(summary.low.checked_sub(1)?), hash: BlockHash(summary.below) };
