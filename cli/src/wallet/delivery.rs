@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
 use synod_api::types::{ErrorCode, TransactionStatus, TransactionStatusView};
-use synod_types::TransactionId;
+use synod_types::{Height, TransactionId};
 
 use super::obstacle::{Advice, Obstacle};
 use super::outbox::{Outbox, Record, Slot};
@@ -49,8 +49,6 @@ pub(crate) struct Delivery<'a> {
     pub(crate) timeout: Duration,
     /// How the user can go on waiting.
     pub(crate) rerun: Rerun,
-    /// Whether the node lacks early blocks, so that it may not know a transaction that the chain holds.
-    pub(crate) is_pruned: bool,
 }
 
 /// What happens if the command runs again after a time-out or Ctrl-C.
@@ -96,8 +94,8 @@ pub(crate) struct Unreported {
     pub(crate) slot: Slot,
     /// The record that a block holds, else the newest.
     pub(crate) record: Record,
-    /// Whether its nonce is used, in a block that the node may lack.
-    pub(crate) is_doubtful: bool,
+    /// The node has pruned the blocks up to this height, and one of them may hold the payment.
+    pub(crate) doubt: Option<Height>,
 }
 
 /// The state of a slot, after it was submitted again if necessary.
@@ -108,8 +106,8 @@ enum Fate {
     Settled,
     /// No block can include it any more.
     Void,
-    /// Its nonce is used, and the node cannot tell by which transaction.
-    Doubtful,
+    /// Its nonce is used, and the node cannot tell by which transaction: it lacks the blocks up to this height.
+    Doubtful(Height),
 }
 
 impl Delivery<'_> {
@@ -130,7 +128,8 @@ impl Delivery<'_> {
             };
             // An earlier release's payment counts as reported once it is in a block.
             let is_reported = slot.reported().unwrap_or(fate != Fate::Pending);
-            if fate == Fate::Void || fate == Fate::Settled && is_reported {
+            let doubt = if let Fate::Doubtful(base) = fate { Some(base) } else { None };
+            if fate == Fate::Void || is_reported && (fate == Fate::Settled || doubt.is_some()) {
                 self.outbox.remove(&slot.records)?;
                 continue;
             }
@@ -138,7 +137,7 @@ impl Delivery<'_> {
             if !is_reported {
                 let is_included = view.status == TransactionStatus::Included;
                 let record = if is_included { slot.record(view.id) } else { slot.latest() }.clone();
-                open.unreported.push(Unreported { slot, record, is_doubtful: fate == Fate::Doubtful });
+                open.unreported.push(Unreported { slot, record, doubt });
             }
         }
         Ok(open)
@@ -162,7 +161,10 @@ impl Delivery<'_> {
                 }
                 Err(CallError::Refused(refusal)) if !doubtful => {
                     self.outbox.remove([record])?;
-                    return Err(refused(&refusal));
+                    return Err(match self.doubt(record, refusal.code)? {
+                        Some(base) => outcome_unknown(record.id, base),
+                        None => refused(&refusal),
+                    });
                 }
                 Err(CallError::Refused(refusal)) => return self.after_doubt(record, &refusal),
                 Err(CallError::Unreachable(_)) => progress.say("the node is not reachable; trying again"),
@@ -268,14 +270,10 @@ impl Delivery<'_> {
                 self.output.note(format_args!("submitted an earlier payment again: {}", record.id));
                 Ok(Fate::Pending)
             }
-            Err(CallError::Refused(refusal))
-                if refusal.code == ErrorCode::NonceTooLow
-                    && self.is_pruned
-                    && slot.reported() == Some(false) =>
-            {
-                Ok(Fate::Doubtful)
-            }
             Err(CallError::Refused(refusal)) if is_over(refusal.code) => {
+                if let Some(base) = self.doubt(record, refusal.code)? {
+                    return Ok(Fate::Doubtful(base));
+                }
                 let why = shown(&refusal.message);
                 self.output
                     .note(format_args!("an earlier payment can no longer be made ({why}): {}", record.id));
@@ -295,6 +293,9 @@ impl Delivery<'_> {
         match self.node.submit(&record.raw) {
             Err(CallError::Interrupted) => Err(self.interrupted(record.id)),
             Err(CallError::Refused(refusal)) if is_over(refusal.code) => {
+                if let Some(base) = self.doubt(record, refusal.code)? {
+                    return Err(outcome_unknown(record.id, base));
+                }
                 self.outbox.remove(&slot.records)?;
                 Err(lost(record, &refused(&refusal)))
             }
@@ -312,11 +313,28 @@ impl Delivery<'_> {
         if known.status != TransactionStatus::Unknown {
             return Ok(());
         }
+        if let Some(base) = self.doubt(record, refusal.code)? {
+            return Err(outcome_unknown(record.id, base));
+        }
         if is_over(refusal.code) {
             self.outbox.remove([record])?;
             return Err(refused(refusal));
         }
         Err(stuck(record, &refused(refusal)))
+    }
+
+    /// The height up to which the node has pruned its blocks, if one of them may hold the refused transaction. The
+    /// node is asked now, because it may have pruned since the command began.
+    fn doubt(&self, record: &Record, refusal: ErrorCode) -> Outcome<Option<Height>> {
+        let transaction = &record.transaction;
+        // A pool checks the last height before the nonce, so it calls a payment expired even if that was made.
+        let is_nonce_used = match refusal {
+            ErrorCode::NonceTooLow => true,
+            ErrorCode::Expired => self.node.account(transaction.sender).settle()?.nonce > transaction.nonce,
+            _ => false,
+        };
+        let base = if is_nonce_used { self.node.status().settle()?.base_height } else { Height(0) };
+        Ok((base > Height(0)).then_some(base))
     }
 
     fn pause(
@@ -373,6 +391,16 @@ fn say_depth(progress: &Progress, view: &TransactionStatusView, settled_depth: u
     let height = view.height.map(|height| height.to_string()).unwrap_or_default();
     let depth = view.depth.unwrap_or_default();
     progress.say(format!("in block {height}, {depth} of {settled_depth} confirmations"));
+}
+
+/// The failure for a payment that may be in one of the blocks up to `base`, which the node has pruned.
+pub(crate) fn outcome_unknown(id: TransactionId, base: Height) -> Failure {
+    let message = format!(
+        "the payment may have been made: its nonce is used, and this node has pruned the blocks up to {base}: {id}"
+    );
+    Failure::new(Exit::Indeterminate, "outcome_unknown", message)
+        .hint(format!("ask a node that has all blocks: synod chain tx {id} --rpc URL"))
+        .details(serde_json::json!({"id": id.to_string()}))
 }
 
 fn stuck(record: &Record, cause: &Failure) -> Failure {

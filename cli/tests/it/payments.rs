@@ -151,6 +151,28 @@ fn a_node_that_has_pruned_the_payments_block_is_no_reason_to_pay_again() {
 }
 
 #[test]
+fn a_pruned_payment_that_has_expired_since_is_not_made_again() {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    home.run_unheard(&with(&SEND, &["--valid-until", "12"])).error(1);
+    node.mine(5);
+    node.prune();
+    assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
+}
+
+#[test]
+fn a_payment_that_is_pruned_while_its_command_waits_is_not_called_lost() {
+    let node = FakeNode::start();
+    node.mines_at_once(false);
+    let home = Home::beside(&node);
+    let waiting = home.start(&SEND);
+    node.wait_for_submission(1);
+    node.mine_and_prune();
+    assert_eq!(ran(waiting.wait_with_output().unwrap()).error_code(5), "outcome_unknown");
+    assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
+}
+
+#[test]
 fn the_faucet_resumes_a_payment_that_has_emptied_its_payer() {
     let node = FakeNode::start();
     let home = Home::beside(&node);

@@ -125,6 +125,15 @@ impl FakeNode {
         });
     }
 
+    /// Puts the pool into a block and forgets all blocks, before any client has seen the new one.
+    pub fn mine_and_prune(&self) {
+        self.with(|state| {
+            state.mine();
+            state.included.clear();
+            state.base_height = state.height;
+        });
+    }
+
     /// Reverts every block: the transactions in them are unknown again.
     pub fn reorganise_everything(&self) {
         self.with(|state| {
@@ -426,6 +435,9 @@ impl State {
             return submitted(verified.id(), None);
         }
         let (sender, nonce) = (verified.sender(), verified.body().nonce);
+        if verified.body().valid_until.is_some_and(|last| last.0 <= self.height) {
+            return Answer::Error("expired");
+        }
         if nonce < self.nonce(sender) {
             return Answer::Error("nonce_too_low");
         }

@@ -15,7 +15,7 @@ use crate::commands::chain::ago;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::accounts;
-use crate::wallet::delivery::{Open, Rerun, Unreported};
+use crate::wallet::delivery::{Open, Rerun, Unreported, outcome_unknown};
 use crate::wallet::draft::{self, Draft, Unsigned};
 use crate::wallet::fees::{FeeOptions, Fees};
 use crate::wallet::maturity::Maturity;
@@ -115,16 +115,12 @@ impl Payment<'_> {
 
     fn take_over(&self, open: Open, fits: impl Fn(&Record) -> bool) -> Outcome<Option<Sent>> {
         let found = open.unreported.into_iter().rfind(|earlier| fits(&earlier.record));
-        let Some(Unreported { slot, record, is_doubtful }) = found else { return Ok(None) };
+        let Some(Unreported { slot, record, doubt }) = found else { return Ok(None) };
         let (id, when) = (record.id, ago(UnixMillis(record.created_at)));
-        if is_doubtful {
-            let message = format!(
-                "the same payment was sent {when} and may have been made, but this node has pruned the blocks up to {}: {id}",
-                self.session.status.base_height
-            );
-            return Err(Failure::new(Exit::Indeterminate, "outcome_unknown", message)
-                .hint("ask a node that has all blocks with --rpc, or make a new payment with --again")
-                .details(serde_json::json!({"id": id.to_string()})));
+        if let Some(base) = doubt {
+            return Err(outcome_unknown(id, base)
+                .at(&format!("the same payment was sent {when}"))
+                .hint("ask a node that has all blocks with --rpc, or make a new payment with --again"));
         }
         if slot.reported().is_none() {
             self.outbox.mark(&slot, false)?;
@@ -159,7 +155,7 @@ impl Payment<'_> {
         if options.again {
             // Nobody will learn the outcome of these, and the user has answered the question that they raise.
             let doubtful =
-                open.unreported.iter().filter(|one| one.is_doubtful && intent.is_done_by(&one.record));
+                open.unreported.iter().filter(|one| one.doubt.is_some() && intent.is_done_by(&one.record));
             self.outbox.remove(doubtful.flat_map(|one| &one.slot.records))?;
         } else if let Some(sent) = self.take_over(open, |record| intent.is_done_by(record))? {
             return Ok(sent);

@@ -85,7 +85,6 @@ impl<'a> Payment<'a> {
             output: &self.context.output,
             timeout: Duration::from_secs(self.options.timeout),
             rerun: self.rerun,
-            is_pruned: self.session.status.base_height.0 > 0,
         }
     }
 
