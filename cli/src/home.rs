@@ -47,14 +47,20 @@ impl Home {
     }
 }
 
-/// Makes a folder that only its owner can enter.
+/// Makes a folder that only its owner can enter. It survives a power cut, and so do the folders made above it.
 ///
 /// # Errors
 /// When it cannot be made.
 pub(crate) fn private_folder(path: &Path) -> Outcome<()> {
+    let missing: Vec<&Path> = path.ancestors().take_while(|folder| !folder.exists()).collect();
     let mut builder = std::fs::DirBuilder::new();
     builder.recursive(true);
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.create(path).map_err(|error| Failure::file(path, &error))
+    builder.create(path).map_err(|error| Failure::file(path, &error))?;
+    for made in missing.into_iter().filter(|made| made.exists()) {
+        let synced = std::fs::File::open(made.join("..")).and_then(|parent| parent.sync_all());
+        synced.map_err(|error| Failure::file(made, &error))?;
+    }
+    Ok(())
 }

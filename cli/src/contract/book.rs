@@ -22,6 +22,7 @@ use crate::failure::{Failure, Outcome};
 use crate::home::{Home, private_folder};
 use crate::output::in_quotes;
 use crate::suggest;
+use crate::wallet::contacts;
 use crate::wallet::names::{Name, Names, address_in, as_meant};
 use crate::wallet::network::Network;
 
@@ -148,12 +149,15 @@ impl Book {
     /// Refuses a name that is taken.
     ///
     /// # Errors
-    /// When a contract or an account already has it.
+    /// When a contract, a contact or an account already has it.
     pub(crate) fn demand_free(&self, name: &Name, names: &Names) -> Outcome<()> {
         if let Some(taken) = self.named(name.as_ref()) {
             let message =
                 format!("the name {name} is taken by the contract at {}", format_address(&taken.address));
             return Err(Failure::usage("name_taken", message).hint("choose another name with --name"));
+        }
+        if let Ok(Some(contact)) = names.contact(name.as_ref()) {
+            return Err(contacts::taken(name, contact.address));
         }
         if names.signer(name.as_ref()).is_ok() || name.dev_index().is_some() {
             let message = format!(
@@ -243,8 +247,12 @@ impl Addresses for Directory<'_> {
 
 impl Titles for Directory<'_> {
     fn title(&self, address: Address) -> Option<String> {
-        let account = self.names.name_of(address).ok().flatten().map(|name| name.to_string());
-        account.or_else(|| self.book.at(address).map(|entry| entry.name.to_string()))
+        let account = self.names.name_of(address).ok().flatten();
+        let contract = || self.book.at(address).map(|entry| entry.name.clone());
+        account
+            .or_else(contract)
+            .or_else(|| self.names.title(address).ok().flatten())
+            .map(|name| name.to_string())
     }
 }
 
@@ -275,6 +283,9 @@ impl<'a> Directory<'a> {
         }
         if let Some(entry) = self.book.named(text) {
             return Ok((entry.address, Some(entry)));
+        }
+        if let Some(contact) = self.names.contact(text)? {
+            return Ok((contact.address, self.book.at(contact.address)));
         }
         let failure = Failure::failed(
             "unknown_contract",

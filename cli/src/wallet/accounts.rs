@@ -2,7 +2,7 @@
 //! network.
 
 use std::fs::{File, TryLockError};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use synod_types::Address;
@@ -32,18 +32,12 @@ pub(crate) fn lock(
     node: &Node,
     output: &Output,
 ) -> Outcome<NonceLock> {
-    let folder = wallet.join("locks");
-    private_folder(&folder)?;
-    let path = folder.join(format!("{}-{}", network.short(), format_address(&address)));
-    let failed = |error: &std::io::Error| Failure::file(&path, error);
-    let mut options = std::fs::OpenOptions::new();
-    let file =
-        options.create(true).truncate(false).write(true).open(&path).map_err(|error| failed(&error))?;
+    let (file, path) = lock_file(wallet, &format!("{}-{}", network.short(), format_address(&address)))?;
     let mut progress = None;
     loop {
         match file.try_lock() {
             Ok(()) => return Ok(NonceLock(file)),
-            Err(TryLockError::Error(error)) => return Err(failed(&error)),
+            Err(TryLockError::Error(error)) => return Err(Failure::file(&path, &error)),
             Err(TryLockError::WouldBlock) => {
                 progress.get_or_insert_with(|| {
                     output.progress("another synod command is paying from this account")
@@ -52,4 +46,16 @@ pub(crate) fn lock(
             }
         }
     }
+}
+
+/// Opens one of the wallet's lock files, and returns it with its path.
+///
+/// # Errors
+/// When it cannot be created.
+pub(super) fn lock_file(wallet: &Path, name: &str) -> Outcome<(File, PathBuf)> {
+    let folder = wallet.join("locks");
+    private_folder(&folder)?;
+    let path = folder.join(name);
+    let opened = File::options().create(true).truncate(false).write(true).open(&path);
+    Ok((opened.map_err(|error| Failure::file(&path, &error))?, path))
 }

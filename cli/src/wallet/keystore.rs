@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use synod_files::write::{Existing, write_private};
 use synod_node::files::{self, FileError};
 use synod_node::keyfile::{AccountKey, Freshness, KeyFile, KeyFileError};
+use synod_types::address::format_address;
 use synod_types::{Address, SecretKey};
 use zeroize::Zeroizing;
 
@@ -124,15 +125,45 @@ impl Keystore {
         if let Some(same) = self.all()?.into_iter().find(|key| key.file.address() == address) {
             return Err(Failure::failed("key_exists", format!("this key exists already, as {}", same.name)));
         }
+        self.write_new(name, &file)?;
+        Ok(StoredKey { name: name.clone(), file })
+    }
+
+    /// Gives a key another name. A crash may leave it under both names, but never under none.
+    ///
+    /// # Errors
+    /// When the name is taken, or the disk fails.
+    pub(crate) fn rename(&self, key: &StoredKey, name: &Name) -> Outcome<()> {
+        self.write_new(name, &key.file)?;
+        self.delete(&key.name)
+    }
+
+    /// Moves a key to `wallet/removed`, and returns its file there.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub(crate) fn set_aside(&self, key: &StoredKey) -> Outcome<PathBuf> {
+        let folder = self.0.with_file_name("removed");
+        private_folder(&folder)?;
+        let path = folder.join(format!("{}-{}.json", key.name, format_address(&key.address())));
+        write_private(&path, key.file.to_json().as_bytes(), Existing::Replace)
+            .map_err(|error| Failure::file(&path, &error))?;
+        self.delete(&key.name).map(|()| path)
+    }
+
+    fn write_new(&self, name: &Name, file: &KeyFile) -> Outcome<()> {
         private_folder(&self.0)?;
         let path = self.path(name);
-        write_private(&path, file.to_json().as_bytes(), Existing::Keep).map_err(|error| {
-            match error.kind() {
-                std::io::ErrorKind::AlreadyExists => taken(name),
-                _ => Failure::file(&path, &error),
-            }
-        })?;
-        Ok(StoredKey { name: name.clone(), file })
+        write_private(&path, file.to_json().as_bytes(), Existing::Keep).map_err(|error| match error.kind() {
+            std::io::ErrorKind::AlreadyExists => taken(name),
+            _ => Failure::file(&path, &error),
+        })
+    }
+
+    fn delete(&self, name: &Name) -> Outcome<()> {
+        let path = self.path(name);
+        let deleted = std::fs::remove_file(&path).and_then(|()| std::fs::File::open(&self.0)?.sync_all());
+        deleted.map_err(|error| Failure::file(&path, &error))
     }
 
     /// Refuses a name that is taken. Call this before any question to the user.

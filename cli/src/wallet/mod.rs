@@ -4,7 +4,7 @@
 //!   file's format. [`v3`]: Ethereum's keystores.
 //! - [`keystore`], [`password`]: the keys of this home, and their passwords. [`labels`]: notes about addresses.
 //!   [`terminal`]: secrets that are typed or pasted.
-//! - [`names`]: names that work in place of addresses.
+//! - [`names`]: names that work in place of addresses. [`contacts`]: those of other people's addresses.
 //! - [`network`]: the chain that this wallet signs for, pinned at first use.
 //! - [`accounts`]: the lock that gives each account's nonces to one process at a time.
 //! - [`outbox`]: every signed transaction, written to disk before it is submitted.
@@ -14,6 +14,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod bip32;
+pub(crate) mod contacts;
 pub(crate) mod delivery;
 pub(crate) mod draft;
 pub(crate) mod fees;

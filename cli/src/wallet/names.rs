@@ -1,11 +1,12 @@
 //! Turns what a user types for an account into an address. Every command does that here.
 //!
-//! A name is that of a key in this home, of a contract in its address book, or one of `dev0` to `dev9`. The keys of the
-//! latter are public, so they work only on a network whose genesis says that it is a test network. Everywhere else they
-//! are refused, as senders and as recipients.
+//! A name is that of a key in this home, of a contact, of a contract in its address book, or one of `dev0` to `dev9`.
+//! The keys of the latter are public, so they work only on a network whose genesis says that it is a test network.
+//! Everywhere else they are refused, as senders and as recipients.
 //!
 //! A label is no name: it is a note, and several addresses may have the same one. The error for it gives its address.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::OnceLock;
@@ -14,6 +15,7 @@ use synod_node::files::plain;
 use synod_types::address::{AddressError, address_of, format_address, parse_address};
 use synod_types::{Address, SecretKey};
 
+use super::contacts::{self, Contacts};
 use super::keystore::{Keystore, StoredKey};
 use super::labels::Labels;
 use super::network::{Network, Pin};
@@ -120,12 +122,17 @@ pub(crate) struct Names {
     network: Option<Network>,
     /// Its address book, once it was needed for more than one name.
     book: OnceLock<Book>,
+    /// The contacts, once they were needed.
+    contacts: OnceLock<Outcome<Contacts>>,
+    /// The name to show for each address, once one was needed.
+    titles: OnceLock<Outcome<BTreeMap<Address, Name>>>,
 }
 
 impl Names {
-    /// Knows the names of this home's keys and, with `testnet`, the `devN` accounts. Knows no contracts.
+    /// Knows the names of this home's keys and contacts and, with `testnet`, the `devN` accounts. Knows no contracts.
     pub(crate) fn new(home: Home, testnet: bool) -> Self {
-        Self { keystore: Keystore::new(&home.wallet()), home, testnet, network: None, book: OnceLock::new() }
+        let (book, contacts, titles) = (OnceLock::new(), OnceLock::new(), OnceLock::new());
+        Self { keystore: Keystore::new(&home.wallet()), home, testnet, network: None, book, contacts, titles }
     }
 
     /// Knows all names on `network`.
@@ -138,7 +145,7 @@ impl Names {
         Self { network: Pin::new(&home.wallet()).read().ok().flatten(), ..Self::new(home, true) }
     }
 
-    /// The account or contract that `text` names, by its name or its address.
+    /// The account, contact or contract that `text` names, by its name or its address.
     ///
     /// # Errors
     /// When it is neither; the hint names the most similar one. Also when a name is ambiguous.
@@ -147,15 +154,25 @@ impl Names {
         if let Some(address) = address_in(text)? {
             return Ok(Account { name: self.title(address)?, address });
         }
-        let Some(contract) = self.contract(text)? else { return Ok(self.signer(text)?.account()) };
-        match self.signer(text).map(|signer| signer.account().address) {
-            Ok(key) if key != contract.address => {
-                let (key, contract) = (format_address(&key), format_address(&contract.address));
-                Err(Failure::usage("ambiguous_name", format!("{text} names both an account and a contract"))
-                    .hint(format!("give the address: the account is {key}, the contract {contract}")))
-            }
-            _ => Ok(contract),
-        }
+        let (contract, key) = (self.contract(text)?, self.signer(text).map(|signer| signer.account()));
+        // A damaged file of contacts must not stop the use of the other names.
+        let contact = self.contact(text).or_else(|failure| match key.is_ok() || contract.is_some() {
+            true => Ok(None),
+            false => Err(failure),
+        })?;
+        let meanings = [("account", key.clone().ok()), ("contact", contact), ("contract", contract)];
+        let mut meanings = meanings.into_iter().filter_map(|(kind, account)| Some((kind, account?)));
+        let Some((kind, account)) = meanings.next() else { return key };
+        let Some((other_kind, other)) = meanings.find(|(_, other)| other.address != account.address) else {
+            return Ok(account);
+        };
+        let article = if kind == "account" { "an" } else { "a" };
+        let (address, other) = (format_address(&account.address), format_address(&other.address));
+        Err(Failure::usage(
+            "ambiguous_name",
+            format!("{text} names both {article} {kind} and a {other_kind}"),
+        )
+        .hint(format!("give the address: the {kind} is {address}, the {other_kind} {other}")))
     }
 
     /// The account called `text`, with the key to sign for it.
@@ -186,12 +203,22 @@ impl Names {
         }
     }
 
-    /// The name of the account or contract at `address`, if it has one.
+    /// The name of the account, contract or contact at `address`, if it has one.
     ///
     /// # Errors
     /// When the keys cannot be read.
     pub(crate) fn title(&self, address: Address) -> Outcome<Option<Name>> {
-        Ok(self.name_of(address)?.or_else(|| self.book().at(address).map(|entry| entry.name.clone())))
+        let titles = self.titles.get_or_init(|| self.all_titles()).as_ref().map_err(Clone::clone)?;
+        Ok(titles.get(&address).cloned())
+    }
+
+    /// The contact called `text`, if there is one.
+    ///
+    /// # Errors
+    /// When the file of contacts is damaged.
+    pub(crate) fn contact(&self, text: &str) -> Outcome<Option<Account>> {
+        let Ok(name) = as_meant(text).parse::<Name>() else { return Ok(None) };
+        Ok(self.contacts()?.get(&name).map(|address| Account { name: Some(name), address: *address }))
     }
 
     /// The contract called `text`, if there is one.
@@ -228,6 +255,24 @@ impl Names {
         Ok(dev.filter(|_| self.testnet).and_then(|(name, _)| name.parse().ok()))
     }
 
+    fn all_titles(&self) -> Outcome<BTreeMap<Address, Name>> {
+        let keys = self.keystore.all()?.into_iter().map(|key| (key.address(), key.name));
+        let funded =
+            if self.testnet { Vec::from_iter(synod_testnet::accounts::dev_accounts()) } else { Vec::new() };
+        let funded = funded.into_iter().filter_map(|(name, address)| Some((address, name.parse().ok()?)));
+        let contracts = self.book().entries().iter().map(|entry| (entry.address, entry.name.clone()));
+        let contacts = self.contacts().into_iter().flatten().map(|(name, address)| (*address, name.clone()));
+        let mut titles = BTreeMap::new();
+        for (address, name) in keys.chain(funded).chain(contracts).chain(contacts) {
+            titles.entry(address).or_insert(name);
+        }
+        Ok(titles)
+    }
+
+    fn contacts(&self) -> Outcome<&Contacts> {
+        self.contacts.get_or_init(|| contacts::read(&self.home.wallet())).as_ref().map_err(Clone::clone)
+    }
+
     fn stored_as(&self, text: &str) -> Outcome<Option<StoredKey>> {
         match text.parse::<Name>() {
             Ok(name) => self.keystore.read(&name),
@@ -242,16 +287,19 @@ impl Names {
     }
 
     fn unknown(&self, text: &str) -> Failure {
-        if let Ok(Some(contract)) = self.contract(text) {
-            return Failure::failed(
-                "unknown_key",
-                format!("{} is a contract, so it has no key", contract.short()),
-            )
-            .hint("`synod wallet list` shows the accounts that can sign");
+        let keyless = match (self.contract(text), self.contact(text)) {
+            (Ok(Some(contract)), _) => Some(format!("{} is a contract, so it has no key", contract.short())),
+            (_, Ok(Some(_))) => Some(format!("{text} is a contact, so this wallet has no key for it")),
+            _ => None,
+        };
+        if let Some(message) = keyless {
+            return Failure::failed("unknown_key", message)
+                .hint("`synod wallet list` shows the accounts that can sign");
         }
         let mut known: Vec<String> =
             self.keystore.names().unwrap_or_default().iter().map(ToString::to_string).collect();
         known.extend(self.book().entries().iter().map(|entry| entry.name.to_string()));
+        known.extend(self.contacts().into_iter().flatten().map(|(name, _)| name.to_string()));
         if self.testnet {
             known.extend((0..10).map(|index| format!("dev{index}")));
         }
@@ -259,12 +307,14 @@ impl Names {
             Failure::failed("unknown_name", format!("there is no account called {} here", in_quotes(text)));
         let near = suggest::nearest(&text.to_lowercase(), known.iter().map(String::as_str));
         failure.hint(match (self.label_like(text), near) {
-            (Some(label), _) => format!("{label}; a label is only a note, so give the address"),
+            (Some(label), _) => format!(
+                "{label}; a label is only a note, so give the address, or name it: synod wallet contact add NAME ADDRESS"
+            ),
             (None, Some(meant)) => format!("did you mean {meant}?"),
             (None, None) if text.parse::<Name>().is_err() => format!("{NameError}; an address is 0x and 40 hex digits"),
             (None, None) => format!(
-                "`synod wallet list` shows the accounts; for somebody else's, give its address; `synod wallet new {text}` \
-                 makes a new one of your own"
+                "`synod wallet list` shows the accounts; for somebody else's, give its address, or name it with \
+                 `synod wallet contact add {text} ADDRESS`; `synod wallet new {text}` makes a new one of your own"
             ),
         })
     }

@@ -8,6 +8,7 @@ mod audit;
 mod bench;
 mod bpcon;
 mod committee;
+mod contacts;
 mod docs;
 mod epaxos;
 mod epochs;

@@ -1,6 +1,7 @@
 //! `synod wallet`: keys, balances and payments.
 
 mod balance;
+mod contact;
 mod export;
 mod history;
 mod import;
@@ -10,6 +11,8 @@ mod list;
 mod network;
 mod new;
 pub(crate) mod payment;
+mod remove;
+mod rename;
 mod replace;
 mod send;
 mod sign;
@@ -28,6 +31,10 @@ pub(crate) enum Wallet {
     Import(import::Import),
     Export(export::Export),
     List(list::List),
+    Rename(rename::Rename),
+    Remove(remove::Remove),
+    #[command(subcommand)]
+    Contact(contact::Contact),
     Label(label::Label),
     Balance(balance::Balance),
     Send(send::Send),
@@ -50,6 +57,9 @@ impl Wallet {
             Self::Import(command) => command.run(context),
             Self::Export(command) => command.run(context),
             Self::List(command) => command.run(context),
+            Self::Rename(command) => command.run(context),
+            Self::Remove(command) => command.run(context),
+            Self::Contact(command) => command.run(context),
             Self::Label(command) => command.run(context),
             Self::Balance(command) => command.run(context),
             Self::Send(command) => command.run(context),

@@ -9,6 +9,7 @@ use synod_types::address::format_address;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::in_quotes;
+use crate::wallet::contacts;
 use crate::wallet::keystore::{StoredKey, random_secret};
 use crate::wallet::labels::Labels;
 use crate::wallet::mnemonic::{Kind, Words};
@@ -71,8 +72,23 @@ impl New {
 /// Checks the name and the label for a new key. Afterwards it would be too late: the words are shown only once.
 ///
 /// # Errors
-/// When it is not a valid name, or belongs to an account or a contract.
+/// When it is not a valid name, or is taken.
 pub(super) fn new_name(context: &Context, text: &str, label: Option<&str>) -> Outcome<Name> {
+    let name = free_name(context, text)?;
+    if let Some(label) = label {
+        Labels::read(&context.wallet()?).and_then(|_| Labels::check(label))?;
+    }
+    if let Some(label) = Names::offline(context.home()?).label_like(text) {
+        context.output.warning(format_args!("{label}, but from now on {name} means the new account"));
+    }
+    Ok(name)
+}
+
+/// Checks a name for an account or a contact.
+///
+/// # Errors
+/// When it is not a valid name, or belongs to an account, a contact or a contract.
+pub(super) fn free_name(context: &Context, text: &str) -> Outcome<Name> {
     let name: Name = text.parse().map_err(|error: NameError| {
         Failure::usage("bad_name", format!("{} is not a valid name: {error}", in_quotes(text)))
             .hint("for example: alice, cold-storage-2")
@@ -91,13 +107,7 @@ pub(super) fn new_name(context: &Context, text: &str, label: Option<&str>) -> Ou
             format!("the name {name} is taken by the contract at {}", format_address(&contract.address));
         return Err(Failure::usage("name_taken", message).hint("choose another name"));
     }
-    if let Some(label) = label {
-        Labels::read(&context.wallet()?).and_then(|_| Labels::check(label))?;
-    }
-    if let Some(label) = names.label_like(text) {
-        context.output.warning(format_args!("{label}, but from now on {name} means the new account"));
-    }
-    Ok(name)
+    names.contact(text)?.map_or(Ok(name.clone()), |contact| Err(contacts::taken(&name, contact.address)))
 }
 
 /// Sets the label of a new key, if one is given.

@@ -1,0 +1,159 @@
+//! `synod wallet contact`: gives names to other people's addresses.
+
+use std::fmt;
+
+use clap::{Args, Subcommand};
+use serde::Serialize;
+use synod_types::Address;
+use synod_types::address::format_address;
+
+use super::new::free_name;
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+use crate::output::{in_quotes, shown};
+use crate::suggest;
+use crate::wallet::contacts;
+use crate::wallet::labels::Labels;
+use crate::wallet::names::{Account, Name, Names, as_meant};
+
+/// Give names to other people's addresses
+///
+/// A contact's name works wherever an address does. Its address is shown before anything is signed.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Contact {
+    Add(Add),
+    /// List the contacts
+    #[command(after_help = "Example:\n  synod wallet contact list")]
+    List,
+    /// Remove a contact
+    #[command(after_help = "Example:\n  synod wallet contact remove landlord")]
+    Remove {
+        /// The contact's name
+        name: String,
+    },
+}
+
+/// Give a name to an address
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Example:\n  synod wallet contact add landlord 0x305498f8e08BC65DBacb4514475E01AFbE03f575\n  synod wallet send --from alice --to landlord 800"
+)]
+pub(crate) struct Add {
+    /// The contact's name: a to z, 0 to 9 and -, beginning with a letter
+    name: String,
+    /// The contact's address
+    address: String,
+    /// A note about the contact
+    #[arg(long, value_name = "TEXT")]
+    label: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct Entry {
+    name: String,
+    address: String,
+    label: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct Listing {
+    contacts: Vec<Entry>,
+}
+
+#[derive(Debug, Serialize)]
+struct Changed {
+    #[serde(flatten)]
+    contact: Entry,
+    removed: bool,
+}
+
+impl Contact {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let wallet = context.wallet()?;
+        let mut labels = Labels::read(&wallet)?;
+        let ((name, address), removed) = match self {
+            Self::Add(add) => (add.run(context, &mut labels)?, false),
+            Self::Remove { name } => (remove(context, &as_meant(&name))?, true),
+            Self::List => {
+                let entry = |(name, address)| Entry::new(&name, address, &labels);
+                let contacts = contacts::read(&wallet)?.into_iter().map(entry).collect();
+                context.output.result(&Listing { contacts });
+                return Ok(());
+            }
+        };
+        context.output.result(&Changed { contact: Entry::new(&name, address, &labels), removed });
+        Ok(())
+    }
+}
+
+impl Add {
+    fn run(self, context: &Context, labels: &mut Labels) -> Outcome<(Name, Address)> {
+        let names = Names::offline(context.home()?);
+        if self.name.starts_with("0x") {
+            return Err(Failure::usage("bad_name", "the name comes first, and then the address")
+                .hint("synod wallet contact add NAME ADDRESS"));
+        }
+        let account = names.account(&self.address)?;
+        self.label.as_deref().map(Labels::check).transpose()?;
+        let name = match names.contact(&self.name)? {
+            Some(Account { name: Some(name), address }) if address == account.address => name,
+            _ => free_name(context, &self.name)?,
+        };
+        contacts::change(&context.wallet()?, |contacts| {
+            match *contacts.entry(name.clone()).or_insert(account.address) {
+                address if address == account.address => Ok(()),
+                other => Err(contacts::taken(&name, other)),
+            }
+        })?;
+        if let Some(label) = &self.label {
+            labels.set(account.address, label)?;
+        }
+        if let Some(other) = account.name.filter(|other| *other != name) {
+            context.output.warning(format_args!("the same address is also called {other}"));
+        }
+        Ok((name, account.address))
+    }
+}
+
+fn remove(context: &Context, text: &str) -> Outcome<(Name, Address)> {
+    contacts::change(&context.wallet()?, |contacts| {
+        text.parse::<Name>().ok().and_then(|name| contacts.remove_entry(&name)).ok_or_else(|| {
+            let failure =
+                Failure::failed("unknown_name", format!("there is no contact called {}", in_quotes(text)));
+            match suggest::nearest(&text.to_lowercase(), contacts.keys().map(AsRef::as_ref)) {
+                Some(meant) => failure.hint(format!("did you mean {meant}?")),
+                None => failure.hint("`synod wallet contact list` shows the contacts"),
+            }
+        })
+    })
+}
+
+impl Entry {
+    fn new(name: &Name, address: Address, labels: &Labels) -> Self {
+        let label = labels.of(address).map(str::to_owned);
+        Self { name: name.to_string(), address: format_address(&address), label }
+    }
+}
+
+impl fmt::Display for Changed {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Entry { name, address, .. } = &self.contact;
+        match self.removed {
+            true => write!(formatter, "✓ removed {name}, which was {address}"),
+            false => write!(formatter, "✓ {name} is {address}"),
+        }
+    }
+}
+
+impl fmt::Display for Listing {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(width) = self.contacts.iter().map(|contact| contact.name.len()).max() else {
+            return formatter.write_str("no contacts yet; add one: synod wallet contact add NAME ADDRESS");
+        };
+        for Entry { name, address, label } in &self.contacts {
+            let line = format!("{name:width$}  {address}  {}", shown(label.as_deref().unwrap_or_default()));
+            writeln!(formatter, "{}", line.trim_end())?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,98 @@
+//! `synod wallet remove`: takes an account out of the wallet.
+
+use std::fmt;
+
+use clap::Args;
+use serde::Serialize;
+use synod_types::Address;
+use synod_types::address::format_address;
+use synod_types::amount::format_syn;
+
+use crate::client::Settle;
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+use crate::wallet::keystore::StoredKey;
+use crate::wallet::names::{Names, Signer};
+
+/// Take an account out of this wallet
+///
+/// Warns if the account holds money, and asks for confirmation. The key file moves to the folder `removed`, still under
+/// its password, so a mistake loses nothing.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Example:\n  synod wallet send --from alice --to savings all\n  synod wallet remove alice"
+)]
+pub(crate) struct Remove {
+    /// The account's name
+    name: String,
+    /// Do not ask for confirmation
+    #[arg(long, short)]
+    yes: bool,
+}
+
+#[derive(Debug, Serialize)]
+struct Removed {
+    name: String,
+    address: String,
+    key_file: String,
+    /// The money that the account holds, or why that is not known.
+    warning: Option<String>,
+}
+
+impl Remove {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let names = Names::offline(context.home()?);
+        let key = stored_key(&names, &self.name).map_err(|failure| match names.contact(&self.name) {
+            Ok(Some(contact)) => failure.hint(format!("synod wallet contact remove {}", contact.short())),
+            _ => failure,
+        })?;
+        let name = &key.name;
+        let warning = match holdings(context, key.address()) {
+            Ok(held) if held.is_empty() => None,
+            Ok(held) => Some(format!(
+                "{name} still holds {}; `synod wallet send --from {name} --to ACCOUNT all` moves money away",
+                held.join(", ")
+            )),
+            Err(failure) => Some(format!("it is not known whether {name} holds money: {failure}")),
+        };
+        warning.iter().for_each(|warning| context.output.warning(warning));
+        let confirmed = context.confirm(&format!("Remove {name} from this wallet?"), self.yes);
+        confirmed.map_err(|failure| failure.details(serde_json::json!({ "warning": warning })))?;
+        let key_file = context.keystore()?.set_aside(&key)?.display().to_string();
+        let address = format_address(&key.address());
+        context.output.result(&Removed { name: name.to_string(), address, key_file, warning });
+        Ok(())
+    }
+}
+
+/// The key file that `text` names.
+///
+/// # Errors
+/// When there is none.
+pub(super) fn stored_key(names: &Names, text: &str) -> Outcome<StoredKey> {
+    match names.signer(text)? {
+        Signer::Stored(key) => Ok(*key),
+        Signer::Dev(name, _) => Err(Failure::usage(
+            "dev_account",
+            format!("{name} belongs to every test network, not to this wallet"),
+        )
+        .hint("`synod wallet list` shows the wallet's own accounts")),
+    }
+}
+
+/// Everything that an account holds or is about to get, as amounts with their units.
+fn holdings(context: &Context, address: Address) -> Outcome<Vec<String>> {
+    let session = context.session()?;
+    let account = session.node.account(address).settle()?;
+    let coins = account.balance.saturating_add(account.immature).saturating_add(account.pending_in);
+    let held = Vec::from_iter((!coins.is_zero()).then(|| format!("{} SYN", format_syn(coins))));
+    Ok(held)
+}
+
+impl fmt::Display for Removed {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(formatter, "✓ removed {}, which was {}", self.name, self.address)?;
+        writeln!(formatter, "  key file  {}; delete it to destroy the key", self.key_file)?;
+        write!(formatter, "  undo      synod wallet import {} --from-file {}", self.name, self.key_file)
+    }
+}

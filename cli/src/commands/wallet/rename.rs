@@ -1,0 +1,65 @@
+//! `synod wallet rename`: gives an account or a contact another name.
+
+use std::fmt;
+
+use clap::Args;
+use serde::Serialize;
+use synod_types::address::format_address;
+
+use super::new::free_name;
+use super::remove::stored_key;
+use crate::context::Context;
+use crate::failure::Outcome;
+use crate::wallet::contacts;
+use crate::wallet::names::{Account, Names};
+
+/// Give an account or a contact another name
+///
+/// Its address, its password and its payments stay the same.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  synod wallet rename alice savings")]
+pub(crate) struct Rename {
+    /// The present name
+    name: String,
+    /// The new name: a to z, 0 to 9 and -, beginning with a letter
+    new_name: String,
+}
+
+#[derive(Debug, Serialize)]
+struct Renamed {
+    name: String,
+    old_name: String,
+    address: String,
+}
+
+impl Rename {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let names = Names::offline(context.home()?);
+        let name = free_name(context, &self.new_name)?;
+        let (old_name, address) = match names.contact(&self.name)? {
+            Some(Account { name: Some(old_name), address }) => {
+                contacts::change(&context.wallet()?, |contacts| {
+                    contacts.remove(&old_name);
+                    contacts
+                        .insert(name.clone(), address)
+                        .map_or(Ok(()), |other| Err(contacts::taken(&name, other)))
+                })?;
+                (old_name, address)
+            }
+            _ => {
+                let key = stored_key(&names, &self.name)?;
+                context.keystore()?.rename(&key, &name)?;
+                (key.name.clone(), key.address())
+            }
+        };
+        let (name, old_name) = (name.to_string(), old_name.to_string());
+        context.output.result(&Renamed { name, old_name, address: format_address(&address) });
+        Ok(())
+    }
+}
+
+impl fmt::Display for Renamed {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "✓ {} is now called {}: {}", self.old_name, self.name, self.address)
+    }
+}
