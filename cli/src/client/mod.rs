@@ -1,12 +1,14 @@
 //! A client for a node: JSON-RPC calls that return the node's own structs.
 //!
 //! - [`locate`]: which node is asked.
+//! - [`batch`]: many calls in one request.
 //! - [`interrupt`]: Ctrl-C, seen in the middle of a call.
 //!
 //! A call fails in one of three ways, and the difference matters when money is involved: the node refused
 //! ([`CallError::Refused`]); nothing was sent ([`CallError::Unreachable`]); or the outcome is unknown
 //! ([`CallError::Silent`]).
 
+pub(crate) mod batch;
 pub(crate) mod interrupt;
 pub(crate) mod locate;
 
@@ -18,9 +20,9 @@ use serde_json::{Value, json};
 use synod_api::client::{self, HttpError, Patience, Url, http};
 use synod_api::types::{
     AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView, CommitteeView,
-    ErrorCode, EstimateView, EvidenceView, FeesView, HistoryPage, LogsPage, LogsRequest, PeerView, PoolView,
-    ProofView, ReadIndexView, ReadinessView, Refusal, SolveView, StatusView, SubmitView, TemplateView,
-    TraceView, TransactionStatusView,
+    ErrorCode, EstimateView, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
+    PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, Refusal, SolveView, StatusView, SubmitView,
+    TemplateView, TraceView, TransactionStatusView,
 };
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, TransactionId};
@@ -126,14 +128,19 @@ impl Node {
         self.call("synod_fees", json!([]))
     }
 
-    /// `synod_history`.
+    /// `synod_history`. Earlier releases refuse all `kinds` but the default.
     pub(crate) fn history(
         &self,
         address: Address,
         cursor: Option<&str>,
         limit: u32,
+        kinds: HistoryKinds,
     ) -> Result<HistoryPage, CallError> {
-        self.call("synod_history", json!([format_address(&address), cursor, limit]))
+        let params = match kinds {
+            HistoryKinds::Transactions => json!([format_address(&address), cursor, limit]),
+            kinds => json!([format_address(&address), cursor, limit, kinds]),
+        };
+        self.call("synod_history", params)
     }
 
     /// `synod_proof`.

@@ -11,8 +11,10 @@
 //! - [`draft`], [`fees`]: a transaction before it is signed.
 //! - [`delivery`]: submitting and waiting, until the outcome is known or the time is up. [`obstacle`]: why a payment
 //!   is stuck. [`maturity`]: when mining rewards can be spent.
+//! - [`token`], [`asset`]: ERC-20 tokens, and payments in them. [`pages`]: an account's history.
 
 pub(crate) mod accounts;
+pub(crate) mod asset;
 pub(crate) mod bip32;
 pub(crate) mod contacts;
 pub(crate) mod delivery;
@@ -26,10 +28,12 @@ pub(crate) mod names;
 pub(crate) mod network;
 pub(crate) mod obstacle;
 pub(crate) mod outbox;
+pub(crate) mod pages;
 pub(crate) mod password;
 pub(crate) mod secret;
 pub(crate) mod slip10;
 pub(crate) mod terminal;
+pub(crate) mod token;
 pub(crate) mod v3;
 
 /// The text of an official vector file. Without the vectors: `None`, and a line on stderr.

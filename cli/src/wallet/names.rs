@@ -91,6 +91,12 @@ impl Account {
     pub(crate) fn short(&self) -> String {
         self.name.as_ref().map_or_else(|| format_address(&self.address), ToString::to_string)
     }
+
+    /// Its name with its address, for use in a sentence: `alice (0x…)`.
+    pub(crate) fn with_address(&self) -> String {
+        let address = format_address(&self.address);
+        self.name.as_ref().map_or_else(|| address.clone(), |name| format!("{name} ({address})"))
+    }
 }
 
 /// An account that this home can sign for.
@@ -280,8 +286,8 @@ impl Names {
         }
     }
 
-    /// A damaged file in the address book must not stop commands that only show a name.
-    fn book(&self) -> &Book {
+    /// The address book of contracts. A damaged file in it must not stop payments, or commands that only show a name.
+    pub(crate) fn book(&self) -> &Book {
         let open = |network| Book::open(&self.home, network).ok();
         self.book.get_or_init(|| self.network.as_ref().and_then(open).unwrap_or_default())
     }

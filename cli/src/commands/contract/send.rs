@@ -4,15 +4,22 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_types::U256;
 
 use super::line::EventLine;
 use super::transact::{Transact, TransactOptions};
 use super::{Surroundings, Target};
 use crate::commands::wallet::payment::Paid;
 use crate::context::Context;
-use crate::contract::interface::functions;
+use crate::contract::interface::{Call, functions};
 use crate::contract::reason::Reason;
 use crate::failure::Outcome;
+use crate::wallet::names::Account;
+use crate::wallet::token::Token;
+
+/// The functions of ERC-20 whose last argument is an amount.
+const TOKEN_FUNCTIONS: [&str; 3] =
+    ["transfer(address,uint256)", "approve(address,uint256)", "transferFrom(address,address,uint256)"];
 
 /// Call a contract in a transaction
 ///
@@ -52,6 +59,10 @@ impl SendCommand {
         let found = self.target.find(&around)?;
         let asked = found.asked(self.function.as_deref(), &self.arguments, &around)?;
         asked.warn(context);
+        if let Some(remark) = asked.call.as_ref().and_then(|call| self.remark(call, &found.account, &around))
+        {
+            context.output.warning(remark);
+        }
         asked.demand_payable(self.options.value)?;
         if asked.call.as_ref().is_some_and(|call| !call.changes_state()) {
             context.output.warning(format_args!(
@@ -86,6 +97,24 @@ impl SendCommand {
             reason: done.reason,
         })?;
         verdict
+    }
+
+    /// A remark on a bare number that moves less than one token: it may be meant as whole tokens.
+    fn remark(&self, call: &Call, contract: &Account, around: &Surroundings) -> Option<String> {
+        let (typed, (amount, _)) = (self.arguments.last()?, call.arguments.last()?.as_uint()?);
+        let is_bare = typed.bytes().all(|byte| byte.is_ascii_digit()) && !amount.is_zero();
+        if !is_bare || !TOKEN_FUNCTIONS.contains(&call.function.signature().as_str()) {
+            return None;
+        }
+        let token = Token::ask(&around.session, &[contract.address]).ok()?.pop()??;
+        let (places, name) = (token.decimals, contract.short());
+        (amount < U256::from(10).pow(U256::from(places))).then(|| {
+            format!(
+                "{amount} counts in the token's smallest unit, so this is {}; for whole tokens write {amount}e{places}, \
+                 or use `synod wallet send --token {name}`",
+                token.with_unit(&format!("{amount}e-{places}"))
+            )
+        })
     }
 }
 

@@ -5,21 +5,28 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{AccountView, BlockReference};
+use synod_types::U256;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 
+use crate::amount::decimal;
 use crate::client::Settle;
 use crate::context::Context;
-use crate::failure::Outcome;
+use crate::failure::{Failure, Outcome};
+use crate::output::count;
 use crate::wallet::draft::Wei;
 use crate::wallet::keystore::Sorted;
 use crate::wallet::maturity::Maturity;
 use crate::wallet::names::Account;
+use crate::wallet::token::{Holdings, Token, TokenAmount};
 
-/// Show the balances of accounts: spendable, immature, pending
+/// How many tokens without a name are listed.
+const LISTED: usize = 3;
+
+/// Show the balances of accounts: spendable, immature, pending, and tokens
 ///
 /// Immature money is mining rewards that are not settled yet. Pending money is what the waiting transactions may cost
-/// the account, or will bring to it.
+/// the account, or will bring to it. Tokens are shown if this wallet has a name for their contract.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod wallet balance alice\n  synod wallet balance alice --linearizable\n  synod wallet balance 0x305498f8e08BC65DBacb4514475E01AFbE03f575 --json"
@@ -51,6 +58,12 @@ struct Held {
     pending_in: Wei,
     nonce: u64,
     pending_nonce: u64,
+    /// The tokens that the wallet knows, and the account holds.
+    tokens: Vec<TokenAmount>,
+    /// The addresses of its other tokens; `null` if the node does not tell.
+    other_tokens: Option<Vec<String>>,
+    #[serde(skip)]
+    token_lines: Vec<String>,
 }
 
 impl Balance {
@@ -70,6 +83,10 @@ impl Balance {
             false => None,
         };
         let mut balances = Balances { accounts: Vec::new(), height: session.status.head.height.0 };
+        // A token's contract is a stranger's code, and must not keep the balances from being shown.
+        let warn =
+            |failure: Failure| context.output.warning(format_args!("tokens may be missing: {failure}"));
+        let known = Token::known(&session).map_err(warn).unwrap_or_default();
         for account in &accounts {
             let view = match at {
                 Some(at) => session.node.account_at(account.address, at),
@@ -77,7 +94,10 @@ impl Balance {
             };
             let view = view.settle()?;
             balances.height = view.height.0;
-            balances.accounts.push(Held::new(account, &view, Maturity::ask(&session, &view)?));
+            let tokens =
+                Holdings::ask(&session, &known, account.address, at.unwrap_or(BlockReference::Latest));
+            let tokens = tokens.map_err(warn).unwrap_or_default();
+            balances.accounts.push(Held::new(account, &view, Maturity::ask(&session, &view)?, &tokens));
         }
         context.output.result(&balances);
         Ok(())
@@ -85,7 +105,10 @@ impl Balance {
 }
 
 impl Held {
-    fn new(account: &Account, view: &AccountView, maturity: Option<Maturity>) -> Self {
+    fn new(account: &Account, view: &AccountView, maturity: Option<Maturity>, tokens: &Holdings) -> Self {
+        let line = |(token, amount): &(Token, U256)| {
+            token.with_unit(&format!("{:>24}", decimal(*amount, token.decimals)))
+        };
         Self {
             name: account.name.as_ref().map(ToString::to_string),
             address: format_address(&account.address),
@@ -96,6 +119,9 @@ impl Held {
             pending_in: Wei(view.pending_in),
             nonce: view.nonce,
             pending_nonce: view.pending_nonce,
+            tokens: tokens.known.iter().map(|(token, amount)| token.amount(*amount)).collect(),
+            other_tokens: tokens.others.as_ref().map(|others| others.iter().map(format_address).collect()),
+            token_lines: tokens.known.iter().map(line).collect(),
         }
     }
 }
@@ -118,9 +144,15 @@ impl fmt::Display for Held {
             Some(name) => writeln!(formatter, "{name}  {}", self.address)?,
             None => writeln!(formatter, "{}", self.address)?,
         }
+        let total = if self.immature.0.is_zero() {
+            U256::ZERO
+        } else {
+            self.spendable.0.saturating_add(self.immature.0)
+        };
         let lines = [
             ("spendable", self.spendable, ""),
             ("immature", self.immature, ""),
+            ("together", Wei(total), ""),
             ("pending", self.pending_out, "-"),
             ("pending", self.pending_in, "+"),
         ];
@@ -133,6 +165,23 @@ impl fmt::Display for Held {
                 }
             }
         }
-        Ok(())
+        for line in &self.token_lines {
+            writeln!(formatter, "  {:<10} {line}", "token")?;
+        }
+        let others = self.other_tokens.as_deref().unwrap_or_default();
+        if others.is_empty() {
+            return Ok(());
+        }
+        let (tokens, more) =
+            (count(others.len() as u64, "other token"), if others.len() > LISTED { ", …" } else { "" });
+        writeln!(
+            formatter,
+            "  and {tokens} without a name here: {}{more}",
+            others[..others.len().min(LISTED)].join(", ")
+        )?;
+        writeln!(
+            formatter,
+            "  anybody can send tokens; to see one that you trust: synod contract add NAME ADDRESS"
+        )
     }
 }

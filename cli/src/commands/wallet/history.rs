@@ -50,7 +50,10 @@ impl History {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
         let account = session.names.account(&self.account)?;
-        let page = session.node.history(account.address, self.cursor.as_deref(), self.limit).settle()?;
+        let page = session
+            .node
+            .history(account.address, self.cursor.as_deref(), self.limit, Default::default())
+            .settle()?;
         let pending = match self.cursor {
             None => waiting(&session.node, account.address)?,
             Some(_) => Vec::new(),

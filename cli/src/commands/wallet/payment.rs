@@ -8,7 +8,7 @@ use serde::Serialize;
 use synod_api::types::{TransactionStatus, TransactionStatusView};
 use synod_node::keyfile::AccountKey;
 use synod_types::address::format_address;
-use synod_types::amount::{format_gwei, format_syn, parse_amount};
+use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Address, TransactionId, U256};
 
 use crate::context::{Context, Session};
@@ -18,20 +18,6 @@ use crate::wallet::draft::{Unsigned, Wei};
 use crate::wallet::names::{Signer, as_meant};
 use crate::wallet::outbox::{Outbox, Purpose, Record, Slot};
 use crate::wallet::password::PasswordSource;
-
-/// The arguments of a payment.
-#[derive(Debug, Clone, Args)]
-pub(super) struct Order {
-    /// The account that pays: the name or the address of a key in this wallet
-    #[arg(long, value_name = "ACCOUNT")]
-    pub(super) from: String,
-    /// The recipient: a name or an address
-    #[arg(long, value_name = "ACCOUNT")]
-    pub(super) to: String,
-    /// The amount: 12.5, 12.5syn, 3gwei, 100wei
-    #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
-    pub(super) amount: U256,
-}
 
 /// The flags for waiting.
 #[derive(Debug, Clone, Args)]
@@ -111,14 +97,7 @@ impl<'a> Payment<'a> {
     pub(super) fn finish(&self, mut sent: Sent) -> Outcome<TransactionId> {
         let (view, paid) = self.watch(&mut sent)?;
         self.report(&sent, &paid)?;
-        match &view.receipt {
-            Some(receipt) if !receipt.succeeded => Err(Failure::new(
-                Exit::Refused,
-                "transaction_failed",
-                "the transaction is in a block but failed; the fee was still paid",
-            )),
-            _ => Ok(view.id),
-        }
+        verdict(&view).map(|()| view.id)
     }
 
     /// Waits for a submitted slot. Returns the transaction's status, and its outcome for the user.
@@ -156,6 +135,21 @@ impl<'a> Payment<'a> {
                 .hint(format!("the payment was sent; {}", self.rerun.advice(id)))
                 .details(serde_json::json!({"id": id.to_string()}))
         })
+    }
+}
+
+/// The error of a transaction that is in a block and failed.
+///
+/// # Errors
+/// When it failed.
+pub(super) fn verdict(view: &TransactionStatusView) -> Outcome<()> {
+    match &view.receipt {
+        Some(receipt) if !receipt.succeeded => Err(Failure::new(
+            Exit::Refused,
+            "transaction_failed",
+            "the transaction is in a block but failed; the fee was still paid",
+        )),
+        _ => Ok(()),
     }
 }
 
@@ -233,6 +227,11 @@ impl Paid {
     /// The same outcome under another title.
     pub(crate) fn titled(self, title: String) -> Self {
         Self { title, ..self }
+    }
+
+    /// The same outcome as a failure, for a transaction that succeeded without paying.
+    pub(super) fn failed(self) -> Self {
+        Self { succeeded: Some(false), ..self }
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::types::BlockReference;
 use synod_types::Address;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
@@ -11,8 +12,10 @@ use synod_types::amount::format_syn;
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::output::count;
 use crate::wallet::keystore::StoredKey;
 use crate::wallet::names::{Names, Signer};
+use crate::wallet::token::{Holdings, Token};
 
 /// Take an account out of this wallet
 ///
@@ -85,7 +88,11 @@ fn holdings(context: &Context, address: Address) -> Outcome<Vec<String>> {
     let session = context.session()?;
     let account = session.node.account(address).settle()?;
     let coins = account.balance.saturating_add(account.immature).saturating_add(account.pending_in);
-    let held = Vec::from_iter((!coins.is_zero()).then(|| format!("{} SYN", format_syn(coins))));
+    let tokens = Holdings::ask(&session, &Token::known(&session)?, address, BlockReference::Latest)?;
+    let mut held = Vec::from_iter((!coins.is_zero()).then(|| format!("{} SYN", format_syn(coins))));
+    held.extend(tokens.known.iter().map(|(token, amount)| token.told(*amount)));
+    let others = tokens.others.unwrap_or_default().len() as u64;
+    held.extend((others > 0).then(|| count(others, "unknown token")));
     Ok(held)
 }
 

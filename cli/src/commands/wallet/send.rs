@@ -1,18 +1,26 @@
 //! `synod wallet send`: makes a payment.
 
+use std::fmt;
+
 use clap::Args;
-use synod_api::types::CallRequest;
-use synod_types::Bytes;
+use serde::Serialize;
+use synod_api::types::{AccountView, BlockReference, CallRequest, TransactionStatusView};
+use synod_types::address::format_address;
+use synod_types::amount::{format_syn, parse_amount};
+use synod_types::{Bytes, U256};
 
 use super::intent::{Intent, SendOptions};
-use super::payment::{Order, Payment};
-use super::trial::{Trial, creation, no_code, runs_code, unless_forced};
+use super::payment::{Paid, Payment, Sent, verdict};
+use super::trial::{payment_gas, token_gas};
+use crate::amount::Units;
+use crate::client::Settle;
 use crate::context::Context;
-use crate::contract::book::Book;
-use crate::failure::Outcome;
-use crate::wallet::draft::both;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::wallet::draft::{Wei, both};
 use crate::wallet::fees::TRANSFER_GAS;
-use crate::wallet::names::Account;
+use crate::wallet::names::{Account, Signer};
+use crate::wallet::outbox::Record;
+use crate::wallet::token::{Token, TokenAmount};
 
 /// Send money
 ///
@@ -23,11 +31,21 @@ use crate::wallet::names::Account;
 /// stops with the contract's reason.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod wallet send --from dev0 --to alice 12.5\n  synod wallet send --from alice --to 0x305498f8e08BC65DBacb4514475E01AFbE03f575 3gwei --wait final"
+    after_help = "Examples:\n  synod wallet send --from dev0 --to alice 12.5\n  synod wallet send --from alice --to 0x305498f8e08BC65DBacb4514475E01AFbE03f575 3gwei --wait final\n  synod wallet send --from alice --to bob --token gold 12.5\n  synod wallet send --from alice --to savings all"
 )]
 pub(crate) struct Send {
-    #[command(flatten)]
-    order: Order,
+    /// The account that pays: the name or the address of a key in this wallet
+    #[arg(long, value_name = "ACCOUNT")]
+    from: String,
+    /// The recipient: a name or an address
+    #[arg(long, value_name = "ACCOUNT")]
+    to: String,
+    /// The amount: 12.5, 12.5syn, 3gwei, 100wei; or all, for everything that the account can spend
+    #[arg(allow_negative_numbers = true)]
+    amount: String,
+    /// Send this ERC-20 token, in its own unit: a contract's name or address
+    #[arg(long, value_name = "TOKEN")]
+    token: Option<String>,
     /// Send even if the contract refuses the money in a trial on the present state
     #[arg(long)]
     force: bool,
@@ -35,51 +53,194 @@ pub(crate) struct Send {
     options: SendOptions,
 }
 
+/// A payment with its accounts.
+struct Sending<'a> {
+    command: &'a Send,
+    payment: Payment<'a>,
+    signer: Signer,
+    from: Account,
+    to: Account,
+}
+
+/// The outcome of a payment in a token.
+#[derive(Serialize)]
+struct TokenPaid {
+    #[serde(flatten)]
+    paid: Paid,
+    recipient: String,
+    token: TokenAmount,
+}
+
+/// The outcome of sending all.
+#[derive(Serialize)]
+struct Emptied {
+    #[serde(flatten)]
+    paid: Paid,
+    /// The money that stays in the account, once a block holds the payment.
+    left: Option<Wei>,
+    /// Why it stays.
+    #[serde(skip)]
+    reasons: Vec<String>,
+}
+
 impl Send {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let is_all = self.amount.trim().eq_ignore_ascii_case("all");
+        let wei = (!is_all && self.token.is_none()).then(|| parse_amount(&self.amount)).transpose();
+        let wei = wei.map_err(|error| Failure::usage("usage", error.to_string()))?;
         let session = context.session()?;
-        let signer = session.names.signer(&self.order.from)?;
-        let (from, to) = (signer.account(), session.names.account(&self.order.to)?);
+        let signer = session.names.signer(&self.from)?;
+        let (from, to) = (signer.account(), session.names.account(&self.to)?);
         let payment = self.options.payment(context, &session, from.address)?;
-        let question = format!("Pay {} to {}?", both(self.order.amount), to.short());
-        let intent = Intent {
-            signer: &signer,
-            to: Some(&to),
-            value: self.order.amount,
-            data: &Bytes::new(),
-            action: None,
-            request: None,
-            question: &question,
-            options: &self.options,
-        };
-        let sent = payment.make(&intent, || self.gas(&payment, &from, &to))?;
-        payment.finish(sent).map(drop)
+        let sending = Sending { command: &self, payment, signer, from, to };
+        match (&self.token, wei) {
+            (None, Some(wei)) => sending.coins(wei),
+            (None, None) => sending.all_coins(),
+            (Some(name), _) => {
+                let token = Token::named(&session, name)?;
+                let amount = (!is_all).then(|| Units::of_token(&token).read(&self.amount)).transpose();
+                sending.tokens(&token, amount.map_err(|problem| Failure::usage("bad_amount", problem))?)
+            }
+        }
+    }
+}
+
+impl Sending<'_> {
+    fn coins(&self, amount: U256) -> Outcome<()> {
+        let (question, data) = (format!("Pay {} to {}?", both(amount), self.to.short()), Bytes::new());
+        let sent = self.payment.make(&self.intent(amount, &data, &question), || self.gas(amount))?;
+        self.payment.finish(sent).map(drop)
     }
 
-    /// The payment's gas limit. A contract runs its code on receipt, so it needs more than a plain account.
-    fn gas(&self, payment: &Payment<'_>, from: &Account, to: &Account) -> Outcome<u64> {
-        let (context, session) = (payment.context, payment.session);
-        let is_contract = runs_code(session, to.address)?;
-        // A damaged file in the contracts' address book must not stop payments.
-        let book = Book::open(&context.home()?, &session.network).unwrap_or_default();
-        if !is_contract {
-            if book.at(to.address).is_some() {
-                // Nobody can get the money back. Only test money may go there, once it is certain that no code will come.
-                let is_created = creation(session, to, &book).is_some_and(|(_, is_included)| is_included);
-                match self.force || is_created && session.network.testnet {
-                    true => context.output.warning(no_code(session, to, &book)),
-                    false => return Err(unless_forced(no_code(session, to, &book))),
-                }
-            }
-            return Ok(TRANSFER_GAS);
-        }
-        let abi = book.at(to.address).and_then(|entry| entry.abi.as_ref());
-        let request = CallRequest {
-            from: Some(from.address),
-            to: Some(to.address),
-            value: self.order.amount,
-            ..CallRequest::default()
+    fn all_coins(&self) -> Outcome<()> {
+        let request = format!("all to {}", self.to.address);
+        let mut sent = match self.resume(&request)? {
+            Some(sent) => sent,
+            None => self.empty_the_account(&request)?,
         };
-        Trial { context, session, book: &book, abi, force: self.force }.gas(request, &self.options.fees)
+        let (view, paid) = self.payment.watch(&mut sent)?;
+        let ask = |_| self.payment.session.node.account(self.from.address).ok();
+        let account = view.receipt.as_ref().and_then(ask);
+        let left = account.as_ref().map(|account| Wei(account.balance.saturating_add(account.immature)));
+        let reasons = account.map(|account| reasons(&account, sent.slot.record(view.id), &view));
+        self.payment.report(&sent, &Emptied { paid, left, reasons: reasons.unwrap_or_default() })?;
+        verdict(&view)
+    }
+
+    /// Sends the balance, less the fee. The fee is known beforehand if the tip may take the whole price of gas: then
+    /// nothing of that price comes back, whatever the base fee is.
+    fn empty_the_account(&self, request: &str) -> Outcome<Sent> {
+        let (node, mut options) = (&self.payment.session.node, self.command.options.clone());
+        let account = node.account(self.from.address).settle()?;
+        let (spendable, seen) = (account.balance.saturating_sub(account.pending_out), node.fees().settle()?);
+        let after_fee = |gas: u64| {
+            let fee = self.command.options.fees.decide(Some(&seen), gas)?.most();
+            spendable.checked_sub(fee).filter(|rest| !rest.is_zero()).ok_or_else(|| {
+                let (name, has, fee) = (self.from.short(), format_syn(spendable), format_syn(fee));
+                let message =
+                    format!("{name} can spend {has} SYN, and the fee is {fee} SYN: nothing is left to send");
+                Failure::new(Exit::Refused, "insufficient_funds", message)
+            })
+        };
+        let gas = self.gas(after_fee(TRANSFER_GAS)?)?;
+        let (amount, price) = (after_fee(gas)?, options.fees.decide(Some(&seen), gas)?.max_fee);
+        (options.fees.max_fee, options.fees.tip) = (Some(price), options.fees.tip.or(Some(price)));
+        let (question, data) = (format!("Pay all, {}, to {}?", both(amount), self.to.short()), Bytes::new());
+        let (action, request) = (Some("send all that the account can spend"), Some(request));
+        let intent = Intent { action, request, options: &options, ..self.intent(amount, &data, &question) };
+        self.payment.make(&intent, || Ok(gas))
+    }
+
+    /// Sends `amount` of a token, or all of it.
+    fn tokens(&self, token: &Token, amount: Option<U256>) -> Outcome<()> {
+        let request = format!("all of {} to {}", token.contract.address, self.to.address);
+        let earlier = if amount.is_none() { self.resume(&request)? } else { None };
+        let mut sent = match earlier {
+            Some(sent) => sent,
+            None => self.transfer(token, amount, &request)?,
+        };
+        let (mut view, paid) = self.payment.watch(&mut sent)?;
+        let amount = Token::transferred(&sent.slot.record(view.id).transaction.data);
+        let mut paid = paid.titled(format!("{} to {}", token.told(amount), self.to.short()));
+        if let Some(receipt) = view.receipt.as_mut().filter(|receipt| Token::has_refused(&receipt.output)) {
+            (receipt.succeeded, paid) = (false, paid.failed());
+        }
+        let recipient = format_address(&self.to.address);
+        self.payment.report(&sent, &TokenPaid { paid, recipient, token: token.amount(amount) })?;
+        verdict(&view)
+    }
+
+    fn transfer(&self, token: &Token, asked: Option<U256>, request_for_all: &str) -> Outcome<Sent> {
+        let held = token.balance(self.payment.session, self.from.address, BlockReference::Latest)?;
+        let amount = asked.unwrap_or(held);
+        let data = Token::transfer(self.to.address, amount);
+        let action = format!("pay {} to {}", token.told(amount), self.to.with_address());
+        let question = format!("Pay {} to {}?", token.told(amount), self.to.short());
+        let intent = Intent {
+            to: Some(&token.contract),
+            action: Some(&action),
+            request: asked.is_none().then_some(request_for_all),
+            ..self.intent(U256::ZERO, &data, &question)
+        };
+        self.payment.make(&intent, || {
+            if !self.command.force && (amount > held || held.is_zero()) {
+                let message = format!("{} has only {}", self.from.short(), token.told(held));
+                return Err(Failure::new(Exit::Refused, "insufficient_funds", message).details(
+                    serde_json::json!({"balance": held.to_string(), "needed": amount.to_string()}),
+                ));
+            }
+            let (from, to) = (Some(self.from.address), Some(token.contract.address));
+            let request = CallRequest { from, to, data: data.clone(), ..CallRequest::default() };
+            token_gas(&self.payment, request, &self.command.options.fees, self.command.force)
+        })
+    }
+
+    /// Resumes an earlier command that sent all. Its amount cannot be compared: the account no longer has it.
+    fn resume(&self, request: &str) -> Outcome<Option<Sent>> {
+        let fits =
+            |record: &Record| record.purpose.as_ref().is_some_and(|purpose| purpose.request == request);
+        if self.command.options.again { Ok(None) } else { self.payment.resume(self.from.address, fits) }
+    }
+
+    fn intent<'a>(&'a self, value: U256, data: &'a Bytes, question: &'a str) -> Intent<'a> {
+        let (signer, to, options) = (&self.signer, Some(&self.to), &self.command.options);
+        Intent { signer, to, value, data, action: None, request: None, question, options }
+    }
+
+    fn gas(&self, amount: U256) -> Outcome<u64> {
+        let Send { options, force, .. } = self.command;
+        payment_gas(&self.payment, self.from.address, &self.to, amount, &options.fees, *force)
+    }
+}
+
+/// Why an account still has money after it sent all.
+fn reasons(account: &AccountView, record: &Record, view: &TransactionStatusView) -> Vec<String> {
+    let offered =
+        U256::from(record.transaction.max_fee).saturating_mul(U256::from(record.transaction.gas_limit.0));
+    let unused = offered.saturating_sub(view.receipt.as_ref().map_or(offered, |receipt| receipt.fee));
+    let unused = unused.min(account.balance);
+    let parts = [
+        (unused, "of the fee were not used"),
+        (account.immature, "are mining rewards that cannot be spent yet"),
+        (account.balance - unused, "came from other transactions"),
+    ];
+    let told = |(amount, why): (U256, &str)| (!amount.is_zero()).then(|| format!("{} {why}", Wei(amount)));
+    parts.into_iter().filter_map(told).collect()
+}
+
+impl fmt::Display for TokenPaid {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.paid.fmt(formatter)
+    }
+}
+
+impl fmt::Display for Emptied {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}", self.paid)?;
+        match self.left {
+            Some(Wei(U256::ZERO)) => write!(formatter, "\n  left     nothing"),
+            Some(left) => write!(formatter, "\n  left     {left}: {}", self.reasons.join("; ")),
+            None => Ok(()),
+        }
     }
 }

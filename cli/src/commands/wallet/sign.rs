@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_files::write::{Existing, write_private};
-use synod_types::Bytes;
 use synod_types::address::format_address;
+use synod_types::amount::parse_amount;
+use synod_types::{Bytes, U256};
 
-use super::payment::{Order, open};
+use super::payment::open;
 use super::trial::demand_gas_offline;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -30,8 +31,15 @@ use crate::wallet::password::PasswordSource;
     after_help = "Example, on a machine without a network:\n  synod wallet sign --from cold --to 0x305498f8e08BC65DBacb4514475E01AFbE03f575 12.5 \\\n    --nonce 0 --max-fee 3gwei --tip 1gwei --genesis genesis.json --out payment.tx"
 )]
 pub(crate) struct Sign {
-    #[command(flatten)]
-    order: Order,
+    /// The account that pays: the name or the address of a key in this wallet
+    #[arg(long, value_name = "ACCOUNT")]
+    from: String,
+    /// The recipient: a name or an address
+    #[arg(long, value_name = "ACCOUNT")]
+    to: String,
+    /// The amount: 12.5, 12.5syn, 3gwei, 100wei
+    #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
+    amount: U256,
     /// The account's next nonce; `synod wallet balance --json` shows it as pending_nonce
     #[arg(long)]
     nonce: u64,
@@ -64,7 +72,7 @@ impl Sign {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let network = self.network(context)?;
         let names = Names::on(context.home()?, &network);
-        let (signer, to) = (names.signer(&self.order.from)?, names.account(&self.order.to)?);
+        let (signer, to) = (names.signer(&self.from)?, names.account(&self.to)?);
         let (from, fees) = (signer.account(), self.fees.decide(None, TRANSFER_GAS)?);
         demand_gas_offline(context, &network, &to, &self.fees)?;
         // Checked before the question for a password.
@@ -72,14 +80,8 @@ impl Sign {
             return Err(taken(path));
         }
         let key = open(context, &signer, &self.password)?;
-        let transaction = draft::transaction(
-            from.address,
-            self.nonce,
-            Some(to.address),
-            self.order.amount,
-            Bytes::new(),
-            &fees,
-        );
+        let transaction =
+            draft::transaction(from.address, self.nonce, Some(to.address), self.amount, Bytes::new(), &fees);
         context.output.note(Draft {
             network: &network,
             from: &from,
@@ -100,7 +102,7 @@ impl Sign {
             raw: record.raw,
             from: format_address(&from.address),
             to: format_address(&to.address),
-            value: Wei(self.order.amount),
+            value: Wei(self.amount),
             nonce: self.nonce,
             chain_id: network.chain_id,
             genesis_hash: network.genesis_hash.to_string(),

@@ -4,9 +4,10 @@
 
 use alloy_json_abi::JsonAbi;
 use synod_api::types::{BlockReference, CallRequest, CallView, TransactionStatus};
-use synod_types::{Address, ForkName, Gas, TransactionId};
+use synod_types::{Address, ForkName, Gas, TransactionId, U256};
 use synod_vm::fork::Fork;
 
+use super::payment::Payment;
 use crate::client::Settle;
 use crate::context::{Context, Session};
 use crate::contract::book::{Book, Directory};
@@ -17,6 +18,7 @@ use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Account;
 use crate::wallet::network::Network;
 use crate::wallet::outbox::Record;
+use crate::wallet::token::Token;
 
 /// The context for trying out a transaction.
 pub(crate) struct Trial<'a> {
@@ -109,6 +111,54 @@ impl Trial<'_> {
         let most = cap.unwrap_or(head.commitment.gas_limit).0.max(gas);
         Ok(gas.saturating_add(gas / 5).min(most).max(TRANSFER_GAS))
     }
+}
+
+/// The gas limit of a payment. A contract runs its code on receipt, so it needs more than a plain account.
+///
+/// # Errors
+/// When it would fail, or a contract's address has no code, unless `force` is set.
+pub(super) fn payment_gas(
+    payment: &Payment<'_>,
+    from: Address,
+    to: &Account,
+    value: U256,
+    fees: &FeeOptions,
+    force: bool,
+) -> Outcome<u64> {
+    let (context, session, book) = (payment.context, payment.session, payment.session.names.book());
+    if runs_code(session, to.address)? {
+        let abi = book.at(to.address).and_then(|entry| entry.abi.as_ref());
+        let request = CallRequest { from: Some(from), to: Some(to.address), value, ..CallRequest::default() };
+        return Trial { context, session, book, abi, force }.gas(request, fees);
+    }
+    if book.at(to.address).is_some() {
+        // Nobody can get the money back. Only test money may go there, once it is certain that no code will come.
+        let is_created = creation(session, to, book).is_some_and(|(_, is_included)| is_included);
+        match force || is_created && session.network.testnet {
+            true => context.output.warning(no_code(session, to, book)),
+            false => return Err(unless_forced(no_code(session, to, book))),
+        }
+    }
+    Ok(TRANSFER_GAS)
+}
+
+/// The gas limit of a token's transfer.
+///
+/// # Errors
+/// When it would fail or move nothing, unless `force` is set.
+pub(super) fn token_gas(
+    payment: &Payment<'_>,
+    request: CallRequest,
+    fees: &FeeOptions,
+    force: bool,
+) -> Outcome<u64> {
+    let (context, session, book) = (payment.context, payment.session, payment.session.names.book());
+    let abi = request.to.and_then(|token| book.at(token)?.abi.as_ref());
+    let gas = Trial { context, session, book, abi, force }.gas(request.clone(), fees)?;
+    if !force && Token::has_refused(&session.node.call_contract(&request).settle()?.output) {
+        return Err(would_fail(&Reason::halted("the token refuses the transfer"), false));
+    }
+    Ok(gas)
 }
 
 /// Tries out a transaction that was signed elsewhere, unless the node already knows it.

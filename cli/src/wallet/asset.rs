@@ -1,0 +1,59 @@
+//! The thing that a payment moves: the coin, or a token.
+
+use synod_types::amount::format_syn;
+use synod_types::{Address, Bytes, U256};
+
+use super::token::Token;
+use crate::amount::{Units, decimal};
+use crate::context::Session;
+use crate::failure::Outcome;
+
+/// The coin, or a token.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Asset {
+    /// SYN.
+    Coin,
+    /// An ERC-20 token.
+    Token(Token),
+}
+
+impl Asset {
+    /// The token that `--token` names; without the flag, the coin.
+    ///
+    /// # Errors
+    /// As [`Token::named`].
+    pub(crate) fn named(session: &Session, token: Option<&str>) -> Outcome<Self> {
+        token.map_or(Ok(Self::Coin), |text| Token::named(session, text).map(Self::Token))
+    }
+
+    /// The token, unless it is the coin.
+    pub(crate) fn token(&self) -> Option<&Token> {
+        match self {
+            Self::Coin => None,
+            Self::Token(token) => Some(token),
+        }
+    }
+
+    /// The units in which the user may write its amounts.
+    pub(crate) fn units(&self) -> Units {
+        self.token().map_or_else(Units::of_coin, Units::of_token)
+    }
+
+    /// An amount in the smallest unit as a number of whole ones: `12.5`.
+    pub(crate) fn number(&self, amount: U256) -> String {
+        self.token().map_or_else(|| format_syn(amount), |token| decimal(amount, token.decimals))
+    }
+
+    /// The same with its unit: `12.5 SYN`, `12.5 GLD (gold)`.
+    pub(crate) fn told(&self, amount: U256) -> String {
+        self.token().map_or_else(|| format!("{} SYN", format_syn(amount)), |token| token.told(amount))
+    }
+}
+
+/// The recipient, the value and the data of the transaction that pays `amount` of a token, or of the coin, to `to`.
+pub(crate) fn call(token: Option<Address>, to: Address, amount: U256) -> (Address, U256, Bytes) {
+    match token {
+        Some(token) => (token, U256::ZERO, Token::transfer(to, amount)),
+        None => (to, amount, Bytes::new()),
+    }
+}

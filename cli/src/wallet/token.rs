@@ -1,0 +1,298 @@
+//! ERC-20 tokens.
+//!
+//! Anybody can give a token any symbol, so a token is known by its address, and by its name in the address book of
+//! contracts. A symbol never selects a token, and is a unit only if it cannot be mistaken for the coin's.
+
+use std::collections::BTreeSet;
+
+use alloy_dyn_abi::{DynSolType, DynSolValue};
+use serde::Serialize;
+use synod_api::types::{BlockReference, CallRequest, CallView, HistoryKind, HistoryKinds};
+use synod_types::address::format_address;
+use synod_types::{Address, Bytes, U256};
+
+use super::names::{Account, Name};
+use super::pages::{PAGE, Pages};
+use crate::amount::{decimal, is_coin_unit};
+use crate::client::Settle;
+use crate::context::Session;
+use crate::failure::{Failure, Outcome};
+use crate::output::{briefly, in_quotes};
+
+const BALANCE_OF: [u8; 4] = [0x70, 0xa0, 0x82, 0x31];
+const DECIMALS: [u8; 4] = [0x31, 0x3c, 0xe5, 0x67];
+const SYMBOL: [u8; 4] = [0x95, 0xd8, 0x9b, 0x41];
+const TRANSFER: [u8; 4] = [0xa9, 0x05, 0x9c, 0xbb];
+/// The gas for a question to a token. A stranger's contract may otherwise keep the node busy for seconds.
+const QUESTION_GAS: u64 = 300_000;
+/// With more decimal places, one whole token would not fit into 256 bits.
+const MOST_DECIMALS: usize = 77;
+/// The longest symbol that serves as a unit.
+const UNIT_LENGTH: usize = 12;
+/// How many pages of an account's transfers are searched for tokens that the wallet does not know.
+const SEARCHED_PAGES: usize = 20;
+
+/// A contract that answers as an ERC-20 token.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Token {
+    /// Its address, and the name that the user gave it.
+    pub(crate) contract: Account,
+    /// The symbol that it claims; any text.
+    pub(crate) symbol: String,
+    /// Its decimal places.
+    pub(crate) decimals: usize,
+}
+
+/// An amount of a token, for `--json`.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct TokenAmount {
+    name: Option<String>,
+    address: String,
+    symbol: String,
+    decimals: usize,
+    /// In the token's smallest unit.
+    amount: String,
+}
+
+impl Token {
+    /// The token that the user names with `--token`.
+    ///
+    /// # Errors
+    /// When there is no such contract, or it is no token.
+    pub(crate) fn named(session: &Session, text: &str) -> Outcome<Self> {
+        let contract = session.names.account(text).map_err(|failure| unknown(session, text, failure))?;
+        let token = Self::ask(session, &[contract.address])?.pop().flatten().ok_or_else(|| {
+            let message = format!("{} is no ERC-20 token: it does not tell its decimals", contract.short());
+            Failure::usage("not_a_token", message)
+                .hint("`synod wallet balance ACCOUNT` shows an account's tokens")
+        })?;
+        Ok(Self { contract, ..token })
+    }
+
+    /// The tokens in the address book of contracts.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub(crate) fn known(session: &Session) -> Outcome<Vec<Self>> {
+        let mut seen = BTreeSet::new();
+        let addresses = session.names.book().entries().iter().map(|entry| entry.address);
+        let addresses: Vec<Address> = addresses.filter(|address| seen.insert(*address)).collect();
+        Ok(Self::ask(session, &addresses)?.into_iter().flatten().collect())
+    }
+
+    /// Asks contracts for their symbols and decimals; `None` for each that is no token.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub(crate) fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
+        let questions =
+            addresses.iter().flat_map(|to| [DECIMALS, SYMBOL].map(|data| question(*to, data.into())));
+        let answers = session.node.calls(&Vec::from_iter(questions), BlockReference::Latest).settle()?;
+        let token = |(address, [decimals, symbol]): (&Address, &[CallView; 2])| {
+            let contract = Account { name: session.names.title(*address)?, address: *address };
+            let decimals = number(decimals).and_then(|places| usize::try_from(places).ok());
+            let decimals = decimals.filter(|places| *places <= MOST_DECIMALS);
+            Ok(decimals.map(|decimals| Self { contract, symbol: symbol_in(symbol), decimals }))
+        };
+        addresses.iter().zip(answers.as_chunks().0).map(token).collect()
+    }
+
+    /// The call that moves `amount` of a token to `to`.
+    pub(crate) fn transfer(to: Address, amount: U256) -> Bytes {
+        [&TRANSFER, to.into_word().as_slice(), &amount.to_be_bytes::<32>()].concat().into()
+    }
+
+    /// The amount in such a call; 0 for any other data, such as that of a cancellation.
+    pub(crate) fn transferred(data: &[u8]) -> U256 {
+        data.strip_prefix(&TRANSFER)
+            .and_then(|words| U256::try_from_be_slice(words.get(32..)?))
+            .unwrap_or_default()
+    }
+
+    /// Whether the output of a transfer says that nothing was moved. Some tokens return `false` and do not revert.
+    pub(crate) fn has_refused(output: &[u8]) -> bool {
+        output == [0; 32]
+    }
+
+    /// The balance of `holder`, in the token's smallest unit.
+    ///
+    /// # Errors
+    /// When the node or the token does not answer.
+    pub(crate) fn balance(&self, session: &Session, holder: Address, at: BlockReference) -> Outcome<U256> {
+        balances(session, &[self.contract.address], holder, at)?.pop().flatten().ok_or_else(|| {
+            let message = format!("{} is no ERC-20 token: it does not tell balances", self.contract.short());
+            Failure::usage("not_a_token", message)
+        })
+    }
+
+    /// Its symbol, if that is a plain word and not a unit of the coin.
+    pub(crate) fn unit(&self) -> Option<&str> {
+        let symbol = self.symbol.as_str();
+        let is_word = symbol.starts_with(|first: char| first.is_ascii_alphabetic())
+            && symbol.len() <= UNIT_LENGTH
+            && symbol.bytes().all(|byte| byte.is_ascii_alphanumeric());
+        (is_word && !is_coin_unit(symbol)).then_some(symbol)
+    }
+
+    /// A number with the token's unit and name: `12.5 GLD (gold)`. A token without a name is given by its address.
+    pub(crate) fn with_unit(&self, number: &str) -> String {
+        match (&self.contract.name, self.unit()) {
+            (Some(name), Some(unit)) => format!("{number} {unit} ({name})"),
+            (Some(name), None) => format!("{number} of token {name}"),
+            (None, _) => {
+                let claim = in_quotes(&briefly(&self.symbol));
+                format!("{number} of token {}, which calls itself {claim}", self.contract.short())
+            }
+        }
+    }
+
+    /// An amount in the smallest unit as text: `12.5 GLD (gold)`.
+    pub(crate) fn told(&self, amount: U256) -> String {
+        self.with_unit(&decimal(amount, self.decimals))
+    }
+
+    /// The same for programs.
+    pub(crate) fn amount(&self, amount: U256) -> TokenAmount {
+        TokenAmount {
+            name: self.contract.name.as_ref().map(Name::to_string),
+            address: format_address(&self.contract.address),
+            symbol: self.symbol.clone(),
+            decimals: self.decimals,
+            amount: amount.to_string(),
+        }
+    }
+}
+
+/// The balance of `holder` in each token; `None` where a contract does not tell it.
+///
+/// # Errors
+/// When the node does not answer.
+pub(crate) fn balances(
+    session: &Session,
+    tokens: &[Address],
+    holder: Address,
+    at: BlockReference,
+) -> Outcome<Vec<Option<U256>>> {
+    let data = Bytes::from([&BALANCE_OF, holder.into_word().as_slice()].concat());
+    let questions: Vec<CallRequest> = tokens.iter().map(|token| question(*token, data.clone())).collect();
+    Ok(session.node.calls(&questions, at).settle()?.iter().map(number).collect())
+}
+
+/// The tokens that an account holds.
+#[derive(Debug, Default)]
+pub(crate) struct Holdings {
+    /// Those that the wallet knows, with their balances.
+    pub(crate) known: Vec<(Token, U256)>,
+    /// The addresses of the others in the account's newest transfers; `None` if the node does not list transfers.
+    pub(crate) others: Option<Vec<Address>>,
+}
+
+impl Holdings {
+    /// Asks for the tokens of `holder`, of which the wallet knows `known`.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub(crate) fn ask(
+        session: &Session,
+        known: &[Token],
+        holder: Address,
+        at: BlockReference,
+    ) -> Outcome<Self> {
+        let addresses: Vec<Address> = known.iter().map(|token| token.contract.address).collect();
+        let held = |amount: Option<U256>| amount.filter(|amount| !amount.is_zero());
+        let amounts = balances(session, &addresses, holder, at)?;
+        let known =
+            known.iter().zip(amounts).filter_map(|(token, amount)| Some((token.clone(), held(amount)?)));
+        let mut holdings = Self { known: known.collect(), others: None };
+        if let Some(mut others) = met(session, holder)? {
+            others.retain(|other| !addresses.contains(other));
+            let amounts = balances(session, &others, holder, at)?;
+            let others = others.into_iter().zip(amounts).filter(|(_, amount)| held(*amount).is_some());
+            holdings.others = Some(others.map(|(other, _)| other).collect());
+        }
+        Ok(holdings)
+    }
+}
+
+/// The tokens in an account's newest transfers; `None` if the node does not list transfers.
+fn met(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
+    let (mut pages, mut tokens) =
+        (Pages::new(&session.node, holder, HistoryKinds::Tokens, None), BTreeSet::new());
+    for _ in 0..SEARCHED_PAGES {
+        let Some(page) = pages.next(PAGE).settle()? else { break };
+        if !pages.is_whole() {
+            return Ok(None);
+        }
+        tokens.extend(
+            page.items.iter().filter(|item| item.kind == HistoryKind::Token).filter_map(|item| item.token),
+        );
+    }
+    Ok(Some(tokens.into_iter().collect()))
+}
+
+fn question(to: Address, data: Bytes) -> CallRequest {
+    CallRequest { to: Some(to), data, gas_limit: Some(QUESTION_GAS), ..CallRequest::default() }
+}
+
+fn number(answer: &CallView) -> Option<U256> {
+    (answer.succeeded && answer.output.len() == 32).then(|| U256::from_be_slice(&answer.output))
+}
+
+/// A symbol is a string, or 32 bytes in early tokens.
+fn symbol_in(answer: &CallView) -> String {
+    match DynSolType::String.abi_decode(&answer.output) {
+        _ if !answer.succeeded => String::new(),
+        _ if answer.output.len() == 32 => {
+            String::from_utf8_lossy(&answer.output).trim_end_matches('\0').to_owned()
+        }
+        Ok(DynSolValue::String(symbol)) => symbol,
+        _ => String::new(),
+    }
+}
+
+/// Explains a name that is none: it may be a symbol.
+fn unknown(session: &Session, text: &str, failure: Failure) -> Failure {
+    if failure.code() != "unknown_name" {
+        return failure;
+    }
+    let known = Token::known(session).unwrap_or_default();
+    let names = |fits: &dyn Fn(&&Token) -> bool| {
+        known.iter().filter(fits).map(|token| token.contract.short()).collect::<Vec<_>>()
+    };
+    let (claimants, all) = (names(&|token| token.symbol.eq_ignore_ascii_case(text)), names(&|_| true));
+    let add = "`synod contract add NAME ADDRESS` gives a token a name";
+    let hint = match () {
+        () if is_coin_unit(text) => "leave out --token to pay SYN".to_owned(),
+        () if !claimants.is_empty() => {
+            format!(
+                "any token can take a symbol, so give the name: --token {}",
+                claimants.join(" or --token ")
+            )
+        }
+        () if all.is_empty() => add.to_owned(),
+        () => format!("this wallet knows {}; {add}", all.join(", ")),
+    };
+    Failure::failed("unknown_token", format!("there is no token called {} here", in_quotes(text))).hint(hint)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_token_passes_for_the_coin_or_for_a_known_one() {
+        let told = |name: &str, symbol: &str| {
+            let contract = Account { name: name.parse().ok(), address: Address::repeat_byte(0x11) };
+            Token { contract, symbol: symbol.to_owned(), decimals: 2 }.told(U256::from(1250))
+        };
+        assert_eq!(told("gold", "GLD"), "12.5 GLD (gold)");
+        for symbol in ["SYN", "Syn", "gwei", "SУN", "SYN ", "000", ""] {
+            assert_eq!(told("fake", symbol), "12.5 of token fake", "{symbol}");
+        }
+        assert_eq!(
+            told("", "GLD"),
+            format!("12.5 of token 0x{}, which calls itself \"GLD\"", "1".repeat(40))
+        );
+    }
+}
