@@ -15,6 +15,7 @@ mod output;
 mod progress;
 mod reader;
 mod suggest;
+mod table;
 mod usage;
 mod wallet;
 

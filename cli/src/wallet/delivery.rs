@@ -353,7 +353,8 @@ impl Delivery<'_> {
     /// The failure at the time-out. `has_grown` tells whether blocks came during the wait.
     fn no_progress(&self, record: &Record, depth: u64, has_grown: bool) -> Failure {
         let (id, seconds) = (record.id, self.timeout.as_secs());
-        let Obstacle { code, reason, advice } = Obstacle::ask(self.node, record, depth > 0, has_grown);
+        let Obstacle { code, reason, advice } =
+            Obstacle::ask(self.node, &record.transaction, depth > 0, has_grown);
         let state = match depth {
             0 => format!("no progress for {seconds} s"),
             _ => format!("in a block, at depth {depth} for {seconds} s"),

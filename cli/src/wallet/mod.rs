@@ -11,6 +11,7 @@
 //! - [`draft`], [`fees`]: a transaction before it is signed.
 //! - [`delivery`]: submitting and waiting, until the outcome is known or the time is up. [`obstacle`]: why a payment
 //!   is stuck. [`maturity`]: when mining rewards can be spent.
+//! - [`list`]: many payments at once, each exactly once.
 //! - [`token`], [`asset`]: ERC-20 tokens, and payments in them. [`pages`]: an account's history.
 
 pub(crate) mod accounts;
@@ -22,6 +23,7 @@ pub(crate) mod draft;
 pub(crate) mod fees;
 pub(crate) mod keystore;
 pub(crate) mod labels;
+pub(crate) mod list;
 pub(crate) mod maturity;
 pub(crate) mod mnemonic;
 pub(crate) mod names;

@@ -9,7 +9,6 @@ use synod_types::amount::{format_gwei, format_syn};
 
 use super::draft::Unsigned;
 use super::fees::Fees;
-use super::outbox::Record;
 use crate::client::Node;
 use crate::context::has_committee;
 
@@ -47,19 +46,19 @@ struct Queue {
 
 impl Obstacle {
     /// Asks the node. `has_grown` tells whether blocks came while the payment waited.
-    pub(crate) fn ask(node: &Node, record: &Record, is_included: bool, has_grown: bool) -> Self {
+    pub(crate) fn ask(node: &Node, transaction: &Unsigned, is_included: bool, has_grown: bool) -> Self {
         let Ok(status) = node.status_within(PATIENCE) else {
             let reason = format!("the node at {} does not answer", node.url());
             return Self::new("node_unreachable", reason, "start it, or name another one with --rpc");
         };
         let queue = || {
-            let sender = record.transaction.sender;
+            let sender = transaction.sender;
             let (account, waiting) = (node.account(sender).ok()?, node.pool(Some(sender)).ok()?.entries);
             Some(Queue { account, waiting, base_fee: node.fees().ok()?.next_base_fee })
         };
         // The nonces and balances of a node that lags are out of date.
         let asks_queue = !is_included && status.syncing.is_none();
-        let own = asks_queue.then(queue).flatten().and_then(|queue| queue.obstacle(&record.transaction));
+        let own = asks_queue.then(queue).flatten().and_then(|queue| queue.obstacle(transaction));
         match (own, Self::of_network(&status)) {
             (Some(own), Some(stop)) => {
                 Self { reason: format!("{}; also, {}", own.reason, stop.reason), ..own }

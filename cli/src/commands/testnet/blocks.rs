@@ -20,6 +20,7 @@ use crate::client::{Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
+use crate::progress::bar;
 use crate::wallet::accounts;
 use crate::wallet::draft;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
@@ -33,8 +34,6 @@ const COMMITTEE_LOOK: Duration = Duration::from_millis(2);
 const MINED_LOOK: Duration = Duration::from_millis(100);
 /// How long a committee may take for a block.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// The width of the progress bar.
-const BAR: u64 = 24;
 
 /// Make blocks without payments
 ///
@@ -75,7 +74,7 @@ fn order(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
         accounts::lock(&context.wallet()?, &session.network, address, &session.node, &context.output)?;
     let account = session.node.account(address).settle()?;
     let (begin, mut height) = (account.height.0, account.height.0);
-    let progress = context.output.progress(bar(0, blocks));
+    let progress = context.output.progress(bar(0, blocks, "block"));
     for nonce in account.pending_nonce.. {
         if height >= begin + blocks {
             break;
@@ -85,7 +84,7 @@ fn order(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
         let record = Record::new(&payment.sign(&session.network, &key)?, &session.network)?;
         session.node.submit(&record.raw).settle()?;
         height = included(session, &record)?;
-        progress.say(bar(height.saturating_sub(begin), blocks));
+        progress.say(bar(height.saturating_sub(begin), blocks, "block"));
     }
     Ok(height)
 }
@@ -116,22 +115,15 @@ fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     if !nodes.is_empty() && !nodes.iter().any(mines) {
         context.output.warning("no node of this network mines; `synod mine` does");
     }
-    let progress = context.output.progress(bar(0, blocks));
+    let progress = context.output.progress(bar(0, blocks, "block"));
     loop {
         let height = session.node.status().settle()?.head.height.0;
         if height >= begin + blocks {
             return Ok(height);
         }
-        progress.say(bar(height.saturating_sub(begin), blocks));
+        progress.say(bar(height.saturating_sub(begin), blocks, "block"));
         session.node.pause(MINED_LOOK).settle()?;
     }
-}
-
-/// `████░░░░ 2 of 4 blocks`.
-fn bar(done: u64, blocks: u64) -> String {
-    let full = (done.min(blocks) * BAR / blocks) as usize;
-    let empty = BAR as usize - full;
-    format!("{}{} {done} of {}", "█".repeat(full), "░".repeat(empty), count(blocks, "block"))
 }
 
 #[derive(Serialize)]
@@ -143,17 +135,5 @@ struct Made {
 impl fmt::Display for Made {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "✓ {}; the chain is at block {}", count(self.blocks, "new block"), self.height)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_bar_fills_with_the_blocks_and_never_overflows() {
-        assert_eq!(bar(0, 4), format!("{} 0 of 4 blocks", "░".repeat(24)));
-        assert_eq!(bar(1, 4), format!("{}{} 1 of 4 blocks", "█".repeat(6), "░".repeat(18)));
-        assert_eq!(bar(MOST + 2, MOST), format!("{} 100002 of 100000 blocks", "█".repeat(24)));
     }
 }

@@ -21,6 +21,7 @@ use crate::context::Context;
 use crate::contract::book::Book;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
+use crate::wallet::list::journal::Journal;
 use crate::wallet::network::Network;
 use crate::wallet::outbox::Outbox;
 
@@ -88,8 +89,8 @@ pub(super) fn scope(beside: &[PathBuf]) -> Scope<'_> {
     Scope { beside, is_interrupted: &|| interrupt::flag().load(Ordering::Relaxed) }
 }
 
-/// The files of this home that belong to the chain, relative to the home: payments that may be in flight, and the
-/// contracts' names. With later ones, the wallet would repeat payments on the restored chain, and take the interface
+/// The files of this home that belong to the chain, relative to the home: payments in flight, the lists'
+/// journals, and the contracts' names. With later ones, the wallet would repeat payments on the restored chain, and take the interface
 /// of one contract for another at the same address.
 pub(super) fn beside(testnet: &Testnet, context: &Context) -> Outcome<Vec<PathBuf>> {
     let endpoints = read_endpoints(testnet.root()).map_err(failure)?;
@@ -99,7 +100,11 @@ pub(super) fn beside(testnet: &Testnet, context: &Context) -> Outcome<Vec<PathBu
     })?;
     let network = Network { chain_id: endpoints.chain_id, genesis_hash, testnet: true };
     let home = context.home()?;
-    let folders = [Outbox::folder(&home.wallet(), &network), Book::folder(&home, &network)];
+    let folders = [
+        Outbox::folder(&home.wallet(), &network),
+        Journal::folder(&home.wallet(), &network),
+        Book::folder(&home, &network),
+    ];
     let around = testnet.root().parent().unwrap_or(testnet.root());
     let relative =
         |folder: &PathBuf| std::path::absolute(folder).ok()?.strip_prefix(around).ok().map(PathBuf::from);

@@ -17,7 +17,7 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::accounts;
 use crate::wallet::delivery::{Open, Rerun, Unreported, outcome_unknown};
 use crate::wallet::draft::{self, Draft, Unsigned};
-use crate::wallet::fees::{FeeOptions, Fees};
+use crate::wallet::fees::FeeOptions;
 use crate::wallet::maturity::Maturity;
 use crate::wallet::names::{Account, Signer};
 use crate::wallet::outbox::{Purpose, Record, Slot};
@@ -37,7 +37,7 @@ pub(crate) struct SendOptions {
     #[command(flatten)]
     pub(crate) fees: FeeOptions,
     #[command(flatten)]
-    password: PasswordSource,
+    pub(super) password: PasswordSource,
 }
 
 impl SendOptions {
@@ -45,6 +45,11 @@ impl SendOptions {
     pub(crate) fn of_testnet(waiting: WaitOptions, again: bool) -> Self {
         let (fees, password) = (FeeOptions::default(), PasswordSource::from_file(None));
         Self { again, yes: true, waiting, fees, password }
+    }
+
+    /// Whether the flags spare the user the question.
+    pub(super) fn is_confirmed(&self, context: &Context) -> bool {
+        self.yes || context.output.is_json()
     }
 
     /// Prepares to pay from `sender`'s account.
@@ -138,7 +143,7 @@ impl Payment<'_> {
         let from = intent.signer.account();
         let fees = options.fees.decide(Some(&session.node.fees().settle()?), gas_limit)?;
         let account = session.node.account(from.address).settle()?;
-        demand_funds(session, &from, intent.value, &fees, &account)?;
+        demand_funds(session, &from, intent.value.saturating_add(fees.most()), &account)?;
         let key = open(context, intent.signer, &options.password)?;
         let draft = |nonce: u64| {
             let (to, data) = (intent.to.map(|account| account.address), intent.data.clone());
@@ -160,7 +165,7 @@ impl Payment<'_> {
         } else if let Some(sent) = self.take_over(open, |record| intent.is_done_by(record))? {
             return Ok(sent);
         }
-        demand_funds(session, &from, intent.value, &fees, &account)?;
+        demand_funds(session, &from, intent.value.saturating_add(fees.most()), &account)?;
         let transaction = draft(nonce);
         // Another payment may have taken the nonce while the user read.
         if approved.as_ref() != Some(&transaction) {
@@ -182,7 +187,7 @@ impl Payment<'_> {
         let promised = self.outbox.slots()?.last().map_or(0, |slot| slot.nonce.saturating_add(1));
         let transaction = draft(account.pending_nonce.max(promised));
         self.show(intent, &transaction);
-        context.confirm(intent.question, intent.options.yes || context.output.is_json())?;
+        context.confirm(intent.question, intent.options.is_confirmed(context))?;
         Ok(transaction)
     }
 
@@ -208,14 +213,12 @@ impl Intent<'_> {
 }
 
 /// Checks the balance before anything is signed; the node would refuse the transaction only afterwards.
-fn demand_funds(
+pub(super) fn demand_funds(
     session: &Session,
     from: &Account,
-    amount: U256,
-    fees: &Fees,
+    needed: U256,
     held: &AccountView,
 ) -> Outcome<()> {
-    let needed = amount.saturating_add(fees.most());
     if held.balance >= needed {
         return Ok(());
     }

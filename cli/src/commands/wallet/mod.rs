@@ -10,6 +10,7 @@ mod label;
 mod list;
 mod network;
 mod new;
+mod pay;
 pub(crate) mod payment;
 mod remove;
 mod rename;
@@ -38,6 +39,7 @@ pub(crate) enum Wallet {
     Label(label::Label),
     Balance(balance::Balance),
     Send(send::Send),
+    Pay(pay::Pay),
     Bump(replace::Bump),
     Cancel(replace::Cancel),
     Sign(sign::Sign),
@@ -63,6 +65,7 @@ impl Wallet {
             Self::Label(command) => command.run(context),
             Self::Balance(command) => command.run(context),
             Self::Send(command) => command.run(context),
+            Self::Pay(command) => command.run(context),
             Self::Bump(command) => command.run(context),
             Self::Cancel(command) => command.run(context),
             Self::Sign(command) => command.run(context),
