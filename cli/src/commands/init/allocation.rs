@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use synod_node::files::{self, FileError, plain};
+use synod_node::files::{self, plain};
 use synod_types::amount::parse_amount;
 use synod_types::genesis::Contract;
 use synod_types::{Address, U256};
@@ -13,6 +13,7 @@ use crate::amount::doubt;
 use crate::commands::settings::recipient;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::table::Mark;
 
 /// The longest file that is read; enough for two million accounts.
 const FILE_LIMIT: usize = 128 * 1024 * 1024;
@@ -57,16 +58,16 @@ impl<'a> Allocation<'a> {
     ///
     /// # Errors
     /// When the file cannot be read, or a line is wrong: the message names it.
-    pub(super) fn add_file(&mut self, path: &Path) -> Outcome<()> {
-        let text = files::read_text(path, FILE_LIMIT).map_err(|error| match error {
-            FileError::TooLarge { .. } => Failure::usage("file_too_long", error.to_string()),
-            error => error.into(),
-        })?;
+    pub(super) fn add_file(&mut self, path: &Path, decimal: Option<Mark>) -> Outcome<()> {
+        let text = crate::table::read_text(path, FILE_LIMIT)?;
         if ethereum_genesis::is_json(&text) {
             let accounts =
                 ethereum_genesis::read(&text).map_err(|failure| failure.at(&path.display().to_string()))?;
             (self.balances, self.contracts) = (accounts.balances, accounts.contracts);
             return Ok(());
+        }
+        if super::table::is_table(&text) {
+            return super::table::add(self.context, path, &text, decimal, &mut self.balances);
         }
         let mut is_empty = true;
         for (number, line) in files::entries(&text) {

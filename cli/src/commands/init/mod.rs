@@ -18,6 +18,7 @@ pub(crate) mod keys;
 mod machine;
 mod network;
 mod nodes;
+mod table;
 
 use std::fmt;
 use std::path::{Path, PathBuf};

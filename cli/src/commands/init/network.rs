@@ -42,9 +42,12 @@ pub(super) struct NetworkOptions {
     /// Give an account money in the genesis; may be given again
     #[arg(long, value_name = "NAME|ADDRESS=AMOUNT")]
     alloc: Vec<String>,
-    /// The same from a file, one account per line; or the accounts and contracts of a geth or Besu genesis
+    /// The same from a file, one account per line; a table with the columns to and amount; or the accounts and contracts of a geth or Besu genesis
     #[arg(long, value_name = "FILE")]
     alloc_file: Option<PathBuf>,
+    /// The decimal mark of that table, if its amounts do not show it
+    #[arg(long, value_enum, ignore_case = true, value_name = "MARK", requires = "alloc_file")]
+    decimal: Option<crate::table::Mark>,
     /// Intended seconds between blocks [default: 30]
     #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=86_400))]
     spacing: Option<u32>,
@@ -88,7 +91,7 @@ impl NetworkOptions {
     ) -> Outcome<(Genesis, Option<String>)> {
         let mut alloc = Allocation::new(context);
         if let Some(path) = &self.alloc_file {
-            alloc.add_file(path)?;
+            alloc.add_file(path, self.decimal)?;
         }
         for text in &self.alloc {
             alloc.add(text)?;

@@ -1,0 +1,60 @@
+//! First balances from a table, as `synod wallet pay` reads it.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::path::Path;
+
+use synod_node::files;
+use synod_types::address::format_address;
+use synod_types::{Address, U256};
+
+use crate::amount::Units;
+use crate::commands::settings::recipient;
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+use crate::table::{Mark, Reader, Table};
+
+/// The most accounts in a table.
+const MOST_ROWS: usize = 2_000_000;
+const SEPARATORS: [char; 3] = [',', ';', '\t'];
+
+/// Whether a text is a table, and not lines of `ACCOUNT=AMOUNT`.
+pub(super) fn is_table(text: &str) -> bool {
+    let is_assignment = |line: &str| {
+        line.split_once('=').is_some_and(|(account, _)| {
+            let account = account.trim().trim_matches(['"', '\'']);
+            account != "sep" && account.chars().all(|letter| letter.is_alphanumeric() || letter == '-')
+        })
+    };
+    let mut lines = files::entries(text).peekable();
+    !lines.peek().is_some_and(|(_, first)| is_assignment(first))
+        && lines.any(|(_, line)| line.contains(SEPARATORS))
+}
+
+/// Adds the rows of the table in `path` to `balances`.
+///
+/// # Errors
+/// All faults of the table, each with its row.
+pub(super) fn add(
+    context: &Context,
+    path: &Path,
+    text: &str,
+    decimal: Option<Mark>,
+    balances: &mut BTreeMap<Address, U256>,
+) -> Outcome<()> {
+    let (file, units) = (path.display().to_string(), Units::of_coin());
+    let resolve = |name: &str| recipient(context, name, false);
+    let table = Reader::new(&units, decimal, MOST_ROWS, &resolve).read(text);
+    let Table { rows, mut faults, doubt } = table.map_err(|failure| failure.at(&file))?;
+    for row in rows {
+        match balances.entry(row.to) {
+            Entry::Vacant(place) => drop(place.insert(row.amount)),
+            Entry::Occupied(_) => {
+                let message = format!("{} is listed twice", format_address(&row.to));
+                faults.add(row.number, Failure::usage("funded_twice", message));
+            }
+        }
+    }
+    doubt.iter().for_each(|doubt| context.output.warning(doubt));
+    faults.demand_none(&file)
+}
