@@ -7,6 +7,7 @@ mod client;
 mod commands;
 mod context;
 mod contract;
+mod date;
 mod duration;
 mod failure;
 mod genesis;

@@ -1,0 +1,91 @@
+//! The names, labels, notes and tokens with which one account's history is told.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use synod_api::types::{HistoryItem, HistoryKind};
+use synod_types::{Address, TransactionId};
+
+use crate::client::Settle;
+use crate::context::{Context, Session};
+use crate::failure::Outcome;
+use crate::wallet::labels::Labels;
+use crate::wallet::list::journal::Journal;
+use crate::wallet::names::Account;
+use crate::wallet::token::Token;
+
+/// Describes items from one account's point of view.
+pub(super) struct Book<'a> {
+    pub(super) session: &'a Session,
+    pub(super) of: Account,
+    labels: Labels,
+    notes: HashMap<TransactionId, String>,
+    tokens: BTreeMap<Address, Token>,
+}
+
+impl<'a> Book<'a> {
+    pub(super) fn open(context: &Context, session: &'a Session, of: Account) -> Outcome<Self> {
+        let wallet = context.wallet()?;
+        let journal = Journal::read(&wallet, &session.network, of.address).unwrap_or_else(|failure| {
+            context.output.warning(format_args!("the notes are missing: {failure}"));
+            Journal::default()
+        });
+        Ok(Self {
+            session,
+            of,
+            labels: Labels::read(&wallet)?,
+            notes: journal.into_notes(),
+            tokens: BTreeMap::new(),
+        })
+    }
+
+    /// Asks the tokens of these items for their symbols and decimals.
+    pub(super) fn learn_tokens(&mut self, items: &[HistoryItem]) -> Outcome<()> {
+        let new = items.iter().filter_map(|item| item.token).filter(|token| !self.tokens.contains_key(token));
+        let new = Vec::from_iter(new.collect::<BTreeSet<_>>());
+        for (address, token) in new.iter().zip(Token::ask(self.session, &new)?) {
+            // Without decimals, its amounts are shown in the smallest unit.
+            let bare = Token { contract: self.account(*address)?, symbol: String::new(), decimals: 0 };
+            self.tokens.insert(*address, token.unwrap_or(bare));
+        }
+        Ok(())
+    }
+
+    /// Adds a token that is in no item.
+    pub(super) fn add_token(&mut self, token: Token) {
+        self.tokens.entry(token.contract.address).or_insert(token);
+    }
+
+    /// The token that an item moves, after [`Book::learn_tokens`].
+    pub(super) fn token(&self, item: &HistoryItem) -> Option<&Token> {
+        self.tokens.get(&item.token?)
+    }
+
+    pub(super) fn account(&self, address: Address) -> Outcome<Account> {
+        Ok(Account { name: self.session.names.title(address)?, address })
+    }
+
+    pub(super) fn label(&self, address: Address) -> Option<&str> {
+        self.labels.of(address)
+    }
+
+    /// The note of the list that made this item.
+    pub(super) fn note(&self, item: &HistoryItem) -> &str {
+        item.id.and_then(|id| self.notes.get(&id)).map_or("", String::as_str)
+    }
+
+    /// Whether the account is the item's sender.
+    pub(super) fn is_out(&self, item: &HistoryItem) -> bool {
+        item.sender == Some(self.of.address)
+    }
+
+    /// The other side of an item. For a creation, that is the new contract.
+    pub(super) fn other(&self, item: &HistoryItem) -> Outcome<Option<Address>> {
+        match item.id {
+            _ if !self.is_out(item) => Ok(item.sender),
+            Some(id) if item.to.is_none() && item.kind == HistoryKind::Transaction && item.succeeded => {
+                Ok(self.session.node.transaction(id).settle()?.receipt.and_then(|receipt| receipt.created))
+            }
+            _ => Ok(item.to),
+        }
+    }
+}

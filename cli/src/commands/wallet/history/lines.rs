@@ -1,0 +1,99 @@
+//! An account's history for people: one line for each item.
+
+use synod_api::types::{HistoryItem, HistoryKind, PoolEntry};
+use synod_types::amount::format_syn;
+use synod_types::{Address, U256};
+
+use super::book::Book;
+use crate::amount::decimal;
+use crate::commands::wallet::payment::depth_words;
+use crate::date;
+use crate::failure::Outcome;
+use crate::output::{briefly, in_quotes, shown};
+
+/// The width of a date with its time zone, and of an amount's number.
+const WHEN: usize = 20;
+const NUMBER: usize = 16;
+
+/// The lines for the waiting payments, and then for the items.
+pub(super) fn of(book: &Book<'_>, pending: &[PoolEntry], items: &[HistoryItem]) -> Outcome<Vec<String>> {
+    let waiting = pending.iter().map(|entry| waiting(book, entry));
+    waiting.chain(items.iter().map(|item| done(book, item))).collect()
+}
+
+fn waiting(book: &Book<'_>, entry: &PoolEntry) -> Outcome<String> {
+    let is_out = entry.sender == book.of.address;
+    let side = side(book, is_out, if is_out { entry.to } else { Some(entry.sender) })?;
+    let number = signed(book, Some(entry.sender), entry.to, entry.value, &format_syn(entry.value));
+    let reason = entry.reason.as_deref().map_or("in the pool".into(), shown);
+    Ok(format!("{:>WHEN$}  {number} SYN  {side}  {reason}  {}", "waiting", entry.id))
+}
+
+fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
+    let signed = |number: &str| signed(book, item.sender, item.to, item.value, number);
+    let amount = match book.token(item) {
+        Some(token) if item.kind == HistoryKind::Nft => {
+            format!("{} of {}", signed(&format!("#{}", item.value)), token.contract.short())
+        }
+        Some(token) => token.with_unit(&signed(&decimal(item.value, token.decimals))),
+        None => format!("{} SYN", signed(&format_syn(item.value))),
+    };
+    let (is_out, other) = (book.is_out(item), book.other(item)?);
+    let side = match item.kind {
+        HistoryKind::Reward => "mining reward".to_owned(),
+        HistoryKind::Tips => "tips".to_owned(),
+        HistoryKind::Genesis => "from the genesis".to_owned(),
+        HistoryKind::Opening => "opening balance".to_owned(),
+        HistoryKind::Token | HistoryKind::Nft if other == Some(Address::ZERO) => {
+            if is_out { "burned" } else { "minted" }.to_owned()
+        }
+        HistoryKind::Transaction if item.to.is_none() && other.is_some() && is_out => {
+            format!("{}, a new contract", side(book, true, other)?)
+        }
+        _ => side(book, is_out, other)?,
+    };
+    let session = book.session;
+    let depth = match session.network_has_committee() && item.height <= session.status.settled_height {
+        true => "final".to_owned(),
+        false => depth_words(item.depth, false),
+    };
+    let parts = [
+        Some(format!("{} UTC  {amount}  {side}", date::brief(item.time))),
+        Some(book.note(item)).filter(|note| !note.is_empty()).map(|note| in_quotes(&briefly(note))),
+        (is_out && !item.fee.is_zero()).then(|| format!("fee {} SYN", format_syn(item.fee))),
+        (!item.succeeded).then(|| "FAILED".to_owned()),
+        Some(format!("block {}, {depth}", item.height)),
+        item.id.map(|id| id.to_string()),
+    ];
+    Ok(parts.into_iter().flatten().collect::<Vec<_>>().join("  "))
+}
+
+/// A number with the sign that it has for the account, at the right of its column.
+fn signed(
+    book: &Book<'_>,
+    sender: Option<Address>,
+    to: Option<Address>,
+    value: U256,
+    number: &str,
+) -> String {
+    let us = Some(book.of.address);
+    let sign = match (sender == us, to == us) {
+        _ if value.is_zero() && !number.starts_with('#') => "",
+        (true, true) => "",
+        (true, false) => "-",
+        (false, _) => "+",
+    };
+    format!("{:>NUMBER$}", format!("{sign}{number}"))
+}
+
+/// `to bob (the plumber)`, `from 0x…`.
+fn side(book: &Book<'_>, is_out: bool, other: Option<Address>) -> Outcome<String> {
+    let Some(other) = other else {
+        return Ok(if is_out { "a new contract" } else { "from the network" }.to_owned());
+    };
+    if other == book.of.address {
+        return Ok("to itself".to_owned());
+    }
+    let label = book.label(other).map(|label| format!(" ({})", shown(label))).unwrap_or_default();
+    Ok(format!("{} {}{label}", if is_out { "to" } else { "from" }, book.account(other)?.short()))
+}
