@@ -91,6 +91,8 @@ pub fn run() -> ExitCode {
         Err(exit) => return exit,
     };
     let context = Context::new(Output::new(synod.options.json), synod.options.rpc);
+    let may_change_names =
+        matches!(synod.command, Command::Wallet(_) | Command::Contract(_) | Command::Testnet(_));
     let outcome = match synod.command {
         Command::Wallet(command) => command.run(&context),
         Command::Chain(command) => command.run(&context),
@@ -106,6 +108,9 @@ pub fn run() -> ExitCode {
         Command::Doctor(command) => command.run(&context),
         Command::Completions(command) => command.run(Synod::command(), &context),
     };
+    if may_change_names {
+        commands::testnet::names::publish(&context);
+    }
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {

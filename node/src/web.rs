@@ -32,7 +32,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tower::ServiceExt;
 
-pub use self::page::Page;
+pub use self::page::{NAMES_FILE, Page};
 use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::stream::{GuardedStream, Outbox};
 use crate::serving::listen::Listener;

@@ -117,6 +117,7 @@ fn a_reader_follows_the_chain_pays_and_checks_a_proof() {
     assert_eq!(browser.look("document.querySelectorAll('.proved li.holds').length"), 4);
 
     text_stays_text(&net, &mut browser);
+    books_are_kept(&net, &mut browser);
 
     browser.click("nav a", "Ordering");
     browser.until_text("leads view 0");
@@ -184,4 +185,52 @@ fn text_stays_text(net: &Net, browser: &mut Browser) {
     browser.click(".function button", "Read");
     browser.until("document.querySelector('.answer').innerText.startsWith('balance 1,000,000')");
     assert_eq!(browser.look("document.querySelectorAll('main img').length"), 0);
+}
+
+/// The wallet's names in the search, a seller's tokens and statement, and a name that the reader gives.
+fn books_are_kept(net: &Net, browser: &mut Browser) {
+    let search = |browser: &mut Browser, name: &str| {
+        browser.click("input[type=search]", "");
+        browser.write(name);
+        browser.press("Enter", 13, "\r");
+        browser.until(&format!("document.querySelector('h1')?.innerText === {}", json!(name)));
+    };
+    let password = net.0.path().join("password");
+    std::fs::write(&password, "correct horse").unwrap();
+    let bob =
+        net.json(&["wallet", "new", "bob", "--password-file", password.to_str().unwrap()])["address"].clone();
+    let token = concat!(env!("CARGO_MANIFEST_DIR"), "/../vm/contracts/out/Token.json");
+    net.json(&[
+        "contract", "deploy", token, "--args", "Gold", "GLD", "1000", "--from", "dev0", "--name", "gold",
+    ]);
+    let payer = format!("0x601d8060095f395ff35f5f5f5f4773{}5af100", &bob.as_str().unwrap()[2..]);
+    net.json(&["contract", "deploy", &payer, "--value", "50", "--name", "payer", "--from", "dev0"]);
+    search(browser, "gold");
+    search(browser, "bob");
+    net.json(&["wallet", "send", "--from", "dev0", "--to", "bob", "--token", "gold", "12"]);
+    net.json(&["contract", "send", "payer", "0x00000000", "--from", "dev0"]);
+    browser.until("document.querySelector('.tokens')?.innerText === '12 GLD of gold'");
+    browser.until_text("payer → bob");
+    browser.until_text("+50 SYN");
+
+    let printed = String::from_utf8(net.synod(&["wallet", "history", "bob", "--csv"]).stdout).unwrap();
+    assert_eq!(printed.lines().count(), 3, "{printed}");
+    assert_eq!(
+        browser.look(&format!("import('/page/statement.js').then((page) => page.statement({bob}))")),
+        printed
+    );
+
+    browser.click("summary", "Give it a name");
+    browser.click(".naming input", "");
+    browser.write("dev0");
+    browser.click("button", "Save the name");
+    browser.until_text("is the name of 0x");
+    browser.click(".naming input", "");
+    browser.look("document.activeElement.select()");
+    browser.write("=<b>Bob</b>");
+    browser.click("button", "Save the name");
+    browser.until_text("payer → =<b>Bob</b>");
+    search(browser, "gold");
+    search(browser, "=<b>Bob</b>");
+    assert_eq!(browser.look("import('/page/statement.js').then((page) => page.cell('=1;2'))"), "\"'=1;2\"");
 }

@@ -4,9 +4,12 @@
 //! chain over a WebSocket, with a few methods of the [RPC](crate::rpc).
 //!
 //! All of it is answered only under this node's names (DNS rebinding), and never to other web pages. A browser on the
-//! node's own machine may send transactions from the page, on test networks only.
+//! node's own machine may send transactions from the page, on test networks only. It also gets the names of
+//! the local wallet's accounts and contracts, from a file that the command writes for it.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use axum::extract::{Path, Request, State};
@@ -17,10 +20,17 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 use jsonrpsee::server::HttpBody;
+use synod_types::Address;
 
 use crate::config::Config;
 use crate::rpc::hosts;
 use crate::rpc::server::{PageCalls, Visitor};
+
+/// The file in a local test network's folder, beside its nodes' folders, with names and their addresses.
+#[doc(hidden)]
+pub const NAMES_FILE: &str = "names.json";
+/// The longest such file that is read.
+const NAMES_LIMIT: usize = 4 * 1024 * 1024;
 
 const HTML: &str = "text/html; charset=utf-8";
 const CSS: &str = "text/css; charset=utf-8";
@@ -47,6 +57,7 @@ files! {
     SCRIPT "bytes.js"
     SCRIPT "chain.js"
     SCRIPT "common.js"
+    SCRIPT "contacts.js"
     SCRIPT "contract.js"
     SCRIPT "declarations.js"
     SCRIPT "decode.js"
@@ -54,12 +65,14 @@ files! {
     SCRIPT "encode.js"
     SCRIPT "format.js"
     SCRIPT "functions.js"
+    SCRIPT "history.js"
     SCRIPT "interfaces.js"
     SCRIPT "keccak.js"
     SCRIPT "live.js"
     SCRIPT "main.js"
     SCRIPT "mining.js"
     SCRIPT "names.js"
+    SCRIPT "naming.js"
     SCRIPT "node.js"
     SCRIPT "numbers.js"
     SCRIPT "ordering.js"
@@ -74,9 +87,11 @@ files! {
     SCRIPT "settings.js"
     SCRIPT "sha256.js"
     SCRIPT "shape.js"
+    SCRIPT "statement.js"
     SCRIPT "states.js"
     SCRIPT "text.js"
     SCRIPT "time.js"
+    SCRIPT "tokens.js"
     SCRIPT "transaction.js"
     SCRIPT "transactions.js"
     SCRIPT "turns.js"
@@ -121,6 +136,8 @@ pub struct Page {
     sends: bool,
     /// Where wallets in a browser on this machine reach the RPC.
     rpc: Option<String>,
+    /// The file with the local test network's names.
+    names: PathBuf,
     /// Set once the RPC runs.
     calls: Arc<OnceLock<PageCalls>>,
 }
@@ -130,7 +147,8 @@ impl Page {
     pub fn of(config: &Config, testnet: bool) -> Option<Self> {
         let sends = testnet && config.web.listen.ip().is_loopback();
         let (hosts, rpc) = (config.rpc.hosts.clone().into(), local_rpc(config.rpc.listen));
-        let page = Self { hosts, sends, rpc, calls: Arc::default() };
+        let names = config.folder.join("..").join(NAMES_FILE);
+        let page = Self { hosts, sends, rpc, names, calls: Arc::default() };
         config.web.has_page().then_some(page)
     }
 
@@ -158,6 +176,7 @@ impl Page {
             EXPLORED.iter().fold(router, |router, (address, name)| router.route(address, view(name)));
         router
             .route("/page/settings.json", get(settings))
+            .route("/page/names.json", get(names))
             .route("/page/rpc", get(calls))
             .route_layer(middleware::from_fn_with_state(self.clone(), guard))
             .with_state(self)
@@ -221,6 +240,18 @@ async fn settings(State(page): State<Page>, headers: HeaderMap) -> impl IntoResp
     let rpc = page.rpc.as_ref().filter(|_| hosts::is_loopback(host(&headers)));
     let text = serde_json::json!({ "sends": page.may_send(&headers), "rpc": rpc }).to_string();
     ([(header::CONTENT_TYPE, "application/json")], text)
+}
+
+/// The local names, for a browser that may send. A file with anything else than names and addresses gives none.
+async fn names(State(page): State<Page>, headers: HeaderMap) -> Response {
+    if !page.may_send(&headers) {
+        return StatusCode::NOT_FOUND.into_response();
+    }
+    let read = move || synod_files::read::read_json::<BTreeMap<String, Address>>(&page.names, NAMES_LIMIT);
+    let names = tokio::task::spawn_blocking(read).await.ok().and_then(Result::ok).unwrap_or_default();
+    let names: BTreeMap<String, String> =
+        names.into_iter().map(|(name, address)| (name, address.to_string())).collect();
+    ([(header::CONTENT_TYPE, "application/json")], serde_json::json!(names).to_string()).into_response()
 }
 
 /// Opens the page's WebSocket. Browsers always name the origin of one.

@@ -129,3 +129,25 @@ async fn wallets_on_the_same_machine_find_the_rpc_and_the_views() {
         assert!(answer.starts_with("HTTP/1.1 404"), "{address}: {answer}");
     }
 }
+
+#[tokio::test]
+async fn local_names_are_served_only_where_the_page_may_send() {
+    let network = tempfile::tempdir().unwrap();
+    let mut config = Config { folder: network.path().join("node0"), ..Config::default() };
+    config.web.listen = "127.0.0.1:0".parse().unwrap();
+    config.rpc.hosts = vec!["node.example".to_owned()];
+    std::fs::create_dir(&config.folder).unwrap();
+    let names = r#"{"bob":"0x305498f8e08BC65DBacb4514475E01AFbE03f575"}"#;
+    for (file, testnet, host, expected) in [
+        (names, true, HOST, names),
+        (names, true, "Host: node.example\r\n", ""),
+        (names, false, HOST, ""),
+        (r#"{"password":"secret"}"#, true, HOST, "{}"),
+    ] {
+        std::fs::write(network.path().join("names.json"), file).unwrap();
+        let (page, ready) = (Page::of(&config, testnet), Arc::new(ReadyView::default));
+        let server = WebServer::start(config.web.listen, 8, page, Arc::default(), ready).await.unwrap();
+        let answer = fetch(&server, "/page/names.json", host).await;
+        assert_eq!(answer.split_once("\r\n\r\n").unwrap().1, expected, "{testnet} {host}");
+    }
+}

@@ -8,7 +8,7 @@
 //! - [`soak`]: kills nodes under load.
 //! - [`snapshot`]: saves the network, and goes back to what was saved.
 //! - [`blocks`], [`faucet`]: make blocks and give test money, with the accounts of [`payer`].
-//! - [`browser`]: the network as wallets in browsers take it.
+//! - [`browser`]: the network as wallets in browsers take it. [`names`]: the wallet's names, for the page.
 
 mod attack;
 mod blocks;
@@ -16,6 +16,7 @@ mod browser;
 mod faucet;
 mod fault;
 mod logs;
+pub(crate) mod names;
 mod nodes;
 mod payer;
 mod snapshot;

@@ -1,23 +1,22 @@
-// One account: its balance with a proof, its history, and its code if it is a contract.
+// One account: its balance with a proof, its tokens and history, and its code if it is a contract.
 
-import { copyable, facts, make, problem, refill, write } from "./dom.js";
+import { copyable, download, facts, make, problem, refill, write } from "./dom.js";
 import { counted, exact, grouped } from "./format.js";
+import { historyParts } from "./history.js";
 import { chain, node } from "./live.js";
 import { money, nameOf } from "./names.js";
+import { nameForm } from "./naming.js";
 import { balanceIn, check } from "./proof.js";
 import { plain } from "./text.js";
-import { look, record, row } from "./transactions.js";
 import { inTurns } from "./turns.js";
-
-const PAGE = 25;
 
 export async function show(view, address, signal) {
   await chain.known();
   const first = await node.call("synod_account", address);
   const figures = make("div");
-  const history = make("section");
   const { address: checked, code_hash: code } = first;
   const name = nameOf(checked);
+  const [tokens, history] = await historyParts(checked, signal);
   view.append(
     make(
       "div",
@@ -26,8 +25,10 @@ export async function show(view, address, signal) {
       name && code && make("span", { class: "state" }, "contract"),
     ),
     make("p", null, copyable(checked, "the address")),
+    nameForm(checked),
     figures,
     proofPart(checked),
+    tokens,
   );
   if (code) {
     const { contract } = await import("./contract.js");
@@ -37,9 +38,6 @@ export async function show(view, address, signal) {
 
   const update = (account) => refill(figures, ...balances(account));
   update(first);
-  const renew = inTurns(() => showHistory(history, checked));
-  node.follow("transactions", { accounts: [checked] }, renew, renew, signal);
-  await renew();
   chain.addEventListener(
     "blocks",
     inTurns(async () => update(await node.call("synod_account", checked))),
@@ -56,36 +54,6 @@ function balances({ balance, immature, pending_in: comes, pending_out: goes, non
     !code && ["Sent", counted(nonce, "transaction")],
   ].filter(Boolean);
   return more.length > 0 ? [big, facts(more)] : [big];
-}
-
-async function showHistory(section, address) {
-  const list = make("ul", { class: "rows" });
-  const more = make("button", { type: "button", onclick: () => extend() }, "Show older ones");
-  let cursor = null;
-  async function extend() {
-    const page = await node.call("synod_history", address, cursor, PAGE);
-    // The history does not say which function a call without money was for.
-    const calls = page.items.filter(({ id, value }) => id && value === "0");
-    const known = new Map((await look(calls.map(({ id }) => id))).map((view) => [view.id, record(view)]));
-    list.append(
-      ...page.items.map((item) => row({ ...known.get(item.id), ...item, failed: !item.succeeded }, address)),
-    );
-    cursor = page.next_cursor;
-    more.hidden = cursor === null;
-    if (cursor === null && page.base_height > 0)
-      list.append(
-        make("li", { class: "quiet" }, `This node has no history before block ${grouped(page.base_height)}.`),
-      );
-  }
-  await extend();
-  const title = make("h2", null, "History");
-  section.replaceChildren(
-    title,
-    list.hasChildNodes()
-      ? list
-      : make("p", { class: "empty" }, "Nothing was paid from or to this account yet."),
-    more,
-  );
 }
 
 /** Fetches a proof of the balance, and checks it here. */
@@ -112,11 +80,7 @@ function proved(proof, steps) {
   const file = new Blob([`${JSON.stringify(proof, null, 2)}\n`], { type: "application/json" });
   const name = `${proof.address}.proof.json`;
   const trust = proof.certificate ? "--genesis genesis.json" : `--block ${proof.block_hash}`;
-  const save = () => {
-    const url = URL.createObjectURL(file);
-    make("a", { href: url, download: name }).click();
-    setTimeout(() => URL.revokeObjectURL(url), 1000);
-  };
+  const save = () => download(name, file);
   return make(
     "div",
     { class: "proved" },

@@ -100,6 +100,13 @@ async function toClipboard(text) {
   }
 }
 
+/** Offers a blob as a file. */
+export function download(name, file) {
+  const url = URL.createObjectURL(file);
+  make("a", { href: url, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(url), 1000);
+}
+
 /** Rows of a name and a value. */
 export function facts(rows, style = "facts") {
   return make(

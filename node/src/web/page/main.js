@@ -1,5 +1,6 @@
 // Starts the page: its views, the search, and what the header and the footer say.
 
+import { refreshNames } from "./contacts.js";
 import { copyable, make, problem, prose, sentence, write } from "./dom.js";
 import { orderingName, short } from "./format.js";
 import { chain, node } from "./live.js";
@@ -47,7 +48,7 @@ async function go() {
   const page = make("div", { class: `page ${name || "chain"}` });
   const loading = setTimeout(() => view.replaceChildren(make("p", { class: "loading" }, "Loading…")), 200);
   try {
-    const { show } = await load();
+    const [{ show }] = await Promise.all([load(), refreshNames()]);
     await show(page, argument, signal);
   } catch (error) {
     page.replaceChildren(make("h1", null, title), problem(error));

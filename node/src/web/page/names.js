@@ -1,13 +1,14 @@
 // Names of accounts, and how accounts, blocks, transactions and values are shown.
 
 import { DEV, HARDHAT } from "./accounts.js";
+import { givenNames, localNames } from "./contacts.js";
 import { copyable, make } from "./dom.js";
 import { brief, exact, grouped, short } from "./format.js";
 import { contractNamed, interfaceOf } from "./interfaces.js";
 import { chain } from "./live.js";
 import { plain } from "./text.js";
 
-/** Every known name of an account that is no contract. */
+/** Every name that the network knows, with its address. */
 function known() {
   const members = chain.committee?.members.map(({ name, address }) => [name, address]) ?? [];
   if (!chain.status?.testnet) return members;
@@ -15,18 +16,19 @@ function known() {
     ...DEV.map((address, at) => [`dev${at}`, address]),
     ...HARDHAT.map((address, at) => [`hardhat${at}`, address]),
   ];
-  return [...funded, ...members];
+  return [...funded, ...members, ...localNames()];
 }
 
 /** The account's name, or `undefined`. */
 export function nameOf(address) {
-  const own = interfaceOf(address)?.name;
-  return own || known().find(([, other]) => other.toLowerCase() === address.toLowerCase())?.[0];
+  const among = (names) => names.find(([, other]) => other.toLowerCase() === address.toLowerCase())?.[0];
+  return among(givenNames()) ?? (interfaceOf(address)?.name || among(known()));
 }
 
 /** The account with this name, or `undefined`. */
 export function accountNamed(name) {
-  return known().find(([other]) => other.toLowerCase() === name.toLowerCase())?.[1] ?? contractNamed(name);
+  const names = [...givenNames(), ...known()];
+  return names.find(([other]) => other.toLowerCase() === name.toLowerCase())?.[1] ?? contractNamed(name);
 }
 
 /** A link to an account, by its name if it has one. */

@@ -7,7 +7,13 @@ import { chain, node } from "./live.js";
 import { account, block, money, reading, transaction, wholeAccount } from "./names.js";
 import { hasLeftChain, stateOf } from "./states.js";
 import { plain } from "./text.js";
+import { tokenAmount, tokenAt } from "./tokens.js";
 import { inTurns } from "./turns.js";
+
+/** The first topic of `Transfer(address,address,uint256)`. */
+const TRANSFER = "0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef";
+/** How many of a transaction's transfers are shown as amounts. Its events have all. */
+const MOST_TRANSFERS = 20;
 
 export async function show(view, id, signal) {
   await chain.known();
@@ -16,8 +22,9 @@ export async function show(view, id, signal) {
     const found = await node.call("synod_transaction", id);
     const state = JSON.stringify([found.status, found.block_hash, found.replaced_by, found.reason]);
     if (signal.aborted || state === seen) return;
+    const moves = await transfers(found.receipt?.logs ?? []);
     [place, seen] = [found.block_hash, state];
-    view.replaceChildren(...content(found, signal));
+    view.replaceChildren(...content(found, moves, signal));
   };
   await update();
   const again = inTurns(update);
@@ -26,7 +33,18 @@ export async function show(view, id, signal) {
   chain.addEventListener("status", () => place || again(), { signal });
 }
 
-function content(found, signal) {
+/** A fact for each ERC-20 transfer in these events. */
+function transfers(logs) {
+  const isTransfer = ({ topics, data }) =>
+    topics[0] === TRANSFER && topics.length === 3 && data.length === 66;
+  const fact = async ({ address, topics, data }) => {
+    const [from, to] = topics.slice(1).map((topic) => account(`0x${topic.slice(-40)}`));
+    return ["Token", tokenAmount(await tokenAt(address), data), ": ", from, " → ", to];
+  };
+  return Promise.all(logs.filter(isTransfer).slice(0, MOST_TRANSFERS).map(fact));
+}
+
+function content(found, moves, signal) {
   const {
     id,
     status,
@@ -68,6 +86,7 @@ function content(found, signal) {
       ? ["To", wholeAccount(to)]
       : ["Creates", receipt?.created ? wholeAccount(receipt.created) : "a contract"],
     ["Amount", money(value, exact)],
+    ...moves,
     height !== null && [
       "Block",
       block(height),

@@ -7,6 +7,10 @@ import { node } from "./live.js";
 import { account, block, money } from "./names.js";
 import { plain } from "./text.js";
 import { since } from "./time.js";
+import { tokenAmount } from "./tokens.js";
+
+/** The source of each kind of item in a history that has no sender. */
+const SOURCES = { reward: "mining reward", tips: "tips", genesis: "the genesis", opening: "opening balance" };
 
 /** What these transactions are and what became of them, in the same order. */
 export function look(ids) {
@@ -37,13 +41,15 @@ export function deed({ to, data }) {
   return plain(readCall(to, data)?.name ?? `call ${data.slice(0, 10)}`, 40);
 }
 
-/** A row. `of` is the account whose history this is: its payments carry a sign. */
+/** A row. `of` is the account whose history this is: its payments carry a sign, and may be of other kinds. */
 export function row(transaction, of) {
   const { id, sender, to, created, value, failed, waits, reason, height, time } = transaction;
+  const { kind, token } = transaction;
   const isOut = of && sender && isSame(sender, of);
-  const sign = !of || BigInt(value) === 0n || (isOut && to && isSame(to, of)) ? "" : isOut ? "−" : "+";
+  const isNothing = kind !== "nft" && BigInt(value) === 0n;
+  const sign = !of || isNothing || (isOut && to && isSame(to, of)) ? "" : isOut ? "−" : "+";
   const target = to ?? created;
-  const doing = deed(transaction);
+  const doing = kind === "contract" ? "inside a transaction" : !kind && deed(transaction);
   // A call without money says more with its name than with 0 SYN.
   const isCall = doing && value === "0";
   return make(
@@ -52,14 +58,14 @@ export function row(transaction, of) {
     make(
       "span",
       { class: "parties" },
-      sender ? account(sender) : "the network",
+      sender ? party(sender, token && "minted") : (SOURCES[kind] ?? "the network"),
       make("span", { class: "quiet", "aria-label": "to" }, " → "),
-      target ? account(target) : "new contract",
+      target ? party(target, token && "burned") : "new contract",
     ),
     make(
       "span",
       { class: isCall ? "deed sum" : sign === "+" ? "sum in" : "sum" },
-      isCall ? doing : [sign, money(value)],
+      isCall ? doing : [sign, amount(transaction)],
     ),
     make(
       "span",
@@ -76,6 +82,17 @@ export function row(transaction, of) {
     ),
     reason && make("span", { class: "quiet reason" }, sentence(reason)),
   );
+}
+
+/** Tokens come from the zero address when they are made, and go there when they are destroyed. */
+function party(address, instead) {
+  return instead && BigInt(address) === 0n ? instead : account(address);
+}
+
+function amount({ kind, token, value }) {
+  if (kind === "nft")
+    return [`#${short(value)}`, make("span", { class: "quiet token" }, " of ", account(token.address))];
+  return token ? tokenAmount(token, value) : money(value);
 }
 
 function isSame(one, other) {

@@ -1,0 +1,44 @@
+// The form with which the reader names an address.
+
+import { giveName, givenNames } from "./contacts.js";
+import { make, problem } from "./dom.js";
+import { accountNamed } from "./names.js";
+import { isReserved } from "./search.js";
+import { bare, quoted } from "./text.js";
+
+export function nameForm(address) {
+  const isThis = (other) => other.toLowerCase() === address.toLowerCase();
+  const [own] = givenNames().find(([, other]) => isThis(other)) ?? [];
+  const answer = make("div", { role: "status" });
+  const field = make("input", { name: "name", value: own, maxlength: 40, autocomplete: "off" });
+  const form = make(
+    "form",
+    { class: "form naming", onsubmit: save },
+    make("label", null, "Your name for this address. Only this browser keeps it.", field),
+    make(
+      "p",
+      { class: "buttons" },
+      make("button", { class: "main" }, "Save the name"),
+      own && make("button", { type: "button", onclick: () => change("") }, "Forget the name"),
+    ),
+    answer,
+  );
+  return make("details", null, make("summary", null, own ? "Change its name" : "Give it a name"), form);
+
+  function save(event) {
+    event.preventDefault();
+    change(bare(field.value));
+  }
+
+  function change(name) {
+    try {
+      const holder = name && accountNamed(name);
+      if (holder && !isThis(holder)) throw new Error(`${quoted(name)} is the name of ${holder} already`);
+      if (isReserved(name)) throw new Error(`${quoted(name)} looks like a block or an address`);
+      giveName(address, name);
+      dispatchEvent(new Event("hashchange"));
+    } catch (error) {
+      answer.replaceChildren(problem(error));
+    }
+  }
+}
