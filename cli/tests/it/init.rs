@@ -388,13 +388,21 @@ fn owners_and_a_genesis_are_read_however_they_were_saved() {
         ("0x305498f8e08BC65DBacb4514475E01AFbE03f575", "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed");
     let lines = format!("\u{FEFF}# owners\r\n\"{one}\"=\"1.5\"\r\n\"{two}=2\"\u{A0}\r\n");
     let wide: Vec<u8> = lines.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for (file, bytes) in [("plain", lines.into_bytes()), ("wide", wide)] {
+    let table =
+        [b"Eigent\xfcmer;;\r\nName;Address;Amount\r\n", format!("A;{one};1,50\r\nB;{two};2\r\n").as_bytes()]
+            .concat();
+    for (file, bytes) in [("plain", lines.into_bytes()), ("wide", wide), ("table", table)] {
         std::fs::write(home.folder().join(file), bytes).unwrap();
         let folder = format!("of-{file}");
         let made =
             home.run(&["init", "--json", &folder, "--difficulty", "1000", "--alloc-file", file]).json();
         assert_eq!((&made["supply"], &made["accounts"]), (&"3500000000000000000".into(), &2.into()));
     }
+    std::fs::write(home.folder().join("doubtful"), format!("{one};1.000\n")).unwrap();
+    let doubtful = ["init", "--json", "of-doubtful", "--difficulty", "1000", "--alloc-file", "doubtful"];
+    assert_eq!(home.run(&doubtful).error_code(2), "ambiguous_amount");
+    let decided = home.run(&[&doubtful[..], &["--decimal", "comma"]].concat()).json();
+    assert_eq!(decided["supply"], "1000000000000000000000");
     let genesis = std::fs::read_to_string(home.folder().join("of-plain/genesis.json")).unwrap();
     let saved = format!("\u{FEFF}{}", genesis.replace('\n', "\r\n"));
     std::fs::write(home.folder().join("copy.json"), saved).unwrap();

@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use synod_api::types::{
-    AccountView, BlockSummary, FeesView, HistoryPage, MempoolSummary, PoolView, ReceiptView, SolveOutcome,
-    SolveView, StatusView, SubmitOutcome, SubmitView, TemplateView, TransactionStatus, TransactionStatusView,
-    TransactionView,
+    AccountView, BlockSummary, FeesView, HistoryItem, HistoryPage, MempoolSummary, PoolView, ReceiptView,
+    SolveOutcome, SolveView, StatusView, SubmitOutcome, SubmitView, TemplateView, TransactionStatus,
+    TransactionStatusView, TransactionView,
 };
 use synod_types::address::parse_address;
 use synod_types::amount::{GWEI, SYN};
@@ -27,6 +27,8 @@ use synod_types::{
 /// The fault in the answer to one submission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mood {
+    /// None: the node takes the transaction, and answers.
+    Normal,
     /// The connection closes before the node has looked at the transaction.
     Deaf,
     /// The node takes the transaction, and the answer is lost.
@@ -165,6 +167,14 @@ impl FakeNode {
         self.wait_until(|state| state.submissions >= count);
     }
 
+    pub fn wait_for_pool(&self, transactions: usize) {
+        self.wait_until(|state| state.pool.len() == transactions);
+    }
+
+    pub fn nonce_of(&self, address: Address) -> u64 {
+        self.with(|state| state.nonce(address))
+    }
+
     pub fn wait_for_hold(&self) {
         self.wait_until(|state| state.held > 0);
     }
@@ -243,13 +253,17 @@ enum Answer {
 
 fn serve(mut stream: TcpStream, shared: &Shared) {
     let Some(request) = read_request(&mut stream) else { return };
-    let body = match answer(&request, shared) {
-        Answer::Silence => return,
-        Answer::Result(result) => json!({"jsonrpc": "2.0", "id": request["id"], "result": result}),
-        Answer::Error(code) => json!({"jsonrpc": "2.0", "id": request["id"], "error": {
-            "code": -32000, "message": format!("refused: {code}"), "data": {"code": code, "hint": "a hint"}}}),
+    let reply = |call: &Value| match answer(call, shared) {
+        Answer::Silence => None,
+        Answer::Result(result) => Some(json!({"jsonrpc": "2.0", "id": call["id"], "result": result})),
+        Answer::Error(code) => Some(json!({"jsonrpc": "2.0", "id": call["id"], "error": {
+            "code": -32000, "message": format!("refused: {code}"), "data": {"code": code, "hint": "a hint"}}})),
     };
-    let body = body.to_string();
+    let body = match request.as_array() {
+        Some(batch) => batch.iter().map(reply).collect(),
+        None => reply(&request),
+    };
+    let Some(body) = body.as_ref().map(Value::to_string) else { return };
     let head = format!(
         "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n",
         body.len()
@@ -298,8 +312,10 @@ fn answer(request: &Value, shared: &Shared) -> Answer {
             transaction_gas: None,
             height: Height(state.height),
         }),
+        // As in the second release, it lists only transactions.
+        "synod_history" if params.get(3).is_some() => return Answer::Error("malformed"),
         "synod_history" => serde_json::to_value(HistoryPage {
-            items: Vec::new(),
+            items: state.history(parse_address(&text(0)).unwrap()),
             next_cursor: None,
             height: Height(state.height),
             base_height: Height(0),
@@ -335,7 +351,7 @@ fn submit(raw: &str, shared: &Shared) -> Answer {
             drop(shared.1.wait_while(state, |state| state.held > 0).unwrap());
             return Answer::Silence;
         }
-        Some(Mood::Mute) | None => {}
+        Some(Mood::Normal | Mood::Mute) | None => {}
     }
     let raw: Bytes = raw.parse().unwrap();
     let answer = state.take(&raw);
@@ -496,6 +512,28 @@ impl State {
         }
     }
 
+    /// The transactions that an account sent, newest first.
+    fn history(&self, sender: Address) -> Vec<HistoryItem> {
+        let mut sent: Vec<_> = self.included.values().filter(|(_, one)| one.sender() == sender).collect();
+        sent.sort_by_key(|(_, one)| std::cmp::Reverse(one.body().nonce));
+        let item = |(height, one): &(u64, VerifiedTransaction)| HistoryItem {
+            kind: Default::default(),
+            token: None,
+            id: Some(one.id()),
+            height: Height(*height),
+            block_hash: BlockHash::default(),
+            time: UnixMillis(1_700_000_000_000),
+            index: 0,
+            sender: Some(sender),
+            to: one.body().to,
+            value: one.body().value,
+            fee: U256::from(42_000 * GWEI),
+            succeeded: true,
+            depth: self.height - height + 1,
+        };
+        sent.into_iter().map(item).collect()
+    }
+
     fn transaction(&self, id: TransactionId) -> TransactionStatusView {
         let included = self.included.get(&id);
         let waiting = self.pool.iter().find(|one| one.id() == id);
@@ -557,7 +595,7 @@ impl State {
                 fee_recipient: Address::ZERO,
             },
             safe_height: Height(self.height.saturating_sub(5)),
-            settled_height: Height(0),
+            settled_height: Height((self.height + 1).saturating_sub(genesis.pow.settled_depth)),
             base_height: Height(self.base_height),
             state_height: None,
             snapshot_height: None,

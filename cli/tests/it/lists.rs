@@ -1,0 +1,171 @@
+//! Lists of payments despite kills, edits, other commands, reorganisations and pruning: no row is paid twice.
+//!
+//! Each row has an amount of its own, so the fake node's payments tell which rows were paid, and how often.
+
+use serde_json::{Value, json};
+use synod_types::amount::SYN;
+
+use crate::support::node::{FakeNode, Mood, genesis};
+use crate::support::{Home, Ran, ran};
+
+const TO: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
+const PAY: [&str; 6] = ["wallet", "pay", "list.csv", "--from", "dev0", "--json"];
+
+fn write(home: &Home, amounts: &[u128]) {
+    let rows: String = amounts.iter().map(|amount| format!("{TO},{amount},note {amount}\n")).collect();
+    std::fs::write(home.folder().join("list.csv"), format!("to,amount,note\n{rows}")).unwrap();
+}
+
+fn begin(amounts: &[u128]) -> (FakeNode, Home) {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    write(&home, amounts);
+    (node, home)
+}
+
+fn pay(home: &Home, more: &[&str]) -> Ran {
+    home.run(&[&PAY, more].concat())
+}
+
+/// The amounts of all payments so far, in whole coins, rising.
+fn paid(node: &FakeNode) -> Vec<u128> {
+    let mut amounts: Vec<u128> = node.payments().iter().map(|(_, wei)| wei / SYN).collect();
+    amounts.sort_unstable();
+    amounts
+}
+
+/// Kills the command when the node has taken `taken` of its transactions. The others are signed, and lost.
+fn kill_after(node: &FakeNode, home: &Home, taken: usize, more: &[&str]) {
+    node.moods(&[vec![Mood::Normal; taken], vec![Mood::Hold]].concat());
+    let mut child = home.start(&[&PAY, more].concat());
+    node.wait_for_hold();
+    child.kill().unwrap();
+    child.wait().unwrap();
+    node.release();
+}
+
+fn counts(result: &Value) -> [&Value; 3] {
+    [&result["paid"], &result["skipped"], &result["again"]]
+}
+
+#[test]
+fn a_list_is_known_by_its_payments_and_only_again_repeats_them() {
+    let (node, home) = begin(&[1, 2, 2]);
+    let preview = pay(&home, &["--dry-run"]).json();
+    assert_eq!((&preview["total"], &preview["repeated_rows"]), (&json!((5 * SYN).to_string()), &json!([4])));
+    assert_eq!((&preview["rows"][0]["to"], node.submissions()), (&json!(TO), 0));
+    assert_eq!(counts(&pay(&home, &[]).json()), [3, 0, 0]);
+
+    std::fs::write(home.folder().join("list.csv"), format!("2;{TO}\n3;{TO}\n2,00;{TO}\n1;{TO}\n2;{TO}"))
+        .unwrap();
+    let told = home.run(&PAY[..5]);
+    assert!(told.stderr.contains("3 rows paid before, and skipped"), "{told:?}");
+    assert_eq!(paid(&node), [1, 2, 2, 2, 3]);
+
+    write(&home, &[1, 4]);
+    assert_eq!(counts(&pay(&home, &["--again", "--out", "out.csv"]).json()), [2, 0, 1]);
+    assert_eq!(counts(&pay(&home, &["--again", "--out", "out.csv"]).json()), [2, 0, 2]);
+    assert_eq!(paid(&node), [1, 1, 1, 2, 2, 2, 3, 4, 4]);
+    let out = std::fs::read_to_string(home.folder().join("out.csv")).unwrap();
+    assert!(out.lines().nth(2).unwrap().starts_with(&format!("3,{TO},,4,note 4,paid,0x")), "{out}");
+    assert_eq!(pay(&home, &["--again", "--out", "list.csv"]).error_code(1), "file");
+}
+
+#[test]
+fn nothing_is_paid_while_a_row_has_a_fault_or_money_or_consent_is_missing() {
+    let (node, home) = begin(&[1, 2_000_000]);
+    assert_eq!(pay(&home, &[]).error_code(3), "insufficient_funds");
+    std::fs::write(home.folder().join("list.csv"), format!("to,amount\n{TO},1\nnobody,2\n{TO},x\n")).unwrap();
+    assert_eq!(pay(&home, &[]).error(1)["details"]["faults"].as_array().unwrap().len(), 2);
+    assert_eq!(node.submissions(), 0);
+
+    let node = FakeNode::of(genesis(false, 2));
+    let home = Home::beside(&node);
+    write(&home, &[1]);
+    home.run(&["wallet", "new", "alice", "--json"]).json();
+    let asked = home.run(&["wallet", "pay", "list.csv", "--from", "alice"]);
+    assert!(asked.code == 2 && asked.stderr.contains(TO) && asked.stderr.contains("--yes"), "{asked:?}");
+    assert_eq!(node.submissions(), 0);
+}
+
+#[test]
+fn the_same_command_goes_on_after_a_kill_also_with_again() {
+    let (node, home) = begin(&[1, 2, 3]);
+    kill_after(&node, &home, 1, &[]);
+    assert_eq!(counts(&pay(&home, &[]).json()), [2, 1, 0]);
+    kill_after(&node, &home, 1, &["--again"]);
+    kill_after(&node, &home, 1, &[]);
+    pay(&home, &["--again"]).json();
+    assert_eq!(paid(&node), [1, 1, 2, 2, 3, 3]);
+}
+
+#[test]
+fn a_row_that_was_signed_and_then_deleted_is_not_paid() {
+    let (node, home) = begin(&[1, 2, 3, 4, 5]);
+    kill_after(&node, &home, 1, &[]);
+    write(&home, &[1, 6, 4]);
+    pay(&home, &[]).json();
+    // The new row takes one free nonce, and an empty payment the other.
+    assert_eq!(paid(&node), [0, 1, 4, 6]);
+    write(&home, &[1, 2, 3, 4, 5]);
+    node.mine(100);
+    pay(&home, &[]).json();
+    assert_eq!(paid(&node), [0, 1, 2, 3, 4, 5, 6]);
+}
+
+#[test]
+fn a_row_whose_nonce_another_payment_took_is_paid_once_that_is_settled() {
+    let (node, home) = begin(&[1, 2]);
+    kill_after(&node, &home, 0, &[]);
+    home.run(&["wallet", "send", "--from", "dev0", "--to", TO, "9", "--json"]).json();
+    assert_eq!(pay(&home, &["--timeout", "1"]).error(5)["details"]["row"], 2);
+    assert_eq!(paid(&node), [2, 9], "a reorganisation could still bring the first row back");
+    node.mine(100);
+    pay(&home, &[]).json();
+    assert_eq!(paid(&node), [1, 2, 9]);
+}
+
+#[test]
+fn a_row_that_bump_has_paid_under_another_id_is_not_paid_again() {
+    let (node, home) = begin(&[1, 2]);
+    node.mines_at_once(false);
+    let submitted = pay(&home, &["--wait", "submitted"]).json();
+    let id = submitted["rows"][0]["id"].as_str().unwrap();
+    let bumped = home.run(&["wallet", "bump", id, "--wait", "submitted", "--json"]).json();
+    let raised = pay(&home, &["--wait", "submitted", "--max-fee", "9gwei"]).json();
+    assert_ne!(raised["rows"][1]["id"], submitted["rows"][1]["id"]);
+    node.mine(100);
+    assert_eq!(pay(&home, &[]).json()["rows"][0]["id"], bumped["id"]);
+    assert_eq!(paid(&node), [1, 2]);
+}
+
+#[test]
+fn a_lost_pool_lost_answers_and_a_reorganisation_change_nothing() {
+    let (node, home) = begin(&[1, 2, 3]);
+    node.mines_at_once(false);
+    node.moods(&[Mood::Mute, Mood::Busy, Mood::Deaf]);
+    let child = home.start(&[&PAY[..], &["--wait", "final"]].concat());
+    node.wait_for_pool(3);
+    node.forget_pool();
+    node.wait_for_pool(3);
+    node.mine(0);
+    node.reorganise_everything();
+    node.wait_for_pool(3);
+    node.mine(100);
+    assert_eq!(counts(&ran(child.wait_with_output().unwrap()).json()), [3, 0, 0]);
+    assert_eq!(node.payments(), [(0, SYN), (1, 2 * SYN), (2, 3 * SYN)]);
+}
+
+#[test]
+fn a_pruned_node_is_no_reason_to_pay_a_row_again() {
+    let (node, home) = begin(&[1]);
+    pay(&home, &[]).json();
+    write(&home, &[1, 2, 3]);
+    kill_after(&node, &home, 1, &[]);
+    node.prune();
+    let ended = pay(&home, &[]);
+    let rows = serde_json::from_str::<Value>(&ended.stdout).unwrap()["rows"].clone();
+    assert_eq!([0, 1, 2].map(|row| rows[row]["result"].clone()), ["paid", "unknown", "paid"]);
+    assert!(ended.code == 5 && ended.stderr.contains("outcome_unknown"), "{ended:?}");
+    assert_eq!(node.nonce_of(synod_testnet::accounts::dev_accounts()[0].1), 3);
+}
