@@ -156,7 +156,23 @@ fn open_at(
 
 fn unseal(file: &KeyFile, path: PathBuf, password: Option<&Password>) -> Result<SecretKey, IdentityError> {
     let Some(password) = password else { return Err(IdentityError::PasswordNeeded(path)) };
-    file.open_with(password).map_err(|source| IdentityError::Sealed { path, source })
+    file.open_with(password)
+        .or_else(|source| open_resealed(&path, file, password).ok_or(IdentityError::Sealed { path, source }))
+}
+
+/// Where a change of the password writes the key at `path`, before it replaces that file.
+#[doc(hidden)]
+pub fn resealed_path(path: &Path) -> PathBuf {
+    path.canonicalize().as_deref().unwrap_or(path).with_added_extension("resealed")
+}
+
+/// The key in `file`, if an interrupted change has left it beside `path` under this password.
+#[doc(hidden)]
+pub fn open_resealed(path: &Path, file: &KeyFile, password: &Password) -> Option<SecretKey> {
+    match read(&resealed_path(path)).ok()?? {
+        Stored::Sealed(resealed) if resealed.address() == file.address() => resealed.open_with(password).ok(),
+        _ => None,
+    }
 }
 
 /// Writes a plain key, readable by its owner only. An existing file is not replaced.

@@ -8,6 +8,7 @@ pub(crate) mod doctor;
 pub(crate) mod init;
 pub(crate) mod mine;
 pub(crate) mod node;
+mod node_password;
 pub(crate) mod settings;
 pub(crate) mod sim;
 pub(crate) mod testnet;

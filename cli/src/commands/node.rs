@@ -4,7 +4,7 @@ use std::fmt;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use serde::Serialize;
 use synod_node::attack::Attack;
 use synod_node::config::{Config, ConfigError, LogFormat};
@@ -30,7 +30,8 @@ use crate::wallet::password::PasswordSource;
 /// SYNOD_WEB_LISTEN, SYNOD_LOG) override the file, and flags override both.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod node --config node.toml --check\n  synod node --config node.toml --mine 2 --reward-to alice\n  synod node --config node.toml --password-file /run/secrets/node --log-format json"
+    after_help = "Examples:\n  synod node --config node.toml --check\n  synod node --config node.toml --mine 2 --reward-to alice\n  synod node --config node.toml --password-file /run/secrets/node --log-format json",
+    args_conflicts_with_subcommands = true
 )]
 pub(crate) struct NodeCommand {
     /// The node's configuration file; relative paths in it start at its folder
@@ -49,6 +50,14 @@ pub(crate) struct NodeCommand {
     password: PasswordSource,
     #[command(flatten)]
     settings: SettingsOptions,
+    #[command(subcommand)]
+    other: Option<Other>,
+}
+
+/// The commands about a node that do not run it.
+#[derive(Debug, Subcommand)]
+enum Other {
+    Password(super::node_password::ChangePassword),
 }
 
 /// The hint for a mistake in the configuration.
@@ -73,6 +82,9 @@ impl NodeCommand {
     /// # Errors
     /// When the node cannot start, or had to stop.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
+        if let Some(Other::Password(command)) = self.other {
+            return command.run(context);
+        }
         let check = self.check;
         let failure = |error: &RunError| {
             let failure = failure(error);

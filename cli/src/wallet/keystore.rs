@@ -138,6 +138,17 @@ impl Keystore {
         self.delete(&key.name)
     }
 
+    /// Replaces the file of the key called `name` by one under another password, in one step.
+    ///
+    /// # Errors
+    /// When the disk fails; then the file is as it was.
+    pub(crate) fn reseal(&self, name: &Name, key: &AccountKey, password: &Password) -> Outcome<()> {
+        let (text, path) = (seal_key(key, password)?.to_json(), self.path(name));
+        let written =
+            path.canonicalize().and_then(|file| write_private(&file, text.as_bytes(), Existing::Replace));
+        written.map_err(|error| Failure::file(&path, &error))
+    }
+
     /// Moves a key to `wallet/removed`, and returns its file there.
     ///
     /// # Errors

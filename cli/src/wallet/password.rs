@@ -26,7 +26,38 @@ pub(crate) struct PasswordSource {
     password_file: Option<PathBuf>,
 }
 
+/// The flags of a command that changes a password.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct PasswordChange {
+    #[command(flatten)]
+    pub(crate) old: PasswordSource,
+    /// Read the new password from this file's first line instead of asking
+    #[arg(long, value_name = "FILE")]
+    new_password_file: Option<PathBuf>,
+}
+
 pub(crate) use synod_node::identity::Password;
+
+impl PasswordChange {
+    /// Whether a file gives the new password.
+    pub(crate) fn has_new_file(&self) -> bool {
+        self.new_password_file.is_some()
+    }
+
+    /// The new password.
+    ///
+    /// # Errors
+    /// As [`PasswordSource::choose`].
+    pub(crate) fn choose(&self, of: &str, output: &Output) -> Outcome<Password> {
+        let chosen = PasswordSource::from_file(self.new_password_file.clone()).choose(of, output);
+        chosen.map_err(|failure| match failure.code() {
+            "password_needed" | "file" => {
+                failure.hint("--new-password-file must name a file that holds the new password")
+            }
+            _ => failure,
+        })
+    }
+}
 
 impl PasswordSource {
     /// Reads the password from this file; without one, asks on the terminal.

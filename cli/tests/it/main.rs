@@ -22,6 +22,7 @@ mod lists;
 mod mistakes;
 mod operator;
 mod page;
+mod passwords;
 mod paxos;
 mod payments;
 mod peers;

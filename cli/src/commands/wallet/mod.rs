@@ -10,6 +10,7 @@ mod label;
 mod list;
 mod network;
 mod new;
+mod password;
 mod pay;
 pub(crate) mod payment;
 mod remove;
@@ -32,6 +33,7 @@ pub(crate) enum Wallet {
     Import(import::Import),
     Export(export::Export),
     List(list::List),
+    Password(password::ChangePassword),
     Rename(rename::Rename),
     Remove(remove::Remove),
     #[command(subcommand)]
@@ -59,6 +61,7 @@ impl Wallet {
             Self::Import(command) => command.run(context),
             Self::Export(command) => command.run(context),
             Self::List(command) => command.run(context),
+            Self::Password(command) => command.run(context),
             Self::Rename(command) => command.run(context),
             Self::Remove(command) => command.run(context),
             Self::Contact(command) => command.run(context),

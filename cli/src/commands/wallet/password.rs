@@ -1,0 +1,54 @@
+//! `synod wallet password`: changes the password of an account.
+
+use std::fmt;
+
+use clap::Args;
+use serde::Serialize;
+use synod_types::address::format_address;
+
+use super::remove::stored_key;
+use crate::context::Context;
+use crate::failure::Outcome;
+use crate::wallet::names::Names;
+use crate::wallet::password::PasswordChange;
+
+/// Change the password of an account
+///
+/// The key file is replaced in one step, so after a crash either the old password opens it or the new one. Copies of the
+/// file keep the old password.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  synod wallet password alice")]
+pub(crate) struct ChangePassword {
+    /// The account's name
+    name: String,
+    #[command(flatten)]
+    passwords: PasswordChange,
+}
+
+#[derive(Debug, Serialize)]
+struct Changed {
+    name: String,
+    address: String,
+    key_file: String,
+}
+
+impl ChangePassword {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let (stored, keystore) =
+            (stored_key(&Names::offline(context.home()?), &self.name)?, context.keystore()?);
+        let name = &stored.name;
+        let key = stored.open(&self.passwords.old.ask(name.as_ref())?)?;
+        keystore.reseal(name, &key, &self.passwords.choose(name.as_ref(), &context.output)?)?;
+        let (address, key_file) =
+            (format_address(&stored.address()), keystore.path(name).display().to_string());
+        context.output.result(&Changed { name: name.to_string(), address, key_file });
+        Ok(())
+    }
+}
+
+impl fmt::Display for Changed {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(formatter, "✓ {} has the new password", self.name)?;
+        write!(formatter, "  key file  {}; back it up again: its copies keep the old password", self.key_file)
+    }
+}

@@ -1,0 +1,60 @@
+//! Changing the passwords of a wallet's and a node's keys.
+
+use std::path::Path;
+
+use synod_node::identity::{self, Password};
+
+use crate::support::Home;
+
+const OLD: &str = "correct horse";
+const NEW: &str = "battery staple";
+
+fn home() -> Home {
+    let home = Home::new();
+    std::fs::write(home.folder().join("new"), NEW).unwrap();
+    home
+}
+
+#[test]
+fn an_account_keeps_its_key_under_a_new_password() {
+    let home = home();
+    let address =
+        home.run(&["wallet", "new", "alice", "--kind", "ethereum", "--json"]).json()["address"].clone();
+    let change = ["wallet", "password", "alice", "--new-password-file", "new", "--json"];
+    assert_eq!(home.run(&change).json()["address"], address);
+    assert_eq!(home.run(&change).error_code(1), "wrong_password");
+    let exported =
+        home.run(&["wallet", "export", "alice", "--password-file", "new", "--yes", "--json"]).json();
+    assert_eq!(exported["address"], address);
+}
+
+/// The public keys with which a node would start.
+fn starts(folder: &Path, password: &str) -> Option<[synod_types::PublicKey; 2]> {
+    let password = Password::new(password);
+    let node = identity::open(folder, false, &[0; 32], Some(&password)).ok()?;
+    Some([node, identity::open_validator(folder, false, Some(&password)).ok()??].map(|key| key.public()))
+}
+
+#[test]
+fn a_node_starts_after_a_crash_in_the_change_and_the_same_command_finishes_it() {
+    let home = home();
+    home.run(&["validator", "key", "paris", "--json"]).json();
+    let folder = home.folder().join("paris");
+    let (keys, validator) = (starts(&folder, OLD), folder.join("validator.key"));
+    std::fs::copy(&validator, folder.join("before")).unwrap();
+    let change = ["node", "password", "paris", "--new-password-file", "new", "--json"];
+    let lock = std::fs::File::create(folder.join("lock")).unwrap();
+    lock.lock().unwrap();
+    assert_eq!(home.run(&change).error_code(1), "locked");
+    lock.unlock().unwrap();
+    assert_eq!(home.run(&change).json()["key_files"].as_array().unwrap().len(), 2);
+
+    // The state after a crash between the two renames.
+    std::fs::rename(&validator, folder.join("validator.key.resealed")).unwrap();
+    std::fs::rename(folder.join("before"), &validator).unwrap();
+    assert!(keys.is_some() && starts(&folder, NEW) == keys);
+    home.run(&change).json();
+    assert!(!folder.join("validator.key.resealed").exists());
+    assert_eq!(starts(&folder, NEW), keys);
+    assert!(identity::open_validator(&folder, false, Some(&Password::new(OLD))).is_err());
+}
