@@ -79,6 +79,7 @@ enum Command {
     Vm(commands::vm::VmCommand),
     Doctor(commands::doctor::Doctor),
     Completions(commands::completions::Completions),
+    Manual(commands::manual::Manual),
 }
 
 /// Runs the command that the arguments name.
@@ -107,6 +108,7 @@ pub fn run() -> ExitCode {
         Command::Vm(command) => command.run(&context),
         Command::Doctor(command) => command.run(&context),
         Command::Completions(command) => command.run(Synod::command(), &context),
+        Command::Manual(command) => command.run(Synod::command(), &context),
     };
     if may_change_names {
         commands::testnet::names::publish(&context);

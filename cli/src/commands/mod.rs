@@ -6,6 +6,7 @@ pub(crate) mod completions;
 pub(crate) mod contract;
 pub(crate) mod doctor;
 pub(crate) mod init;
+pub(crate) mod manual;
 pub(crate) mod mine;
 pub(crate) mod node;
 mod node_password;

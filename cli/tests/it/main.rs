@@ -27,6 +27,7 @@ mod paxos;
 mod payments;
 mod peers;
 mod process;
+mod release;
 mod restore;
 mod show;
 mod sim;

@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# Packs the command with its completions, manual pages, systemd unit and licences, and writes the archive's checksum.
+set -euo pipefail
+root=$(cd "$(dirname "$0")/../.." && pwd)
+usage() {
+  echo "usage: cli/release/pack.sh [--binary FILE] [FOLDER]" >&2
+  echo "  Builds synod, or takes FILE. Writes the archive to FOLDER (default target/archive), and prints its path." >&2
+  exit 2
+}
+synod=
+if [ "${1:-}" = --binary ]; then
+  [ -x "${2:-}" ] || usage
+  synod=$(cd "$(dirname "$2")" && pwd)/$(basename "$2")
+  shift 2
+fi
+[[ $# -le 1 && ${1:-} != -* ]] || usage
+# shellcheck source=testnet/build.sh
+[ -n "$synod" ] || . "$root/testnet/build.sh"
+out=${1:-$root/target/archive}
+mkdir -p "$out"
+
+read -r _ version _ < <("$synod" --version)
+name=synod-$version-$(uname -m)-$(uname -s | tr '[:upper:]' '[:lower:]')
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+umask 022
+
+# The folders are those of /usr/local, so the archive can be unpacked there.
+tree=$work/$name
+mkdir -p "$tree"/{bin,lib/systemd/system} "$tree"/share/{doc/synod,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}
+install -m 755 "$synod" "$tree/bin/synod"
+install -m 644 "$root/cli/release/synod.service" "$tree/lib/systemd/system"
+install -m 644 "$root"/{LICENSE-APACHE,LICENSE-MIT,CHANGELOG.md} "$tree/share/doc/synod"
+"$synod" completions bash > "$tree/share/bash-completion/completions/synod"
+"$synod" completions zsh > "$tree/share/zsh/site-functions/_synod"
+"$synod" completions fish > "$tree/share/fish/vendor_completions.d/synod.fish"
+"$synod" manual "$tree/share/man/man1" > /dev/null
+
+# Root's tar restores owners, so the files must not belong to the user who packed them.
+tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "$work/$name.tar.gz" "$name"
+(cd "$work" && sha256sum "$name.tar.gz" > "$name.tar.gz.sha256")
+mv "$work/$name.tar.gz" "$work/$name.tar.gz.sha256" "$out"
+echo "$out/$name.tar.gz"

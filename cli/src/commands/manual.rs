@@ -1,0 +1,43 @@
+//! `synod manual`: writes the manual pages.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use clap::{Args, Command};
+use serde::Serialize;
+
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+
+/// Write a manual page for each command
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  synod manual ~/.local/share/man/man1\n  man synod-wallet-pay")]
+pub(crate) struct Manual {
+    /// The folder for the pages
+    folder: PathBuf,
+}
+
+#[derive(Debug, Serialize)]
+struct Written {
+    folder: String,
+}
+
+impl Manual {
+    /// Writes the pages.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub(crate) fn run(self, command: Command, context: &Context) -> Outcome<()> {
+        let written = std::fs::create_dir_all(&self.folder)
+            .and_then(|()| clap_mangen::generate_to(command, &self.folder));
+        written.map_err(|error| Failure::file(&self.folder, &error))?;
+        context.output.result(&Written { folder: self.folder.display().to_string() });
+        Ok(())
+    }
+}
+
+impl fmt::Display for Written {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "✓ wrote the manual pages to {}", self.folder)
+    }
+}
