@@ -89,9 +89,19 @@ pub(crate) fn decimal(amount: U256, places: usize) -> String {
 
 /// Joins each number with the unit in the next word: `1 SYN`. `is_amount` gets the words up to the number, and may forbid it.
 pub(crate) fn join_units(words: &[String], is_amount: impl Fn(&[String]) -> bool) -> Vec<String> {
+    join(words, |before, word| is_coin_unit(word) && is_amount(before))
+}
+
+/// The same for a command line with a word too many. Beside `--token`, any word may be a unit: `12.5 GLD`.
+pub(crate) fn join_any_units(words: &[String]) -> Vec<String> {
+    let has_token = words.iter().any(|word| word.split('=').next() == Some("--token"));
+    join(words, |_, word| is_coin_unit(word) || has_token && word.starts_with(char::is_alphabetic))
+}
+
+fn join(words: &[String], is_unit: impl Fn(&[String], &str) -> bool) -> Vec<String> {
     let mut joined: Vec<String> = Vec::new();
     for word in words {
-        let is_unit = is_coin_unit(word) && is_amount(&joined);
+        let is_unit = is_unit(&joined, word);
         match joined.last_mut().filter(|last| is_unit && ends_with_number(last)) {
             Some(number) => *number = format!("{number} {word}"),
             None => joined.push(word.clone()),

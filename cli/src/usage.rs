@@ -57,7 +57,7 @@ fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Erro
         matches => return matches,
     };
     match error.kind() {
-        ErrorKind::UnknownArgument => attempt(amount::join_units(&words, |_| true)),
+        ErrorKind::UnknownArgument => attempt(amount::join_any_units(&words)),
         ErrorKind::InvalidSubcommand => Err(with_places(error, command)),
         ErrorKind::MissingRequiredArgument => {
             without_function(command).try_get_matches_from(words).or(Err(error))

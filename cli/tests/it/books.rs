@@ -69,7 +69,10 @@ fn tokens_are_paid_in_their_own_unit_and_statements_add_up() {
     let sent = send("gold", "12.5");
     assert!(sent.contains("✓ 12.5 GLD (gold) to seller") && sent.contains(SELLER), "{sent}");
     assert!(send("fake", "all").contains("✓ 1000 of token fake to seller"));
-    send("stranger", "1");
+    said(
+        &net,
+        &["wallet", "send", "--from", "dev0", "--to", "seller", "--token", "stranger", "1", "stranger"],
+    );
     let by_symbol =
         ran(net.synod(&["wallet", "send", "--from", "dev0", "--to", "dev1", "--token", "GLD", "1"]));
     assert!(by_symbol.code == 1 && by_symbol.stderr.contains("--token gold"), "{by_symbol:?}");

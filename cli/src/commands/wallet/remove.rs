@@ -53,7 +53,8 @@ impl Remove {
         let warning = match holdings(context, key.address()) {
             Ok(held) if held.is_empty() => None,
             Ok(held) => Some(format!(
-                "{name} still holds {}; `synod wallet send --from {name} --to ACCOUNT all` moves money away",
+                "{name} still holds {}; move it with `synod wallet send --from {name} --to ACCOUNT all`, and any tokens \
+                 before that, with --token",
                 held.join(", ")
             )),
             Err(failure) => Some(format!("it is not known whether {name} holds money: {failure}")),
