@@ -1,5 +1,5 @@
-// What development tools rely on: unlocked accounts, the CREATE2 deployer, deployments without a key, the fork Osaka,
-// and simulations.
+// Tries the features of development tools with viem: unlocked accounts, the CREATE2 deployer, deployments without a
+// key, the fork Osaka, and simulations.
 import assert from "assert";
 import crypto from "crypto";
 import fs from "fs";

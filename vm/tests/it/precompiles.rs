@@ -185,6 +185,16 @@ fn evm_14_maps_sums_and_multiples_on_bls12_381_agree() {
     }
 }
 
+/// The map ends with an isogeny, whose denominator is 0 for this element.
+#[test]
+fn evm_14_the_map_to_bls12_381_can_give_infinity() {
+    let element = hex!(
+        "00000000000000000000000000000000146850b3bdc2495ed73bb803dfaa951a"
+        "88abff0acb5c7aeac52b48f3c808e87ce3885b98ce916e17caef21a6cbc6b598"
+    );
+    assert_eq!(check(16, &element), (true, 5_500, vec![0; 128]));
+}
+
 /// (0, 2) is on the curve, and has the order 3.
 #[test]
 fn evm_14_only_an_addition_takes_a_point_outside_the_subgroup() {
