@@ -204,9 +204,15 @@ impl View {
         }
     }
 
-    /// The code of blocks that were undone since.
+    /// The code of this view's own blocks that were undone since. Blocks that came later and went again leave none.
     fn undone_code(&self) -> impl Iterator<Item = &(B256, Bytes)> {
-        self.later().filter(|(_, reversed)| *reversed).flat_map(|(diff, _)| &diff.code)
+        let mut above = 0_usize;
+        let is_own = move |(_, reversed): &(&Diff, bool)| {
+            let is_own = *reversed && above == 0;
+            above = if *reversed { above.saturating_sub(1) } else { above + 1 };
+            is_own
+        };
+        self.later().filter(is_own).flat_map(|(diff, _)| &diff.code)
     }
 
     /// The journal after this place.
