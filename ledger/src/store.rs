@@ -31,7 +31,8 @@ pub(crate) use self::trouble::{Trouble, forget_failure, noted_failure};
 /// The longest value, in bytes.
 pub(crate) const VALUE_LIMIT: usize = 24 * 1024;
 const SEGMENT_BYTES: usize = 2 * 1024 * 1024;
-const CACHE_BYTES: u64 = 16 * 1024 * 1024;
+/// sled divides its cache into 256 parts. With less, a few of its leaves push its own inner nodes out of a part.
+const CACHE_BYTES: u64 = 64 * 1024 * 1024;
 const CHECKSUM_BYTES: usize = 8;
 /// How often a locked folder is tried again, and the pause in between.
 const LOCK_TRIES: u32 = 200;

@@ -25,12 +25,11 @@ pub(super) struct Link {
 }
 
 impl Link {
-    /// The page's key. Branches of one level stand together, and so do all buckets.
+    /// The page's key. A branch sorts among its buckets, so that sled reads both with one of its own pages.
     pub(super) fn key(&self) -> Vec<u8> {
         let Prefix { bits, length } = &self.prefix;
-        let kind: &[u8] = if self.is_branch { &[b'b', *length] } else { b"l" };
         let bits = &bits[..usize::from(length.div_ceil(8))];
-        [kind, bits, &[*length], &self.generation.to_be_bytes()].concat()
+        [b"p", bits, &[*length], &self.generation.to_be_bytes()].concat()
     }
 
     pub(super) fn piece(&self) -> Option<Piece> {

@@ -77,14 +77,14 @@ fn a_cold_trie_has_the_roots_and_proofs_of_a_whole_one() {
         }
         versions.sweep().unwrap();
         let newest = versions.newest().unwrap();
-        let keys = [pages.keys(b"b").unwrap(), pages.keys(b"l").unwrap()].concat();
+        let keys = pages.keys(b"p").unwrap();
         let stored: usize = keys.iter().map(|key| pages.page(key).unwrap().unwrap().len()).sum();
         assert_eq!(
             (newest.leaves(), newest.bytes()),
             (whole.len() as u64, stored as u64),
             "no page is left over"
         );
-        assert!(keys.iter().any(|key| key.starts_with(&[b'b', 8])), "the ground keys made a second level");
+        assert!(keys.iter().any(|key| key[key.len() - 9] > 8), "the ground keys made a second level");
     }
 }
 
@@ -115,15 +115,17 @@ fn sto_9_hostile_bytes_in_a_page_are_refused_or_kept_exactly() {
             &mut Trie::default(),
             addresses().into_iter().take(9).map(|address| (address, 5)).collect(),
         );
-        let samples =
-            |kind| pages.keys(kind).unwrap().iter().map(|key| pages.page(key).unwrap().unwrap()).collect();
+        let samples = |is_branch| {
+            let all = pages.keys(b"p").unwrap().into_iter().map(|key| pages.page(&key).unwrap().unwrap());
+            all.filter(|bytes| again(is_branch, bytes).is_some()).collect()
+        };
         fn again(is_branch: bool, bytes: &[u8]) -> Option<Vec<u8>> {
             let link = Link { is_branch, ..Link::default() };
             Page::read(&link, bytes).inspect(|page| _ = page.hash()).map(|page| page.to_bytes(link.prefix))
         }
         let decoders = [
-            Decoder::bytes("branch", samples(b"b"), |bytes| again(true, bytes)),
-            Decoder::bytes("bucket", samples(b"l"), |bytes| again(false, bytes)),
+            Decoder::bytes("branch", samples(true), |bytes| again(true, bytes)),
+            Decoder::bytes("bucket", samples(false), |bytes| again(false, bytes)),
         ];
         try_decoders(&decoders, inputs(6_000));
     });
