@@ -331,7 +331,8 @@ impl<H: BlockHistory> Ledger<H> {
         self.index.as_ref()?.failure()
     }
 
-    /// Writes the last checkpoint and waits for it, before a normal stop.
+    /// Writes the last checkpoint and waits for it, before a normal stop. Readers and views read from the index, so drop
+    /// them, too, before the folder is opened again.
     pub fn close(mut self) {
         self.writer = None;
     }

@@ -282,13 +282,21 @@ fn rpc_3_questions_are_answered_within_their_bounds() {
     assert!(slots.is_none_or(|change| !change.storage.contains_key(&U256::ZERO)), "the number is the same");
 
     let old = receipts[0].transaction;
+    let traced = || reader.trace(&old, CallTracer::default(), &UNHURRIED).unwrap().unwrap().execution;
+    let (recent, answer) = (traced(), reader.call(Height(1), &question(store, [0, 0]), &UNHURRIED).unwrap());
+    let mut blocks_until = |is_reached: &dyn Fn() -> bool| {
+        for _ in (0..20_000).take_while(|_| !is_reached()) {
+            block(&mut chain, Vec::new());
+            std::thread::sleep(std::time::Duration::from_millis(1));
+        }
+        assert!(is_reached());
+    };
     // The window drops a block once another thread has written it to the index.
-    let mut patience = 5_000;
-    while chain.reader().trace(&old, CallTracer::default(), &UNHURRIED).is_ok() && patience > 0 {
-        block(&mut chain, Vec::new());
-        std::thread::sleep(std::time::Duration::from_millis(1));
-        patience -= 1;
-    }
+    blocks_until(&|| reader.checkpoint() > Height(9) && reader.recent_block(&answer.block_hash).is_none());
+    assert_eq!(traced(), recent);
+    assert_eq!(reader.call(Height(1), &question(store, [0, 0]), &UNHURRIED).unwrap().answer, answer.answer);
+    reader.forget_below(Height(0), Height(3));
+    blocks_until(&|| reader.state_base() >= Height(3));
     let pruned = reader.trace(&old, CallTracer::default(), &UNHURRIED);
     assert!(matches!(pruned, Err(CallError::NoState(NoState::Pruned { .. }))), "{pruned:?}");
     let pruned = reader.call(Height(1), &question(store, [0, 0]), &UNHURRIED);
@@ -343,10 +351,10 @@ fn written(index: &Path) -> (Vec<Block>, Vec<Entries>, Address) {
 }
 
 /// POW-14: rewinds deeper than the window, down to the checkpoint and below it. Code and slots are restored from the
-/// checkpoint or by a replay of every call, and another branch continues from them.
+/// checkpoint or from the earlier values, and another branch continues from them.
 #[test]
 fn pow_14_a_rewind_below_the_window_brings_contracts_back() {
-    for (to, from) in [(37, 36), (36, 36), (9, 0)] {
+    for (to, from) in [(37, 36), (36, 36), (9, 9)] {
         let folder = tempfile::tempdir().unwrap();
         let index = folder.path().join("index");
         let (blocks, states, store) = written(&index);

@@ -188,7 +188,7 @@ fn a_checkpoint_holds_the_record() {
         let payment = vec![transfer(chain.rules(), &key(2), nonce, key(5).public(), 7)];
         extend(&mut chain, payment);
     }
-    let (next, tip) = (record(&chain), chain.head());
+    let next = record(&chain);
     let blocks: Vec<_> =
         (1..=21).map(|height| chain.reader().block_at(Height(height)).unwrap().unwrap()).collect();
     chain.close();
@@ -198,8 +198,8 @@ fn a_checkpoint_holds_the_record() {
         Ledger::open(four(), synod_ledger::testing::log_of(&blocks), options).unwrap()
     };
     assert!(matches!(report.index, synod_ledger::IndexFound::Used { .. }), "{report:?}");
-    assert_eq!((record(&again), again.head().hash), (next, tip.hash));
-    assert_eq!(again.recount_root(), tip.commitment.state_root);
+    assert_eq!((record(&again), again.head().hash), (next, blocks[20].hash()));
+    assert_eq!(again.recount_root(), blocks[20].commitment.state_root);
 }
 
 #[test]

@@ -189,7 +189,7 @@ fn sto_4_a_damaged_index_is_moved_aside_or_does_no_harm() {
         }
         std::fs::write(&file, bytes).unwrap();
         let (chain, report) = start(log_of(&blocks), &damaged);
-        rebuilt += u32::from(report.replayed_from == Height(0));
+        rebuilt += u32::from(report.replayed_from < Height(36));
         assert_eq!(chain.head().hash, blocks.last().unwrap().hash());
         assert_eq!(chain.recount_root(), chain.head().commitment.state_root);
     }

@@ -44,7 +44,7 @@ pub(crate) struct Growth {
     /// A new folder for the node, which is kept [default: a temporary folder]
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
-    #[arg(long, hide = true, requires = "folder")]
+    #[arg(long, hide = true, ignore_case = true, requires = "folder")]
     part: Option<Part>,
 }
 

@@ -1,6 +1,6 @@
 //! Archives: files with a chain's blocks and their certificates.
 //!
-//! - [`file`]: the format.
+//! - [`mod@file`]: the format.
 //! - [`export`]: writes one from a node's folder, while the node may run.
 //! - [`import`]: reads some into a stopped node's folder. [`proving`] first checks that their blocks are the network's.
 

@@ -64,6 +64,7 @@ async fn every_method_takes_the_parameters_of_its_row() {
         "call" | "logs" | "options" => json!({}),
         "count" | "from_height" | "limit" | "extra_nonce" | "time" | "nonce" => json!(1),
         "full" => json!(true),
+        "kinds" => json!("all"),
         "topic" => json!("blocks"),
         "transaction" => json!(raw(&Terms::default())),
         _ => json!(id),
