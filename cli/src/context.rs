@@ -7,6 +7,7 @@ use std::time::Duration;
 use synod_api::types::StatusView;
 use synod_types::{B256, Genesis};
 
+use crate::client::access::Access;
 use crate::client::locate::{Located, endpoints, locate, locate_all};
 use crate::client::{CallError, Node, Settle};
 use crate::failure::{Exit, Failure, Outcome};
@@ -24,6 +25,8 @@ const PATIENCE: Duration = Duration::from_secs(5);
 pub(crate) struct Context {
     /// Where to write.
     pub(crate) output: Output,
+    /// Tokens and certificates for the nodes.
+    pub(crate) access: Access,
     rpc: Vec<String>,
 }
 
@@ -79,8 +82,8 @@ impl Answering {
 
 impl Context {
     /// A context that asks the first node of `rpc` that listens; without any, the places that [`locate`] knows.
-    pub(crate) fn new(output: Output, rpc: Vec<String>) -> Self {
-        Self { output, rpc }
+    pub(crate) fn new(output: Output, rpc: Vec<String>, access: Access) -> Self {
+        Self { output, access, rpc }
     }
 
     /// The home folder.
@@ -112,7 +115,7 @@ impl Context {
     /// # Errors
     /// When its address is not valid.
     pub(crate) fn node(&self) -> Outcome<Node> {
-        Ok(Node::new(locate(&self.rpc, &self.home()?)?))
+        Ok(Node::new(locate(&self.rpc, &self.home()?, &self.access)?))
     }
 
     /// Every node that may be asked, in the order of preference, whether or not it answers.
@@ -120,7 +123,7 @@ impl Context {
     /// # Errors
     /// When an address is not valid.
     pub(crate) fn nodes(&self) -> Outcome<Vec<Node>> {
-        Ok(locate_all(&self.rpc, &self.home()?)?.into_iter().map(Node::new).collect())
+        Ok(locate_all(&self.rpc, &self.home()?, &self.access)?.into_iter().map(Node::new).collect())
     }
 
     /// The nodes named by `--rpc` or `SYNOD_RPC`; empty when neither is set.
@@ -164,7 +167,7 @@ impl Context {
         if endpoints(&home)?.is_none_or(|own| own.genesis_hash != genesis) {
             return Ok(Vec::new());
         }
-        let nodes = locate_all(&[], &home)?;
+        let nodes = locate_all(&[], &home, &self.access)?;
         // All at once: a node that hangs costs a whole call timeout.
         let told = std::thread::scope(|scope| {
             let ask = |node: Located| scope.spawn(move || Node::new(node).status().ok());

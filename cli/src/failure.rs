@@ -10,6 +10,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use serde_json::{Value, json};
+use synod_api::token::redacted;
 use synod_node::files::FileError;
 
 /// A command's result.
@@ -50,9 +51,10 @@ struct Parts {
 }
 
 impl Failure {
-    /// A failure with its exit code, its stable snake_case code and one sentence.
+    /// A failure with its exit code, its stable snake_case code and one sentence. The sentence may quote what the user
+    /// typed, so tokens are taken out of it.
     pub(crate) fn new(exit: Exit, code: impl Into<Cow<'static, str>>, message: impl Into<String>) -> Self {
-        let (code, message) = (code.into(), message.into());
+        let (code, message) = (code.into(), redacted(&message.into()));
         Self(Box::new(Parts { exit, code, message, hint: None, details: None }))
     }
 

@@ -26,6 +26,7 @@ use std::sync::LazyLock;
 
 use clap::{Args, CommandFactory, Parser, Subcommand};
 
+use crate::client::access::Access;
 use crate::context::Context;
 use crate::output::Output;
 use crate::wallet::terminal::NothingLeft;
@@ -49,9 +50,18 @@ struct Options {
     /// Print one JSON object instead of text; errors too
     #[arg(long, global = true)]
     json: bool,
-    /// The node to ask: http://HOST:PORT; with several, separated by commas, the first that answers
-    #[arg(long, global = true, env = "SYNOD_RPC", value_name = "URL", value_delimiter = ',')]
+    /// The node to ask: http://HOST:PORT or https://HOST; with several, separated by commas, the first that answers
+    #[arg(
+        long,
+        global = true,
+        env = "SYNOD_RPC",
+        hide_env_values = true,
+        value_name = "URL",
+        value_delimiter = ','
+    )]
     rpc: Vec<String>,
+    #[command(flatten)]
+    access: Access,
 }
 
 #[derive(Debug, Subcommand)]
@@ -91,7 +101,7 @@ pub fn run() -> ExitCode {
         Ok(synod) => synod,
         Err(exit) => return exit,
     };
-    let context = Context::new(Output::new(synod.options.json), synod.options.rpc);
+    let context = Context::new(Output::new(synod.options.json), synod.options.rpc, synod.options.access);
     let may_change_names =
         matches!(synod.command, Command::Wallet(_) | Command::Contract(_) | Command::Testnet(_));
     let outcome = match synod.command {

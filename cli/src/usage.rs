@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ArgMatches, Command, Parser};
+use synod_api::token::redacted;
 
 use crate::amount;
 use crate::failure::{Exit, Failure};
@@ -36,6 +37,11 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
             }
             _ if wants_json => {
                 Output::new(true).failure(&mistake(&error));
+                Exit::Usage.into()
+            }
+            _ if redacted(&error.to_string()) != error.to_string() => {
+                // clap would quote the token.
+                Output::new(false).failure(&mistake(&error));
                 Exit::Usage.into()
             }
             _ => {

@@ -1,11 +1,10 @@
 //! Many calls of one method in few requests.
 
-use serde::Deserialize;
-use serde::de::{DeserializeOwned, Error as _};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use synod_api::client::{self, Patience, http};
+use synod_api::client::{self, Answers, Patience, http};
 use synod_api::types::{
-    AccountView, BlockReference, CallRequest, CallView, ErrorCode, Refusal, SubmitView, TransactionStatusView,
+    AccountView, BlockReference, CallRequest, CallView, ErrorCode, SubmitView, TransactionStatusView,
 };
 use synod_types::{Address, Bytes, TransactionId};
 
@@ -13,23 +12,6 @@ use super::{CALL_TIMEOUT, CallError, Node};
 
 /// The most calls in one request. A node on another machine answers as many in a second.
 pub(crate) const BATCH: usize = 500;
-
-/// A result or a refusal for each call, in the order of the calls.
-type Answers<T> = Vec<Result<T, Refusal>>;
-
-#[derive(Deserialize)]
-struct Answer<T> {
-    id: usize,
-    result: Option<T>,
-    error: Option<ErrorObject>,
-}
-
-#[derive(Deserialize)]
-struct ErrorObject {
-    code: i32,
-    message: String,
-    data: Option<Value>,
-}
 
 impl Node {
     /// `synod_submit` for each transaction. The node checks them together, and syncs once.
@@ -90,34 +72,15 @@ impl Node {
     fn one_batch<T: DeserializeOwned>(
         &self,
         method: &str,
-        params: impl Iterator<Item = Value>,
+        params: impl ExactSizeIterator<Item = Value>,
     ) -> Result<Answers<T>, CallError> {
-        let calls: Vec<Vec<u8>> =
-            (0..).zip(params).map(|(id, params)| client::request(id, method, params)).collect();
-        let request = [b"[", calls.join(&b',').as_slice(), b"]"].concat();
+        let (calls, request) = (params.len(), client::batch_request(method, params));
         let patience = Patience::of(CALL_TIMEOUT).unless(self.interrupted);
         let body = http::post(&self.url, &request, patience).map_err(|error| self.no_answer(error))?;
-        if body.starts_with(b"{")
-            && let Ok(Err(refusal)) = client::answer::<Value>(&body)
-        {
-            return Err(CallError::Refused(refusal));
-        }
-        in_order(&body, calls.len()).map_err(|error| self.garbled(method, &error))
+        client::batch_answer(&body, calls)
+            .map_err(|error| self.garbled(method, &error))?
+            .map_err(CallError::Refused)
     }
-}
-
-fn in_order<T: DeserializeOwned>(body: &[u8], calls: usize) -> serde_json::Result<Answers<T>> {
-    let mut answers: Vec<Answer<T>> = serde_json::from_slice(body)?;
-    answers.sort_by_key(|answer| answer.id);
-    if !answers.iter().map(|answer| answer.id).eq(0..calls) {
-        return Err(serde_json::Error::custom("the answers do not match the calls"));
-    }
-    let read = |answer: Answer<T>| match (answer.error, answer.result) {
-        (Some(error), _) => Ok(Err(Refusal::from_error(error.code, &error.message, error.data.as_ref()))),
-        (None, Some(result)) => Ok(Ok(result)),
-        (None, None) => Err(serde_json::Error::missing_field("result")),
-    };
-    answers.into_iter().map(read).collect()
 }
 
 fn all<T>(answers: Answers<T>) -> Result<Vec<T>, CallError> {

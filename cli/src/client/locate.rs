@@ -3,6 +3,7 @@
 
 use serde::Deserialize;
 
+use super::access::Access;
 use crate::failure::{Failure, Outcome};
 use crate::home::Home;
 use synod_api::client::Url;
@@ -20,6 +21,16 @@ pub(crate) struct Located {
     pub(crate) url: Url,
     /// How to get a node to answer there.
     pub(crate) how_to_start: String,
+}
+
+impl Located {
+    /// The same with its token and its authorities.
+    ///
+    /// # Errors
+    /// As [`Access::apply`].
+    pub(crate) fn with(self, access: &Access) -> Outcome<Self> {
+        Ok(Self { url: access.apply(self.url)?, ..self })
+    }
 }
 
 /// The part of the test network's `endpoints.json` that this command reads.
@@ -59,8 +70,8 @@ impl Endpoints {
 ///
 /// # Errors
 /// As [`locate_all`].
-pub(crate) fn locate(given: &[String], home: &Home) -> Outcome<Located> {
-    let mut all = locate_all(given, home)?;
+pub(crate) fn locate(given: &[String], home: &Home, access: &Access) -> Outcome<Located> {
+    let mut all = locate_all(given, home, access)?;
     let first = if all.len() > 1 { all.iter().position(|one| one.url.answers()) } else { None };
     Ok(all.swap_remove(first.unwrap_or(0)))
 }
@@ -68,8 +79,12 @@ pub(crate) fn locate(given: &[String], home: &Home) -> Outcome<Located> {
 /// Finds every node that may be asked, in the order of preference; at least one.
 ///
 /// # Errors
-/// When a given address is not valid, or `endpoints.json` is damaged.
-pub(crate) fn locate_all(given: &[String], home: &Home) -> Outcome<Vec<Located>> {
+/// When a given address is not valid, `endpoints.json` is damaged, or as [`Access::apply`].
+pub(crate) fn locate_all(given: &[String], home: &Home, access: &Access) -> Outcome<Vec<Located>> {
+    candidates(given, home)?.into_iter().map(|node| node.with(access)).collect()
+}
+
+fn candidates(given: &[String], home: &Home) -> Outcome<Vec<Located>> {
     let given: Vec<&String> = given.iter().filter(|text| !text.trim().is_empty()).collect();
     if !given.is_empty() {
         return given.into_iter().map(|text| named(text)).collect();
@@ -87,7 +102,7 @@ pub(crate) fn locate_all(given: &[String], home: &Home) -> Outcome<Vec<Located>>
 
 fn named(text: &str) -> Outcome<Located> {
     let url = Url::parse(text).map_err(|problem| {
-        Failure::usage("bad_rpc", format!("--rpc or SYNOD_RPC says {text:?}: {problem}"))
+        Failure::usage("bad_rpc", format!("--rpc or SYNOD_RPC says {:?}: {problem}", without_user(text)))
     })?;
     let how_to_start =
         "check --rpc and SYNOD_RPC, and that the node runs: its log says where its RPC listens".to_owned();
@@ -99,26 +114,32 @@ fn named(text: &str) -> Outcome<Located> {
 ///
 /// # Errors
 /// When `text` is neither, or `endpoints.json` is damaged.
-pub(crate) fn locate_named(text: &str, home: &Home) -> Outcome<(String, Located)> {
+pub(crate) fn locate_named(text: &str, home: &Home, access: &Access) -> Outcome<(String, Located)> {
     let full =
         if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("node{text}") } else { text.to_owned() };
     let nodes = endpoints(home)?.map(|endpoints| endpoints.nodes).unwrap_or_default();
     if let Some(node) = nodes.iter().find(|node| node.name == full) {
         let url = Url::parse(&node.rpc).map_err(|problem| damaged(home, &problem))?;
         let how_to_start = format!("start it with `synod testnet start {full}`");
-        return Ok((full, Located { url, how_to_start }));
+        return Ok((full, Located { url, how_to_start }.with(access)?));
     }
     let is_port = text.parse::<u16>().is_ok_and(|port| port >= FIRST_PORT);
-    if !text.contains([':', '.']) && !is_port {
+    if !text.contains([':', '.', '@']) && !is_port {
         let known: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
         let known = if known.is_empty() { "there is no local network".to_owned() } else { known.join(", ") };
         return Err(Failure::usage("no_such_node", format!("there is no node {text:?}"))
             .hint(format!("{known}; any other node is http://HOST:PORT")));
     }
-    let url =
-        Url::parse(text).map_err(|problem| Failure::usage("bad_rpc", format!("{text:?}: {problem}")))?;
+    let url = Url::parse(text)
+        .map_err(|problem| Failure::usage("bad_rpc", format!("{:?}: {problem}", without_user(text))))?;
     let how_to_start = "check the address, and that the node runs".to_owned();
-    Ok((text.to_owned(), Located { url, how_to_start }))
+    Ok((without_user(text), Located { url, how_to_start }.with(access)?))
+}
+
+/// An address as it was typed, but without its `user:token@`.
+fn without_user(text: &str) -> String {
+    let Some((user, host)) = text.rsplit_once('@') else { return text.to_owned() };
+    user.split_once("://").map_or_else(|| host.to_owned(), |(scheme, _)| format!("{scheme}://{host}"))
 }
 
 /// The local test network's endpoints, if there is such a network.

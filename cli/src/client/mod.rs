@@ -1,13 +1,14 @@
 //! A client for a node: JSON-RPC calls that return the node's own structs.
 //!
-//! - [`locate`]: which node is asked.
+//! - [`locate`]: which node is asked. [`access`]: its token and its certificate.
 //! - [`batch`]: many calls in one request.
 //! - [`interrupt`]: Ctrl-C, seen in the middle of a call.
 //!
 //! A call fails in one of three ways, and the difference matters when money is involved: the node refused
-//! ([`CallError::Refused`]); nothing was sent ([`CallError::Unreachable`]); or the outcome is unknown
+//! ([`CallError::Refused`]); nothing reached it ([`CallError::Unreachable`], [`CallError::Denied`]); or the outcome is unknown
 //! ([`CallError::Silent`]).
 
+pub(crate) mod access;
 pub(crate) mod batch;
 pub(crate) mod interrupt;
 pub(crate) mod locate;
@@ -54,6 +55,8 @@ pub(crate) enum CallError {
     Refused(Refusal),
     /// Nothing listens there, so nothing was sent.
     Unreachable(Failure),
+    /// The token or the certificate was not accepted, so nothing was done. Asking again does not help.
+    Denied(Failure),
     /// The request may have been sent, but no valid answer came back.
     Silent(Failure),
     /// Ctrl-C.
@@ -270,8 +273,13 @@ impl Node {
         match error {
             HttpError::Interrupted => CallError::Interrupted,
             HttpError::Connect(_) => CallError::Unreachable(failure),
+            HttpError::Unauthorized => CallError::Denied(access::unauthorized(&self.url)),
+            HttpError::Exposed => CallError::Denied(access::exposed(&self.url)),
+            HttpError::Tls(error) => CallError::Denied(access::insecure(&self.url, &error)),
             HttpError::Answer(_) => CallError::Silent(self.stranger(&error.to_string())),
-            HttpError::Broken(_) | HttpError::Timeout(_) => CallError::Silent(failure),
+            HttpError::Broken(_) | HttpError::Timeout(_) | HttpError::Gateway(_) => {
+                CallError::Silent(failure)
+            }
         }
     }
 
@@ -282,7 +290,7 @@ impl Node {
     fn stranger(&self, problem: &str) -> Failure {
         let message = format!("{} is not a Synod node of this version: {problem}", self.url);
         Failure::new(Exit::Unreachable, "not_a_node", message)
-            .hint("name a node's RPC address with --rpc http://HOST:PORT")
+            .hint("name a node's RPC address with --rpc http://HOST:PORT, or its proxy's with https://")
     }
 }
 
@@ -290,7 +298,9 @@ impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         match error {
             CallError::Refused(refusal) => refused(&refusal),
-            CallError::Unreachable(failure) | CallError::Silent(failure) => failure,
+            CallError::Unreachable(failure) | CallError::Denied(failure) | CallError::Silent(failure) => {
+                failure
+            }
             CallError::Interrupted => Self::new(Exit::Interrupted, "interrupted", "interrupted"),
         }
     }

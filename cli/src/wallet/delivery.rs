@@ -167,6 +167,7 @@ impl Delivery<'_> {
                     });
                 }
                 Err(CallError::Refused(refusal)) => return self.after_doubt(record, &refusal),
+                Err(CallError::Denied(failure)) => return Err(self.shut_out(record.id, &failure)),
                 Err(CallError::Unreachable(_)) => progress.say("the node is not reachable; trying again"),
                 Err(CallError::Silent(_)) => {
                     doubtful = true;
@@ -220,6 +221,7 @@ impl Delivery<'_> {
                 Ok(_) => self.revive(slot, &progress)?,
                 Err(CallError::Interrupted) => return Err(self.interrupted(id)),
                 Err(CallError::Refused(refusal)) => progress.say(shown(&refusal.message)),
+                Err(CallError::Denied(failure)) => return Err(self.shut_out(id, &failure)),
                 Err(CallError::Unreachable(_) | CallError::Silent(_)) => {
                     progress.say("the node does not answer; trying again");
                 }
@@ -370,6 +372,13 @@ impl Delivery<'_> {
         Failure::new(Exit::Indeterminate, "still_pending", message)
             .hint(shown(&hint))
             .details(serde_json::json!({"id": id.to_string(), "depth": depth, "reason": code}))
+    }
+
+    /// The failure when the node no longer admits this command. The payment's record stays.
+    fn shut_out(&self, id: TransactionId, denial: &Failure) -> Failure {
+        Failure::new(Exit::Indeterminate, "still_pending", format!("still pending: {id}: {denial}"))
+            .hint(format!("{}; then {}", denial.next_step().unwrap_or_default(), self.rerun.advice(id)))
+            .details(serde_json::json!({"id": id.to_string(), "reason": denial.code()}))
     }
 
     fn interrupted(&self, id: TransactionId) -> Failure {

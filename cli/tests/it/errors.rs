@@ -39,7 +39,7 @@ fn mistakes_on_the_command_line_are_usage_errors() {
         ([send("dev0", "dev1", "1"), vec!["--gas-limit", "1"]].concat(), 2, "gas_too_low"),
         ([send("dev0", "dev1", "1"), vec!["--wait", "forever"]].concat(), 2, "usage"),
         ([send("dev0", "dev1", "1"), vec!["--timeout", "0"]].concat(), 2, "usage"),
-        ([send("dev0", "dev1", "1"), vec!["--rpc", "https://node"]].concat(), 2, "bad_rpc"),
+        ([send("dev0", "dev1", "1"), vec!["--rpc", "ftp://node"]].concat(), 2, "bad_rpc"),
         ([send("dev0", "dev1", "1"), vec!["--rpc", "http://127.0.0.1:1"]].concat(), 4, "node_unreachable"),
         (vec!["wallet", "new", "--json", "Alice"], 2, "bad_name"),
         (vec!["wallet", "new", "--json", "../alice"], 2, "bad_name"),

@@ -2,9 +2,12 @@
 //!
 //! - [`types`]: the parameters and results of the JSON-RPC methods.
 //! - [`diagnosis`]: what is wrong with a node or a network, and the command that helps.
-//! - `client`: HTTP and WebSocket to a node, for the other crates of this workspace.
+//! - `client`: HTTP and WebSocket to a node, for the other crates of this workspace. `token`: keeps tokens out of
+//!   their messages.
 
 #[doc(hidden)]
 pub mod client;
 pub mod diagnosis;
+#[doc(hidden)]
+pub mod token;
 pub mod types;

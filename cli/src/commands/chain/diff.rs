@@ -128,7 +128,7 @@ impl Diff {
 
 impl Side {
     fn new(text: &str, context: &Context) -> Outcome<Self> {
-        let (name, located) = locate_named(text, &context.home()?)?;
+        let (name, located) = locate_named(text, &context.home()?, &context.access)?;
         let node = Node::new(located);
         let head = node.status().settle()?.head;
         Ok(Self { name, node, height: head.height, hash: head.hash })

@@ -72,7 +72,7 @@ impl Doctor {
         let mut warnings: Vec<String> = other_network(context, &answering).into_iter().collect();
         warnings.extend(exposures(context)?);
         let names = members(&answering);
-        let witnesses = roll::call(context, &answering, &names)?;
+        let witnesses = roll::call(context, &answering, &names, &mut warnings)?;
         let now = now();
         let mut found = of_network(&witnesses, &names, now);
         let is_down =

@@ -22,7 +22,7 @@ const ACQUAINTANCE: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// The nodes' answers. Nodes that have just started get a moment to connect. `names` has the names of other peers, by
-/// peer id.
+/// peer id. A node that does not let this command in is named in `warnings`.
 ///
 /// # Errors
 /// When an address is not valid, or Ctrl-C was pressed.
@@ -30,13 +30,15 @@ pub(super) fn call(
     context: &Context,
     answering: &Answering,
     names: &BTreeMap<String, String>,
+    warnings: &mut Vec<String>,
 ) -> Outcome<Vec<Witness>> {
     let (nodes, begun) = (nodes(context, answering)?, Instant::now());
     loop {
-        let witnesses = ask(&nodes, &answering.status)?;
+        let (witnesses, denials) = ask(&nodes, &answering.status)?;
         let found = of_network(&witnesses, names, now());
         let are_apart = found.iter().any(|one| matches!(one.code.as_str(), "apart" | "one_way" | "split"));
         if begun.elapsed() >= ACQUAINTANCE || !are_apart {
+            warnings.extend(denials);
             return Ok(witnesses);
         }
         std::thread::sleep(PAUSE);
@@ -52,15 +54,15 @@ fn nodes(context: &Context, answering: &Answering) -> Outcome<Vec<(Option<String
     let own = own.iter().flat_map(|own| own.located()).map(|(name, located)| (Some(name), located));
     let named = context.named_nodes()?;
     let named = named.iter().map(|node| Located { url: node.url().clone(), how_to_start: String::new() });
-    for node in own.chain(named.map(|located| (None, located))) {
-        if !nodes.iter().any(|(_, known)| known.url.is_same_place(&node.1.url)) {
-            nodes.push(node);
+    for (name, node) in own.chain(named.map(|located| (None, located))) {
+        if !nodes.iter().any(|(_, known)| known.url.is_same_place(&node.url)) {
+            nodes.push((name, node.with(&context.access)?));
         }
     }
     Ok(nodes)
 }
 
-fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<Vec<Witness>> {
+fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<(Vec<Witness>, Vec<String>)> {
     let told = std::thread::scope(|scope| {
         let ask = |node: &Located| {
             let node = Node::new(node.clone());
@@ -69,7 +71,7 @@ fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<Vec<W
         let asked: Vec<_> = nodes.iter().map(|(_, node)| ask(node)).collect();
         asked.into_iter().map(|one| one.join()).collect::<Vec<_>>()
     });
-    let mut witnesses = Vec::with_capacity(nodes.len());
+    let (mut witnesses, mut denials) = (Vec::with_capacity(nodes.len()), Vec::new());
     for ((name, node), told) in nodes.iter().zip(told) {
         let answer = match told {
             Ok(Ok(status)) if status.genesis_hash == first.genesis_hash => Answer::Status(Box::new(status)),
@@ -81,6 +83,10 @@ fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<Vec<W
                     .push(Witness { name: name.clone().unwrap_or(status.name), answer: Answer::Foreign });
                 continue;
             }
+            Ok(Err(CallError::Denied(failure))) => {
+                denials.push(format!("{failure}; {}", failure.next_step().unwrap_or_default()));
+                continue;
+            }
             // A node that refuses is busy.
             Ok(Err(CallError::Refused(_))) | Err(_) => continue,
         };
@@ -90,5 +96,5 @@ fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<Vec<W
         };
         witnesses.push(Witness { name, answer });
     }
-    Ok(witnesses)
+    Ok((witnesses, denials))
 }

@@ -250,7 +250,8 @@ impl<'a> Dig<'a> {
 
 /// Whether a retry is useless: the node refused, and not only temporarily.
 fn is_lasting(error: &CallError) -> bool {
-    matches!(error, CallError::Refused(refusal) if !is_passing(refusal.code))
+    matches!(error, CallError::Denied(_))
+        || matches!(error, CallError::Refused(refusal) if !is_passing(refusal.code))
 }
 
 /// The search job for a template.

@@ -30,8 +30,7 @@ pub fn post(url: &Url, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, H
 /// [`HttpError`].
 pub fn get(url: &Url, patience: Patience<'_>) -> Result<String, HttpError> {
     let mut socket = Socket::connect(url, patience)?;
-    let head =
-        format!("GET {} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n", url.path(), url.authority());
+    let head = format!("GET {} HTTP/1.1\r\n{}Connection: close\r\n\r\n", url.path(), url.headers());
     socket.write(&[head.as_bytes()])?;
     Ok(String::from_utf8_lossy(&read_until(&mut socket, patience, is_whole)?).into_owned())
 }
@@ -78,9 +77,9 @@ impl Connection {
 }
 
 fn post_head(url: &Url, version: &str, body: &[u8]) -> String {
-    let (path, host, length) = (url.path(), url.authority(), body.len());
+    let (path, headers, length) = (url.path(), url.headers(), body.len());
     format!(
-        "POST {path} HTTP/{version}\r\nHost: {host}\r\nContent-Type: application/json\r\n\
+        "POST {path} HTTP/{version}\r\n{headers}Content-Type: application/json\r\n\
          Content-Length: {length}\r\n\r\n"
     )
 }
@@ -141,16 +140,29 @@ fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
     if !head.starts_with("HTTP/1.") {
         return Err(HttpError::Answer("not HTTP".to_owned()));
     }
+    check_status(status)?;
     let body = answer.split_off(start);
     // JSON-RPC errors may come with any status, so the status only counts when the body is not JSON.
     if status != "200" && !body.starts_with(b"{") {
         let text = String::from_utf8_lossy(&body);
-        return Err(HttpError::Answer(format!("HTTP {status} {}", text.lines().next().unwrap_or_default())));
+        // The error page of a proxy says what is wrong in its title.
+        let title = text.split_once("<title>").and_then(|(_, rest)| rest.split('<').next());
+        let said = title.map_or(&*text, |title| title.trim_start_matches(status).trim_start());
+        return Err(HttpError::Answer(format!("HTTP {status} {}", said.lines().next().unwrap_or_default())));
     }
     if body.len() < length {
         return Err(cut_short());
     }
     Ok(body)
+}
+
+/// The statuses that mean the same whatever the body says.
+pub(super) fn check_status(status: &str) -> Result<(), HttpError> {
+    match status {
+        "401" => Err(HttpError::Unauthorized),
+        "502" | "504" => Err(HttpError::Gateway(status.to_owned())),
+        _ => Ok(()),
+    }
 }
 
 #[cfg(test)]
@@ -208,6 +220,16 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn no_connection_is_opened_for_a_token_beyond_loopback() {
+        // This address leads to the listener, but is not loopback.
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = Url::parse(&format!("al:token@0.0.0.0:{}", listener.local_addr().unwrap().port())).unwrap();
+        assert!(matches!(post(&url, b"{}", Patience::of(MINUTE)), Err(HttpError::Exposed)));
+        listener.set_nonblocking(true).unwrap();
+        assert!(listener.accept().is_err());
+    }
+
+    #[test]
     fn a_connection_that_stays_open_needs_a_length() {
         let chunked = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}";
         assert!(matches!(is_whole_and_kept(chunked), Err(HttpError::Answer(_))));
@@ -220,6 +242,8 @@ pub(super) mod tests {
         assert_eq!(body("HTTP/1.0 200 OK\r\n\r\n{}").unwrap(), b"{}");
         assert!(matches!(body("HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\n{}"), Err(HttpError::Broken(_))));
         assert!(matches!(body("HTTP/1.0 403 No\r\n\r\nforbidden host"), Err(HttpError::Answer(_))));
+        assert!(matches!(body("HTTP/1.1 401 No\r\n\r\n{}"), Err(HttpError::Unauthorized)));
+        assert!(matches!(body("HTTP/1.1 502 Bad Gateway\r\n\r\n<html>"), Err(HttpError::Gateway(_))));
         assert!(matches!(body("SSH-2.0-OpenSSH\r\n\r\n"), Err(HttpError::Answer(_))));
         let huge = "HTTP/1.0 200 OK\r\nContent-Length: 99999999999\r\n\r\n";
         assert!(matches!(is_whole(huge.as_bytes()), Err(HttpError::Answer(_))));

@@ -1,23 +1,30 @@
 //! The address of a node, as people write it.
 
 use std::io::ErrorKind;
-use std::net::{Ipv4Addr, SocketAddr, TcpStream, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::Duration;
+
+use super::{Credentials, Roots};
 
 /// The longest that connecting may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 const BAD_PORT: &str = "the port is not a number from 1 to 65535";
 
-/// Where requests go: `http://HOST:PORT/PATH`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Where requests go: `http://HOST:PORT/PATH` or `https://…`. Its credentials are never printed, and never compared.
+#[derive(Debug, Clone)]
 pub struct Url {
+    is_secure: bool,
     authority: String,
     path: String,
+    credentials: Option<Credentials>,
+    /// `None` for the system's.
+    roots: Option<Roots>,
 }
 
 impl Url {
-    /// Reads a URL. A port alone means this machine: as a host, `8545` would be the address 0.0.33.97.
+    /// Reads a URL, which may have `user:token@` before its host. A port alone means this machine: as a host, `8545`
+    /// would be the address 0.0.33.97.
     ///
     /// # Errors
     /// A sentence that says what is wrong.
@@ -25,24 +32,32 @@ impl Url {
         // Docker's --env-file keeps the quotes around a value.
         let text =
             text.trim_matches(|letter: char| letter.is_whitespace() || letter == '"' || letter == '\'');
-        let rest = match text.split_once("://") {
-            Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => rest,
-            Some((scheme, _)) if scheme.eq_ignore_ascii_case("https") => {
-                return Err("https is not supported; open a tunnel to the node and use http".to_owned());
-            }
-            Some((scheme, _)) => return Err(format!("{scheme} is not supported; use http://HOST:PORT")),
-            None => text,
+        let (is_secure, rest) = match text.split_once("://") {
+            Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => (false, rest),
+            Some((scheme, rest)) if scheme.eq_ignore_ascii_case("https") => (true, rest),
+            Some(_) => return Err("only http:// and https:// are supported".to_owned()),
+            None => (false, text),
         };
+        let Some((user, rest)) = rest.rsplit_once('@') else { return Self::parse_place(is_secure, rest) };
+        // It is unclear where the host of such a URL begins.
+        if user.contains('/') {
+            return Err("write a / before the @ as %2F, and an @ in the path as %40".to_owned());
+        }
+        let credentials = Credentials::of_url(user).ok_or("expected a token before the @, as USER:TOKEN@")?;
+        Ok(Self::parse_place(is_secure, rest)?.with_credentials(credentials))
+    }
+
+    fn parse_place(is_secure: bool, rest: &str) -> Result<Self, String> {
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
         let path = path.trim_matches('/');
         let alone = authority.strip_prefix(':').unwrap_or(authority);
         if !alone.is_empty() && alone.bytes().all(|byte| byte.is_ascii_digit()) {
             let port = alone.parse::<u16>().ok().filter(|port| *port > 0).ok_or(BAD_PORT)?;
-            return Ok(Self { authority: format!("127.0.0.1:{port}"), path: format!("/{path}") });
+            return Ok(Self::new(is_secure, format!("127.0.0.1:{port}"), format!("/{path}")));
         }
         let plain = |part: &str| part.bytes().all(|byte| byte.is_ascii_graphic());
         let port = authority.rsplit_once(':').map(|(_, port)| port).filter(|port| !port.ends_with(']'));
-        if authority.is_empty() || authority.contains('@') || !plain(authority) || !plain(path) {
+        if authority.is_empty() || !plain(authority) || !plain(path) {
             return Err("expected http://HOST:PORT".to_owned());
         }
         if port.is_some_and(|port| port.parse::<u16>().is_err()) {
@@ -52,13 +67,51 @@ impl Url {
         if ends_in_number(host) && host.parse::<Ipv4Addr>().is_err() {
             return Err(format!("{host} is neither a port nor an IP address"));
         }
-        let authority = if port.is_some() { authority.to_owned() } else { format!("{authority}:80") };
-        Ok(Self { authority, path: format!("/{path}") })
+        let usual = if is_secure { 443 } else { 80 };
+        let authority = if port.is_some() { authority.to_owned() } else { format!("{authority}:{usual}") };
+        Ok(Self::new(is_secure, authority, format!("/{path}")))
+    }
+
+    fn new(is_secure: bool, authority: String, path: String) -> Self {
+        Self { is_secure, authority, path, credentials: None, roots: None }
     }
 
     /// A path at an IP address.
     pub fn at(address: SocketAddr, path: &str) -> Self {
-        Self { authority: address.to_string(), path: path.to_owned() }
+        Self::new(false, address.to_string(), path.to_owned())
+    }
+
+    /// The same, with credentials for every request.
+    #[must_use]
+    pub fn with_credentials(self, credentials: Credentials) -> Self {
+        Self { credentials: Some(credentials), ..self }
+    }
+
+    /// The same, trusting these authorities instead of the system's.
+    #[must_use]
+    pub fn with_roots(self, roots: Roots) -> Self {
+        Self { roots: Some(roots), ..self }
+    }
+
+    /// Whether it begins with `https://`.
+    pub fn is_secure(&self) -> bool {
+        self.is_secure
+    }
+
+    /// Whether requests carry credentials.
+    pub fn has_credentials(&self) -> bool {
+        self.credentials.is_some()
+    }
+
+    /// Whether credentials would leave this machine unencrypted. No connection is opened to such a URL.
+    pub fn would_expose_credentials(&self) -> bool {
+        let is_loopback = self.host().eq_ignore_ascii_case("localhost")
+            || self.host().parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+        self.has_plain_credentials() && !is_loopback
+    }
+
+    fn has_plain_credentials(&self) -> bool {
+        self.has_credentials() && !self.is_secure
     }
 
     /// Whether something listens there; takes up to three seconds to find out.
@@ -66,19 +119,32 @@ impl Url {
         self.connect(CONNECT_TIMEOUT).is_ok()
     }
 
-    /// Whether both name the same port of the same machine. `localhost`, 127.x and `0.0.0.0` are all this machine.
+    /// Whether both lead to the same node. `localhost`, `127.0.0.1`, `::1` and `0.0.0.0` are one host. A node answers
+    /// at every path of its port, but a proxy may have another node behind each.
     pub fn is_same_place(&self, other: &Self) -> bool {
         let place = |url: &Self| {
-            let (host, port) = url.authority.rsplit_once(':').unwrap_or((&url.authority, ""));
-            let is_here = matches!(host, "localhost" | "[::1]" | "0.0.0.0") || host.starts_with("127.");
-            (if is_here { "127.0.0.1".to_owned() } else { host.to_ascii_lowercase() }, port.to_owned())
+            let host = url.host().to_ascii_lowercase();
+            let is_here = matches!(host.as_str(), "localhost" | "127.0.0.1" | "::1" | "0.0.0.0");
+            let port = url.authority.rsplit(':').next().map(str::to_owned);
+            ((!is_here).then_some(host), port, url.is_secure.then(|| url.path.clone()))
         };
         place(self) == place(other)
     }
 
-    /// The host and the port.
-    pub(super) fn authority(&self) -> &str {
-        &self.authority
+    /// The host, without its port and without brackets.
+    pub(super) fn host(&self) -> &str {
+        self.authority.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']'])
+    }
+
+    /// The headers of every request, each with its line break: `Host`, and `Authorization` if there are credentials.
+    pub(super) fn headers(&self) -> String {
+        let credentials = self.credentials.as_ref().map(Credentials::header).unwrap_or_default();
+        format!("Host: {}\r\n{credentials}", self.authority)
+    }
+
+    /// The authorities that are trusted; `None` without TLS.
+    pub(super) fn roots(&self) -> Option<&Roots> {
+        self.is_secure.then(|| self.roots.as_ref().unwrap_or_else(|| Roots::system()))
     }
 
     /// The path, which begins with a slash.
@@ -92,7 +158,9 @@ impl Url {
     /// When nothing listens there.
     pub(super) fn connect(&self, timeout: Duration) -> std::io::Result<TcpStream> {
         let mut last = ErrorKind::NotFound.into();
-        for address in self.authority.to_socket_addrs()? {
+        // Even `localhost` may resolve to another machine.
+        let is_safe = |address: &SocketAddr| address.ip().is_loopback() || !self.has_plain_credentials();
+        for address in self.authority.to_socket_addrs()?.filter(is_safe) {
             match TcpStream::connect_timeout(&address, timeout.min(CONNECT_TIMEOUT)) {
                 Ok(stream) => return Ok(stream),
                 Err(error) => last = error,
@@ -111,9 +179,18 @@ fn ends_in_number(host: &str) -> bool {
 
 impl std::fmt::Display for Url {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(formatter, "http://{}{}", self.authority, self.path.trim_end_matches('/'))
+        let scheme = if self.is_secure { "https" } else { "http" };
+        write!(formatter, "{scheme}://{}{}", self.authority, self.path.trim_end_matches('/'))
     }
 }
+
+impl PartialEq for Url {
+    fn eq(&self, other: &Self) -> bool {
+        (self.is_secure, &self.authority, &self.path) == (other.is_secure, &other.authority, &other.path)
+    }
+}
+
+impl Eq for Url {}
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
@@ -128,6 +205,7 @@ mod tests {
         assert_eq!(written("http://[::1]:8545/rpc").unwrap(), "http://[::1]:8545/rpc");
         assert_eq!(written("http://node").unwrap(), "http://node:80");
         assert_eq!(written("HTTP://Node1.example:8545").unwrap(), "http://Node1.example:8545");
+        assert_eq!(written("HTTPS://node/rpc").unwrap(), "https://node:443/rpc");
         assert_eq!(written("10.0.0.1").unwrap(), "http://10.0.0.1:80");
         for text in [
             "8545",
@@ -145,11 +223,13 @@ mod tests {
         for text in [
             "",
             "http://",
-            "https://node",
             "ws://node",
             "http://a b",
             "http://x:99999",
-            "http://u@h",
+            "http://u:@h",
+            "http://@h",
+            "http://u:t@",
+            "https://node/a@b",
             "0",
             "99999",
             ":",
@@ -171,5 +251,27 @@ mod tests {
             |left: &str, right: &str| Url::parse(left).unwrap().is_same_place(&Url::parse(right).unwrap());
         assert!(same("8545", "http://localhost:8545") && same("[::1]:8545", "127.0.0.1:8545/rpc"));
         assert!(!same("8545", "8546") && !same("8545", "node.example:8545"));
+        assert!(!same("127.0.0.2:8545", "127.0.0.3:8545") && !same("https://a/paris", "https://a/oslo"));
+    }
+
+    #[test]
+    fn credentials_are_sent_but_never_shown() {
+        let url = Url::parse("https://al:s3%2Fcret@node").unwrap();
+        assert_eq!(url.headers(), "Host: node:443\r\nAuthorization: Basic YWw6czMvY3JldA==\r\n");
+        let alone = Url::parse("s3cret@8545").unwrap();
+        assert!(alone.headers().ends_with("Authorization: Bearer s3cret\r\n"));
+        let shown = format!("{url} {url:?} {alone} {alone:?}");
+        assert!(shown.starts_with("https://node:443 ") && !shown.contains("cret") && !shown.contains("YWw"));
+    }
+
+    #[test]
+    fn credentials_need_tls_beyond_loopback() {
+        let is_exposed = |text: &str| Url::parse(text).unwrap().would_expose_credentials();
+        for text in ["https://a:t@node", "a:t@localhost:1", "a:t@127.0.0.3:1", "a:t@[::1]:1", "node:1"] {
+            assert!(!is_exposed(text), "{text}");
+        }
+        for text in ["http://a:t@node", "a:t@10.0.0.1:1", "a:t@127.0.0.1.example", "a:t@localhost.example"] {
+            assert!(is_exposed(text), "{text}");
+        }
     }
 }

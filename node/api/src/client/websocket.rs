@@ -1,6 +1,7 @@
 //! The few parts of RFC 6455 that a subscriber needs.
 
 use super::Url;
+use super::http::check_status;
 use super::socket::{HttpError, Patience, Socket};
 
 /// The longest message (RPC-1: nodes give at most 4 MiB over a WebSocket).
@@ -21,9 +22,9 @@ impl WebSocket {
     /// Connects.
     ///
     /// # Errors
-    /// [`HttpError`]. A refusal is an [`HttpError::Answer`] with the status line.
+    /// [`HttpError`]. A refusal, except for the token, is an [`HttpError::Answer`] with the status line.
     pub fn open(url: &Url, patience: Patience<'_>) -> Result<Self, HttpError> {
-        Self::open_with(url, &format!("Host: {}\r\n", url.authority()), patience)
+        Self::open_with(url, &url.headers(), patience)
     }
 
     /// The same with other headers, which include `Host`. Each ends with its line break.
@@ -47,7 +48,9 @@ impl WebSocket {
         if answer.starts_with(b"HTTP/1.1 101") {
             return Ok(Self(socket));
         }
-        Err(HttpError::Answer(String::from_utf8_lossy(&answer).lines().next().unwrap_or_default().to_owned()))
+        let line = String::from_utf8_lossy(&answer).lines().next().unwrap_or_default().to_owned();
+        check_status(line.split(' ').nth(1).unwrap_or_default())?;
+        Err(HttpError::Answer(line))
     }
 
     /// Sends a text message.

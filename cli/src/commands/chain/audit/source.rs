@@ -36,7 +36,7 @@ impl Source {
             return Self::read(text.to_owned(), Path::new(text));
         }
         let home = context.home()?;
-        let (name, located) = locate_named(text, &home)?;
+        let (name, located) = locate_named(text, &home, &context.access)?;
         let folder = home.testnet().join(&name);
         if is_folder(&folder) && !located.url.answers() {
             return Self::read(name, &folder);

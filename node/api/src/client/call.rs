@@ -1,0 +1,84 @@
+//! JSON-RPC calls and batches as bytes, and their results.
+
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, Error as _};
+use serde_json::{Value, json};
+
+use crate::types::Refusal;
+
+/// A result or a refusal for each call of a batch, in the order of the calls.
+pub type Answers<T> = Vec<Result<T, Refusal>>;
+
+#[derive(Deserialize)]
+struct Answer<T> {
+    #[serde(default)]
+    id: Value,
+    result: Option<T>,
+    error: Option<ErrorObject>,
+}
+
+#[derive(Deserialize)]
+struct ErrorObject {
+    code: i32,
+    message: String,
+    data: Option<Value>,
+}
+
+impl From<ErrorObject> for Refusal {
+    fn from(error: ErrorObject) -> Self {
+        Self::from_error(error.code, &error.message, error.data.as_ref())
+    }
+}
+
+/// The body of a JSON-RPC call.
+pub fn request(id: u64, method: &str, params: Value) -> Vec<u8> {
+    json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params}).to_string().into_bytes()
+}
+
+/// The result or the refusal in the answer to a call.
+///
+/// # Errors
+/// When the body is not such an answer.
+pub fn answer<T: DeserializeOwned>(body: &[u8]) -> serde_json::Result<Result<T, Refusal>> {
+    match envelope(body)? {
+        Ok(result) => serde_json::from_value(result).map(Ok),
+        Err(refusal) => Ok(Err(refusal)),
+    }
+}
+
+fn envelope(body: &[u8]) -> serde_json::Result<Result<Value, Refusal>> {
+    let answer: Answer<Value> = serde_json::from_slice(body)?;
+    Ok(answer.error.map_or(Ok(answer.result.unwrap_or(Value::Null)), |error| Err(error.into())))
+}
+
+/// The body of a batch that calls one method with each of these parameters.
+pub fn batch_request(method: &str, params: impl Iterator<Item = Value>) -> Vec<u8> {
+    let calls: Vec<Vec<u8>> = (0..).zip(params).map(|(id, params)| request(id, method, params)).collect();
+    [b"[", calls.join(&b',').as_slice(), b"]"].concat()
+}
+
+/// The answers to a [`batch_request`] of so many calls, or the refusal of the whole batch.
+///
+/// # Errors
+/// When the body does not have one answer for each call.
+pub fn batch_answer<T: DeserializeOwned>(
+    body: &[u8],
+    calls: usize,
+) -> serde_json::Result<Result<Answers<T>, Refusal>> {
+    if body.starts_with(b"{")
+        && let Ok(Err(refusal)) = envelope(body)
+    {
+        return Ok(Err(refusal));
+    }
+    let mut answers: Vec<Answer<T>> = serde_json::from_slice(body)?;
+    answers.sort_by_key(|answer| answer.id.as_u64());
+    if !answers.iter().map(|answer| answer.id.as_u64()).eq((0..calls as u64).map(Some)) {
+        return Err(serde_json::Error::custom("the answers do not match the calls"));
+    }
+    let read = |answer: Answer<T>| match (answer.error, answer.result) {
+        (Some(error), _) => Ok(Err(error.into())),
+        (None, Some(result)) => Ok(Ok(result)),
+        (None, None) => Err(serde_json::Error::missing_field("result")),
+    };
+    answers.into_iter().map(read).collect::<Result<_, _>>().map(Ok)
+}

@@ -1,0 +1,83 @@
+//! TLS for `https://`, through rustls: whose certificates are trusted, and why one is not.
+
+use std::sync::{Arc, LazyLock};
+
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{CertificateError, ClientConfig, ClientConnection, RootCertStore};
+
+/// The authorities whose certificates a client trusts.
+#[derive(Debug, Clone)]
+pub struct Roots(Arc<ClientConfig>);
+
+/// Why there is no secure connection. No request was sent.
+#[derive(Debug, thiserror::Error)]
+pub enum TlsError {
+    /// None of the trusted authorities has signed the certificate.
+    #[error("its certificate is not signed by a trusted authority")]
+    UnknownAuthority,
+    /// The server shows an authority's certificate as its own. `openssl req -x509` makes such ones by default.
+    #[error("its certificate is one of an authority (CA:TRUE), and not of a server")]
+    AuthorityAsServer,
+    /// The certificate has expired, is for another name, or is invalid in another way.
+    #[error("{0}")]
+    Certificate(rustls::Error),
+    /// The server does not speak TLS, or in no way that this client does.
+    #[error("{0}")]
+    Handshake(rustls::Error),
+}
+
+impl Roots {
+    /// The authorities in a PEM file, and no others.
+    ///
+    /// # Errors
+    /// The end of a sentence about the file.
+    pub fn from_pem(text: &str) -> Result<Self, &'static str> {
+        const DAMAGED: &str = "has a damaged certificate";
+        let mut store = RootCertStore::empty();
+        for certificate in CertificateDer::pem_slice_iter(text.as_bytes()) {
+            store.add(certificate.map_err(|_| DAMAGED)?).map_err(|_| DAMAGED)?;
+        }
+        if store.is_empty() { Err("has no line -----BEGIN CERTIFICATE-----") } else { Ok(Self::of(store)) }
+    }
+
+    /// The system's authorities. They are read at the first use.
+    pub(super) fn system() -> &'static Self {
+        static SYSTEM: LazyLock<Roots> = LazyLock::new(|| {
+            let mut store = RootCertStore::empty();
+            // An authority that cannot be read is not trusted, which the handshake then reports.
+            store.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+            Roots::of(store)
+        });
+        &SYSTEM
+    }
+
+    fn of(store: RootCertStore) -> Self {
+        let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+            .with_safe_default_protocol_versions()
+            .expect("ring supports the default versions");
+        Self(Arc::new(config.with_root_certificates(store).with_no_client_auth()))
+    }
+
+    /// A session with a host, before its handshake.
+    pub(super) fn session(&self, host: &str) -> Result<ClientConnection, TlsError> {
+        let name = ServerName::try_from(host.to_owned()).map_err(|_| rustls::Error::UnsupportedNameType)?;
+        Ok(ClientConnection::new(Arc::clone(&self.0), name)?)
+    }
+}
+
+impl From<rustls::Error> for TlsError {
+    fn from(error: rustls::Error) -> Self {
+        use CertificateError::{BadSignature, Other, UnknownIssuer};
+        match &error {
+            // A bad signature means another authority of the same name.
+            rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature) => Self::UnknownAuthority,
+            // rustls has no variant for it.
+            rustls::Error::InvalidCertificate(Other(other)) if other.to_string() == "CaUsedAsEndEntity" => {
+                Self::AuthorityAsServer
+            }
+            rustls::Error::InvalidCertificate(_) => Self::Certificate(error),
+            _ => Self::Handshake(error),
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! The form of the tokens that `synod node token` makes, and how messages keep them out.
+
+/// How every token begins. So a token that was pasted in the wrong place can be recognised, and hidden.
+pub const PREFIX: &str = "synod_token_";
+
+const HIDDEN: &str = "***";
+
+/// A message without tokens, and without the `user:password` of any URL.
+pub fn redacted(text: &str) -> String {
+    text.split_inclusive(char::is_whitespace).map(|word| without_tokens(&without_user(word))).collect()
+}
+
+fn without_user(word: &str) -> String {
+    let url = word.split_once("://").and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once('@')?.1)));
+    url.map_or_else(|| word.to_owned(), |(scheme, host)| format!("{scheme}://{HIDDEN}@{host}"))
+}
+
+fn without_tokens(word: &str) -> String {
+    let mut parts = word.split(PREFIX);
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |shown, part| match part.trim_start_matches(|one: char| one.is_ascii_alphanumeric()) {
+        rest if rest == part => shown + PREFIX + rest,
+        rest => shown + HIDDEN + rest,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_are_hidden_and_the_rest_stays() {
+        for (text, shown) in [
+            ("unexpected 'https://al:p@ss/1@node:443' found", "unexpected 'https://***@node:443' found"),
+            ("synod_token_0a1b: no such file\n", "***: no such file\n"),
+            ("\"al:synod_token_0a1b,synod_token_2c\"", "\"al:***,***\""),
+            ("http://node  or al@example, synod_token_…", "http://node  or al@example, synod_token_…"),
+        ] {
+            assert_eq!(redacted(text), shown);
+        }
+    }
+}
