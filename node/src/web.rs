@@ -6,6 +6,9 @@
 //! - `/ready`: 200 when the node takes transactions. Until then it is 503, with the reason in one sentence.
 //!   Warnings that stop no payment follow, one a line.
 //!
+//! A node with [tokens](crate::rpc::tokens) demands one for the page and for `/metrics`. Probes need none, but
+//! without one `/ready` gives no reason and no warnings.
+//!
 //! It is the first thing that a node starts, so monitors can follow a long start. It serves short texts to
 //! few clients: connections are limited, request heads have a timeout, and bodies are not read.
 
@@ -19,11 +22,11 @@ use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 use std::{fmt, io};
 
-use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::{Extension, Router};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
@@ -33,8 +36,10 @@ use tokio::task::AbortHandle;
 use tower::ServiceExt;
 
 pub use self::page::{NAMES_FILE, Page};
+use crate::config::Config;
 use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::stream::{GuardedStream, Outbox};
+use crate::rpc::tokens::{self, Pass, Tokens};
 use crate::serving::listen::Listener;
 use crate::serving::slots::{Slot, Slots};
 
@@ -106,6 +111,7 @@ pub struct WebServer {
     stop: watch::Sender<bool>,
     pages: watch::Sender<Pages>,
     page: Option<Page>,
+    tokens: Option<Arc<Tokens>>,
     accepting: AbortHandle,
 }
 
@@ -123,7 +129,7 @@ impl fmt::Debug for Pages {
 }
 
 impl WebServer {
-    /// Starts the server in the current tokio runtime, with at most this many connections.
+    /// Starts the server in the current tokio runtime, with at most this many connections. It demands no token.
     ///
     /// # Errors
     /// [`WebError`].
@@ -134,10 +140,32 @@ impl WebServer {
         registry: Arc<Registry>,
         readiness: Readiness,
     ) -> Result<Self, WebError> {
+        Self::open(listen, connections, page, None, Pages { registry, readiness })
+    }
+
+    /// Starts the server of a node with these settings.
+    pub(crate) fn of_node(
+        config: &Config,
+        testnet: bool,
+        connections: usize,
+        readiness: Readiness,
+    ) -> Result<Self, WebError> {
+        let tokens = config.rpc.tokens_file.clone().map(|path| Arc::new(Tokens::new(path)));
+        let pages = Pages { registry: Arc::default(), readiness };
+        Self::open(config.web.listen, connections, Page::of(config, testnet), tokens, pages)
+    }
+
+    fn open(
+        listen: SocketAddr,
+        connections: usize,
+        page: Option<Page>,
+        tokens: Option<Arc<Tokens>>,
+        pages: Pages,
+    ) -> Result<Self, WebError> {
         let listener = Listener::open("web", listen).map_err(|error| WebError { address: listen, error })?;
         let address = listener.address();
         let (stop, stopped) = watch::channel(false);
-        let (pages, shown) = watch::channel(Pages { registry, readiness });
+        let (pages, shown) = watch::channel(pages);
         let router = Router::new()
             .route("/metrics", get(metrics))
             .route("/health", get(health))
@@ -148,8 +176,13 @@ impl WebServer {
                 None => Router::new().route("/", get(page::off)),
             });
         let slots = Slots::new("web", connections, connections);
-        let accepting = tokio::spawn(accept(listener, router, slots, stopped)).abort_handle();
-        Ok(Self { address, stop, pages, page, accepting })
+        let accepting = tokio::spawn(accept(listener, router, tokens.clone(), slots, stopped)).abort_handle();
+        Ok(Self { address, stop, pages, page, tokens, accepting })
+    }
+
+    /// The callers that it admits, for the RPC to admit the same.
+    pub(crate) fn tokens(&self) -> Option<Arc<Tokens>> {
+        self.tokens.clone()
     }
 
     /// Replaces the pages' content.
@@ -181,7 +214,19 @@ impl WebServer {
     }
 }
 
-async fn metrics(State(pages): State<watch::Receiver<Pages>>) -> impl IntoResponse {
+/// The answer for a missing, a wrong and a withdrawn token.
+fn unauthorized() -> Response {
+    let advice =
+        "this node demands a valid token: in a browser, give it as the password, with any user name\n";
+    let mut response = (StatusCode::UNAUTHORIZED, advice).into_response();
+    tokens::challenge(response.headers_mut());
+    response
+}
+
+async fn metrics(State(pages): State<watch::Receiver<Pages>>, pass: Option<Extension<Pass>>) -> Response {
+    if pass.is_none() {
+        return unauthorized();
+    }
     let registry = Arc::clone(&pages.borrow().registry);
     let mut text = String::new();
     match encode(&mut text, &registry) {
@@ -200,9 +245,15 @@ async fn health() -> &'static str {
     "alive\n"
 }
 
-async fn ready(State(pages): State<watch::Receiver<Pages>>) -> (StatusCode, String) {
+async fn ready(
+    State(pages): State<watch::Receiver<Pages>>,
+    pass: Option<Extension<Pass>>,
+) -> (StatusCode, String) {
     let readiness = Arc::clone(&pages.borrow().readiness);
-    let view = readiness();
+    let view = match readiness() {
+        view if pass.is_some() => view,
+        view => ReadyView { reason: view.reason.map(|_| "not ready".to_owned()), warnings: Vec::new() },
+    };
     let status = if view.reason.is_none() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (status, view.to_string())
 }
@@ -210,6 +261,7 @@ async fn ready(State(pages): State<watch::Receiver<Pages>>) -> (StatusCode, Stri
 async fn accept(
     mut listener: Listener,
     router: Router,
+    tokens: Option<Arc<Tokens>>,
     slots: Arc<Slots>,
     mut stopped: watch::Receiver<bool>,
 ) {
@@ -221,7 +273,7 @@ async fn accept(
         };
         let Some(slot) = slots.enter(address).await else { continue };
         let visitor = visitor(address, slot, &unread);
-        tokio::spawn(serve(socket, router.clone(), stopped.clone(), visitor));
+        tokio::spawn(serve(socket, router.clone(), tokens.clone(), stopped.clone(), visitor));
     }
 }
 
@@ -231,9 +283,21 @@ fn visitor(address: IpAddr, slot: Slot, unread: &Arc<AtomicUsize>) -> Arc<Visito
     Arc::new(Visitor { address, slot: Arc::new(slot), outbox })
 }
 
-async fn serve(socket: TcpStream, router: Router, mut stopped: watch::Receiver<bool>, visitor: Arc<Visitor>) {
+async fn serve(
+    socket: TcpStream,
+    router: Router,
+    tokens: Option<Arc<Tokens>>,
+    mut stopped: watch::Receiver<bool>,
+    visitor: Arc<Visitor>,
+) {
     let slot = &visitor.slot;
     let service = hyper::service::service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
+        // Only an admitted request has a pass among its extensions.
+        if let Some(pass) = Pass::of(tokens.as_ref(), request.headers(), visitor.address) {
+            // One client may have all connections here, so this only keeps strangers from displacing it.
+            visitor.slot.claim(&pass.client);
+            request.extensions_mut().insert(pass);
+        }
         let (router, visitor) = (router.clone(), Arc::clone(&visitor));
         async move {
             let _under_way = visitor.slot.request();

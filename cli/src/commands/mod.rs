@@ -10,6 +10,7 @@ pub(crate) mod manual;
 pub(crate) mod mine;
 pub(crate) mod node;
 mod node_password;
+mod node_token;
 pub(crate) mod settings;
 pub(crate) mod sim;
 pub(crate) mod testnet;

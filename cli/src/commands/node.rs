@@ -58,6 +58,7 @@ pub(crate) struct NodeCommand {
 #[derive(Debug, Subcommand)]
 enum Other {
     Password(super::node_password::ChangePassword),
+    Token(super::node_token::Token),
 }
 
 /// The hint for a mistake in the configuration.
@@ -82,8 +83,10 @@ impl NodeCommand {
     /// # Errors
     /// When the node cannot start, or had to stop.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
-        if let Some(Other::Password(command)) = self.other {
-            return command.run(context);
+        match self.other {
+            Some(Other::Password(command)) => return command.run(context),
+            Some(Other::Token(command)) => return command.run(context),
+            None => {}
         }
         let check = self.check;
         let failure = |error: &RunError| {
@@ -103,6 +106,11 @@ impl NodeCommand {
         config.p2p.attack = self.attack;
         config.check().map_err(|error| failure(&error.into()))?;
         Node::check(&config).map_err(|error| failure(&error.into()))?;
+        if context.access.has_token_file() && config.rpc.tokens_file.is_none() {
+            context.output.warning(
+                "this node admits everybody: --rpc-token-file is for its clients, and `synod node token NAME` guards it",
+            );
+        }
         if self.check {
             let mut checked = Checked::new(&self.config, &config, &genesis);
             if home::is_locked(&config.folder) {

@@ -9,6 +9,7 @@ pub mod node;
 pub mod socket;
 #[cfg(target_os = "linux")]
 pub mod terminal;
+pub mod tls;
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};

@@ -608,6 +608,7 @@ impl State {
             mining: None,
             syncing: None,
             started_at: UnixMillis(0),
+            tokens: false,
             ready: true,
             reason: None,
             concerns: Vec::new(),

@@ -6,6 +6,7 @@ use synod_types::Genesis;
 
 use super::{Config, ConfigError};
 use crate::rpc::hosts;
+use crate::rpc::tokens::Tokens;
 use crate::{logging, web};
 use synod_network::listen;
 
@@ -125,11 +126,14 @@ impl Config {
             ));
         }
         if !genesis.testnet && !self.rpc.listen.ip().is_loopback() {
-            warnings.push(format!(
-                "rpc.listen {} is reachable from other machines; anybody there may use this node",
-                self.rpc.listen
-            ));
+            let danger = match self.rpc.tokens_file {
+                Some(_) => "their tokens travel unencrypted: listen on loopback, behind a proxy with TLS",
+                None => "anybody there may use this node, unless `synod node token` has named its callers",
+            };
+            warnings
+                .push(format!("rpc.listen {} is reachable from other machines; {danger}", self.rpc.listen));
         }
+        warnings.extend(self.rpc.tokens_file.as_deref().and_then(Tokens::warning));
         warnings
     }
 }

@@ -44,11 +44,12 @@ keys! {
     rpc.cors: "web origins whose pages may call the RPC, such as `http://localhost:3000`; `*` for all", "--rpc-cors", "";
     rpc.hosts: "host names under which the RPC may be called, beside `localhost` and IP addresses",
         "--rpc-host", "";
+    rpc.tokens_file: "the file of the callers that [are admitted](access.md); without it, everybody is", "", "";
     rpc.max_batch: "the most calls in a batch", "", "";
     rpc.max_calls: "the most calls of one WebSocket in progress; further ones wait", "", "";
     rpc.max_subscriptions: "the most subscriptions of one WebSocket", "", "";
     rpc.max_filter_values: "the most contracts in a filter, and the most values of each topic", "", "";
-    rpc.calls_per_second: "the rate of each other machine, which may make twice as many at once; further calls wait", "", "";
+    rpc.calls_per_second: "the rate of each other machine or, with tokens, of each caller, which may make twice as many at once; further calls wait", "", "";
     rpc.native_as_type_2: "show native transactions to Ethereum's tools as unsigned ones of type 2, which all of them can read", "", "";
     pool.max_per_account: "the most waiting transactions of one account, at least 64", "", "";
     p2p.listen: "where peers connect, at most 8 addresses", "--p2p-listen", "SYNOD_P2P_LISTEN";

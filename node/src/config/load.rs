@@ -78,9 +78,34 @@ impl Config {
         let base = path.parent().unwrap_or(Path::new("."));
         // Collecting the components turns `net/.` into `net`.
         config.folder = base.join(&config.folder).components().collect();
+        config.rpc.tokens_file = config.rpc.tokens_file.map(|file| base.join(file));
         config.apply_environment(variable)?;
         config.normalise();
         Ok(config)
+    }
+
+    /// The text of the file at `path` with `rpc.tokens_file` added. Its comments stay.
+    ///
+    /// # Errors
+    /// When the file has that key already, or gives `rpc` in another way than as a section.
+    #[doc(hidden)]
+    pub fn with_tokens_file(path: &Path, tokens_file: &str) -> Result<String, ConfigError> {
+        let text = files::read_text(path, FILE_LIMIT)?;
+        let setting = format!("tokens_file = {}", toml::Value::from(tokens_file));
+        let mut lines: Vec<&str> = text.lines().collect();
+        match lines.iter().position(|line| line.split('#').next().is_some_and(|line| line.trim() == "[rpc]"))
+        {
+            Some(section) => lines.insert(section + 1, &setting),
+            None => lines.extend(["", "[rpc]", &setting]),
+        }
+        let text = lines.join("\n") + "\n";
+        match toml::from_str::<Self>(&files::toml(&text)) {
+            Ok(config) if config.rpc.tokens_file.is_some() => Ok(text),
+            _ => Err(ConfigError::Parse {
+                path: path.to_owned(),
+                problem: "rpc is no plain section".to_owned(),
+            }),
+        }
     }
 
     /// The file's text.

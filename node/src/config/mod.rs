@@ -90,6 +90,9 @@ pub struct RpcConfig {
     /// Host names under which this server may be called, beside `localhost` and IP addresses.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<String>,
+    /// The file with the callers and the hashes of their tokens. With it, nobody else is admitted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tokens_file: Option<PathBuf>,
     /// The most calls in a batch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_batch: Option<u32>,
@@ -102,7 +105,7 @@ pub struct RpcConfig {
     /// The most contracts in a filter, and the most values of each of its topics.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_filter_values: Option<u32>,
-    /// The calls a second of each other machine.
+    /// The calls a second of each other machine or, with tokens, of each caller.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub calls_per_second: Option<u32>,
     /// Whether Ethereum's methods show native transactions with type 2 instead of 0x53.
@@ -198,6 +201,7 @@ impl Default for RpcConfig {
             listen: loopback(8545),
             cors: Vec::new(),
             hosts: Vec::new(),
+            tokens_file: None,
             max_batch: None,
             max_calls: None,
             max_subscriptions: None,

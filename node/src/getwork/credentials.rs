@@ -10,9 +10,7 @@ use synod_types::hash::sha256;
 use synod_types::{Address, B256};
 
 use super::config::GetworkConfig;
-
-/// The longest `Authorization` header that is read.
-const LONGEST: usize = 512;
+use crate::serving::authorization::{basic, same};
 
 /// The server's credentials, as hashes.
 #[derive(Debug)]
@@ -43,7 +41,7 @@ impl Credentials {
 
     /// The account that a request with this `Authorization` mines for.
     pub(super) fn account(&self, authorization: Option<&[u8]>) -> Result<Address, Denied> {
-        let given = authorization.filter(|value| value.len() <= LONGEST).and_then(decode);
+        let given = authorization.and_then(basic);
         // A comparison is made even without valid credentials, so that all refusals take the same time.
         let (user, password) = given.unwrap_or_default();
         let is_password = same(&digest(&password), &self.password);
@@ -63,55 +61,6 @@ fn digest(text: &[u8]) -> B256 {
     sha256(&[b"synod/getwork/credentials/v1", text])
 }
 
-/// Compares in constant time.
-fn same(one: &B256, other: &B256) -> bool {
-    let difference = one.iter().zip(other.iter()).fold(0, |all, (a, b)| all | (a ^ b));
-    std::hint::black_box(difference) == 0
-}
-
-/// The user and password in a `Basic` header.
-fn decode(value: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
-    let (scheme, rest) = value.split_at_checked(6)?;
-    if !scheme.eq_ignore_ascii_case(b"basic ") {
-        return None;
-    }
-    let mut user = base64(rest.trim_ascii())?;
-    let colon = user.iter().position(|byte| *byte == b':')?;
-    let password = user.split_off(colon + 1);
-    user.truncate(colon);
-    Some((user, password))
-}
-
-/// Standard base64 (RFC 4648, section 4), with or without its padding.
-fn base64(text: &[u8]) -> Option<Vec<u8>> {
-    let text = text.strip_suffix(b"==").or_else(|| text.strip_suffix(b"=")).unwrap_or(text);
-    let mut bytes = Vec::with_capacity(text.len() * 3 / 4);
-    let (mut bits, mut held) = (0, 0u32);
-    for character in text {
-        held = held << 6 | sextet(*character)?;
-        bits += 6;
-        if bits >= 8 {
-            bits -= 8;
-            bytes.push((held >> bits) as u8);
-            held &= (1 << bits) - 1;
-        }
-    }
-    // The text has a character too many, or its last bits are not zero.
-    (bits < 6 && held == 0).then_some(bytes)
-}
-
-fn sextet(character: u8) -> Option<u32> {
-    let value = match character {
-        b'A'..=b'Z' => character - b'A',
-        b'a'..=b'z' => character - b'a' + 26,
-        b'0'..=b'9' => character - b'0' + 52,
-        b'+' => 62,
-        b'/' => 63,
-        _ => return None,
-    };
-    Some(u32::from(value))
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
@@ -126,27 +75,6 @@ mod tests {
             ..GetworkConfig::default()
         };
         Credentials::new(&config, reward_to)
-    }
-
-    #[test]
-    fn base64_is_read_as_the_standard_writes_it() {
-        let cases: [(&str, &str); 7] = [
-            ("", ""),
-            ("f", "Zg=="),
-            ("fo", "Zm8="),
-            ("foo", "Zm9v"),
-            ("foob", "Zm9vYg=="),
-            ("fooba", "Zm9vYmE="),
-            ("foobar", "Zm9vYmFy"),
-        ];
-        for (plain, coded) in cases {
-            assert_eq!(base64(coded.as_bytes()).unwrap(), plain.as_bytes());
-            assert_eq!(base64(coded.trim_end_matches('=').as_bytes()).unwrap(), plain.as_bytes());
-        }
-        assert_eq!(base64(b"+/+/").unwrap(), [0xfb, 0xff, 0xbf]);
-        for wrong in ["Z", "Zg===", "Zm9v!", "Zm 9v", "Zh==", "=Zg"] {
-            assert_eq!(base64(wrong.as_bytes()), None, "{wrong}");
-        }
     }
 
     #[test]

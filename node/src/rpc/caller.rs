@@ -3,7 +3,6 @@
 //! Over HTTP a connection has one call in progress. A WebSocket may have hundreds, and a thousand subscriptions. They
 //! take turns, so that a socket keeps other clients waiting no longer than two connections would.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -14,6 +13,7 @@ use tokio::time::Instant;
 
 use super::limits::RpcLimits;
 use super::stream::Outbox;
+use super::tokens::Pass;
 use super::types::{ErrorCode, Refusal};
 
 /// How many of a socket's calls in one lane may run, or wait for a thread.
@@ -24,7 +24,7 @@ pub(super) const PAUSE: Duration = Duration::from_millis(10);
 /// The client of a call; each call carries it.
 #[derive(Debug, Clone)]
 pub(super) struct Caller {
-    pub(super) address: IpAddr,
+    pub(super) pass: Pass,
     pub(super) outbox: Arc<Outbox>,
     /// `None` over HTTP.
     pub(super) socket: Option<Arc<Socket>>,

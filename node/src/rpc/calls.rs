@@ -47,7 +47,7 @@ pub(super) type Admission = Result<(), Refusal>;
 impl Calls {
     /// Waits until the caller's rate allows another call.
     pub(super) async fn pace(&self, caller: &Caller) -> Admission {
-        if self.rates.wait(caller.address).await { Ok(()) } else { Err(too_fast()) }
+        if self.rates.wait(&caller.pass.client).await { Ok(()) } else { Err(too_fast()) }
     }
 
     /// The answer to a message that was paced already; `None` for notifications. It counts as unread from here on.

@@ -1,6 +1,5 @@
 //! The state that the methods share: the node, and the bounded pools of threads on which they read it.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use jsonrpsee::server::StopHandle;
@@ -17,6 +16,7 @@ use super::limits::RpcLimits;
 use super::methods::Method;
 use super::readers::Readers;
 use super::types::Refusal;
+use crate::serving::client::Client;
 
 /// The state that all methods share.
 #[derive(Debug)]
@@ -97,9 +97,9 @@ impl<'a, B: Backend> Call<'a, B> {
         Arc::clone(&self.context.followers)
     }
 
-    /// The address that calls.
-    pub(super) fn address(&self) -> IpAddr {
-        self.caller.address
+    /// Whom the call counts for.
+    pub(super) fn client(&self) -> &'a Client {
+        &self.caller.pass.client
     }
 
     /// The node, for its instant methods.

@@ -1,7 +1,10 @@
 //! All bounds of the server (RPC-1, RPC-2).
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
+
+use super::tokens::Tokens;
 
 const MIB: u32 = 1024 * 1024;
 /// How long a call waits for a thread before it is refused as busy.
@@ -17,6 +20,8 @@ pub struct RpcConfig {
     /// Host names under which the server may be called, beside `localhost` and plain addresses. Other names are refused
     /// because of DNS rebinding.
     pub hosts: Vec<String>,
+    /// The callers that are admitted; `None` admits everybody.
+    pub tokens: Option<Arc<Tokens>>,
     /// The bounds.
     pub limits: RpcLimits,
 }
@@ -24,7 +29,7 @@ pub struct RpcConfig {
 impl RpcConfig {
     /// The default configuration, listening on `listen`.
     pub fn new(listen: SocketAddr) -> Self {
-        Self { listen, cors: Vec::new(), hosts: Vec::new(), limits: RpcLimits::default() }
+        Self { listen, cors: Vec::new(), hosts: Vec::new(), tokens: None, limits: RpcLimits::default() }
     }
 }
 
@@ -66,7 +71,7 @@ pub struct RpcLimits {
     pub json_depth: usize,
     /// Connections of all kinds.
     pub connections: usize,
-    /// Connections of one address that is not loopback.
+    /// Connections of one address that is not loopback, or of one caller with a token.
     pub connections_of_one: usize,
     /// Connections that became WebSockets.
     pub websockets: u32,
@@ -94,9 +99,9 @@ pub struct RpcLimits {
     pub executors: usize,
     /// Calls of contracts that wait for one of them.
     pub waiting_executions: usize,
-    /// Calls from addresses that are not loopback.
+    /// Calls from an address that is not loopback, or of a caller with a token.
     pub rate: Rate,
-    /// Calls from loopback addresses.
+    /// Calls from loopback addresses, on a node without tokens.
     pub loopback_rate: Rate,
     /// How long a request's head may take, and how long a connection may be idle before it.
     pub head_timeout: Duration,

@@ -7,6 +7,7 @@
 //! - [`changes`]: the way from a subscription's cursor to the tip.
 //! - [`limits`]: every bound, in one place.
 //! - [`server`]: connections, and the order in which a request is checked.
+//! - [`tokens`]: who may call.
 
 mod arguments;
 pub mod backend;
@@ -33,6 +34,7 @@ pub mod server;
 pub(crate) mod stream;
 mod subscriber;
 mod subscriptions;
+pub mod tokens;
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! A rate for each address: a bucket of tokens, refilled with time (RPC-1).
+//! A rate for each client, which is an address or a named caller: a bucket of tokens, refilled with time (RPC-1).
 //!
 //! The table is bounded. When it is full, buckets that have filled up again are dropped, since a new one would be the
 //! same. If there are none, new addresses share a bucket: one for strangers, and one for this machine.
@@ -12,6 +12,7 @@ use synod_network::bucket::Bucket;
 use tokio::time::Instant;
 
 use super::limits::Rate;
+use crate::serving::client::Client;
 
 /// How many addresses have a bucket of their own.
 const ADDRESSES: usize = 4096;
@@ -23,7 +24,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(60);
 pub(crate) struct Rates {
     stranger: Rate,
     loopback: Rate,
-    buckets: Mutex<HashMap<IpAddr, Bucket>>,
+    buckets: Mutex<HashMap<Client, Bucket>>,
 }
 
 impl Rates {
@@ -36,9 +37,9 @@ impl Rates {
         self.take_at(address, Instant::now())
     }
 
-    /// Waits for a token of this address, behind those that wait already. False if that would take too long.
-    pub(crate) async fn wait(&self, address: IpAddr) -> bool {
-        let Some(wait) = self.reserve(address, Instant::now(), LONGEST_WAIT) else { return false };
+    /// Waits for a token of this client, behind those that wait already. False if that would take too long.
+    pub(crate) async fn wait(&self, client: &Client) -> bool {
+        let Some(wait) = self.reserve(client, Instant::now(), LONGEST_WAIT) else { return false };
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
         }
@@ -48,24 +49,23 @@ impl Rates {
     /// Whether this address has a token; none is taken.
     pub(crate) fn has(&self, address: IpAddr) -> bool {
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = network(address);
-        let key =
-            if buckets.len() >= ADDRESSES && !buckets.contains_key(&key) { shared(address) } else { key };
+        let key = Client::from(address);
+        let key = if buckets.len() >= ADDRESSES && !buckets.contains_key(&key) { shared(&key) } else { key };
         buckets.get_mut(&key).is_none_or(|bucket| bucket.has(Instant::now().into_std()))
     }
 
     fn take_at(&self, address: IpAddr, now: Instant) -> bool {
-        self.reserve(address, now, Duration::ZERO).is_some()
+        self.reserve(&address.into(), now, Duration::ZERO).is_some()
     }
 
-    fn reserve(&self, address: IpAddr, now: Instant, longest: Duration) -> Option<Duration> {
-        let (rate, now) = (self.rate_of(address), now.into_std());
+    fn reserve(&self, client: &Client, now: Instant, longest: Duration) -> Option<Duration> {
+        let (rate, now) = (if client.is_local() { self.loopback } else { self.stranger }, now.into_std());
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut key = network(address);
+        let mut key = client.clone();
         if !buckets.contains_key(&key) && buckets.len() >= ADDRESSES {
             buckets.retain(|_, bucket| !bucket.is_full(now));
             if buckets.len() >= ADDRESSES {
-                key = shared(address);
+                key = shared(client);
             }
         }
         buckets
@@ -73,25 +73,11 @@ impl Rates {
             .or_insert_with(|| Bucket::new(rate.burst, rate.per_second, now))
             .reserve(now, longest)
     }
-
-    fn rate_of(&self, address: IpAddr) -> Rate {
-        if address.is_loopback() { self.loopback } else { self.stranger }
-    }
 }
 
-/// The bucket of an address that has no room in the table.
-fn shared(address: IpAddr) -> IpAddr {
-    IpAddr::V6(if address.is_loopback() { Ipv6Addr::LOCALHOST } else { Ipv6Addr::UNSPECIFIED })
-}
-
-/// An IPv6 customer has a whole /64, so that is what counts as one address.
-pub(crate) fn network(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(v6) if !v6.is_loopback() => {
-            IpAddr::V6(Ipv6Addr::from_bits(v6.to_bits() & !u128::from(u64::MAX)))
-        }
-        other => other,
-    }
+/// The bucket of a client that has no room in the table.
+fn shared(client: &Client) -> Client {
+    Client::Address(IpAddr::V6(if client.is_local() { Ipv6Addr::LOCALHOST } else { Ipv6Addr::UNSPECIFIED }))
 }
 
 #[cfg(test)]
@@ -119,7 +105,8 @@ mod tests {
     #[test]
     fn rpc_1_calls_beyond_the_burst_wait_in_line() {
         let (rates, now) = (rates(), Instant::now());
-        let wait = || rates.reserve(stranger(1), now, Duration::from_secs(1)).map(|wait| wait.as_millis());
+        let wait =
+            || rates.reserve(&stranger(1).into(), now, Duration::from_secs(1)).map(|wait| wait.as_millis());
         let waits: Vec<_> = std::iter::repeat_with(wait).take(7).collect();
         assert_eq!(waits, [Some(0), Some(0), Some(0), Some(500), Some(1_000), None, None]);
     }
@@ -140,6 +127,15 @@ mod tests {
     }
 
     #[test]
+    fn one_caller_uses_up_nothing_of_another() {
+        let (rates, now) = (rates(), Instant::now());
+        for name in ["alice", "bob"] {
+            let taken = |_: &u32| rates.reserve(&Client::Named(name.into()), now, Duration::ZERO).is_some();
+            assert_eq!((0..10).filter(taken).count(), 3);
+        }
+    }
+
+    #[test]
     fn the_table_is_bounded_and_strangers_beyond_share() {
         let (rates, now) = (rates(), Instant::now());
         for number in 0..ADDRESSES as u32 {
@@ -152,12 +148,5 @@ mod tests {
         let later = now + Duration::from_secs(60);
         assert!(rates.take_at(stranger(1 << 21), later));
         assert_eq!(rates.buckets.lock().unwrap().len(), 1);
-    }
-
-    #[test]
-    fn one_ipv6_customer_is_one_address() {
-        let (one, other) = ("2001:db8::1".parse().unwrap(), "2001:db8::ffff:1".parse().unwrap());
-        assert_eq!(network(one), network(other));
-        assert_eq!(network("::ffff:10.0.0.1".parse().unwrap()), stranger(1));
     }
 }

@@ -1,7 +1,7 @@
 //! The checks of each HTTP request before its JSON is parsed (RPC-2).
 //!
-//! In order: the `Host` (DNS rebinding), the `Origin` (CORS), the rate, the method, the type and size of the body and the time
-//! that it takes, the depth of its JSON. A WebSocket upgrade needs only the first three.
+//! In order: the `Host` (DNS rebinding), the `Origin` (CORS), the token, the rate, the method, the type and size of the body and the time
+//! that it takes, the depth of its JSON. A WebSocket upgrade needs only the first four.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -17,7 +17,9 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::depth::is_deeper_than;
 use super::limits::RpcConfig;
 use super::rate::Rates;
+use super::tokens::{self, Pass};
 use super::types::{ErrorCode, Refusal};
+use crate::serving::slots::Slot;
 
 /// The bytes of each body that do not count towards the bound on all bodies. So large batches cannot keep a short call out.
 const UNCOUNTED: usize = 16 * 1024;
@@ -36,9 +38,9 @@ pub(super) struct RequestChecks {
 /// The outcome of the checks.
 pub(super) enum Checked<'a> {
     /// The body, with a call or a batch. The permit counts its bytes.
-    Calls(Bytes, SemaphorePermit<'a>),
+    Calls(Pass, Bytes, SemaphorePermit<'a>),
     /// A request for a WebSocket.
-    Upgrade(Box<HttpRequest>),
+    Upgrade(Pass, Box<HttpRequest>),
     /// The request has its answer already.
     Answer(HttpResponse),
 }
@@ -53,7 +55,12 @@ impl RequestChecks {
     }
 
     /// Checks a request and receives its body.
-    pub(super) async fn check<B>(&self, request: Request<B>, address: IpAddr) -> Checked<'_>
+    pub(super) async fn check<B>(
+        &self,
+        request: Request<B>,
+        address: IpAddr,
+        connection: &Slot,
+    ) -> Checked<'_>
     where
         B: Body<Data = Bytes> + Send + Unpin + 'static,
         B::Error: Into<jsonrpsee::core::BoxError> + Send,
@@ -61,11 +68,19 @@ impl RequestChecks {
         if let Err(answer) = self.check_head(&request) {
             return Checked::Answer(*answer);
         }
-        if !self.rates.wait(address).await {
+        let pass = match self.admit(request.headers(), address, connection) {
+            Ok(pass) => pass,
+            Err(answer) => {
+                let (parts, body) = request.into_parts();
+                self.drain(&parts.headers, body);
+                return Checked::Answer(*answer);
+            }
+        };
+        if !self.rates.wait(&pass.client).await {
             return Checked::Answer(refuse(StatusCode::TOO_MANY_REQUESTS, &too_fast()));
         }
         if is_upgrade(request.headers()) {
-            return Checked::Upgrade(Box::new(request.map(HttpBody::new)));
+            return Checked::Upgrade(pass, Box::new(request.map(HttpBody::new)));
         }
         if request.method() != Method::POST {
             let refusal = Refusal::new(ErrorCode::Malformed, "JSON-RPC calls use POST")
@@ -77,7 +92,7 @@ impl RequestChecks {
         let receiving = self.receive(&parts.headers, &mut body);
         let received = tokio::time::timeout(self.config.limits.body_timeout, receiving).await;
         match received {
-            Ok(Ok((body, slot))) if is_json => Checked::Calls(body, slot),
+            Ok(Ok((body, slot))) if is_json => Checked::Calls(pass, body, slot),
             Ok(Ok(_)) => Checked::Answer(response::unsupported_content_type()),
             Ok(Err(answer)) => {
                 self.drain(&parts.headers, body);
@@ -88,6 +103,22 @@ impl RequestChecks {
                 Checked::Answer(refuse(StatusCode::REQUEST_TIMEOUT, &refusal))
             }
         }
+    }
+
+    /// Checks the token, and counts the connection for its caller.
+    fn admit(
+        &self,
+        headers: &HeaderMap,
+        address: IpAddr,
+        connection: &Slot,
+    ) -> Result<Pass, Box<HttpResponse>> {
+        let pass = Pass::of(self.config.tokens.as_ref(), headers, address).ok_or_else(unauthorized)?;
+        if connection.claim(&pass.client) {
+            return Ok(pass);
+        }
+        let refusal = Refusal::new(ErrorCode::Busy, "too many open connections with this caller's token")
+            .hint("close some, or send the calls as a batch");
+        Err(Box::new(refuse(StatusCode::TOO_MANY_REQUESTS, &refusal)))
     }
 
     /// Reads the rest of a refused body, within bounds, while the answer is sent. Closing a socket with unread bytes
@@ -194,7 +225,7 @@ fn told_length(headers: &HeaderMap) -> Option<u64> {
 
 /// The refusal for a caller that would wait too long for its rate.
 pub(super) fn too_fast() -> Refusal {
-    Refusal::new(ErrorCode::LimitExceeded, "too many requests from this address").hint("slow down")
+    Refusal::new(ErrorCode::LimitExceeded, "too many requests from this caller").hint("slow down")
 }
 
 fn is_upgrade(headers: &HeaderMap) -> bool {
@@ -206,6 +237,15 @@ fn too_large(limit: usize) -> Box<HttpResponse> {
     let refusal =
         Refusal::new(ErrorCode::LimitExceeded, format!("a request's body is at most {limit} bytes"));
     Box::new(refuse(StatusCode::PAYLOAD_TOO_LARGE, &refusal))
+}
+
+/// The same answer for a missing, a wrong and a withdrawn token.
+fn unauthorized() -> Box<HttpResponse> {
+    let refusal = Refusal::new(ErrorCode::Unauthorized, "this node demands a valid token")
+        .hint("send it as `Authorization: Bearer TOKEN`, or as the password of Basic authentication");
+    let mut response = refuse(StatusCode::UNAUTHORIZED, &refusal);
+    tokens::challenge(response.headers_mut());
+    Box::new(response)
 }
 
 fn busy() -> Box<HttpResponse> {
@@ -223,7 +263,10 @@ fn preflight() -> HttpResponse {
     *response.status_mut() = StatusCode::NO_CONTENT;
     let headers = response.headers_mut();
     headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("POST"));
-    headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, HeaderValue::from_static("content-type"));
+    headers.insert(
+        header::ACCESS_CONTROL_ALLOW_HEADERS,
+        HeaderValue::from_static("content-type, authorization"),
+    );
     headers.insert(header::ACCESS_CONTROL_MAX_AGE, HeaderValue::from_static("600"));
     response
 }

@@ -3,7 +3,7 @@
 //!
 //! jsonrpsee holds the methods and writes their answers. From the socket inwards, a request passes `slots` (bounds on connections, in
 //! total and per address; idle ones are closed to make room), `stream` (bounds for clients that do not read), hyper
-//! with a time limit for heads, `requests` (hosts, origins, rates, bodies) and `calls` (each call). A
+//! with a time limit for heads, `requests` (hosts, origins, tokens, rates, bodies) and `calls` (each call). A
 //! WebSocket's messages pass `socket`, and then `calls`.
 
 mod page;
@@ -32,6 +32,7 @@ use super::limits::{RpcConfig, RpcLimits};
 use super::ordered::Orders;
 use super::requests::{Checked, RequestChecks};
 use super::stream::{GuardedStream, Outbox};
+use super::tokens::Pass;
 use super::{methods, ordered};
 use crate::serving::listen::Listener;
 use crate::serving::slots::{Slot, Slots};
@@ -204,8 +205,8 @@ struct Connection {
 }
 
 impl Connection {
-    fn caller(&self) -> Caller {
-        Caller { address: self.address, outbox: Arc::clone(&self.outbox), socket: None, is_in_batch: false }
+    fn caller(&self, pass: Pass) -> Caller {
+        Caller { pass, outbox: Arc::clone(&self.outbox), socket: None, is_in_batch: false }
     }
 }
 
@@ -271,15 +272,19 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
 async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> HttpResponse {
     let shared = &connection.shared;
     let origin = request.headers().get(header::ORIGIN).cloned();
-    let mut response = match shared.requests.check(request, connection.address).await {
-        Checked::Calls(body, _counted) => {
-            let answer = shared.http_calls.answer(&body, &Arc::new(connection.caller()), Ok(())).await;
+    let mut response = match shared.requests.check(request, connection.address, &connection.slot).await {
+        Checked::Calls(pass, body, _counted) => {
+            let answer = shared.http_calls.answer(&body, &Arc::new(connection.caller(pass)), Ok(())).await;
             response::ok_response(answer.unwrap_or_else(|| "null".to_owned()))
         }
-        Checked::Upgrade(request) => match Arc::clone(&shared.websockets).try_acquire_owned() {
-            Ok(permit) => {
-                socket::open(*request, Arc::clone(connection), Arc::clone(&shared.websocket_calls), permit)
-            }
+        Checked::Upgrade(pass, request) => match Arc::clone(&shared.websockets).try_acquire_owned() {
+            Ok(permit) => socket::open(
+                *request,
+                pass,
+                Arc::clone(connection),
+                Arc::clone(&shared.websocket_calls),
+                permit,
+            ),
             Err(_) => response::too_many_requests(),
         },
         Checked::Answer(response) => response,

@@ -4,6 +4,7 @@
 //! gets the slot of an idle connection: the longest idle one of the address that holds most. A connection is
 //! idle if it has no request in progress; WebSockets and long polls are never idle. Where there is a
 //! password, connections that have not sent it are closed first, so that strangers cannot keep miners out.
+//! A connection that has shown a token counts for its caller, and no longer for its address.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -15,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::rpc::rate::network;
+use super::client::Client;
 
 /// How many connections may be closing. Beyond that, newcomers wait.
 pub(crate) const LEAVING: usize = 4;
@@ -46,7 +47,7 @@ struct Guests {
 
 #[derive(Debug)]
 struct Guest {
-    network: IpAddr,
+    client: Client,
     trusted: bool,
     /// How many requests are in progress. A WebSocket counts as one that never ends.
     requests: usize,
@@ -96,9 +97,9 @@ impl Slots {
     }
 
     fn take(self: &Arc<Self>, address: IpAddr) -> Option<Slot> {
-        let network = network(address);
+        let client = Client::from(address);
         let mut guests = self.guests();
-        let has_room = self.make_room(&mut guests, network, address.is_loopback());
+        let has_room = self.make_room(&mut guests, &client);
         if has_room.is_none() {
             guests.crowd.refused += 1;
         }
@@ -107,7 +108,7 @@ impl Slots {
         let (number, leave) = (guests.next, Arc::new(Notify::new()));
         guests.next += 1;
         let guest = Guest {
-            network,
+            client,
             trusted: false,
             requests: 0,
             unsent: Arc::default(),
@@ -119,16 +120,22 @@ impl Slots {
         Some(Slot { slots: Arc::clone(self), number, leave })
     }
 
-    fn make_room(&self, guests: &mut Guests, network: IpAddr, is_loopback: bool) -> Option<()> {
+    fn make_room(&self, guests: &mut Guests, client: &Client) -> Option<()> {
         if guests.here.len() >= self.most + LEAVING {
             return None;
         }
-        let of_one = guests.staying().filter(|guest| guest.network == network).count();
-        if of_one >= self.most_of_one && !is_loopback {
-            guests.send_away(|guest| guest.network == network)?;
-        }
+        self.make_room_for_one(guests, client)?;
         if guests.staying().count() >= self.most {
             guests.send_away(|_| true)?;
+        }
+        Some(())
+    }
+
+    /// Makes room for one more connection within a client's share.
+    fn make_room_for_one(&self, guests: &mut Guests, client: &Client) -> Option<()> {
+        let of_one = guests.staying().filter(|guest| guest.client == *client).count();
+        if of_one >= self.most_of_one && !client.is_local() {
+            guests.send_away(|guest| guest.client == *client)?;
         }
         Some(())
     }
@@ -175,24 +182,24 @@ impl Guests {
         self.here.values().filter(|guest| !guest.leaving)
     }
 
-    fn by_network(&self) -> HashMap<IpAddr, usize> {
+    fn by_client(&self) -> HashMap<Client, usize> {
         let mut held = HashMap::new();
-        self.staying().for_each(|guest| *held.entry(guest.network).or_insert(0) += 1);
+        self.staying().for_each(|guest| *held.entry(guest.client.clone()).or_insert(0) += 1);
         held
     }
 
-    fn most_of_one(&self) -> (IpAddr, usize) {
-        let held = self.by_network().into_iter().max_by_key(|(address, held)| (*held, *address));
-        held.unwrap_or((IpAddr::from([0; 4]), 0))
+    fn most_of_one(&self) -> (Client, usize) {
+        let held = self.by_client().into_iter().max_by_key(|(client, held)| (*held, client.clone()));
+        held.unwrap_or((IpAddr::from([0; 4]).into(), 0))
     }
 
     /// Closes one of these connections, if one is idle.
     fn send_away(&mut self, among: impl Fn(&Guest) -> bool) -> Option<()> {
-        let held = self.by_network();
+        let held = self.by_client();
         let idle = self.here.values_mut().filter(|guest| !guest.is_busy() && !guest.leaving && among(guest));
         // Of equal ones, the first is the one that came first.
         let guest =
-            idle.min_by_key(|guest| (guest.trusted, Reverse(held[&guest.network]), guest.idle_since))?;
+            idle.min_by_key(|guest| (guest.trusted, Reverse(held[&guest.client]), guest.idle_since))?;
         guest.leaving = true;
         guest.leave.notify_one();
         self.crowd.closed += 1;
@@ -204,6 +211,19 @@ impl Slot {
     /// The connection has sent the password.
     pub(crate) fn trust(&self) {
         self.change(|guest| guest.trusted = true);
+    }
+
+    /// Counts the connection for the client of its request. False if that has its share already, and all of it is busy.
+    pub(crate) fn claim(&self, client: &Client) -> bool {
+        let mut guests = self.slots.guests();
+        if guests.here.get(&self.number).is_some_and(|guest| guest.client == *client) {
+            return true;
+        }
+        let has_room = self.slots.make_room_for_one(&mut guests, client).is_some();
+        if let Some(guest) = guests.here.get_mut(&self.number).filter(|_| has_room) {
+            (guest.client, guest.trusted) = (client.clone(), true);
+        }
+        has_room
     }
 
     /// Whether it has sent the password.

@@ -3,7 +3,8 @@
 //! Its files are part of this program, and it loads nothing from elsewhere: its security policy forbids that. It reads the
 //! chain over a WebSocket, with a few methods of the [RPC](crate::rpc).
 //!
-//! All of it is answered only under this node's names (DNS rebinding), and never to other web pages. A browser on the
+//! All of it is answered only under this node's names (DNS rebinding), never to other web pages, and only with
+//! a token where the node demands one. A browser on the
 //! node's own machine may send transactions from the page, on test networks only. It also gets the names of
 //! the local wallet's accounts and contracts, from a file that the command writes for it.
 
@@ -25,6 +26,7 @@ use synod_types::Address;
 use crate::config::Config;
 use crate::rpc::hosts;
 use crate::rpc::server::{PageCalls, Visitor};
+use crate::rpc::tokens::Pass;
 
 /// The file in a local test network's folder, beside its nodes' folders, with names and their addresses.
 #[doc(hidden)]
@@ -77,6 +79,7 @@ files! {
     SCRIPT "numbers.js"
     SCRIPT "ordering.js"
     SCRIPT "overview.js"
+    SCRIPT "own.js"
     SCRIPT "paste.js"
     SCRIPT "pay.js"
     SCRIPT "proof.js"
@@ -146,7 +149,9 @@ impl Page {
     /// The page of a node with these settings; `None` where it is off.
     pub fn of(config: &Config, testnet: bool) -> Option<Self> {
         let sends = testnet && config.web.listen.ip().is_loopback();
-        let (hosts, rpc) = (config.rpc.hosts.clone().into(), local_rpc(config.rpc.listen));
+        let hosts = config.rpc.hosts.clone().into();
+        // The page cannot hand its token to a wallet.
+        let rpc = local_rpc(config.rpc.listen).filter(|_| config.rpc.tokens_file.is_none());
         let names = config.folder.join("..").join(NAMES_FILE);
         let page = Self { hosts, sends, rpc, names, calls: Arc::default() };
         config.web.has_page().then_some(page)
@@ -217,7 +222,7 @@ fn host(headers: &HeaderMap) -> &str {
     headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default()
 }
 
-/// Refuses foreign names and other web pages.
+/// Refuses foreign names, other web pages, and visitors without a pass.
 async fn guard(State(page): State<Page>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let is_own = |origin: &HeaderValue| hosts::is_origin_of(origin.as_bytes(), host(headers));
@@ -227,6 +232,8 @@ async fn guard(State(page): State<Page>, request: Request, next: Next) -> Respon
         (StatusCode::FORBIDDEN, advice).into_response()
     } else if headers.get(header::ORIGIN).is_some_and(|origin| !is_own(origin)) {
         (StatusCode::FORBIDDEN, "other web pages may not use this one\n").into_response()
+    } else if request.extensions().get::<Pass>().is_none() {
+        super::unauthorized()
     } else {
         next.run(request).await
     };
@@ -258,6 +265,7 @@ async fn names(State(page): State<Page>, headers: HeaderMap) -> Response {
 async fn calls(
     State(page): State<Page>,
     Extension(visitor): Extension<Arc<Visitor>>,
+    Extension(pass): Extension<Pass>,
     request: Request,
 ) -> Response {
     let headers = request.headers();
@@ -267,7 +275,7 @@ async fn calls(
     }
     let may_send = page.may_send(headers);
     let opened = match page.calls.get() {
-        Some(calls) => calls.open(request.map(HttpBody::new), &visitor, may_send).await,
+        Some(calls) => calls.open(request.map(HttpBody::new), &visitor, pass, may_send).await,
         None => None,
     };
     match opened {

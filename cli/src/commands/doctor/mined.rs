@@ -118,6 +118,7 @@ mod tests {
             mining: None,
             syncing: None,
             started_at: UnixMillis(0),
+            tokens: false,
             ready: true,
             reason: None,
             concerns: Vec::new(),

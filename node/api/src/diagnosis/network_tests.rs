@@ -53,6 +53,7 @@ fn node(number: usize) -> StatusView {
         mining: None,
         syncing: None,
         started_at: UnixMillis(0),
+        tokens: false,
         ready: true,
         reason: None,
         concerns: Vec::new(),

@@ -88,6 +88,9 @@ pub struct StatusView {
     /// The node's clock when it answered; 0 from older nodes.
     #[serde(default)]
     pub clock: UnixMillis,
+    /// Whether the node admits only callers with a token.
+    #[serde(default)]
+    pub tokens: bool,
 }
 
 impl StatusView {

@@ -66,6 +66,7 @@ codes! {
         "the cursor names a block that this node does not know or no longer keeps";
     NotReady = "not_ready", -32002, "the node is starting or catching up";
     Unavailable = "unavailable", -32002, "this node does not offer it, such as mining under a committee";
+    Unauthorized = "unauthorized", -32002, "the node demands a token, and got none that it knows; with HTTP 401";
     Busy = "busy", -32005, "too many requests of this kind at once";
     LimitExceeded = "limit_exceeded", -32005, "a limit on sizes, counts or rates was passed";
     MethodNotFound = "method_not_found", -32601, "no such method";

@@ -84,6 +84,7 @@ where
             clock,
             syncing,
             started_at: self.started_at,
+            tokens: self.config.rpc.tokens_file.is_some(),
         }
     }
 

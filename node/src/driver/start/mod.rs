@@ -70,7 +70,7 @@ use crate::lean_genesis;
 use crate::mempool::journal::PoolLog;
 use crate::network::{self, Network};
 use crate::serving::descriptors::Shares;
-use crate::web::{Page, WebServer};
+use crate::web::WebServer;
 
 /// A node that starts.
 pub type Starting = std::pin::Pin<Box<dyn Future<Output = Result<Node, NodeError>> + Send>>;
@@ -169,9 +169,7 @@ impl<'a> Startup<'a> {
         }
         let (clock, stop, progress) = (Clock::start(), Stop::new(), Progress::new());
         let shares = Shares::now(config.getwork.enabled);
-        let page = Page::of(config, genesis.testnet);
-        let web = WebServer::start(config.web.listen, shares.web, page, Arc::default(), progress.readiness())
-            .await?;
+        let web = WebServer::of_node(config, genesis.testnet, shares.web, progress.readiness())?;
         let key = identity::open(&config.folder, genesis.testnet, &random()?, password)?;
         for warning in config.warnings(&genesis) {
             tracing::warn!("{warning}");

@@ -46,6 +46,7 @@ impl Opening<'_> {
         RpcConfig {
             cors: settings.cors.clone(),
             hosts: settings.hosts.clone(),
+            tokens: self.web.tokens(),
             limits: settings.limits().with_connections(self.shares.rpc),
             ..RpcConfig::new(settings.listen)
         }

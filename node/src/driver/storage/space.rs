@@ -18,7 +18,7 @@ use crate::identity::{self, Password};
 use crate::network::PeerName;
 use crate::rpc::RpcServer;
 use crate::serving::descriptors::Shares;
-use crate::web::{Page, Readiness, ReadyView, WebServer};
+use crate::web::{Readiness, ReadyView, WebServer};
 use crate::{diagnosis, faults};
 
 /// A node needs this much to continue: two segments of its block log.
@@ -64,8 +64,7 @@ pub(crate) async fn wait_for_room(
         Arc::new(move || ReadyView::not_yet(said.borrow().clone()))
     };
     let shares = Shares::now(config.getwork.enabled);
-    let page = Page::of(config, genesis.testnet);
-    let web = WebServer::start(config.web.listen, shares.web, page, Arc::default(), readiness).await?;
+    let web = WebServer::of_node(config, genesis.testnet, shares.web, readiness)?;
     let opening = Opening { config, home: &home, genesis, key: &key, web: &web, shares };
     let peer = PeerName::from_bytes(key.public().0);
     let backend = RepairBackend::new(config, genesis, peer, None, said).concerned_by(concern);

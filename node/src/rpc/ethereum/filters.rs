@@ -4,7 +4,6 @@
 //! a request it is removed.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -21,9 +20,9 @@ use crate::rpc::backend::{Backend, Boundary, ChangesQuery};
 use crate::rpc::context::{Answer, Call, json};
 use crate::rpc::contracts::filter_bytes;
 use crate::rpc::limits::RpcLimits;
-use crate::rpc::rate::network;
 use crate::rpc::server::random_id;
 use crate::rpc::types::{Cursor, ErrorCode, EventKind, Refusal};
+use crate::serving::client::Client;
 
 /// How long a filter is kept without a request.
 pub(super) const KEPT: Duration = Duration::from_secs(300);
@@ -34,7 +33,7 @@ const STEPS: usize = 64;
 #[derive(Debug)]
 pub(super) struct Filters {
     table: Mutex<BTreeMap<String, Filter>>,
-    /// The most filters, and the most bytes of their values. An address that is not loopback gets a quarter of each.
+    /// The most filters, and the most bytes of their values. A client that is not local gets a quarter of each.
     most: usize,
     most_bytes: usize,
 }
@@ -42,7 +41,7 @@ pub(super) struct Filters {
 #[derive(Debug)]
 struct Filter {
     follows: Follows,
-    owner: IpAddr,
+    owner: Client,
     asked_at: Instant,
 }
 
@@ -84,7 +83,7 @@ pub(super) async fn of_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 fn add<B: Backend>(call: Call<'_, B>, follows: impl FnOnce(&B) -> Follows) -> Answer {
-    let (followers, owner) = (call.followers(), network(call.address()));
+    let (followers, owner) = (call.followers(), call.client().clone());
     let follows = follows(&*call.context()?.backend);
     followers.filters.add(Filter { follows, owner, asked_at: Instant::now() }).map(|name| json(&name))
 }
@@ -187,13 +186,13 @@ impl Filters {
     fn add(&self, filter: Filter) -> Result<String, Refusal> {
         let mut table = self.table();
         table.retain(|_, kept| filter.asked_at.duration_since(kept.asked_at) < KEPT);
-        let fit = |owner: Option<IpAddr>, shares: usize| {
-            let kept = table.values().filter(|kept| owner.is_none_or(|owner| kept.owner == owner));
+        let fit = |owner: Option<&Client>, shares: usize| {
+            let kept = table.values().filter(|kept| owner.is_none_or(|owner| kept.owner == *owner));
             let (count, bytes) =
                 kept.fold((1, filter.bytes()), |(count, bytes), kept| (count + 1, bytes + kept.bytes()));
             count <= self.most / shares && bytes <= self.most_bytes / shares
         };
-        if !fit(None, 1) || !(filter.owner.is_loopback() || fit(Some(filter.owner), 4)) {
+        if !fit(None, 1) || !(filter.owner.is_local() || fit(Some(&filter.owner), 4)) {
             return Err(Refusal::new(ErrorCode::LimitExceeded, "too many filters")
                 .hint("remove some with eth_uninstallFilter, or subscribe over WebSocket"));
         }
@@ -255,7 +254,13 @@ mod tests {
             search.events.topics.push(vec![B256::ZERO; topics]);
             let follows =
                 Follows::Events(search, Cursor { height: Default::default(), hash: Default::default() });
-            filters.add(Filter { follows, owner: [127, 0, 0, 1].into(), asked_at: Instant::now() }).is_ok()
+            filters
+                .add(Filter {
+                    follows,
+                    owner: Client::Address([127, 0, 0, 1].into()),
+                    asked_at: Instant::now(),
+                })
+                .is_ok()
         };
         assert_eq!([2, 2, 1, 1, 0].map(add), [true, false, true, false, true]);
     }
@@ -267,7 +272,7 @@ mod tests {
         let filters = Filters::new(&RpcLimits { filters: FILTERS, ..RpcLimits::default() });
         let add = |owner: [u8; 4], asked_at| {
             let follows = Follows::Arrivals(broadcast::Sender::new(1).subscribe());
-            filters.add(Filter { follows, owner: owner.into(), asked_at })
+            filters.add(Filter { follows, owner: Client::Address(owner.into()), asked_at })
         };
         let now = Instant::now();
         let first = add([10, 0, 0, 7], now).unwrap();

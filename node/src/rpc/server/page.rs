@@ -12,6 +12,7 @@ use tokio::sync::Semaphore;
 use super::{Connection, Shared, socket};
 use crate::rpc::calls::Calls;
 use crate::rpc::stream::Outbox;
+use crate::rpc::tokens::Pass;
 use crate::serving::slots::Slot;
 
 /// The page's methods. None of them changes anything.
@@ -77,12 +78,13 @@ impl PageCalls {
         &self,
         request: HttpRequest,
         visitor: &Visitor,
+        pass: Pass,
         may_send: bool,
     ) -> Option<HttpResponse> {
         let shared = self.shared.upgrade()?;
         let too_many = jsonrpsee::server::http::response::too_many_requests;
         let Ok(permit) = Arc::clone(&self.websockets).try_acquire_owned() else { return Some(too_many()) };
-        if !shared.requests.rates.wait(visitor.address).await {
+        if !shared.requests.rates.wait(&pass.client).await {
             return Some(too_many());
         }
         let connection = Arc::new(Connection {
@@ -92,6 +94,6 @@ impl PageCalls {
             address: visitor.address,
         });
         let calls = if may_send { &self.sending } else { &self.reading };
-        Some(socket::open(request, connection, Arc::clone(calls), permit))
+        Some(socket::open(request, pass, connection, Arc::clone(calls), permit))
     }
 }

@@ -1,8 +1,10 @@
 //! A WebSocket: its task reads messages, starts their calls, and writes the answers.
 //!
-//! The next message is read when the address's rate allows it, and when the calls in progress leave room for it. So a
+//! The next message is read when the client's rate allows it, and when the calls in progress leave room for it. So a
 //! client that sends faster than the node answers is slowed by TCP, and nothing is refused. jsonrpsee's own loop reads
 //! without a limit.
+//!
+//! The socket ends when its token is withdrawn.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +27,7 @@ use crate::rpc::caller::{Caller, Socket};
 use crate::rpc::calls::Calls;
 use crate::rpc::message;
 use crate::rpc::requests::refuse;
+use crate::rpc::tokens::Pass;
 use crate::rpc::types::{ErrorCode, Refusal};
 
 /// How many answers, and how many messages of subscriptions, may wait for the writer.
@@ -37,6 +40,7 @@ type Stream = Compat<BufStream<TokioIo<Upgraded>>>;
 /// Answers a request for a WebSocket, and serves the socket until it closes. It holds `permit` that long.
 pub(super) fn open(
     request: HttpRequest,
+    pass: Pass,
     connection: Arc<Connection>,
     calls: Arc<Calls>,
     permit: OwnedSemaphorePermit,
@@ -52,7 +56,7 @@ pub(super) fn open(
             let mut builder = handshake.into_builder(BufStream::new(TokioIo::new(upgraded)).compat());
             builder.set_max_message_size(calls.limits.message_bytes as usize);
             let (sender, receiver) = builder.finish();
-            serve(sender, receiver, &connection, &calls).await;
+            serve(sender, receiver, pass, &connection, &calls).await;
         }
         connection.slot.release();
         drop(permit);
@@ -63,18 +67,20 @@ pub(super) fn open(
 async fn serve(
     sender: Sender<Stream>,
     receiver: Receiver<Stream>,
+    pass: Pass,
     connection: &Connection,
     calls: &Arc<Calls>,
 ) {
     let ((answers, answered), (events, happened)) = (mpsc::channel(QUEUE), mpsc::channel(QUEUE));
     let socket =
         Socket::new(MethodSink::new_with_limit(events, calls.limits.message_response_bytes), &calls.limits);
-    let caller = Arc::new(Caller { socket: Some(Arc::new(socket)), ..connection.caller() });
+    let caller = Arc::new(Caller { socket: Some(Arc::new(socket)), ..connection.caller(pass) });
     let reading = async {
         // Dropping it ends the calls of a client that has left.
         let mut running = JoinSet::new();
         let is_stopping = tokio::select! {
             () = read(receiver, calls, &caller, answers, &mut running) => false,
+            () = caller.pass.withdrawn() => false,
             () = connection.shared.stop.clone().shutdown() => true,
         };
         if is_stopping {
@@ -92,7 +98,7 @@ async fn serve(
     }
 }
 
-/// Starts the calls of each message, until the client leaves or falls silent.
+/// Starts the calls of each message, until the client leaves, falls silent or loses its token.
 async fn read(
     mut receiver: Receiver<Stream>,
     calls: &Arc<Calls>,
@@ -114,6 +120,9 @@ async fn read(
                 Ok(Ok(Incoming::Closed(_)) | Err(_)) | Err(_) => return,
             };
         let paced = calls.pace(caller).await;
+        if !caller.pass.holds() {
+            return;
+        }
         let weight = u32::try_from(message.len().max(share)).unwrap_or(u32::MAX);
         let Ok(place) = Arc::clone(&room).acquire_many_owned(weight).await else { return };
         let (calls, caller, answers) = (Arc::clone(calls), Arc::clone(caller), answers.clone());

@@ -137,9 +137,16 @@ impl Socket {
     }
 
     /// Makes a WebSocket of an HTTP connection; `None` when the server refuses.
-    pub(super) async fn upgrade(mut http: Http) -> Option<Self> {
-        let head = "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
-                    Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
+    pub(super) async fn upgrade(http: Http) -> Option<Self> {
+        Self::upgrade_with(http, "Host: localhost\r\n").await
+    }
+
+    /// The same with other header lines.
+    pub(super) async fn upgrade_with(mut http: Http, headers: &str) -> Option<Self> {
+        let head = format!(
+            "GET / HTTP/1.1\r\n{headers}Connection: Upgrade\r\nUpgrade: websocket\r\n\
+             Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+        );
         http.send(head.as_bytes()).await.ok()?;
         let reply = http.reply().await?;
         (reply.status == 101).then_some(Self { http, waiting: Vec::new() })

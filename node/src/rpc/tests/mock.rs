@@ -188,6 +188,7 @@ impl Backend for Mock {
             mining: None,
             syncing: None,
             started_at: NOW,
+            tokens: false,
             ready: true,
             reason: None,
             concerns: Vec::new(),

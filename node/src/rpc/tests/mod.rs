@@ -11,6 +11,7 @@ mod fuzz;
 mod methods;
 mod mock;
 mod slots;
+mod tokens;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -2,6 +2,7 @@
 //
 // The browser keeps the reader's names, and no server gets them.
 
+import { fetchOwn } from "./own.js";
 import { settings } from "./settings.js";
 
 const STORE = "synod.names";
@@ -33,7 +34,7 @@ export async function refreshNames() {
   given = load();
   if (!(await settings).sends) return;
   try {
-    local = Object.entries(await (await fetch("/page/names.json")).json());
+    local = Object.entries(await (await fetchOwn("/page/names.json")).json());
   } catch {
     // The node does not answer, and the names stay as they were.
   }

@@ -3,6 +3,8 @@
 // It comes back by itself. Every call may be repeated, submissions too, so calls that had no answer are sent
 // again. Followers continue after the last block that they saw.
 
+import { fetchOwn } from "./own.js";
+
 const IN_FLIGHT = 16;
 /** A refused follower begins anew after this time. */
 const REFUSED_MS = 1000;
@@ -103,7 +105,7 @@ export class Node extends EventTarget {
   /** A node that starts has no RPC yet, but says how far it is. */
   async #askWhy() {
     try {
-      const answer = await fetch("/ready");
+      const answer = await fetchOwn("/ready");
       const [reason] = (await answer.text()).split("\n");
       this.reason = answer.ok ? null : reason;
     } catch {

@@ -29,6 +29,7 @@ use crate::rpc::types::{
 pub(in crate::driver) struct RepairBackend {
     name: String,
     configured_peers: usize,
+    has_tokens: bool,
     genesis: Arc<Genesis>,
     head: BlockSummary,
     peer: PeerName,
@@ -55,6 +56,7 @@ impl RepairBackend {
         Self {
             name: config.name.clone(),
             configured_peers: config.p2p.peers.len(),
+            has_tokens: config.rpc.tokens_file.is_some(),
             genesis: Arc::new(genesis.clone()),
             head,
             peer,
@@ -117,6 +119,7 @@ impl Backend for RepairBackend {
             mining: None,
             syncing: None,
             started_at: self.started_at,
+            tokens: self.has_tokens,
             ready: false,
             reason: Some(self.said.borrow().clone()),
             concerns: self.concerns.clone(),

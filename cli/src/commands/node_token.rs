@@ -1,0 +1,224 @@
+//! `synod node token`: makes, replaces, withdraws and lists the tokens of a node's callers.
+
+use std::fmt;
+use std::fs::{File, Permissions};
+use std::io::{ErrorKind, Write};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde::Serialize;
+use synod_files::write::{Durability, Existing, replace_with, write_private};
+use synod_node::config::Config;
+use synod_node::files::FileError;
+use synod_node::home;
+use synod_node::rpc::tokens::{self, TokensFile};
+
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+
+/// The file of a node whose settings name none yet.
+const USUAL_FILE: &str = "tokens.txt";
+
+/// Make a token with which a caller may use the node's RPC and page, or withdraw one
+///
+/// The token is shown once; the node keeps only its hash. The first token sets rpc.tokens_file in node.toml, and from
+/// its next start on the node admits nobody without a token. Later changes need no restart.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod node token alice --config acme/paris/node.toml --out alice.token\n  synod node token alice --withdraw\n  synod node token --list"
+)]
+pub(crate) struct Token {
+    /// The caller's name, such as alice or prometheus
+    #[arg(required_unless_present = "list", value_parser = name)]
+    name: Option<String>,
+    /// The node's configuration file
+    #[arg(long, value_name = "FILE", default_value = "node.toml")]
+    config: PathBuf,
+    /// Write the token to this file, which only you can read, instead of showing it
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Withdraw the caller's token, and make a new one; --out may then name an existing file
+    #[arg(long)]
+    replace: bool,
+    /// Withdraw the caller's token; its open WebSockets end
+    #[arg(long, conflicts_with_all = ["out", "replace"])]
+    withdraw: bool,
+    /// Name the callers that have a token
+    #[arg(long, conflicts_with_all = ["name", "out", "replace", "withdraw"])]
+    list: bool,
+}
+
+#[derive(Serialize)]
+struct Made<'a> {
+    name: &'a str,
+    /// `null` with `--out`.
+    token: Option<&'a str>,
+    out: Option<&'a Path>,
+    tokens_file: &'a Path,
+    /// Whether a node runs that was started without `rpc.tokens_file`.
+    restart_needed: bool,
+}
+
+#[derive(Serialize)]
+struct Withdrawn<'a> {
+    withdrawn: &'a str,
+}
+
+#[derive(Serialize)]
+struct Callers<'a> {
+    callers: Vec<&'a str>,
+    tokens_file: &'a Path,
+}
+
+fn name(text: &str) -> Result<String, &'static str> {
+    tokens::is_name(text).then(|| text.to_owned()).ok_or("a name has 1 to 32 letters, digits, - _ or .")
+}
+
+impl Token {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        // Of two commands at once, neither may undo the other's change.
+        let _alone = File::open(self.config.with_file_name("."))
+            .and_then(|folder| folder.lock().map(|()| folder))
+            .map_err(|error| misconfigured(format!("{}: {error}", self.config.display())))?;
+        let config = Config::read(&self.config).map_err(|error| misconfigured(error.to_string()))?;
+        let is_set = config.rpc.tokens_file.is_some();
+        if !is_set && (self.list || self.withdraw) {
+            let message =
+                format!("{} has no rpc.tokens_file: the node admits everybody", self.config.display());
+            return Err(Failure::failed("no_tokens", message).hint("`synod node token NAME` sets it"));
+        }
+        let path = config.rpc.tokens_file.clone().unwrap_or_else(|| self.config.with_file_name(USUAL_FILE));
+        let mut file = match TokensFile::read(&path) {
+            Err(FileError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => {
+                TokensFile::default()
+            }
+            read => read?,
+        };
+        match &self.name {
+            None => context.output.result(&Callers { callers: file.names().collect(), tokens_file: &path }),
+            Some(name) if self.withdraw => {
+                if !file.names().any(|known| known == name) {
+                    return Err(Failure::failed("no_such_caller", format!("{name} has no token"))
+                        .hint("`synod node token --list` names those that have one"));
+                }
+                file.withdraw(name);
+                rewrite(&path, file.text(), &config.folder)?;
+                context.output.result(&Withdrawn { withdrawn: name });
+            }
+            Some(name) => self.make(name, &mut file, &path, &config, context)?,
+        }
+        file.warning(&path).iter().for_each(|warning| context.output.warning(warning));
+        Ok(())
+    }
+
+    fn make(
+        &self,
+        name: &str,
+        file: &mut TokensFile,
+        path: &Path,
+        config: &Config,
+        context: &Context,
+    ) -> Outcome<()> {
+        if !self.replace && file.names().any(|known| known == name) {
+            return Err(Failure::failed("caller_exists", format!("{name} has a token already"))
+                .hint("--replace withdraws it, and makes a new one"));
+        }
+        file.withdraw(name);
+        let token = file.add(name).map_err(|error| Failure::failed("randomness", error.to_string()))?;
+        if file.text().len() > tokens::LIMIT {
+            return Err(Failure::failed("too_many_tokens", format!("{} is full", path.display()))
+                .hint("withdraw tokens that nobody uses: `synod node token NAME --withdraw`"));
+        }
+        let settings = config.rpc.tokens_file.is_none().then(|| self.with_setting()).transpose()?;
+        if let Some(out) = &self.out {
+            self.hand_out(&token, out, path)?;
+        }
+        rewrite(path, file.text(), &config.folder)?;
+        if let Some(settings) = &settings {
+            rewrite(&self.config, settings, &config.folder)?;
+            context.output.note(format_args!("set rpc.tokens_file in {}", self.config.display()));
+        }
+        let restart_needed =
+            settings.is_some() && config.folder.join("lock").exists() && home::is_locked(&config.folder);
+        let (out, token) = (self.out.as_deref(), self.out.is_none().then_some(token.as_str()));
+        context.output.result(&Made { name, token, out, tokens_file: path, restart_needed });
+        if out.is_none() {
+            context.output.note(format_args!("This is the token of {name}. It is not shown again."));
+        }
+        if restart_needed {
+            context.output.warning("restart the node: until then it admits everybody");
+        }
+        Ok(())
+    }
+
+    fn hand_out(&self, token: &str, out: &Path, tokens_file: &Path) -> Outcome<()> {
+        let place = |path: &Path| Some(path.with_file_name(".").canonicalize().ok()?.join(path.file_name()?));
+        if place(out).is_some_and(|out| Some(out) == place(tokens_file)) {
+            return Err(Failure::usage("usage", "--out names the node's own file of hashes")
+                .hint("name a file for the caller, such as alice.token"));
+        }
+        let existing = if self.replace { Existing::Replace } else { Existing::Keep };
+        write_private(out, zeroize::Zeroizing::new([token, "\n"].concat()).as_bytes(), existing)
+            .map_err(|error| Failure::file(out, &error).hint("name another file with --out"))
+    }
+
+    /// The text of `node.toml` with `rpc.tokens_file`.
+    fn with_setting(&self) -> Outcome<String> {
+        Config::with_tokens_file(&self.config, USUAL_FILE).map_err(|error| {
+            Failure::usage("config", format!("cannot set rpc.tokens_file: {error}"))
+                .hint(format!("add tokens_file = {USUAL_FILE:?} to the section rpc, and run this again"))
+        })
+    }
+}
+
+fn misconfigured(message: String) -> Failure {
+    Failure::usage("config", message).hint("name the node's node.toml with --config FILE")
+}
+
+/// Replaces a file, which keeps its owner and its mode. A new one is only for the owner of the node's `folder`. So
+/// the node can read it after `sudo synod node token`.
+fn rewrite(path: &Path, text: &str, folder: &Path) -> Outcome<()> {
+    let fill = |mut file: &File| {
+        let old = path.metadata().ok();
+        file.set_permissions(old.as_ref().map_or(Permissions::from_mode(0o600), |old| old.permissions()))?;
+        let like = old.map_or_else(|| folder.metadata(), Ok)?;
+        let own = file.metadata()?;
+        if own.uid() != like.uid() {
+            fchown(file, Some(like.uid()), Some(like.gid()))?;
+        } else if own.gid() != like.gid() && own.mode() & 0o040 != 0 {
+            fchown(file, None, Some(like.gid()))?;
+        }
+        file.write_all(text.as_bytes())
+    };
+    // A link stays a link.
+    let target = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    replace_with(&target, Durability::Synced, fill).map(drop).map_err(|error| {
+        Failure::file(path, &error).hint("run this as the node's user, and check the folder")
+    })
+}
+
+impl fmt::Display for Made<'_> {
+    /// The token alone, so that the output can be saved as its file.
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(out) = self.out else { return formatter.write_str(self.token.unwrap_or_default()) };
+        write!(
+            formatter,
+            "✓ wrote the token of {}; use it with --rpc-token-file {}",
+            self.name,
+            out.display()
+        )
+    }
+}
+
+impl fmt::Display for Withdrawn<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "✓ withdrew the token of {}", self.withdrawn)
+    }
+}
+
+impl fmt::Display for Callers<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.callers.join("\n"))
+    }
+}

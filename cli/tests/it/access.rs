@@ -1,0 +1,205 @@
+//! A node that demands tokens, and the command that reaches it through TLS.
+
+use std::os::unix::fs::PermissionsExt;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use synod_api::client::{HttpError, Patience, Url, WebSocket, http};
+
+use crate::support::browser::Browser;
+use crate::support::net::{Net, PAY};
+use crate::support::{self, Home, Ran, tls};
+
+const WRONG: &str = "synod_token_0123456789abcdef0123456789abcdef0123456789abcdef";
+
+/// A committee of one node, which admits `alice` alone.
+struct Guarded {
+    net: Net,
+    token: String,
+    /// The node's ports, as `HOST:PORT`.
+    rpc: String,
+    web: String,
+}
+
+impl Guarded {
+    fn new() -> Self {
+        let (net, started) = Net::up(&["--nodes", "1", "--ordering", "paxos"]);
+        let port =
+            |name: &str| started["endpoints"]["nodes"][0][name].as_str().unwrap().replace("http://", "");
+        let mut guarded = Self { net, token: String::new(), rpc: port("rpc"), web: port("web") };
+        assert_eq!(guarded.net.json(&["chain", "status"])["tokens"], false);
+        let made = guarded.node_token(&["alice"]);
+        assert_eq!(made["restart_needed"], true);
+        guarded.token = made["token"].as_str().unwrap().to_owned();
+        guarded.net.json(&["testnet", "stop", "node0"]);
+        guarded.net.json(&["testnet", "start", "node0"]);
+        guarded
+    }
+
+    fn file(&self, name: &str) -> String {
+        self.net.0.path().join("testnet/node0").join(name).display().to_string()
+    }
+
+    fn node_token(&self, words: &[&str]) -> Value {
+        self.net.json(&[&["node", "token", "--config", &self.file("node.toml")], words].concat())
+    }
+
+    /// Runs the command, which must not print a token.
+    fn run(&self, words: &[&str]) -> Ran {
+        let ran = support::ran(self.net.synod(&[words, &["--json"]].concat()));
+        assert!(!format!("{ran:?}").contains("synod_token_"), "{ran:?}");
+        ran
+    }
+
+    fn get(&self, user: &str, path: &str) -> String {
+        http::get(&Url::parse(&format!("{user}{}{path}", self.web)).unwrap(), patience()).unwrap()
+    }
+
+    fn page_socket(&self, token: &str) -> Result<WebSocket, HttpError> {
+        let web = &self.web;
+        let headers = format!("Host: {web}\r\nOrigin: http://{web}\r\nAuthorization: Bearer {token}\r\n");
+        WebSocket::open_with(&Url::parse(&format!("{web}/page/rpc")).unwrap(), &headers, patience())
+    }
+
+    /// The files of the home, the node's log among them, that contain the token.
+    fn leaks(&self) -> String {
+        let mut grep = std::process::Command::new("grep");
+        support::ran(grep.args(["-rl", &self.token]).arg(self.net.0.path()).output().unwrap()).stdout
+    }
+}
+
+fn patience() -> Patience<'static> {
+    Patience::of(Duration::from_secs(60))
+}
+
+#[test]
+fn a_wrong_token_gets_nothing() {
+    let node = Guarded::new();
+    let right = format!("anybody:{}@", node.token);
+    for user in ["", &format!("alice:{WRONG}@"), &format!("{WRONG}@")] {
+        let url = format!("http://{user}{}", node.rpc);
+        for line in [&["chain", "status"][..], &PAY, &["doctor"]] {
+            assert_eq!(node.run(&[line, &["--rpc", &url]].concat()).error_code(1), "unauthorized");
+        }
+        let socket = WebSocket::open(&Url::parse(&url).unwrap(), patience());
+        assert!(matches!(socket, Err(HttpError::Unauthorized)), "{socket:?}");
+        for path in ["/", "/page/main.js", "/page/settings.json", "/page/names.json", "/tx/1", "/metrics"] {
+            let refused = node.get(user, path);
+            assert!(refused.starts_with("HTTP/1.1 401") && refused.contains("Basic realm"), "{refused}");
+            assert!(!node.get(&right, path).starts_with("HTTP/1.1 401"), "{path}");
+        }
+        assert!(
+            node.get(user, "/health").ends_with("alive\n") && node.get(user, "/ready").ends_with("ready\n")
+        );
+    }
+    assert!(matches!(node.page_socket(WRONG), Err(HttpError::Unauthorized)));
+    let status = node.run(&["chain", "status", "--rpc", &format!("{right}{}", node.rpc)]).json();
+    assert_eq!((&status["tokens"], &status["head"]["height"]), (&json!(true), &json!(0)));
+
+    if let Some(mut browser) = Browser::open(&format!("http://{right}{}/#/block/0", node.web)) {
+        browser.until_text(&status["head"]["hash"].as_str().unwrap()[..8]);
+        assert_eq!(browser.look("import('/page/settings.js').then((it) => it.settings)")["sends"], true);
+    }
+
+    let mut page = node.page_socket(&node.token).unwrap();
+    node.node_token(&["alice", "--withdraw"]);
+    assert!(matches!(page.message(patience()), Err(HttpError::Broken(_))));
+    assert!(node.get(&right, "/metrics").starts_with("HTTP/1.1 401"));
+    assert_eq!(node.leaks(), "");
+}
+
+#[test]
+fn the_command_pays_through_tls_and_keeps_the_token_to_itself() {
+    let node = Guarded::new();
+    let port = tls::proxy(node.rpc.clone());
+    let (bare, url) =
+        (format!("https://localhost:{port}"), format!("https://al:{}@localhost:{port}", node.token));
+    let trusting = |words: &[&str]| node.run(&[words, &["--rpc-ca", tls::CERTIFICATE]].concat());
+    assert_eq!(trusting(&[&PAY[..], &["--rpc", &url]].concat()).json()["status"], "settled");
+    assert_eq!(trusting(&["chain", "diff", &url, &url]).json()["left"]["node"], bare);
+    trusting(&["chain", "audit", &url, &node.file("")]).json();
+    let doctor = trusting(&["doctor", "--rpc", &url]).json();
+    assert!(doctor["warnings"].to_string().contains("demands a token"), "the node's own port: {doctor}");
+    assert_eq!(node.leaks(), "");
+
+    let unknown = node.run(&["chain", "status", "--rpc", &url]).error(4);
+    assert!(unknown["hint"].as_str().unwrap().contains("--rpc-ca"), "{unknown}");
+    let other_name = trusting(&["chain", "status", "--rpc", &url.replace("localhost", "127.0.0.1")]).error(4);
+    assert!(other_name["message"].as_str().unwrap().contains("not valid for name"), "{other_name}");
+
+    // A new token works at once, from a file, with the system's authorities.
+    let home = Home::new();
+    let out = home.folder().join("bob.token");
+    node.node_token(&["bob", "--out", out.to_str().unwrap()]);
+    let token = std::fs::read_to_string(&out).unwrap();
+    let status = |text: String| {
+        std::fs::write(&out, text).unwrap();
+        let mut command =
+            home.command(&["chain", "status", "--json", "--rpc", &bare, "--rpc-token-file", "bob.token"]);
+        support::ran(command.env("SSL_CERT_FILE", tls::CERTIFICATE).output().unwrap())
+    };
+    status(format!("\u{FEFF}{}\r\n", token.trim())).json();
+    status(format!("{WRONG}\nhttps://localhost:1 {WRONG}\n{bare} {token}")).json();
+    assert_eq!(status(format!("https://localhost:1 {token}")).error_code(1), "unauthorized");
+    assert_eq!(
+        status(std::fs::read_to_string(node.file("tokens.txt")).unwrap()).error_code(2),
+        "bad_token_file"
+    );
+}
+
+#[test]
+fn a_token_in_the_wrong_place_is_neither_sent_nor_shown() {
+    let home = Home::new();
+    std::fs::write(home.folder().join("token"), WRONG).unwrap();
+    // This address leads to the listener, but is not loopback.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let plain = format!("http://0.0.0.0:{}", listener.local_addr().unwrap().port());
+    let (with_user, damaged) = (plain.replace("//", "//al:s3cret@"), "al:s3cret@localhost:99999");
+    for (words, code) in [
+        (&["status", "--rpc", &with_user][..], "token_over_http"),
+        (&["status", "--rpc", &plain, "--rpc-token-file", "token"], "token_over_http"),
+        (&["diff", &with_user, &with_user], "token_over_http"),
+        (&["status", "--rpc", &plain, "--rpc-token-file", WRONG], "bad_token_file"),
+        (&["status", "--rpc", &plain.replace("http", "https"), "--rpc-ca", "token"], "bad_rpc_ca"),
+        (&["status", "--rpc", damaged], "bad_rpc"),
+        (&["diff", damaged, damaged], "bad_rpc"),
+        (&["status", &with_user], "usage"),
+    ] {
+        let (text, json) =
+            (home.run(&[&["chain"], words].concat()), home.run(&[&["chain", "--json"], words].concat()));
+        assert_eq!(json.error_code(2), code, "{words:?}");
+        let shown = format!("{text:?} {json:?}");
+        assert!(!shown.contains("s3cret") && !shown.contains(WRONG), "{shown}");
+    }
+    let help =
+        support::ran(home.command(&["doctor", "--help"]).env("SYNOD_RPC", &with_user).output().unwrap());
+    assert!(help.stdout.contains("SYNOD_RPC") && !help.stdout.contains("s3cret"));
+    listener.set_nonblocking(true).unwrap();
+    assert!(listener.accept().is_err());
+}
+
+#[test]
+fn tokens_are_made_replaced_and_withdrawn() {
+    let home = Home::new();
+    let read = |name: &str| std::fs::read_to_string(home.folder().join(name)).unwrap();
+    let token = |words: &[&str]| home.run(&[&["node", "token", "--json"], words].concat());
+    std::fs::write(home.folder().join("node.toml"), "# ours\n[rpc] # here\ncors = []").unwrap();
+    assert_eq!(token(&["--list"]).error_code(1), "no_tokens");
+    assert_eq!(token(&["al", "--out", "tokens.txt"]).error_code(2), "usage");
+    let shown = home.run(&["node", "token", "al"]).stdout;
+    assert!(shown.starts_with("synod_token_") && shown.lines().count() == 1, "{shown}");
+    assert_eq!(read("node.toml"), "# ours\n[rpc] # here\ntokens_file = \"tokens.txt\"\ncors = []\n");
+    assert_eq!(token(&["al"]).error_code(1), "caller_exists");
+    let before = read("tokens.txt");
+    assert_eq!(token(&["al", "--replace", "--out", "al.token"]).json()["token"], Value::Null);
+    assert!(read("tokens.txt") != before && read("tokens.txt").len() == before.len());
+    assert_eq!(token(&["bo", "--out", "al.token"]).error_code(1), "file");
+    for name in ["tokens.txt", "al.token"] {
+        assert_eq!(home.folder().join(name).metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    }
+    let at_once = ["bo", "cy", "di", "ed"].map(|name| home.start(&["node", "token", name]));
+    assert!(at_once.into_iter().all(|mut child| child.wait().unwrap().success()));
+    token(&["al", "--withdraw"]).json();
+    assert_eq!(token(&["al", "--withdraw"]).error_code(1), "no_such_caller");
+    assert_eq!(token(&["--list"]).json()["callers"].as_array().unwrap().len(), 4);
+}

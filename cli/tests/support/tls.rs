@@ -1,0 +1,43 @@
+//! A proxy that speaks TLS as `localhost`, and passes one call on each connection to a node.
+
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ServerConfig, ServerConnection, StreamOwned};
+
+/// Its certificate, which is signed by itself.
+pub const CERTIFICATE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/tls/localhost.pem");
+
+/// Starts a proxy for the node at `HOST:PORT`, and returns its port. It ends with the tests.
+pub fn proxy(node: String) -> u16 {
+    let key = PrivateKeyDer::from_pem_slice(include_bytes!("../fixtures/tls/localhost.key")).unwrap();
+    let chain = vec![CertificateDer::from_pem_file(CERTIFICATE).unwrap()];
+    let config =
+        Arc::new(ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap());
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    std::thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let (session, node) = (ServerConnection::new(Arc::clone(&config)).unwrap(), node.clone());
+            // A client that does not trust the certificate breaks off.
+            std::thread::spawn(move || pass_on(StreamOwned::new(session, client), &node).ok());
+        }
+    });
+    port
+}
+
+fn pass_on(client: impl Read + Write, node: &str) -> io::Result<()> {
+    let (mut client, mut head) = (BufReader::new(client), String::new());
+    while !head.ends_with("\r\n\r\n") && client.read_line(&mut head)? > 0 {}
+    let length = head.lines().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok());
+    let mut body = vec![0; length.ok_or(io::ErrorKind::InvalidData)?];
+    client.read_exact(&mut body)?;
+    let mut node = TcpStream::connect(node)?;
+    node.write_all(&[head.as_bytes(), &body].concat())?;
+    // The command speaks HTTP 1.0, so the node closes the connection after its answer.
+    io::copy(&mut node, client.get_mut())?;
+    client.get_mut().flush()
+}

@@ -1,0 +1,123 @@
+//! A server that admits only the callers in its file.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::client::{Http, Reply, Socket, refusal, request};
+use super::mock::Mock;
+use super::serve_with;
+use crate::rpc::limits::Rate;
+use crate::rpc::tokens::{Tokens, TokensFile};
+use crate::rpc::types::ErrorCode;
+use crate::rpc::{RpcConfig, RpcServer};
+
+struct Guarded {
+    _server: RpcServer,
+    address: SocketAddr,
+    folder: tempfile::TempDir,
+    file: TokensFile,
+}
+
+impl Guarded {
+    /// A server whose file does not exist yet.
+    async fn new(change: impl FnOnce(&mut RpcConfig)) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let (_server, _, address) = serve_with(Mock::new(), |config| {
+            config.tokens = Some(Arc::new(Tokens::new(folder.path().join("tokens"))));
+            change(config);
+        })
+        .await;
+        Self { _server, address, folder, file: TokensFile::default() }
+    }
+
+    fn save(&self) {
+        synod_files::write::replace(&self.folder.path().join("tokens"), self.file.text().as_bytes()).unwrap();
+    }
+
+    /// Adds a caller, and returns its headers.
+    fn add(&mut self, name: &str) -> String {
+        let token = self.file.add(name).unwrap();
+        self.save();
+        format!("Host: localhost\r\nAuthorization: Bearer {}\r\n", *token)
+    }
+
+    async fn call(&self, headers: &str) -> Reply {
+        call(&mut Http::connect(self.address).await, headers, "synod_fees").await
+    }
+
+    async fn socket(&self, headers: &str) -> Option<Socket> {
+        Socket::upgrade_with(Http::connect(self.address).await, headers).await
+    }
+}
+
+async fn call(http: &mut Http, headers: &str, method: &str) -> Reply {
+    http.post_with(headers, request(method, json!([])).to_string().as_bytes()).await.unwrap()
+}
+
+#[tokio::test]
+async fn a_missing_or_empty_file_admits_nobody_and_hosts_and_origins_are_still_checked() {
+    let mut node = Guarded::new(|config| config.cors = vec!["https://app.example".to_owned()]).await;
+    let refused = node.call("Host: localhost\r\n").await;
+    assert_eq!((refused.status, refusal(&refused.json()).code), (401, ErrorCode::Unauthorized));
+    let alice = node.add("alice");
+    assert_eq!(node.call(&alice).await.status, 200);
+    assert_eq!(node.call(&alice.replace("_token_", "_token_0")).await.body, refused.body);
+    assert_eq!(node.call(&alice.replace("localhost", "other.example")).await.status, 403);
+    assert_eq!(node.call(&format!("{alice}Origin: https://other.example\r\n")).await.status, 403);
+
+    // Browsers send no token with a preflight.
+    let mut http = Http::connect(node.address).await;
+    http.send(b"OPTIONS / HTTP/1.1\r\nHost: localhost\r\nOrigin: https://app.example\r\n\r\n").await.unwrap();
+    assert!(http.reply().await.unwrap().head.contains("content-type, authorization"));
+    // A proxy passes several callers over one connection.
+    assert_eq!(call(&mut http, &alice, "synod_fees").await.status, 200);
+    assert_eq!(call(&mut http, "Host: localhost\r\n", "synod_fees").await.status, 401);
+
+    let path = node.folder.path().join("tokens");
+    std::fs::write(&path, "").unwrap();
+    assert_eq!(node.call(&alice).await.status, 401);
+    node.save();
+    assert_eq!(node.call(&alice).await.status, 200);
+    std::fs::remove_file(&path).unwrap();
+    assert_eq!(node.call(&alice).await.status, 401);
+}
+
+#[tokio::test]
+async fn a_withdrawn_token_ends_its_websockets_and_no_others() {
+    let mut node = Guarded::new(|_| {}).await;
+    let (alice, bob) = (node.add("alice"), node.add("bob"));
+    let (mut idle, mut calling) = (node.socket(&alice).await.unwrap(), node.socket(&alice).await.unwrap());
+    let mut other = node.socket(&bob).await.unwrap();
+    assert!(idle.call("synod_subscribe", json!(["blocks"])).await.get("result").is_some());
+    node.file.withdraw("alice");
+    node.save();
+    assert!(!calling.is_answered().await);
+    assert_eq!(tokio::time::timeout(std::time::Duration::from_secs(60), idle.receive()).await, Ok(None));
+    assert!(other.is_answered().await && node.socket(&alice).await.is_none());
+}
+
+#[tokio::test]
+async fn each_caller_has_its_own_rate_and_shares_also_on_loopback() {
+    let mut node = Guarded::new(|config| {
+        config.limits.rate = Rate { per_second: 1, burst: 3 };
+        (config.limits.connections_of_one, config.limits.filters) = (2, 4);
+    })
+    .await;
+    let [alice, bob, carol] = ["alice", "bob", "carol"].map(|name| node.add(name));
+
+    let sockets = [node.socket(&alice).await, node.socket(&alice).await];
+    assert!(sockets.iter().all(Option::is_some));
+    assert_eq!(node.call(&alice).await.status, 429);
+
+    let (mut http, begun) = (Http::connect(node.address).await, std::time::Instant::now());
+    for (caller, has_room) in [(&bob, true), (&bob, false), (&carol, true)] {
+        let answer = call(&mut http, caller, "eth_newBlockFilter").await.json();
+        assert_eq!(answer.get("result").is_some(), has_room, "{answer}");
+    }
+    for _ in 0..2 {
+        assert_eq!(call(&mut http, &bob, "synod_fees").await.status, 200);
+    }
+    assert!(begun.elapsed().as_millis() >= 900, "the fourth call waits");
+}

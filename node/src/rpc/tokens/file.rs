@@ -1,0 +1,161 @@
+//! The file that `rpc.tokens_file` names: one line for each token, `NAME sha256:HASH`.
+//!
+//! Tokens are random, so a plain hash keeps them from whoever reads the file. No message quotes a line: by mistake,
+//! it may hold a token itself.
+
+use std::fmt::Write;
+use std::path::Path;
+use std::sync::Arc;
+
+use alloy_primitives::hex;
+use synod_api::token::PREFIX;
+use synod_types::B256;
+use synod_types::hash::sha256;
+use zeroize::Zeroizing;
+
+use crate::files::{self, FileError};
+use crate::serving::authorization::same;
+
+/// The most bytes of the file: about 3,000 tokens.
+pub const LIMIT: usize = 256 * 1024;
+
+/// The content of a tokens file.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TokensFile {
+    text: String,
+    callers: Vec<(Arc<str>, B256)>,
+    /// The numbers of the lines that name no caller.
+    faults: Vec<usize>,
+}
+
+impl TokensFile {
+    /// Reads the file.
+    ///
+    /// # Errors
+    /// When it is missing, too large or no text. A faulty line is no error: it admits nobody.
+    pub fn read(path: &Path) -> Result<Self, FileError> {
+        // Reading a pipe could take forever.
+        if path.metadata().is_ok_and(|found| !found.is_file()) {
+            return Err(FileError::Content { path: path.to_owned(), problem: "not a file".to_owned() });
+        }
+        files::read_text(path, LIMIT).map(Self::parse)
+    }
+
+    fn parse(text: String) -> Self {
+        let (mut callers, mut faults) = (Vec::new(), Vec::new());
+        for (number, line) in files::entries(&text) {
+            match caller(&line) {
+                Some(caller) => callers.push(caller),
+                None => faults.push(number),
+            }
+        }
+        Self { text, callers, faults }
+    }
+
+    /// The file's text.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// The caller of each token.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.callers.iter().map(|(name, _)| &**name)
+    }
+
+    /// What an operator should know about the file at `path`, which has this content.
+    pub fn warning(&self, path: &Path) -> Option<String> {
+        let path = path.display();
+        match (&self.faults[..], self.callers.is_empty()) {
+            ([], false) => None,
+            ([], true) => Some(format!("{path} has no token, so nobody is admitted; {MAKE_ONE}")),
+            ([line], _) => Some(format!("{path}: line {line} is not NAME sha256:HASH, and admits nobody")),
+            ([line, more @ ..], _) => Some(format!(
+                "{path}: line {line} and {} more are not NAME sha256:HASH, and admit nobody",
+                more.len()
+            )),
+        }
+    }
+
+    /// Makes a token for a caller, and adds its line.
+    ///
+    /// # Errors
+    /// When the system gives no randomness.
+    pub fn add(&mut self, name: &str) -> Result<Zeroizing<String>, getrandom::Error> {
+        let mut secret = Zeroizing::new([0; 24]);
+        getrandom::fill(&mut *secret)?;
+        let token = Zeroizing::new([PREFIX, &Zeroizing::new(hex::encode(&secret[..]))].concat());
+        let mut text = self.text.lines().fold(String::new(), |text, line| text + line + "\n");
+        writeln!(text, "{name} sha256:{}", hex::encode(hash(token.as_bytes())))
+            .expect("a string takes any text");
+        *self = Self::parse(text);
+        Ok(token)
+    }
+
+    /// Removes the lines of a caller. Comments and all other lines stay.
+    pub fn withdraw(&mut self, name: &str) {
+        let is_other = |line: &&str| files::plain(line).split_whitespace().next() != Some(name);
+        *self = Self::parse(self.text.lines().filter(is_other).flat_map(|line| [line, "\n"]).collect());
+    }
+
+    /// The caller whose token has this hash. Every line is compared, each in constant time.
+    pub(super) fn caller_of(&self, given: &B256) -> Option<Arc<str>> {
+        let found = self.callers.iter().fold(None, |found, (name, own)| match same(own, given) {
+            true => Some(name),
+            false => found,
+        });
+        found.cloned()
+    }
+}
+
+/// The hint for a node without tokens.
+pub(super) const MAKE_ONE: &str = "`synod node token NAME --config FILE` makes one";
+
+/// Whether a text can be a caller's name. A token cannot.
+pub fn is_name(text: &str) -> bool {
+    let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    (1..=32).contains(&text.len()) && text.bytes().all(fits)
+}
+
+pub(super) fn hash(token: &[u8]) -> B256 {
+    sha256(&[token])
+}
+
+fn caller(line: &str) -> Option<(Arc<str>, B256)> {
+    let mut words = line.split('#').next()?.split_whitespace();
+    let (name, hash) = (words.next()?, words.next()?.strip_prefix("sha256:")?.parse().ok()?);
+    (is_name(name) && words.next().is_none()).then(|| (name.into(), hash))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    /// What `printf abc | sha256sum` prints.
+    const ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
+
+    #[test]
+    fn a_file_from_any_editor_is_read_and_a_faulty_line_harms_no_other() {
+        let text =
+            format!("\u{FEFF}# ours\r\nal\tsha256:{ABC} # laptop\r\n\r\nbo {PREFIX}00\r\nbo sha256:12\r\n");
+        let saved = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&saved, text).unwrap();
+        let file = TokensFile::read(saved.path()).unwrap();
+        assert_eq!(file.caller_of(&hash(b"abc")).as_deref(), Some("al"));
+        assert_eq!(file.caller_of(&hash(ABC.as_bytes())), None, "the hash is no token");
+        let warning = file.warning(Path::new("tokens")).unwrap();
+        assert!(warning.starts_with("tokens: line 4 and 1 more") && !warning.contains(PREFIX), "{warning}");
+        std::fs::write(&saved, vec![b'#'; LIMIT + 1]).unwrap();
+        assert!(matches!(TokensFile::read(saved.path()), Err(FileError::TooLarge { .. })));
+    }
+
+    #[test]
+    fn changes_keep_the_other_lines() {
+        let mut file = TokensFile::parse(format!("# ours\nal sha256:{ABC}"));
+        let token = file.add("alice").unwrap();
+        assert!(!file.text().contains(&token[PREFIX.len()..]) && !is_name(&token));
+        file.withdraw("al");
+        assert_eq!(file.caller_of(&hash(token.as_bytes())).as_deref(), Some("alice"));
+        assert!(file.text().starts_with("# ours\nalice ") && file.names().count() == 1);
+    }
+}

@@ -1,0 +1,58 @@
+//! Reads an `Authorization` header: Basic (RFC 7617) and Bearer (RFC 6750).
+
+use base64::Engine;
+use base64::alphabet::STANDARD;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use synod_types::B256;
+
+/// The longest header that is read.
+const LONGEST: usize = 512;
+/// Some miners leave the padding out.
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &STANDARD,
+    GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
+);
+
+/// The user and the password in a `Basic` header.
+pub(crate) fn basic(value: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
+    let mut user = BASE64.decode(after(b"basic ", value)?).ok()?;
+    let colon = user.iter().position(|byte| *byte == b':')?;
+    let password = user.split_off(colon + 1);
+    user.truncate(colon);
+    Some((user, password))
+}
+
+/// The token in a header of either kind. Under `Basic` it is the password or, if there is none, the user: that is
+/// what clients make of `https://TOKEN@HOST`.
+pub(crate) fn token(value: &[u8]) -> Option<Vec<u8>> {
+    let of_basic = || basic(value).map(|(user, password)| if password.is_empty() { user } else { password });
+    after(b"bearer ", value).map(<[u8]>::to_vec).or_else(of_basic).filter(|token| !token.is_empty())
+}
+
+/// Compares the hashes of two secrets in constant time.
+pub(crate) fn same(one: &B256, other: &B256) -> bool {
+    let difference = one.iter().zip(other.iter()).fold(0, |all, (a, b)| all | (a ^ b));
+    std::hint::black_box(difference) == 0
+}
+
+fn after<'a>(scheme: &[u8], value: &'a [u8]) -> Option<&'a [u8]> {
+    let (given, rest) = value.split_at_checked(scheme.len())?;
+    (value.len() <= LONGEST && given.eq_ignore_ascii_case(scheme)).then(|| rest.trim_ascii())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_comes_as_bearer_or_as_basic() {
+        // The last three are al:t0k, :t0k and t0k:.
+        for value in ["Bearer t0k", "bearer  t0k ", "Basic YWw6dDBr", "BASIC OnQwaw==", "Basic dDBrOg"] {
+            assert_eq!(token(value.as_bytes()).as_deref(), Some(&b"t0k"[..]), "{value}");
+        }
+        let long = format!("Bearer {}", "a".repeat(LONGEST));
+        for value in ["", "t0k", "Bearer ", "Basic Og==", "Basic dDBr", "Basic !", "Digest t0k", &long] {
+            assert_eq!(token(value.as_bytes()), None, "{value}");
+        }
+    }
+}
