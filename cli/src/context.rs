@@ -178,7 +178,7 @@ impl Context {
     }
 
     /// The node to ask, and its status. If its process is stopped, it accepts connections and never answers; then
-    /// another node answers for the network.
+    /// another node answers for the network. So it does if the token or the certificate is not accepted.
     fn first_answer(&self) -> Outcome<(Node, StatusView)> {
         let node = self.node()?;
         let others: Vec<Node> = self.nodes()?.into_iter().filter(|other| other.url() != node.url()).collect();
@@ -187,7 +187,7 @@ impl Context {
             return Ok((node, status));
         }
         let failure = match node.status_within(PATIENCE) {
-            Err(CallError::Silent(failure)) => failure,
+            Err(CallError::Silent(failure) | CallError::Denied(failure)) => failure,
             answer => {
                 let status = answer.settle()?;
                 return Ok((node, status));

@@ -8,9 +8,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::token::PREFIX;
 use synod_files::write::{Durability, Existing, replace_with, write_private};
 use synod_node::config::Config;
-use synod_node::files::FileError;
+use synod_node::files::{FileError, read_text};
 use synod_node::home;
 use synod_node::rpc::tokens::{self, TokensFile};
 
@@ -38,7 +39,7 @@ pub(crate) struct Token {
     /// Write the token to this file, which only you can read, instead of showing it
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Withdraw the caller's token, and make a new one; --out may then name an existing file
+    /// Withdraw the caller's token, and make a new one; --out may then name the file of the old one
     #[arg(long)]
     replace: bool,
     /// Withdraw the caller's token; its open WebSockets end
@@ -158,7 +159,9 @@ impl Token {
             return Err(Failure::usage("usage", "--out names the node's own file of hashes")
                 .hint("name a file for the caller, such as alice.token"));
         }
-        let existing = if self.replace { Existing::Replace } else { Existing::Keep };
+        let is_token = |text: String| text.starts_with(PREFIX) && text.lines().count() == 1;
+        let is_old = self.replace && out.is_file() && read_text(out, 1024).is_ok_and(is_token);
+        let existing = if is_old { Existing::Replace } else { Existing::Keep };
         write_private(out, zeroize::Zeroizing::new([token, "\n"].concat()).as_bytes(), existing)
             .map_err(|error| Failure::file(out, &error).hint("name another file with --out"))
     }
@@ -176,14 +179,18 @@ fn misconfigured(message: String) -> Failure {
     Failure::usage("config", message).hint("name the node's node.toml with --config FILE")
 }
 
-/// Replaces a file, which keeps its owner and its mode. A new one is only for the owner of the node's `folder`. So
+/// Replaces a file, which keeps its owner and its mode. Root gives a new one to the owner of the node's `folder`. So
 /// the node can read it after `sudo synod node token`.
 fn rewrite(path: &Path, text: &str, folder: &Path) -> Outcome<()> {
     let fill = |mut file: &File| {
         let old = path.metadata().ok();
         file.set_permissions(old.as_ref().map_or(Permissions::from_mode(0o600), |old| old.permissions()))?;
-        let like = old.map_or_else(|| folder.metadata(), Ok)?;
         let own = file.metadata()?;
+        let like = match old {
+            Some(old) => old,
+            None if own.uid() == 0 => folder.metadata()?,
+            None => own.clone(),
+        };
         if own.uid() != like.uid() {
             fchown(file, Some(like.uid()), Some(like.gid()))?;
         } else if own.gid() != like.gid() && own.mode() & 0o040 != 0 {

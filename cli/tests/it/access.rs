@@ -118,7 +118,7 @@ fn the_command_pays_through_tls_and_keeps_the_token_to_itself() {
     assert_eq!(trusting(&[&PAY[..], &["--rpc", &url]].concat()).json()["status"], "settled");
     assert_eq!(trusting(&["chain", "diff", &url, &url]).json()["left"]["node"], bare);
     trusting(&["chain", "audit", &url, &node.file("")]).json();
-    let doctor = trusting(&["doctor", "--rpc", &url]).json();
+    let doctor = trusting(&["doctor", "--rpc", &format!("{},{url}", node.rpc)]).json();
     assert!(doctor["warnings"].to_string().contains("demands a token"), "the node's own port: {doctor}");
     assert_eq!(node.leaks(), "");
 
@@ -194,6 +194,8 @@ fn tokens_are_made_replaced_and_withdrawn() {
     assert_eq!(token(&["al", "--replace", "--out", "al.token"]).json()["token"], Value::Null);
     assert!(read("tokens.txt") != before && read("tokens.txt").len() == before.len());
     assert_eq!(token(&["bo", "--out", "al.token"]).error_code(1), "file");
+    assert_eq!(token(&["al", "--replace", "--out", "node.toml"]).error_code(1), "file");
+    token(&["al", "--replace", "--out", "al.token"]).json();
     for name in ["tokens.txt", "al.token"] {
         assert_eq!(home.folder().join(name).metadata().unwrap().permissions().mode() & 0o777, 0o600);
     }
