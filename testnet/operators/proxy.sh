@@ -36,7 +36,7 @@ as_alice() { "$synod" "$@" --rpc "$url" --rpc-token-file alice.token --rpc-ca sy
 withdraws() {
   "$synod" node token bob --config "$config" --out bob.token --replace >/dev/null
   mkfifo heard
-  socket "$named$1" -H "Origin: $named" -u "bob:$(cat bob.token)" --max-time 15 -D heard -o /dev/null 2>/dev/null &
+  socket "$named$1" -H "Origin: $named" -u "bob:$(cat bob.token)" --max-time 15 -D - -o /dev/null >heard 2>/dev/null &
   listener=$!
   {
     read -r status
