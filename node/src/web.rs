@@ -1,7 +1,7 @@
 //! The web port, for monitors and browsers.
 //!
 //! - `/`: the [page](page) that shows the chain, where it is on.
-//! - `/metrics`: the registry in OpenMetrics text, which Prometheus reads.
+//! - `/metrics`: the registry and the node's [`vitals`] in OpenMetrics text, which Prometheus reads.
 //! - `/health`: 200 while the process runs.
 //! - `/ready`: 200 when the node takes transactions. Until then it is 503, with the reason in one sentence.
 //!   Warnings that stop no payment follow, one a line.
@@ -12,8 +12,9 @@
 //! It is the first thing that a node starts, so monitors can follow a long start. It serves short texts to
 //! few clients: connections are limited, request heads have a timeout, and bodies are not read.
 
-mod openmetrics;
+pub(crate) mod openmetrics;
 mod page;
+mod vitals;
 
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
@@ -28,7 +29,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use prometheus_client::encoding::text::encode;
+use prometheus_client::encoding::text::{encode, encode_registry};
 use prometheus_client::registry::Registry;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -36,6 +37,7 @@ use tokio::task::AbortHandle;
 use tower::ServiceExt;
 
 pub use self::page::{NAMES_FILE, Page};
+use self::vitals::Vitals;
 use crate::config::Config;
 use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::stream::{GuardedStream, Outbox};
@@ -140,7 +142,14 @@ impl WebServer {
         registry: Arc<Registry>,
         readiness: Readiness,
     ) -> Result<Self, WebError> {
-        Self::open(listen, connections, page, None, Pages { registry, readiness })
+        Self::open(
+            listen,
+            connections,
+            page,
+            None,
+            Registry::default(),
+            watch::Sender::new(Pages { registry, readiness }),
+        )
     }
 
     /// Starts the server of a node with these settings.
@@ -151,8 +160,11 @@ impl WebServer {
         readiness: Readiness,
     ) -> Result<Self, WebError> {
         let tokens = config.rpc.tokens_file.clone().map(|path| Arc::new(Tokens::new(path)));
-        let pages = Pages { registry: Arc::default(), readiness };
-        Self::open(config.web.listen, connections, Page::of(config, testnet), tokens, pages)
+        let pages = watch::Sender::new(Pages { registry: Arc::default(), readiness });
+        let mut vitals = Registry::default();
+        vitals
+            .register_collector(Box::new(Vitals { folder: config.folder.clone(), pages: pages.subscribe() }));
+        Self::open(config.web.listen, connections, Page::of(config, testnet), tokens, vitals, pages)
     }
 
     fn open(
@@ -160,17 +172,17 @@ impl WebServer {
         connections: usize,
         page: Option<Page>,
         tokens: Option<Arc<Tokens>>,
-        pages: Pages,
+        vitals: Registry,
+        pages: watch::Sender<Pages>,
     ) -> Result<Self, WebError> {
         let listener = Listener::open("web", listen).map_err(|error| WebError { address: listen, error })?;
         let address = listener.address();
         let (stop, stopped) = watch::channel(false);
-        let (pages, shown) = watch::channel(pages);
         let router = Router::new()
-            .route("/metrics", get(metrics))
+            .route("/metrics", get(metrics).layer(Extension(Arc::new(vitals))))
             .route("/health", get(health))
             .route("/ready", get(ready))
-            .with_state(shown)
+            .with_state(pages.subscribe())
             .merge(match page.clone() {
                 Some(page) => page.routes(),
                 None => Router::new().route("/", get(page::off)),
@@ -223,13 +235,17 @@ fn unauthorized() -> Response {
     response
 }
 
-async fn metrics(State(pages): State<watch::Receiver<Pages>>, pass: Option<Extension<Pass>>) -> Response {
+async fn metrics(
+    State(pages): State<watch::Receiver<Pages>>,
+    Extension(vitals): Extension<Arc<Registry>>,
+    pass: Option<Extension<Pass>>,
+) -> Response {
     if pass.is_none() {
         return unauthorized();
     }
     let registry = Arc::clone(&pages.borrow().registry);
     let mut text = String::new();
-    match encode(&mut text, &registry) {
+    match encode_registry(&mut text, &vitals).and_then(|()| encode(&mut text, &registry)) {
         Ok(()) => {
             let text = openmetrics::without_senseless_sums(&text);
             (StatusCode::OK, [(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response()
@@ -404,6 +420,17 @@ mod tests {
         assert!(matches!(held[0].read(&mut [0; 1]).await, Ok(0) | Err(_)), "the longest idle one is closed");
         server.stop().await;
         assert!(matches!(held[CONNECTIONS - 1].read(&mut [0; 1]).await, Ok(0) | Err(_)));
+    }
+
+    #[tokio::test]
+    async fn without_a_token_a_probe_learns_no_reason() {
+        let (folder, mut config) = (tempfile::tempdir().unwrap(), Config::default());
+        config.web.listen.set_port(0);
+        config.rpc.tokens_file = Some(folder.path().join("tokens"));
+        let view = ReadyView { reason: Some("oslo is down".to_owned()), warnings: vec!["oslo".to_owned()] };
+        let server = WebServer::of_node(&config, false, CONNECTIONS, Arc::new(move || view.clone())).unwrap();
+        let answer = fetch(server.address(), "/ready").await;
+        assert!(answer.starts_with("HTTP/1.1 503") && answer.ends_with("\r\nnot ready\n"), "{answer}");
     }
 
     #[tokio::test]

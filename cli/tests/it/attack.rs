@@ -31,6 +31,7 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
         net.pay(1);
         String::from_utf8_lossy(&net.synod(&["doctor"]).stdout).contains("node3 has lied")
     });
+    assert!(net.metric(0, "synod_evidence") > Some(0) || net.metric(1, "synod_evidence") > Some(0));
     let refusal = |line: &[&str]| support::ran(net.synod(&[line, &["--json"]].concat())).error_code(3);
     assert_eq!(refusal(&["testnet", "attack", "2", "silent"]), "not_tolerated");
     assert_eq!(refusal(&["validator", "rejoin", "3"]), "still_lies");
@@ -45,6 +46,9 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
         doctor.lines().nth(1).unwrap().contains("node3 has lied") && !doctor.contains("rejoin"),
         "{doctor}"
     );
+    let members = || ["connected", "voting"].map(|kind| net.metric(3, &format!("synod_members_{kind}")));
+    net.until("the metrics to miss one vote", || members() == [Some(4), Some(3)]);
+    assert_eq!(net.metric(3, r#"synod_member_voting{member="node3"}"#), Some(0));
     net.json(&["validator", "rejoin", "3"]);
     net.until_fact(3, "votes", "true");
 

@@ -65,6 +65,8 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
     let refused = net.synod(&[&PAY[..], &["--rpc", &net.rpc(1), "--timeout", "2"]].concat());
     assert!(!refused.status.success(), "{refused:?}");
     until_said(&net, &["the disk of node1 is full, so the node waits until there is room"]);
+    assert_eq!(["synod_disk_free_bytes", "synod_ready"].map(|name| net.metric(1, name)), [Some(0); 2]);
+    assert_eq!(net.metric(0, "synod_ready"), Some(1));
     fault(&net, "heal");
     net.pay(1);
 

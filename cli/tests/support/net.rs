@@ -50,6 +50,17 @@ impl Net {
         endpoints["nodes"][node]["rpc"].as_str().unwrap().to_owned()
     }
 
+    /// The value of a series in a node's `/metrics`.
+    pub fn metric(&self, node: usize, series: &str) -> Option<u64> {
+        use synod_api::client::{Patience, Url, http};
+        let text = std::fs::read_to_string(self.0.path().join("testnet/endpoints.json")).unwrap();
+        let endpoints: Value = serde_json::from_str(&text).unwrap();
+        let url =
+            Url::parse(&format!("{}/metrics", endpoints["nodes"][node]["web"].as_str().unwrap())).unwrap();
+        let page = http::get(&url, Patience::of(std::time::Duration::from_secs(60))).ok()?;
+        page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
+    }
+
     pub fn head(&self, node: usize) -> (u64, String) {
         let status = self.json(&["chain", "status", "--rpc", &self.rpc(node)]);
         let head = if status["head"].is_object() { &status["head"] } else { &status["status"]["head"] };

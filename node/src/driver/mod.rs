@@ -68,4 +68,4 @@ pub use start::{Node, NodeError, Starting};
 pub use stop::Reason;
 pub use storage::history::SharedBlocks;
 pub use storage::records::{DiskRecords, RecordsError};
-pub(crate) use storage::space::{is_full, wait_for_room};
+pub(crate) use storage::space::{free as free_bytes, is_full, wait_for_room};

@@ -1,4 +1,5 @@
-//! Remembers the last changes of leader and the last lost blocks, for `synod_recent`. Nothing here is durable.
+//! Remembers the last changes of leader and the last lost blocks, for `synod_recent` and `/metrics`. Nothing here is
+//! durable.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,6 +12,14 @@ use crate::rpc::types::{BlockSummary, LeaderChange, LeaderReason, LostBlock, Rec
 
 /// The length of each list.
 const KEPT: usize = 50;
+/// The reasons that are counted, with their labels. The first leader is no change.
+const COUNTED: [(LeaderReason, &str); 5] = [
+    (LeaderReason::NewEpoch, "new_epoch"),
+    (LeaderReason::Renewed, "renewed"),
+    (LeaderReason::Lied, "lied"),
+    (LeaderReason::Disconnected, "disconnected"),
+    (LeaderReason::NoProgress, "no_progress"),
+];
 
 #[derive(Debug, Default)]
 pub(super) struct Recent(Mutex<Known>);
@@ -20,6 +29,7 @@ struct Known {
     view: RecentView,
     /// The members that were caught in a lie under the current leader.
     liars: BTreeSet<u8>,
+    changes: [u64; COUNTED.len()],
 }
 
 impl Recent {
@@ -29,6 +39,11 @@ impl Recent {
 
     pub(super) fn view(&self) -> RecentView {
         self.known().view.clone()
+    }
+
+    /// How often the leader has changed, for each reason.
+    pub(super) fn changes(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
+        COUNTED.into_iter().map(|(_, label)| label).zip(self.known().changes)
     }
 
     /// Notes the blocks that a reorganisation undid.
@@ -92,6 +107,9 @@ impl Recent {
         };
         leaders.insert(0, change);
         leaders.truncate(KEPT);
+        if let Some(place) = COUNTED.iter().position(|(counted, _)| *counted == reason) {
+            known.changes[place] += 1;
+        }
     }
 }
 
@@ -125,6 +143,7 @@ mod tests {
         assert_eq!(seen, [(NoProgress, 0), (Disconnected, 0), (Lied, 1), (Renewed, 3), (NewEpoch, 0)]);
         (10..200).for_each(led);
         assert_eq!((recent.view().leaders.len(), recent.view().leaders[0].round), (KEPT, 199));
+        assert_eq!(recent.changes().map(|(_, count)| count).sum::<u64>(), 195, "forgotten ones still count");
     }
 
     #[test]

@@ -1,10 +1,34 @@
-//! Corrects a violation of OpenMetrics in the metrics of libp2p's gossip. A histogram with buckets below
-//! zero, such as that of peers' scores, must have neither a sum nor a count. Strict readers otherwise refuse
-//! the whole page.
+//! Writes figures as OpenMetrics.
 
 use std::collections::HashSet;
+use std::fmt;
 
-/// The page without the sums and counts of such histograms.
+use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::gauge::ConstGauge;
+
+/// Writes a gauge.
+pub(crate) fn gauge(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: u64) -> fmt::Result {
+    constant(value).encode(encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)
+}
+
+/// Writes a gauge with a value for each set of labels.
+pub(crate) fn gauges(
+    encoder: &mut DescriptorEncoder<'_>,
+    name: &str,
+    help: &str,
+    values: impl IntoIterator<Item = (impl EncodeLabelSet, u64)>,
+) -> fmt::Result {
+    let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+    values.into_iter().try_for_each(|(labels, value)| constant(value).encode(family.encode_family(&labels)?))
+}
+
+fn constant(value: u64) -> ConstGauge {
+    ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX))
+}
+
+/// Corrects a violation of OpenMetrics in the metrics of libp2p's gossip. A histogram with buckets below zero, such as
+/// that of peers' scores, must have neither a sum nor a count. Strict readers otherwise refuse the whole page.
 pub(super) fn without_senseless_sums(page: &str) -> String {
     let negative = page.lines().filter(|line| line.contains("le=\"-"));
     let names: HashSet<&str> = negative.filter_map(|line| Some(line.split_once("_bucket{")?.0)).collect();

@@ -48,6 +48,14 @@ pub fn of_committee(facts: &CommitteeFacts<'_>) -> Vec<Concern> {
     stops.into_iter().chain(concerns).collect()
 }
 
+/// The indexes of the members that are there and have a vote; `None` where this node cannot know.
+pub fn voters(view: &CommitteeView) -> Option<Vec<u8>> {
+    let members = Members::of(view);
+    let is_missing = |index: &u8| members.silent.iter().chain(&members.lost).any(|one| one.index == *index);
+    let indexes = view.members.iter().map(|member| member.index);
+    members.is_sure().then(|| indexes.filter(|index| !is_missing(index)).collect())
+}
+
 /// How many attempts in a row to get a leader have failed, from the facts in a member's status. They do not count
 /// while it has a leader, or while the others keep theirs.
 pub fn failed_leaders(facts: &BTreeMap<String, String>) -> u64 {

@@ -12,6 +12,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 
 use crate::getwork::server::Figures;
 use crate::rpc::Backend;
+use crate::web::openmetrics::{gauge, gauges};
 
 /// Reads the status at every scrape.
 pub(in crate::driver) struct NodeFigures<B>(pub(in crate::driver) Arc<B>);
@@ -25,10 +26,7 @@ impl<B> fmt::Debug for NodeFigures<B> {
 impl<B: Backend> Collector for NodeFigures<B> {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let status = self.0.status();
-        let mut gauge = |name: &str, help: &str, value: u64| {
-            let metric = ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX));
-            metric.encode(encoder.encode_descriptor(name, help, None, metric.metric_type())?)
-        };
+        let mut gauge = |name, help, value| gauge(&mut encoder, name, help, value);
         gauge("synod_height", "Height of the tip", status.head.height.0)?;
         gauge("synod_settled_height", "Height at the settled depth", status.settled_height.0)?;
         gauge("synod_head_time_ms", "Time of the tip, Unix milliseconds", status.head.time.0)?;
@@ -40,16 +38,12 @@ impl<B: Backend> Collector for NodeFigures<B> {
         gauge("synod_peers", "Connected peers", u64::from(status.peers))?;
         gauge("synod_pool_transactions", "Waiting transactions", status.mempool.transactions)?;
         gauge("synod_pool_bytes", "Bytes of waiting transactions", status.mempool.bytes)?;
-        gauge("synod_ready", "1 when the node takes transactions", u64::from(status.ready))?;
         let mining = status.mining.as_ref();
         gauge("synod_mining_hash_rate", "Hashes a second", mining.map_or(0, |mining| mining.hash_rate))?;
         ordering_facts(&mut encoder, &status.facts)?;
         let (name, help) = ("synod_mining_thread_hash_rate", "Hashes a second of each thread");
-        let mut threads = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-        for (thread, rate) in mining.map_or(&[][..], |mining| &mining.hash_rates).iter().enumerate() {
-            let metric = ConstGauge::new(i64::try_from(*rate).unwrap_or(i64::MAX));
-            metric.encode(threads.encode_family(&[("thread", thread)])?)?;
-        }
+        let rates = mining.map_or(&[][..], |mining| &mining.hash_rates).iter().enumerate();
+        gauges(&mut encoder, name, help, rates.map(|(thread, rate)| ([("thread", thread)], *rate)))?;
         let mut counter = |name: &str, help: &str, value: u64| {
             let metric = ConstCounter::new(value);
             metric.encode(encoder.encode_descriptor(name, help, None, metric.metric_type())?)
@@ -82,8 +76,7 @@ fn ordering_facts(
     }
     if let Some(phase) = facts.get("phase") {
         let (name, help) = ("synod_ordering_phase", "1 for the ordering's phase");
-        let mut phases = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-        ConstGauge::new(1_i64).encode(phases.encode_family(&[("phase", phase)])?)?;
+        gauges(encoder, name, help, [([("phase", phase)], 1)])?;
     }
     Ok(())
 }
@@ -100,9 +93,8 @@ impl fmt::Debug for MinersFigures {
 impl Collector for MinersFigures {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let figures = (self.0)();
-        let connections = ConstGauge::new(i64::try_from(figures.connections).unwrap_or(i64::MAX));
         let (name, help) = ("synod_getwork_connections", "Miners' open connections");
-        connections.encode(encoder.encode_descriptor(name, help, None, connections.metric_type())?)?;
+        gauge(&mut encoder, name, help, figures.connections)?;
         let units = ConstCounter::new(figures.units);
         let (name, help) = ("synod_getwork_units", "Units of work handed out");
         units.encode(encoder.encode_descriptor(name, help, None, units.metric_type())?)?;

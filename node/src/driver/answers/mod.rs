@@ -6,10 +6,11 @@
 //! - [`backend`]: accounts, blocks, transactions and the pool. [`status`]: `synod_status`. [`history`]: `synod_history`.
 //! - [`contracts`]: calls, estimates, logs and storage. [`traces`]: the same under a tracer.
 //! - [`views`]: blocks and transactions in the RPC's types. [`refusals`]: errors in the RPC's types.
-//! - [`metrics`]: the figures for `/metrics`.
+//! - [`metrics`], [`health`]: the figures for `/metrics`.
 
 mod backend;
 mod contracts;
+mod health;
 mod history;
 mod metrics;
 mod pending;
@@ -20,4 +21,5 @@ pub(super) mod views;
 
 pub(crate) use self::contracts::trial_limits;
 pub(super) use backend::{NodeBackend, OrderingSide, Prove};
+pub(super) use health::HealthFigures;
 pub(super) use metrics::{MinersFigures, NodeFigures};

@@ -165,7 +165,8 @@ impl EvidenceFolder {
         Ok(serde_json::from_slice(&fs::read(path)?)?)
     }
 
-    fn names(&self) -> io::Result<Vec<String>> {
+    /// The names of the findings' files.
+    pub(super) fn names(&self) -> io::Result<Vec<String>> {
         let entries = match fs::read_dir(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries?,

@@ -83,6 +83,11 @@ where
         self.kept.all()
     }
 
+    /// How many findings there are. None of them is read.
+    pub(in crate::driver) fn findings(&self) -> std::io::Result<usize> {
+        self.kept.names().map(|names| names.len())
+    }
+
     /// Finds a height at which a read misses nothing that is final.
     pub(in crate::driver) fn reads(&self) -> &Reads<D> {
         &self.reads

@@ -6,7 +6,8 @@ use prometheus_client::registry::Registry;
 
 use super::{NodeError, Opening, random};
 use crate::config::Config;
-use crate::driver::answers::{MinersFigures, NodeFigures};
+use crate::driver::answers::{HealthFigures, MinersFigures, NodeBackend, NodeFigures};
+use crate::driver::storage::disk::NodeDisk;
 use crate::getwork::GetworkServer;
 use crate::rpc::{Backend, RpcServer};
 use crate::serving::descriptors::Shares;
@@ -20,14 +21,15 @@ pub(super) struct Servers {
 
 impl Servers {
     /// Starts the servers, and switches the web server from the start's progress to the node's own state.
-    pub(super) async fn start<B: Backend>(
+    pub(super) async fn start(
         opening: Opening<'_>,
-        backend: Arc<B>,
+        backend: Arc<NodeBackend<NodeDisk>>,
         mut registry: Registry,
     ) -> Result<Self, NodeError> {
         let rpc = RpcServer::start(opening.rpc(), Arc::clone(&backend)).await?;
         let getwork = serve_getwork(opening.config, opening.shares, &backend).await?;
         registry.register_collector(Box::new(NodeFigures(Arc::clone(&backend))));
+        registry.register_collector(Box::new(HealthFigures(Arc::clone(&backend))));
         if let Some(getwork) = &getwork {
             registry.register_collector(Box::new(MinersFigures(getwork.figures())));
         }

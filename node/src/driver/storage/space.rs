@@ -27,7 +27,7 @@ const NEEDED: u64 = 32 * 1024 * 1024;
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// How many bytes are free on the folder's disk; none if the system does not say.
-pub(in crate::driver) fn free(folder: &Path) -> Option<u64> {
+pub(crate) fn free(folder: &Path) -> Option<u64> {
     if faults::is_disk_full() {
         return Some(0);
     }

@@ -1,0 +1,63 @@
+//! The figures for `/metrics` that say whether payments go through: how long they wait, and the committee's state.
+
+use std::fmt;
+use std::sync::Arc;
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::counter::ConstCounter;
+use synod_ledger::disk::Disk;
+
+use super::NodeBackend;
+use crate::diagnosis;
+use crate::rpc::types::CommitteeView;
+use crate::web::openmetrics::{gauge, gauges};
+
+/// Reads them at every scrape.
+pub(in crate::driver) struct HealthFigures<D: Disk>(pub(in crate::driver) Arc<NodeBackend<D>>);
+
+impl<D: Disk> fmt::Debug for HealthFigures<D> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("HealthFigures")
+    }
+}
+
+impl<D> Collector for HealthFigures<D>
+where
+    D: Disk + Send + Sync + 'static,
+    D::File: Send + Sync,
+{
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let (node, encoder) = (&self.0, &mut encoder);
+        let oldest = node.intake.pool.lock().oldest_executable();
+        let waited_ms = oldest.map_or(0, |since| node.clock.wall().0.saturating_sub(since.0));
+        let help = "How long the oldest payment has waited that a block could take";
+        gauge(encoder, "synod_pool_oldest_seconds", help, waited_ms / 1_000)?;
+
+        let Some(side) = node.side.committee() else { return Ok(()) };
+        members(encoder, &side.view(&node.peers, &node.chain.reader().head()))?;
+        if let Ok(findings) = side.findings() {
+            gauge(encoder, "synod_evidence", "Findings in the folder evidence/", findings as u64)?;
+        }
+        let (name, help) =
+            ("synod_leader_changes", "Changes of leader, by what this node knew of the old one");
+        let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
+        for (reason, count) in node.chain.recent.changes() {
+            ConstCounter::new(count).encode(family.encode_family(&[("reason", reason)])?)?;
+        }
+        Ok(())
+    }
+}
+
+fn members(encoder: &mut DescriptorEncoder<'_>, view: &CommitteeView) -> fmt::Result {
+    let connected = view.members.iter().filter(|member| member.connected).count();
+    gauge(encoder, "synod_members", "Members of the committee", view.members.len() as u64)?;
+    gauge(encoder, "synod_members_quorum", "Members that must vote", view.quorum.into())?;
+    gauge(encoder, "synod_members_connected", "Members that are this node or its peers", connected as u64)?;
+    let Some(voters) = diagnosis::voters(view) else { return Ok(()) };
+    gauge(encoder, "synod_members_voting", "Members that are there and have a vote", voters.len() as u64)?;
+    let each = view.members.iter();
+    let each = each.map(|one| ([("member", one.name.as_str())], voters.contains(&one.index).into()));
+    gauges(encoder, "synod_member_voting", "1 for a member that is there and has a vote", each)
+}
