@@ -4,6 +4,7 @@ use super::config::LearntPeer;
 use super::driver::{Driver, Ended, ROUND};
 use super::frame::{FrameError, Hello, HelloError};
 use super::kind::{Demerit, OUT};
+use super::link::Link;
 use super::lookup;
 use super::name::{self, PeerName};
 use super::peers::{Connection, Due, Running};
@@ -14,11 +15,13 @@ use libp2p::swarm::{ConnectionId, DialError};
 use libp2p::{PeerId, Stream};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
 /// How many learnt members are accepted. A committee has no more.
 const LEARNT: usize = 64;
+/// The pause before a peer is dialled again, after one side has not admitted the other.
+const REFUSED_PAUSE: Duration = Duration::from_secs(1);
 
 impl Driver {
     pub(super) fn on_connected(&mut self, peer_id: PeerId, id: ConnectionId, endpoint: &ConnectedPoint) {
@@ -65,6 +68,8 @@ impl Driver {
             outbound: connection.outbound,
             is_old,
             hello: Hello::ours(self.genesis),
+            door: self.door.clone(),
+            admitted: self.admitted.0.clone(),
             clocks: self.clocks,
             to_node: self.to_node.clone(),
             budget: budget.clone(),
@@ -87,6 +92,14 @@ impl Driver {
             if matches!(end, End::Hello(HelloError::Genesis { .. })) {
                 peer.link.health.found_foreign();
             }
+            // Anybody could connect and claim this. Only peers that this node wants are believed.
+            if matches!(end, End::Refused) && peer.link.is_trusted() && peer.link.health.refused() {
+                tracing::warn!(
+                    "{name} refuses this node: the network is closed, and this node is neither a member nor listed; a \
+                     member must run: synod validator allow node NAME --peer {}",
+                    self.local
+                );
+            }
             peer.is_leaving(id)
         });
         if !is_leaving {
@@ -99,9 +112,42 @@ impl Driver {
                 self.expel(name, "hello", error);
             }
             End::Frame(error) if error.is_misbehaviour() => self.expel(name, "frame", error),
+            End::NotAdmitted | End::Refused => {
+                self.metrics.refused("closed");
+                self.peers.postpone(&name, Instant::now() + REFUSED_PAUSE);
+            }
             _ => {}
         }
         self.peers.settle(&name);
+    }
+
+    /// Applies a new list.
+    pub(super) fn on_door(&mut self) {
+        let is_closed = self.door.borrow().guests.is_some();
+        let was_closed = std::mem::replace(&mut self.swarm.behaviour_mut().gossip.is_closed, is_closed);
+        if is_closed && !was_closed {
+            // Their gossip was not held back.
+            self.drop_peers(|link, _| !link.is_up());
+        }
+        self.drop_misplaced(Instant::now());
+    }
+
+    /// Drops the peers that the door would now treat otherwise. Those that may come back are dialled again, or dial.
+    fn drop_misplaced(&mut self, now: Instant) {
+        let door = self.door.borrow().clone();
+        self.drop_peers(|link, is_held| link.is_misplaced(&door, now) || (link.is_guide() && !is_held));
+    }
+
+    fn drop_peers(&mut self, must_go: impl Fn(&Link, bool) -> bool) {
+        for (name, peer) in self.peers.all() {
+            let id = name.peer_id();
+            if peer.connection.is_some() && must_go(&peer.link, self.swarm.behaviour().gossip.holds(&id)) {
+                tracing::info!(peer = %name, "ending a connection: the peer's place in the closed network has changed");
+                peer.end_session();
+                // An error means that the peer is not connected.
+                let _ = self.swarm.disconnect_peer_id(id);
+            }
+        }
     }
 
     /// Learnt members are dialled and treated like configured peers, so strangers cannot crowd them out.
@@ -151,6 +197,7 @@ impl Driver {
     /// hello are closed, and peers that gossiped too much are charged for it.
     pub(super) fn round(&mut self, now: Instant) {
         self.charge_eager_gossip();
+        self.drop_misplaced(now);
         let (mut out, mut silent, mut greeted) = (Vec::new(), Vec::new(), Vec::new());
         for (name, peer) in self.peers.all() {
             peer.standing = (peer.standing + ROUND.as_secs_f64()).min(0.0);

@@ -5,10 +5,11 @@
 //! tasks may wait for room there; gossip is delivered only when there is room.
 
 use super::config::{Clocks, LearntPeer, NetworkLimits};
+use super::door::Door;
 use super::event::{Budget, EventSender};
 use super::health::is_damage;
 use super::kind::{Demerit, GossipId, Subject, Topic, Verdict};
-use super::link::Links;
+use super::link::{Link, Links};
 use super::lookup::Lookup;
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
@@ -62,6 +63,9 @@ pub(super) struct Driver {
     pub(super) to_node: EventSender,
     pub(super) metrics: Metrics,
     pub(super) commands: mpsc::Receiver<Command>,
+    pub(super) door: watch::Receiver<Door>,
+    /// The peers that sessions have admitted.
+    pub(super) admitted: (mpsc::Sender<PeerName>, mpsc::Receiver<PeerName>),
     pub(super) shutdown: watch::Receiver<bool>,
     pub(super) sessions: JoinSet<Ended>,
     pub(super) serving: JoinSet<Served>,
@@ -91,6 +95,8 @@ impl Driver {
                     Some(command) => self.on_command(command),
                     None => break,
                 },
+                Ok(()) = self.door.changed() => self.on_door(),
+                Some(peer) = self.admitted.1.recv() => self.swarm.behaviour_mut().gossip.release(peer.peer_id()),
                 Some(ended) = self.sessions.join_next() => {
                     if let Ok(ended) = ended {
                         self.on_session_end(ended);
@@ -185,7 +191,9 @@ impl Driver {
     }
 
     fn open(&mut self, peer: PeerName, opening: Opening) {
-        let row = self.peers.find(&peer).filter(|row| row.link.is_up());
+        let is_about_catching_up = matches!(opening.subject, Subject::Sync | Subject::Membership);
+        let may_hear = |link: &Link| link.is_up() && (is_about_catching_up || !link.is_guide());
+        let row = self.peers.find(&peer).filter(|row| may_hear(&row.link));
         if let Some(connection) = row.and_then(|row| row.connection) {
             self.swarm.behaviour_mut().streams.open(peer.peer_id(), connection.id, opening);
         }
@@ -297,7 +305,9 @@ impl Driver {
     }
 
     fn serve(&mut self, name: PeerName, subject: Subject, stream: Stream) {
-        let Some(link) = self.links.find(&name).filter(|link| link.is_up()) else { return };
+        let Some(link) = self.links.find(&name).filter(|link| link.is_up() && !link.is_guide()) else {
+            return;
+        };
         let patience = self.limits.request_timeout;
         let places = link.may_ask().then(|| {
             let own = Arc::clone(&link.serving).try_acquire_owned().ok()?;

@@ -1,6 +1,7 @@
 //! The node's handle to the network. It is cheap to clone. Only `request` and `shutdown` wait.
 
 use super::config::{LearntPeer, MESSAGE_LIMIT, REQUEST_LIMIT};
+use super::door::{Door, Guests, Pass};
 use super::driver::Command;
 use super::error::{GossipError, RequestError};
 use super::health::SHORT;
@@ -10,10 +11,11 @@ use super::metrics::{Carrier, Metrics};
 use super::name::{PeerAddress, PeerName};
 use super::request;
 use super::streams::Opening;
-use alloy_primitives::Bytes;
+use alloy_primitives::{B256, Bytes};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use synod_types::{Epoch, SecretKey};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::timeout;
@@ -30,6 +32,8 @@ pub(super) struct Shared {
     pub(super) listening: Vec<SocketAddr>,
     pub(super) links: Arc<Links>,
     pub(super) commands: mpsc::Sender<Command>,
+    pub(super) genesis: B256,
+    pub(super) door: watch::Sender<Door>,
     pub(super) asking: Semaphore,
     pub(super) patience: Duration,
     pub(super) metrics: Metrics,
@@ -81,8 +85,13 @@ impl Network {
     /// Queues a direct message. It arrives after those that were sent to this peer before. Returns whether it
     /// was queued. Otherwise it was dropped and counted: it was too long, the peer is unknown, the queue is
     /// full of more important messages, or the link is down and it is not a vote. Queued messages may still
-    /// be lost with the link, so protocols repeat what they need.
+    /// be lost with the link, so protocols repeat what they need. A [guide](Self::is_guide) gets nothing.
     pub fn send(&self, peer: PeerName, class: Class, data: Bytes) -> bool {
+        !self.is_guide(peer) && self.send_to_any(peer, class, data)
+    }
+
+    /// As [`Network::send`], but a guide gets it, too. Only for saying how far this node is.
+    pub fn send_to_any(&self, peer: PeerName, class: Class, data: Bytes) -> bool {
         let metrics = &self.0.metrics;
         if data.is_empty() || data.len() > MESSAGE_LIMIT {
             metrics.dropped(class, "length");
@@ -163,9 +172,12 @@ impl Network {
         let begun = Instant::now();
         let answer = request::ask(stream, question, self.0.patience).await?;
         let is_short = question.len() + answer.len() <= SHORT;
-        if let Some(link) = self.0.links.find(&peer).filter(|_| is_short) {
+        if let Some(link) = self.0.links.find(&peer) {
             let now = Instant::now();
-            link.health.answered(now - begun, now);
+            link.answered(now);
+            if is_short {
+                link.health.answered(now - begun, now);
+            }
         }
         Ok(answer)
     }
@@ -205,6 +217,23 @@ impl Network {
         if self.0.commands.try_send(Command::Learn(members)).is_err() {
             tracing::debug!("the network is busy: the members' addresses are sent again later");
         }
+    }
+
+    /// Admits only these peers from now on, or everybody. The connections of all others end.
+    pub fn admit(&self, epoch: Epoch, guests: Option<Guests>) {
+        self.0.door.send_modify(|door| (door.epoch, door.guests) = (epoch, guests));
+    }
+
+    /// Proves these validator keys to each peer that connects from now on.
+    pub fn prove(&self, keys: &[SecretKey]) {
+        let pass = Pass::new(self.0.genesis, self.0.name, keys);
+        self.0.door.send_modify(|door| door.pass = pass);
+    }
+
+    /// Whether a peer of a closed network is not admitted, and connected only because it claims a later epoch. This node
+    /// may fetch from it. It must take nothing from it that does not prove itself.
+    pub fn is_guide(&self, peer: PeerName) -> bool {
+        self.0.links.find(&peer).is_some_and(|link| link.is_guide())
     }
 
     /// Whether a peer is connected.

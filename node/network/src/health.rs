@@ -49,6 +49,8 @@ pub struct LinkHealth {
     pub replaced: u32,
     /// Whether the peer has another genesis.
     pub is_foreign: bool,
+    /// Whether the peer refused this node, because its network is closed.
+    pub has_refused: bool,
 }
 
 /// The memory behind the summary.
@@ -61,6 +63,7 @@ struct Record {
     damaged: VecDeque<Instant>,
     replaced: VecDeque<Instant>,
     is_foreign: bool,
+    has_refused: bool,
     bytes_per_second: Option<u64>,
     fell_silent: bool,
 }
@@ -99,6 +102,11 @@ impl Health {
         self.record().is_foreign = true;
     }
 
+    /// The peer did not admit this node. Returns whether that is news.
+    pub(super) fn refused(&self) -> bool {
+        !std::mem::replace(&mut self.record().has_refused, true)
+    }
+
     /// A probe has ended, with the link's speed if it is narrow.
     pub(super) fn probed(&self, bytes_per_second: Option<u64>) {
         self.record().bytes_per_second = bytes_per_second;
@@ -112,7 +120,7 @@ impl Health {
     /// The peer is connected again.
     pub(super) fn is_back(&self) {
         let mut record = self.record();
-        (record.fell_silent, record.is_foreign) = (false, false);
+        (record.fell_silent, record.is_foreign, record.has_refused) = (false, false, false);
     }
 
     /// What is known now.
@@ -135,6 +143,7 @@ impl Health {
             fell_silent: record.fell_silent,
             replaced: count(record.replaced.iter().filter(|at| is_recent(at)).count()),
             is_foreign: record.is_foreign,
+            has_refused: record.has_refused,
         }
     }
 }
@@ -185,6 +194,7 @@ mod tests {
             recent_ms: 20,
             replaced: 1,
             is_foreign: true,
+            has_refused: false,
         };
         assert_eq!(health.summary(at(29)), expected);
         health.is_back();

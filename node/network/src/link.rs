@@ -3,6 +3,7 @@
 
 use super::bucket::Bucket;
 use super::config::NetworkLimits;
+use super::door::{Door, Entry, GUIDE_PATIENCE};
 use super::event::Waiting;
 use super::health::{Health, LinkHealth};
 use super::kind::Topic;
@@ -13,6 +14,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use synod_types::PublicKey;
 use tokio::sync::{Semaphore, watch};
 
 /// A connected peer, as the node sees it.
@@ -36,6 +38,8 @@ pub struct PeerInfo {
     pub score: f64,
     /// How many direct messages wait to be sent to it.
     pub queued: usize,
+    /// The validator keys that it has proved to have. An older release proves none.
+    pub keys: Vec<PublicKey>,
 }
 
 /// A peer that is connected or should be, and how its link behaved lately.
@@ -76,6 +80,9 @@ struct Live {
     agent: String,
     since: Instant,
     is_old: bool,
+    entry: Entry,
+    /// When it last answered a question.
+    answered_at: Instant,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -112,10 +119,30 @@ impl Link {
         self.outbox.leave_crowd();
     }
 
-    pub(super) fn up(&self, address: SocketAddr, outbound: bool, agent: String, is_old: bool) {
+    pub(super) fn up(&self, address: SocketAddr, outbound: bool, agent: String, is_old: bool, entry: Entry) {
+        let (is_guide, since) = (entry.guides_to.is_some(), Instant::now());
+        *lock(&self.live) = Some(Live { address, outbound, agent, since, is_old, entry, answered_at: since });
+        // Votes wait while a link is down, and the peer may have lost its place since.
+        while is_guide && self.outbox.try_next().is_some() {}
         self.outbox.open();
         self.health.is_back();
-        *lock(&self.live) = Some(Live { address, outbound, agent, since: Instant::now(), is_old });
+    }
+
+    /// Whether the peer is connected only to help this node catch up (`door`).
+    pub(super) fn is_guide(&self) -> bool {
+        lock(&self.live).as_ref().is_some_and(|live| live.entry.guides_to.is_some())
+    }
+
+    pub(super) fn answered(&self, now: Instant) {
+        lock(&self.live).iter_mut().for_each(|live| live.answered_at = now);
+    }
+
+    /// Whether the peer is connected, and would not get its present place at this door.
+    pub(super) fn is_misplaced(&self, door: &Door, now: Instant) -> bool {
+        lock(&self.live).as_ref().is_some_and(|live| {
+            let is_idle = now.saturating_duration_since(live.answered_at) > GUIDE_PATIENCE;
+            !door.upholds(self.name, &live.entry) || (live.entry.guides_to.is_some() && is_idle)
+        })
     }
 
     pub(super) fn down(&self) {
@@ -186,6 +213,7 @@ impl Link {
             standing: marks.standing,
             score: marks.score,
             queued: self.outbox.len(),
+            keys: live.entry.keys.clone(),
         })
     }
 }

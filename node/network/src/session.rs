@@ -1,24 +1,26 @@
 //! One peer's direct messages over one connection: the hello, then frames both ways until one side ends it.
 //!
 //! A session is one task. It announces the peer (`Connected`) only after three things: both hellos were
-//! valid, gossip reaches the peer, and the peer's earlier session, if any, has reported `Disconnected`. So
+//! valid and the [`door`] let it in, gossip reaches the peer, and the peer's earlier session, if any, has reported `Disconnected`. So
 //! the node sees each peer's events in a clear order. While the node has no room for events, the session
 //! stops reading. The peer's own queue then fills, and drops by class. A session also ends after a longer
 //! silence, because a link through a stalled proxy or to a frozen machine gives no other sign.
 
 use super::config::{Clocks, KIB, MESSAGE_LIMIT};
 use super::disorder::{Disorder, Message};
+use super::door::{self, Door, Entry};
 use super::event::{Budget, EventSender, NetworkEvent};
 use super::frame::{self, FrameError, Hello, HelloError};
 use super::link::Link;
 use super::metrics::{Carrier, Metrics};
+use super::name::PeerName;
 use super::outbox::Outgoing;
 use libp2p::Stream;
 use libp2p::futures::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
 /// Small messages that wait are sent together, up to about this many bytes.
@@ -34,6 +36,9 @@ pub(super) struct Session {
     /// Whether the stream has the name of older releases.
     pub(super) is_old: bool,
     pub(super) hello: Hello,
+    pub(super) door: watch::Receiver<Door>,
+    /// Tells the driver that the peer is admitted, so that it may gossip.
+    pub(super) admitted: mpsc::Sender<PeerName>,
     pub(super) clocks: Clocks,
     pub(super) to_node: EventSender,
     /// How many bytes from this kind of peer may wait for the node.
@@ -62,6 +67,10 @@ pub(super) enum End {
     Shutdown,
     #[error("it did not subscribe to this chain's gossip in time")]
     NoGossip,
+    #[error("the network is closed, and the peer is neither a member nor listed")]
+    NotAdmitted,
+    #[error("the peer does not admit this node")]
+    Refused,
     #[error(transparent)]
     Hello(#[from] HelloError),
     #[error(transparent)]
@@ -75,7 +84,7 @@ impl Session {
             theirs = self.greet(&mut stream) => theirs,
             end = ending.now() => return end,
         };
-        let theirs = match theirs {
+        let (theirs, entry) = match theirs {
             Ok(theirs) => theirs,
             Err(end) => return end,
         };
@@ -83,7 +92,7 @@ impl Session {
             // An error also means that the earlier session has ended.
             let _ = earlier.await;
         }
-        self.link.up(self.address, self.outbound, theirs.agent, self.is_old);
+        self.link.up(self.address, self.outbound, theirs.agent, self.is_old, entry);
         let end = self.announced(stream, &mut ending).await;
         self.fall_silent();
         drop(self.over);
@@ -99,11 +108,17 @@ impl Session {
     }
 
     /// Exchanges hellos, and waits for the peer's gossip subscriptions. So after `Connected`, the peer can be
-    /// reached in every way.
-    async fn greet(&self, stream: &mut Stream) -> Result<Hello, End> {
+    /// reached in every way, unless it is only a guide.
+    async fn greet(&self, stream: &mut Stream) -> Result<(Hello, Entry), End> {
         let theirs = self.hello.exchange(stream, self.clocks.hello).await?;
+        let peer = (self.hello.genesis, self.link.name, self.is_old);
+        let entry = door::enter(stream, &self.door, peer, self.clocks.hello).await?;
+        if entry.guides_to.is_some() {
+            return Ok((theirs, entry));
+        }
+        self.admitted.send(self.link.name).await.map_err(|_| End::Shutdown)?;
         match timeout(self.clocks.hello, self.link.reachable_by_gossip()).await {
-            Ok(()) => Ok(theirs),
+            Ok(()) => Ok((theirs, entry)),
             Err(_) => Err(End::NoGossip),
         }
     }

@@ -26,6 +26,8 @@ use tokio::task::JoinSet;
 
 /// How many commands may wait for the driver.
 const COMMANDS: usize = 4096;
+/// How many admitted peers may wait for it.
+const ADMITTED: usize = 64;
 
 /// Starts the network: listens on every configured address, spawns the task that owns the swarm, and begins
 /// to dial.
@@ -51,6 +53,7 @@ pub(super) async fn start_with(
     check(&config)?;
     let metrics = Metrics::register(registry);
     let mut swarm = swarm::build(&config, registry).map_err(NetworkError::Configuration)?;
+    swarm.behaviour_mut().gossip.is_closed = config.door.guests.is_some();
     let (listening, early) = listen(&mut swarm, &config.listen).await?;
     let (local, limits, clocks) = (config.key.name(), config.limits, Clocks::of(config.testnet));
     let links = Arc::<Links>::default();
@@ -58,6 +61,7 @@ pub(super) async fn start_with(
     let (sender, commands) = mpsc::channel(COMMANDS);
     let (leave, shutdown) = watch::channel(false);
     let (running, over) = watch::channel(());
+    let (set_door, door) = watch::channel(config.door);
     let budget = || Budget::new(limits.waiting_bytes);
     let driver = Driver {
         swarm,
@@ -69,6 +73,8 @@ pub(super) async fn start_with(
         to_node,
         metrics: metrics.clone(),
         commands,
+        door,
+        admitted: mpsc::channel(ADMITTED),
         shutdown,
         sessions: JoinSet::new(),
         serving: JoinSet::new(),
@@ -87,6 +93,8 @@ pub(super) async fn start_with(
         listening,
         links,
         commands: sender,
+        genesis: config.genesis,
+        door: set_door,
         asking: Semaphore::new(ASKING),
         patience: limits.request_timeout,
         metrics,

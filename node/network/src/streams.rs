@@ -53,7 +53,7 @@ impl Names {
         let name = |name| StreamProtocol::try_from_owned(name).expect("a wire name begins with a slash");
         let requests = Subject::ALL.map(|subject| (subject, name(subject.name(genesis)))).to_vec();
         Self {
-            direct: name(versioned_name(genesis, "vote", 2)),
+            direct: name(versioned_name(genesis, "vote", 3)),
             old_direct: name(wire_name(genesis, "vote")),
             requests,
         }

@@ -11,6 +11,9 @@
 //!   together. The rest is dropped on arrival. Gossip without messages (subscriptions, mesh control) counts
 //!   only for its sender, so a crowd that uses up the strangers' shared limit does not keep another stranger
 //!   out. A peer above its share is ignored. Only a stranger that goes far beyond any honest load is blamed.
+//!
+//! In a closed network, libp2p hears of a peer's subscriptions only once the peer is admitted, and so sends it nothing
+//! before. All its other gossip is dropped until then.
 
 use super::bucket::Bucket;
 use super::gossip::Gossip;
@@ -22,7 +25,7 @@ use libp2p::core::{Endpoint, Multiaddr};
 use libp2p::gossipsub::{self, DataTransform, Message, RawMessage, TopicHash};
 use libp2p::swarm::{
     ConnectionClosed, ConnectionDenied, ConnectionId, FromSwarm, NetworkBehaviour, THandler, THandlerInEvent,
-    THandlerOutEvent, ToSwarm,
+    THandlerOutEvent, ToSwarm, behaviour::ConnectionEstablished,
 };
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io;
@@ -31,6 +34,9 @@ use std::time::Instant;
 
 /// This many bytes cost as much as a message.
 const BYTES_PER_TOKEN: usize = 64 * 1024;
+
+/// How many subscriptions of a peer are held back. An honest one has one for each topic.
+const HELD: usize = 2 * Topic::ALL.len();
 
 /// How many messages are accepted in a burst, and a second.
 #[derive(Clone, Copy, Debug)]
@@ -116,13 +122,28 @@ pub(super) struct Throttle {
     /// How often each stranger exceeded all limits since the last round.
     eager: BTreeMap<PeerId, u32>,
     dropped: u64,
+    /// Whether new peers must be admitted first.
+    pub(super) is_closed: bool,
+    /// The subscriptions of the peers that are not admitted.
+    held: HashMap<PeerId, Vec<(ConnectionId, Heard)>>,
 }
 
 impl Throttle {
     pub(super) fn new(gossip: Gossip, trusted: HashSet<PeerId>) -> Self {
         let strangers = STRANGERS.bucket(Instant::now());
         let (shares, eager) = (HashMap::new(), BTreeMap::new());
-        Self { gossip, trusted, shares, strangers, eager, dropped: 0 }
+        Self { gossip, trusted, shares, strangers, eager, dropped: 0, is_closed: false, held: HashMap::new() }
+    }
+
+    /// Lets an admitted peer gossip.
+    pub(super) fn release(&mut self, peer: PeerId) {
+        for (connection, event) in self.held.remove(&peer).unwrap_or_default() {
+            self.gossip.on_connection_handler_event(peer, connection, event);
+        }
+    }
+
+    pub(super) fn holds(&self, peer: &PeerId) -> bool {
+        self.held.contains_key(peer)
     }
 
     /// Adds a peer to the trusted ones, or removes it. Its share then starts again.
@@ -219,14 +240,30 @@ impl NetworkBehaviour for Throttle {
     }
 
     fn on_swarm_event(&mut self, event: FromSwarm) {
-        if let FromSwarm::ConnectionClosed(ConnectionClosed { peer_id, remaining_established: 0, .. }) = event
-        {
-            self.shares.remove(&peer_id);
+        match event {
+            FromSwarm::ConnectionEstablished(ConnectionEstablished {
+                peer_id, other_established: 0, ..
+            }) if self.is_closed => {
+                self.held.insert(peer_id, Vec::new());
+            }
+            FromSwarm::ConnectionClosed(ConnectionClosed { peer_id, remaining_established: 0, .. }) => {
+                self.shares.remove(&peer_id);
+                self.held.remove(&peer_id);
+            }
+            _ => {}
         }
         self.gossip.on_swarm_event(event);
     }
 
-    fn on_connection_handler_event(&mut self, peer: PeerId, connection: ConnectionId, event: Heard) {
+    fn on_connection_handler_event(&mut self, peer: PeerId, connection: ConnectionId, mut event: Heard) {
+        if let (Some(held), Heard::Message { rpc, invalid_messages }) = (self.held.get_mut(&peer), &mut event)
+        {
+            (rpc.messages, rpc.control_msgs, *invalid_messages) = Default::default();
+            if (1..=HELD).contains(&rpc.subscriptions.len()) && held.len() < HELD {
+                held.push((connection, event));
+            }
+            return;
+        }
         if cost(&event).is_none_or(|cost| self.admit(peer, cost, Instant::now())) {
             self.gossip.on_connection_handler_event(peer, connection, event);
         }

@@ -40,6 +40,7 @@ fn configuration(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig {
         listen: vec![SocketAddr::from(([127, 0, 0, 1], 0))],
         peers,
         reserved: Vec::new(),
+        door: Default::default(),
         limits: NetworkLimits::default(),
         testnet: true,
     }

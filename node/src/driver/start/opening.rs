@@ -93,6 +93,7 @@ pub(in crate::driver) fn network_config(
         listen: config.p2p.listen.clone(),
         peers: peer_addresses(config)?,
         reserved: Vec::new(),
+        door: Default::default(),
         limits: NetworkLimits::default(),
         testnet: genesis.testnet,
     })

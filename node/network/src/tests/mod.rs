@@ -3,6 +3,8 @@
 //! Each test waits for events with a generous time limit, and none sleeps.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
+mod closed;
+
 use crate::ports::unused;
 use crate::*;
 use alloy_primitives::{B256, Bytes};
@@ -32,6 +34,7 @@ fn configuration(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig {
         listen: vec![SocketAddr::from(([127, 0, 0, 1], 0))],
         peers,
         reserved: Vec::new(),
+        door: Default::default(),
         limits: NetworkLimits::default(),
         testnet: true,
     }

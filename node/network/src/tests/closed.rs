@@ -1,0 +1,99 @@
+//! Closed networks. Node `n` has the network key and the validator key of the seed `n`.
+
+use synod_types::{Epoch, SecretKey};
+
+use super::*;
+use crate::{Door, Guests, Pass};
+
+fn name(seed: u8) -> PeerName {
+    NetworkKey::from_bytes([seed; 32]).name()
+}
+
+fn validator(seed: u8) -> SecretKey {
+    SecretKey::from_seed(&[100 + seed; 32])
+}
+
+fn guests(members: &[u8], nodes: &[u8]) -> Option<Guests> {
+    let keys = members.iter().map(|seed| validator(*seed).public()).collect();
+    Some(Guests { keys, nodes: nodes.iter().copied().map(name).collect() })
+}
+
+async fn node(seed: u8, epoch: u64, guests: Option<Guests>, dials: &[&Node]) -> Node {
+    let door = Door { epoch: Epoch(epoch), guests, pass: Pass::new(GENESIS, name(seed), &[validator(seed)]) };
+    let peers = dials.iter().flat_map(|node| node.network.addresses()).collect();
+    launch(NetworkConfig { door, ..configuration(seed, peers) }).await
+}
+
+impl Node {
+    /// A refusal is no event, because the peer never was connected.
+    async fn refused(&self) {
+        let is_refused = || self.network.links().iter().any(|link| link.health.has_refused);
+        let mut ticks = tokio::time::interval(Duration::from_millis(5));
+        let waiting = async {
+            while !is_refused() {
+                ticks.tick().await;
+            }
+        };
+        timeout(BOUND, waiting).await.expect("a refusal within the bound");
+        assert!(self.network.peers().is_empty());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_and_listed_nodes_get_in_and_a_denied_node_is_dropped() {
+    let mut member = node(1, 0, guests(&[1, 2], &[3]), &[]).await;
+    let mut other = node(2, 0, guests(&[1, 2], &[3]), &[&member]).await;
+    let mut listed = node(3, 0, guests(&[1, 2], &[3]), &[&member]).await;
+    // Neither an open door of its own nor a member's pass helps a stranger.
+    let pass = Pass::new(GENESIS, name(2), &[validator(2)]);
+    let door = Door { pass, ..Door::default() };
+    let stranger = launch(NetworkConfig { door, ..configuration(4, member.network.addresses()) }).await;
+    stranger.refused().await;
+    member.connected_to(2).await;
+    for hearer in [&mut other, &mut listed] {
+        hearer.connected_to(1).await;
+    }
+    member.network.gossip(Topic::Transactions, Bytes::from_static(b"batch")).unwrap();
+    for hearer in [&mut other, &mut listed] {
+        assert_eq!(hearer.gossip().await.2, Bytes::from_static(b"batch"));
+    }
+
+    member.network.admit(Epoch(1), guests(&[1, 2], &[]));
+    member.disconnected(name(3)).await;
+    listed.refused().await;
+    assert!(member.network.is_connected(name(2)));
+    member.network.admit(Epoch(2), None);
+    listed.connected_to(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_with_an_old_list_fetches_from_an_unknown_peer_and_gives_it_nothing() {
+    let mut ahead = node(5, 3, guests(&[5], &[1]), &[]).await;
+    let mut behind = node(1, 0, guests(&[2], &[1]), &[&ahead]).await;
+    ahead.connected_to(1).await;
+    behind.connected_to(1).await;
+    assert!(behind.network.is_guide(name(5)));
+
+    let question = Bytes::from_static(b"blocks");
+    assert!(ahead.network.request(name(1), question.clone()).await.is_err());
+    assert!(behind.network.request_about(name(5), Subject::Pool, question.clone()).await.is_err());
+    ahead.network.gossip(Topic::Transactions, Bytes::from_static(b"in")).unwrap();
+    behind.network.gossip(Topic::Transactions, Bytes::from_static(b"out")).unwrap();
+    assert!(!behind.network.send(name(5), Class::Vote, Bytes::from_static(b"vote")));
+    assert!(behind.network.send_to_any(name(5), Class::Vote, Bytes::from_static(b"where")));
+    assert!(matches!(ahead.event().await, NetworkEvent::Message { data, .. } if data == b"where"[..]));
+    let serving = async {
+        let NetworkEvent::Request { reply, .. } = ahead.event().await else {
+            panic!("gossip reached the guide")
+        };
+        reply.send(Bytes::from_static(b"here"));
+    };
+    let (answer, ()) = tokio::join!(behind.network.request(name(5), question), serving);
+    assert_eq!(answer.unwrap(), Bytes::from_static(b"here"));
+
+    // Once it has caught up, it knows the peer. No gossip and no request of the guide has reached it.
+    behind.network.admit(Epoch(3), guests(&[5], &[1]));
+    assert!(matches!(behind.event().await, NetworkEvent::Disconnected { .. }));
+    behind.connected_to(1).await;
+    assert!(!behind.network.is_guide(name(5)));
+}
