@@ -86,6 +86,11 @@ impl Context {
         Self { output, access, rpc }
     }
 
+    /// The context of a command that this one runs at another node. It prints nothing.
+    pub(crate) fn within(&self, rpc: String) -> Self {
+        Self::new(self.output.muted(), vec![rpc], self.access.clone())
+    }
+
     /// The home folder.
     ///
     /// # Errors

@@ -15,6 +15,7 @@ mod home;
 mod output;
 mod progress;
 mod reader;
+mod rules;
 mod suggest;
 mod table;
 mod usage;

@@ -23,6 +23,7 @@ pub(crate) struct Output {
     json: bool,
     color: bool,
     live: bool,
+    is_muted: bool,
 }
 
 impl Output {
@@ -31,7 +32,17 @@ impl Output {
         let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         let dumb = std::env::var_os("TERM").is_some_and(|value| value == "dumb");
         let terminal = io::stderr().is_terminal();
-        Self { json, color: terminal && !no_color && !dumb, live: terminal && !json && !dumb }
+        Self {
+            json,
+            color: terminal && !no_color && !dumb,
+            live: terminal && !json && !dumb,
+            is_muted: false,
+        }
+    }
+
+    /// The same without results, notes and warnings, for a command that another one runs.
+    pub(crate) fn muted(self) -> Self {
+        Self { json: true, is_muted: true, ..self }
     }
 
     /// Whether `--json` was given.
@@ -41,7 +52,9 @@ impl Output {
 
     /// Prints a result: as JSON with `--json`, else as text.
     pub(crate) fn result<T: Serialize + Display>(&self, result: &T) {
-        write_out(&mut io::stdout().lock(), &self.render(result));
+        if !self.is_muted {
+            write_out(&mut io::stdout().lock(), &self.render(result));
+        }
     }
 
     /// The same for a command that has work left after its result, even if nobody reads that.
@@ -49,6 +62,9 @@ impl Output {
     /// # Errors
     /// When the result cannot be written.
     pub(crate) fn result_and_stay<T: Serialize + Display>(&self, result: &T) -> Outcome<()> {
+        if self.is_muted {
+            return Ok(());
+        }
         match write_line(&mut io::stdout().lock(), &self.render(result)) {
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
                 Err(Failure::failed("output", format!("cannot write the output: {error}")))

@@ -166,11 +166,11 @@ impl<H: BlockHistory> Reader<H> {
         run: impl FnOnce(&dyn Host, &synod_vm::Block, &mut Limited<'_, T>) -> Result<A, Refusal>,
     ) -> Result<(At<A>, T), CallError> {
         let (block, below) = self.block_and_below(at)?;
-        let changes = DiffBuilder::new(&block.view);
-        let host = BlockHost::new(&changes, &below);
+        let (rules, changes) = (self.rules_after(&block), DiffBuilder::new(&block.view));
+        let host = BlockHost::new(&changes, &below).with(rules.permissions);
         let mut tracer = Limited::new(tracer, bounds.memory_bytes, bounds.is_time_up);
-        let answer =
-            question.on(&host, &self.environment(&block), |host, block| run(host, block, &mut tracer))?;
+        let answer = question
+            .on(&host, &environment_of(&rules, &block), |host, block| run(host, block, &mut tracer))?;
         if tracer.was_stopped() {
             return Err(CallError::Stopped);
         }
@@ -268,7 +268,9 @@ impl<H: BlockHistory> Reader<H> {
         look: impl FnOnce(&dyn Host, &synod_vm::Block) -> A,
     ) -> Result<At<A>, CallError> {
         let (block, below) = self.block_and_below(at)?;
-        let answer = look(&BlockHost::new(&DiffBuilder::new(&block.view), &below), &self.environment(&block));
+        let (rules, changes) = (self.rules_after(&block), DiffBuilder::new(&block.view));
+        let answer =
+            look(&BlockHost::new(&changes, &below).with(rules.permissions), &environment_of(&rules, &block));
         Ok(At { height: block.height(), block_hash: block.hash, answer })
     }
 
@@ -296,12 +298,13 @@ impl<H: BlockHistory> Reader<H> {
         let answer = block.view.slot(address, slot);
         Ok(At { height: block.height(), block_hash: block.hash, answer })
     }
+}
 
-    fn environment(&self, block: &Executed) -> synod_vm::Block {
-        let (parent, bound) = (&block.header.parent, &block.commitment);
-        let (height, time) = (block.height(), block.time());
-        environment(self.rules(), height, parent, time, bound.base_fee, bound.fee_recipient)
-    }
+/// A call at a block runs on the state after it, and so under the rules after it.
+fn environment_of(rules: &execution::Rules, block: &Executed) -> synod_vm::Block {
+    let (parent, bound) = (&block.header.parent, &block.commitment);
+    let base_fee = if rules.free { 0 } else { bound.base_fee };
+    environment(rules, block.height(), parent, block.time(), base_fee, bound.fee_recipient)
 }
 
 /// The ancestors of a child of `parent`.

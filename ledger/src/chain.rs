@@ -160,9 +160,14 @@ pub struct Extended {
 }
 
 impl<H: BlockHistory> Ledger<H> {
-    /// The rules for every block.
+    /// The rules of the genesis.
     pub fn rules(&self) -> &Arc<Rules> {
         &self.rules
+    }
+
+    /// The rules of the next block.
+    pub fn next_rules(&self) -> std::borrow::Cow<'_, Rules> {
+        self.rules.in_force(&self.state.view())
     }
 
     /// The genesis document.
@@ -187,7 +192,7 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// The base fee of a block at `time` on the head, in wei for each unit of gas.
     pub fn base_fee_at(&self, time: UnixMillis) -> u128 {
-        fees::base_fee_at(&self.rules, time, &self.state.view().system())
+        fees::base_fee_at(&self.next_rules(), time, &self.state.view().system())
     }
 
     /// Checks transactions' forms and signatures. Those that `remembered` does not remember are checked in one
@@ -197,7 +202,7 @@ impl<H: BlockHistory> Ledger<H> {
         transactions: &[Transaction],
         remembered: &dyn AlreadyVerified,
     ) -> Vec<Result<VerifiedTransaction, TransactionError>> {
-        verify(transactions, &self.rules, remembered, &mut self.randomness)
+        verify(transactions, &self.rules.in_force(&self.state.view()), remembered, &mut self.randomness)
     }
 
     /// Builds a block from `proposal` on the head, with the target `bits` (0 under a committee). The ledger

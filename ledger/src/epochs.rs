@@ -1,8 +1,11 @@
 //! The chain's epochs, for readers: the current committee and the earlier ones.
 
+use std::borrow::Cow;
+
 use synod_types::committee::EpochRecord;
 use synod_types::{Block, Height};
 
+use crate::execution::Rules;
 use crate::execution::committee::{record_in_body, record_in_force};
 use crate::history::BlockHistory;
 use crate::reader::Reader;
@@ -21,6 +24,16 @@ impl<H: BlockHistory> Reader<H> {
     /// The record of the epoch of `block`'s child; `None` under proof of work.
     pub fn record_after(&self, block: &Executed) -> Option<EpochRecord> {
         record_in_force(self.rules(), &block.view)
+    }
+
+    /// The rules of `block`'s child.
+    pub fn rules_after(&self, block: &Executed) -> Cow<'_, Rules> {
+        self.rules().in_force(&block.view)
+    }
+
+    /// The rules of the next block.
+    pub fn next_rules(&self) -> Cow<'_, Rules> {
+        self.rules_after(&self.head())
     }
 
     /// The last block before the epoch of `record`; `None` for the first epoch, or if the log does not have

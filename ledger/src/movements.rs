@@ -1,6 +1,7 @@
 //! An account's whole history: everything that changed its balance, and the transfers of its tokens.
 
 use alloy_primitives::b256;
+use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::{Address, B256, Height, Log, U256};
 
 use crate::history::BlockHistory;
@@ -60,6 +61,8 @@ pub enum MovementKind {
     Token,
     /// An ERC-721 transfer. The value is the token's number.
     Nft,
+    /// Money that the committee made.
+    Minted,
 }
 
 /// One entry of an account's history.
@@ -134,10 +137,14 @@ impl Executed {
             }
         }
         for (part, paid) in (1..).zip(&self.payments) {
-            let (from, to, value) = (Some(paid.from), paid.to, paid.value);
+            let (from, kind) = match paid.from {
+                COMMITTEE_ADDRESS => (None, MovementKind::Minted),
+                payer => (Some(payer), MovementKind::Contract),
+            };
+            let (to, value) = (paid.to, paid.value);
             // A creator finds its new contract's first balance in the transaction itself.
             let payer = from.filter(|_| !paid.is_first_balance);
-            both([payer, to], Movement { from, to, value, ..at(paid.index, part, MovementKind::Contract) });
+            both([payer, to], Movement { from, to, value, ..at(paid.index, part, kind) });
         }
         let issued =
             self.diff.as_ref().and_then(|diff| diff.record(&RecordKey::Reward(self.height()))?.after);

@@ -177,4 +177,12 @@ impl Host for Overridden<'_> {
     fn block_hash(&self, number: u64) -> B256 {
         self.block_hashes.get(&number).copied().unwrap_or_else(|| self.host.block_hash(number))
     }
+
+    fn may_send(&self, account: &Address) -> bool {
+        self.host.may_send(account)
+    }
+
+    fn may_deploy(&self, sender: &Address) -> bool {
+        self.host.may_deploy(sender)
+    }
 }

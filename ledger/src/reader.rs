@@ -100,7 +100,7 @@ impl<H: BlockHistory> Reader<H> {
         }
     }
 
-    /// The rules for every block.
+    /// The rules of the genesis. [`Self::next_rules`] are the present ones.
     pub fn rules(&self) -> &Arc<Rules> {
         &self.rules
     }

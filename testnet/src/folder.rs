@@ -450,6 +450,7 @@ mod tests {
             chain_id: None,
             fork: None,
             native_as_type_2: false,
+            consortium: Default::default(),
         }
     }
 

@@ -18,6 +18,7 @@ use synod_types::genesis::{
     CHAIN_ID_LIMIT, CREATE2_DEPLOYER, Contract, Fees, Genesis, Limits, Member, Ordering, ProofOfWork,
 };
 use synod_types::hash::sha256;
+use synod_types::rules::Consortium;
 use synod_types::{ForkName, SecretKey, UnixMillis};
 
 use crate::accounts;
@@ -70,6 +71,9 @@ pub struct Options {
     /// Whether the nodes get the setting `rpc.native_as_type_2`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub native_as_type_2: bool,
+    /// Under a committee: who may take part, and whether money is needed or made.
+    #[serde(default, skip_serializing_if = "Consortium::is_default")]
+    pub consortium: Consortium,
 }
 
 /// The ordering of networks that were made when proof of work was the only one.
@@ -219,6 +223,7 @@ fn genesis(options: &Options, salt: B256) -> Genesis {
         testnet: true,
         fork,
         unprotected_transactions: has_new_rules,
+        consortium: options.consortium.clone(),
         left_out: None,
         contracts: has_new_rules
             .then(|| (CREATE2_DEPLOYER, Contract::create2_deployer()))
@@ -371,6 +376,7 @@ mod tests {
             chain_id: None,
             fork: None,
             native_as_type_2: false,
+            consortium: Default::default(),
         }
     }
 

@@ -173,6 +173,7 @@ mod tests {
             chain_id: None,
             fork: None,
             native_as_type_2: false,
+            consortium: Default::default(),
         };
         let plan = Plan::new(&options).expect("free ports");
         let (p2p, link) = (plan.nodes[2].p2p, plan.links[0].listen);

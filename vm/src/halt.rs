@@ -56,4 +56,7 @@ pub enum Halt {
     /// A precompiled contract refused its input.
     #[error("a precompiled contract refused its input")]
     PrecompileFailed,
+    /// A creation in a transaction whose sender may not deploy. The forwarded gas is returned.
+    #[error("creation not permitted: the transaction's sender may not deploy contracts on this network")]
+    MayNotDeploy,
 }

@@ -53,4 +53,14 @@ pub trait Host {
 
     /// The hash of a block of this chain. Called only for the last 256 blocks (EVM-15).
     fn block_hash(&self, number: u64) -> B256;
+
+    /// Whether the account may send transactions. If not, its authorizations and its delegated code have no effect.
+    fn may_send(&self, _account: &Address) -> bool {
+        true
+    }
+
+    /// Whether the transactions of this sender may create contracts, at any depth.
+    fn may_deploy(&self, _sender: &Address) -> bool {
+        true
+    }
 }

@@ -257,6 +257,9 @@ impl<T: Tracer> Machine<'_, '_, T> {
         if let Err(halt) = allowed.and(if nonce_is_last { Err(Halt::NonceUsedUp) } else { Ok(()) }) {
             return Some(End { status: Status::Halt(halt), gas_left: request.gas });
         }
+        if !self.journal.may_deploy(&self.environment.origin) {
+            return Some(End { status: Status::Halt(Halt::MayNotDeploy), gas_left: request.gas });
+        }
         // The creator's new nonce stays and the address stays warm, whatever follows (EVM-9).
         let before = self.journal.checkpoint();
         self.journal.increment_nonce(creator);

@@ -17,7 +17,7 @@ const CERTIFICATES_LIMIT: usize = 1024 * 1024;
 
 /// The options for nodes that demand a token, or stand behind TLS. Their files are read when a node is asked, and only
 /// once: they may be pipes.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct Access {
     /// The file with the token for the node; for several nodes, a line `URL TOKEN` for each
     #[arg(long, global = true, env = "SYNOD_RPC_TOKEN_FILE", hide_env_values = true, value_name = "FILE")]

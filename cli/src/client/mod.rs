@@ -171,6 +171,15 @@ impl Node {
         self.call("synod_readIndex", json!([]))
     }
 
+    /// `synod_rules`.
+    pub(crate) fn rules(
+        &self,
+        only: Option<Address>,
+        at: Option<BlockReference>,
+    ) -> Result<synod_api::types::RulesView, CallError> {
+        self.call("synod_rules", json!([only, at]))
+    }
+
     /// `synod_readiness`.
     pub(crate) fn readiness(&self) -> Result<ReadinessView, CallError> {
         self.call("synod_readiness", json!([]))
@@ -322,8 +331,8 @@ pub(crate) fn refused(refusal: &Refusal) -> Failure {
 /// Whether a refusal is about the transaction, not about the node or the question.
 pub(crate) fn is_ledgers(code: ErrorCode) -> bool {
     use ErrorCode::{
-        BadSignature, Expired, FeeTooLow, GasTooLow, InsufficientFunds, NonceTooHigh, NonceTooLow, PoolFull,
-        ReplacementUnderpriced, TooLarge, WeakKey, WrongChain,
+        BadSignature, Expired, FeeTooLow, GasTooLow, InsufficientFunds, NonceTooHigh, NonceTooLow,
+        NotPermitted, PoolFull, ReplacementUnderpriced, TooLarge, WeakKey, WrongChain,
     };
     matches!(
         code,
@@ -332,6 +341,7 @@ pub(crate) fn is_ledgers(code: ErrorCode) -> bool {
             | InsufficientFunds
             | FeeTooLow
             | ReplacementUnderpriced
+            | NotPermitted
             | PoolFull
             | BadSignature
             | WeakKey

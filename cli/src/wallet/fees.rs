@@ -59,8 +59,11 @@ impl Fees {
     }
 
     /// The lowest fees that replace a transaction with these: an eighth more (pools demand a tenth), and at least as
-    /// much as a new transaction would offer now.
+    /// much as a new transaction would offer now. On a network without fees, that is 0 again.
     pub(crate) fn raised(&self, offer: &Self) -> Self {
+        if offer.max_fee == 0 {
+            return Self { max_fee: 0, max_tip: 0, ..*self };
+        }
         let eighth_more = |fee: u128| fee.saturating_add(fee / 8).saturating_add(1);
         let max_tip = eighth_more(self.max_tip).max(offer.max_tip);
         let max_fee = eighth_more(self.max_fee).max(offer.max_fee).max(max_tip);
@@ -113,7 +116,7 @@ impl FeeOptions {
 }
 
 /// Reads a fee per unit of gas. A number without a unit would be SYN, which cannot be meant here.
-fn parse_fee(text: &str) -> Result<u128, String> {
+pub(crate) fn parse_fee(text: &str) -> Result<u128, String> {
     if text.ends_with(|last: char| last.is_ascii_digit()) {
         return Err(format!("the unit is missing: write {text}gwei or {text}wei, per unit of gas"));
     }

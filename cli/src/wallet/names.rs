@@ -109,6 +109,11 @@ pub(crate) enum Signer {
 }
 
 impl Signer {
+    /// Whether it signs Ethereum's transactions.
+    pub(crate) fn signs_as_ethereum(&self) -> bool {
+        matches!(self, Self::Stored(key) if key.file.is_ethereum())
+    }
+
     /// The account that it signs for.
     pub(crate) fn account(&self) -> Account {
         match self {

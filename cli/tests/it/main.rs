@@ -10,6 +10,7 @@ mod bench;
 mod books;
 mod bpcon;
 mod committee;
+mod consortium;
 mod contacts;
 mod docs;
 mod epaxos;

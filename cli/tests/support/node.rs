@@ -237,6 +237,7 @@ pub fn genesis(testnet: bool, salt: u8) -> Genesis {
         testnet,
         fork: Default::default(),
         unprotected_transactions: false,
+        consortium: Default::default(),
         left_out: None,
         contracts: BTreeMap::new(),
     }

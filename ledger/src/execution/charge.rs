@@ -1,7 +1,7 @@
 //! Runs one transaction: checks whether it can be charged, charges it, and moves its value.
 //!
 //! The checks have a fixed order, cheap ones first: the block's room, the transaction's own fields, the
-//! sender's nonce, the sender's money. All of them come before any change.
+//! sender's permission, its nonce, the sender's money. All of them come before any change.
 //!
 //! **Gas** before any code runs: 21,000; 4 for each zero byte of data and 16 for each other one (EIP-2028);
 //! 2,400 for each declared address and 1,900 for each declared slot (EIP-2930); for a creation 32,000, and 2
@@ -11,7 +11,8 @@
 //! In Osaka, no transaction uses less than the floor for its data (EIP-7623).
 //!
 //! **Price** (EIP-1559): the base fee is burnt. The tip goes to the fee recipient. It is the offered tip, or
-//! what `max_fee` leaves above the base fee if that is less.
+//! what `max_fee` leaves above the base fee if that is less. On a network without fees the price is 0, whatever the
+//! transaction offers: some tools never offer less than 1 wei.
 
 use alloy_primitives::U512;
 use synod_types::committee::EpochRecord;
@@ -23,8 +24,9 @@ use synod_vm::fork::{CANCUN, Fork};
 use synod_vm::tracer::{NoTracer, Tracer};
 use synod_vm::{Execution, Vm, gas};
 
+use super::committee::{self, Next};
 use super::contract::{self, BlockHost};
-use super::{Parent, Rules, committee};
+use super::{Parent, Payment, Rules, permission};
 use crate::state::{DiffBuilder, StateRead};
 
 /// The longest code for creating a contract, in bytes (EIP-3860). It is the same in all forks so far.
@@ -125,6 +127,15 @@ pub enum LeftOut {
         /// The sender's balance.
         balance: U256,
     },
+    /// It is signed as Ethereum's tools sign, and the block's rules take native transactions only.
+    #[error("it is an Ethereum transaction, and this network takes native ones only")]
+    NativeOnly,
+    /// Only listed accounts may send.
+    #[error("its sender is not among the accounts that may send")]
+    MayNotSend,
+    /// It creates a contract, and only listed accounts may do that.
+    #[error("its sender is not among the accounts that may deploy")]
+    MayNotDeploy,
 }
 
 impl LeftOut {
@@ -144,6 +155,8 @@ impl LeftOut {
             Self::NonceTooHigh { .. } => "nonce_too_high",
             Self::SenderIsContract => "sender_is_contract",
             Self::Unaffordable { .. } => "insufficient_funds",
+            Self::NativeOnly => "native_only",
+            Self::MayNotSend | Self::MayNotDeploy => "not_permitted",
         }
     }
 
@@ -154,7 +167,8 @@ impl LeftOut {
             Self::FeeTooLow { .. } | Self::NonceTooHigh { .. } | Self::Unaffordable { .. } => true,
             Self::Expired { .. } | Self::InitCodeTooLong { .. } | Self::GasTooLow { .. } => false,
             Self::NonceTooLow { .. } | Self::SenderIsContract => false,
-            Self::GasAboveCap { .. } | Self::NoDelegation => false,
+            Self::GasAboveCap { .. } | Self::NoDelegation | Self::NativeOnly => false,
+            Self::MayNotSend | Self::MayNotDeploy => false,
         }
     }
 }
@@ -187,8 +201,10 @@ pub(super) struct Room<'a> {
     height: Height,
     /// The epoch's record.
     record: Option<EpochRecord>,
-    /// The next epoch's record, if the block has changed the committee.
-    next: Option<EpochRecord>,
+    /// The change of the committee, if the block has one.
+    next: Option<Next>,
+    /// The money that the last transaction minted.
+    pub(super) minted: Vec<Payment>,
     base_fee: u128,
     fee_recipient: Address,
     environment: synod_vm::Block,
@@ -216,6 +232,7 @@ impl<'a> Room<'a> {
             height,
             record,
             next: None,
+            minted: Vec::new(),
             base_fee,
             fee_recipient,
             environment: contract::environment(rules, height, &parent.hash, time, base_fee, fee_recipient),
@@ -241,8 +258,8 @@ impl<'a> Room<'a> {
         Gas(self.gas_used)
     }
 
-    /// The block's place in the order, and the next epoch's record if the block ends its epoch.
-    pub(super) fn close(self) -> (Position, Option<EpochRecord>) {
+    /// The block's place in the order, and the change if the block ends its epoch.
+    pub(super) fn close(self) -> (Position, Option<Next>) {
         (committee::position_in(self.record.as_ref(), self.height), self.next)
     }
 
@@ -255,7 +272,7 @@ impl<'a> Room<'a> {
     ) -> Result<Receipt, LeftOut> {
         let body = &transaction.body();
         let (bytes, gas) = self.check(transaction, changes)?;
-        let tip = body.max_tip.min(body.max_fee - self.base_fee);
+        let tip = body.max_tip.min(self.highest_price(body) - self.base_fee);
         let receipt = if committee::is_change(self.rules, body) {
             let verdict = self.change_committee(body, changes);
             self.pay(body, &transaction.sender(), gas, tip, U256::ZERO, changes);
@@ -285,9 +302,35 @@ impl<'a> Room<'a> {
         let bytes = transaction.transaction().encoded_length();
         self.check_room(body, bytes)?;
         let gas = self.check_form(body)?;
+        if !self.rules.ethereum_transactions && transaction.transaction().public_key().is_none() {
+            return Err(LeftOut::NativeOnly);
+        }
+        self.check_permission(transaction, changes.parent())?;
         let sender = changes.account(&transaction.sender()).clone();
-        check_sender(body, &sender, self.is_contract(&sender, transaction, changes))?;
+        check_sender(
+            body,
+            self.highest_price(body),
+            &sender,
+            self.is_contract(&sender, transaction, changes),
+        )?;
         Ok((bytes, gas))
+    }
+
+    /// The most that a transaction pays for a unit of gas, in wei.
+    fn highest_price(&self, body: &Body<'_>) -> u128 {
+        if self.rules.free { 0 } else { body.max_fee }
+    }
+
+    fn check_permission<S: StateRead + ?Sized>(
+        &self,
+        transaction: &VerifiedTransaction,
+        parent: &S,
+    ) -> Result<(), LeftOut> {
+        // After the block's change no other is valid, so no sender is exempt.
+        if self.next.is_some() && !self.rules.permissions.may_send(parent, &transaction.sender()) {
+            return Err(LeftOut::MayNotSend);
+        }
+        permission::check(self.rules, parent, transaction)
     }
 
     /// Whether the sender has code that forbids it to sign (EIP-3607). An account of Ethereum's kind may delegate
@@ -311,7 +354,7 @@ impl<'a> Room<'a> {
         changes: &DiffBuilder<'_, S>,
         tracer: &mut T,
     ) -> Execution {
-        let host = BlockHost::new(changes, self.parent.ancestors);
+        let host = BlockHost::new(changes, self.parent.ancestors).with(self.rules.permissions);
         let wanted = contract::for_machine(&transaction.body(), transaction.sender());
         let execution = vm.execute_traced(&host, &self.environment, &wanted, tracer);
         execution.expect("the earlier checks refuse everything that the VM refuses")
@@ -363,12 +406,13 @@ impl<'a> Room<'a> {
         body: &Body<'_>,
         changes: &mut DiffBuilder<'_, S>,
     ) -> Result<(), String> {
-        let current = self.next.as_ref().or(self.record.as_ref()).expect("a change needs a committee");
-        let next = committee::judge(self.rules, current, body, self.height)?;
+        let current = self.next.as_ref().map(|next| &next.record).or(self.record.as_ref());
+        let current = current.expect("a change needs a committee");
+        let next = committee::judge(self.rules, changes.parent(), current, body, self.height)?;
         if self.next.is_some() {
             return Err("the epoch ends in this block already: send it again in the next".to_owned());
         }
-        committee::write(&next, changes);
+        self.minted = committee::write(&next, self.count, changes);
         self.next = Some(next);
         Ok(())
     }
@@ -428,7 +472,12 @@ impl<'a> Room<'a> {
 pub(super) const MONEY_FITS: &str = "all money together is below 2^192";
 
 /// Checks the sender's nonce, and that its balance covers the highest possible cost.
-fn check_sender(body: &Body<'_>, sender: &crate::state::Account, is_contract: bool) -> Result<(), LeftOut> {
+fn check_sender(
+    body: &Body<'_>,
+    price: u128,
+    sender: &crate::state::Account,
+    is_contract: bool,
+) -> Result<(), LeftOut> {
     let (expected, found) = (sender.nonce, body.nonce);
     if found < expected {
         return Err(LeftOut::NonceTooLow { expected, found });
@@ -439,7 +488,7 @@ fn check_sender(body: &Body<'_>, sender: &crate::state::Account, is_contract: bo
     if is_contract {
         return Err(LeftOut::SenderIsContract);
     }
-    let gas = U512::from(body.gas_limit.0) * U512::from(body.max_fee);
+    let gas = U512::from(body.gas_limit.0) * U512::from(price);
     let needed = gas + U512::from(body.value);
     if needed > U512::from(sender.balance) {
         return Err(LeftOut::Unaffordable { needed, balance: sender.balance });

@@ -21,6 +21,7 @@ use synod_vm::fork::Fork;
 use synod_vm::{Execution, Host, Status, Transaction};
 
 use super::Rules;
+use super::permission::Permissions;
 use crate::state::{Account, DiffBuilder, StateRead};
 
 /// The most bytes of returned data or revert reason that a receipt keeps.
@@ -72,6 +73,7 @@ pub fn environment(
         blob_base_fee: U256::ONE,
         fork: rules.forks.at(height),
         transaction_gas_cap: rules.limits.transaction_gas.map(|gas| gas.0),
+        free: rules.free,
     }
 }
 
@@ -102,12 +104,19 @@ pub(crate) fn for_machine(body: &Body<'_>, sender: Address) -> Transaction {
 pub struct BlockHost<'a, 'p, S: ?Sized> {
     changes: &'a DiffBuilder<'p, S>,
     ancestors: &'a dyn Ancestors,
+    permissions: Permissions,
 }
 
 impl<'a, 'p, S: StateRead + ?Sized> BlockHost<'a, 'p, S> {
     /// The state after `changes`, with the earlier blocks in `ancestors`.
     pub fn new(changes: &'a DiffBuilder<'p, S>, ancestors: &'a dyn Ancestors) -> Self {
-        Self { changes, ancestors }
+        Self { changes, ancestors, permissions: Permissions::default() }
+    }
+
+    /// The same under these permissions. The lists are those before `changes`.
+    #[must_use]
+    pub fn with(self, permissions: Permissions) -> Self {
+        Self { permissions, ..self }
     }
 }
 
@@ -140,6 +149,14 @@ impl<S: StateRead + ?Sized> Host for BlockHost<'_, '_, S> {
 
     fn block_hash(&self, number: u64) -> B256 {
         self.ancestors.block_hash(Height(number)).map_or(B256::ZERO, |hash| hash.0)
+    }
+
+    fn may_send(&self, account: &Address) -> bool {
+        self.permissions.may_send(self.changes.parent(), account)
+    }
+
+    fn may_deploy(&self, sender: &Address) -> bool {
+        self.permissions.may_deploy(self.changes.parent(), sender)
     }
 }
 

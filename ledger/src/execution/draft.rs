@@ -5,6 +5,7 @@ use synod_vm::{Execution, Vm};
 
 use super::charge::Room;
 use super::contract::{self, Ancestors, BlockHost};
+use super::permission::Permissions;
 use super::{Parent, Rules, committee, fees, rewards};
 use crate::state::{DiffBuilder, StateRead};
 
@@ -13,6 +14,7 @@ pub struct Draft<'a, S: ?Sized> {
     changes: DiffBuilder<'a, S>,
     environment: synod_vm::Block,
     ancestors: &'a dyn Ancestors,
+    permissions: Permissions,
 }
 
 impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
@@ -25,11 +27,11 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
         fee_recipient: Address,
     ) -> Self {
         let height = parent.height.next().expect("no chain is 2^64 blocks long");
-        let mut changes = DiffBuilder::new(state);
+        let (rules, mut changes) = (&*rules.in_force(state), DiffBuilder::new(state));
         rewards::mature(rules, height, &mut changes);
         let base_fee = fees::open_period(rules, time, changes.system());
         let environment = contract::environment(rules, height, &parent.hash, time, base_fee, fee_recipient);
-        Self { changes, environment, ancestors: parent.ancestors }
+        Self { changes, environment, ancestors: parent.ancestors, permissions: rules.permissions }
     }
 
     /// Runs transactions by the rules of a block. Those that a block would leave out change nothing.
@@ -43,6 +45,7 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
         if transactions.is_empty() {
             return;
         }
+        let rules = &*rules.in_force(self.changes.parent());
         let synod_vm::Block { time_seconds, base_fee, coinbase, .. } = self.environment;
         let (record, time) =
             (committee::record_in_force(rules, self.changes.parent()), UnixMillis(time_seconds * 1000));
@@ -64,7 +67,7 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
 
     /// The current state.
     pub fn host(&self) -> BlockHost<'_, 'a, S> {
-        BlockHost::new(&self.changes, self.ancestors)
+        BlockHost::new(&self.changes, self.ancestors).with(self.permissions)
     }
 
     /// The account's next nonce.

@@ -15,13 +15,17 @@
 //! period. So a burst of fast blocks cannot price out waiting transactions. While a chain is idle, the fee
 //! falls to the floor by time alone, so a transaction that pays the floor is included in the end. The fee
 //! depends only on the parent's [`System`] record and the block's time.
+//!
+//! On a network without fees, the base fee is 0 and stays 0.
 
+use synod_types::rules::Settings;
 use synod_types::{Gas, U256, UnixMillis};
 
 use super::Rules;
 use crate::state::System;
 
-/// The base fee of a block at `time` on a parent with this `system` record, in wei for each unit of gas.
+/// The base fee of a block at `time` on a parent with this `system` record, in wei for each unit of gas. `rules`
+/// are those in force.
 pub fn base_fee_at(rules: &Rules, time: UnixMillis, system: &System) -> u128 {
     let mut system = *system;
     open_period(rules, time, &mut system)
@@ -34,7 +38,7 @@ pub(super) fn open_period(rules: &Rules, time: UnixMillis, system: &mut System) 
     if period > system.period {
         let idle_periods = period - system.period - 1;
         let moved = after_period(rules, system.base_fee, system.period_gas);
-        system.base_fee = after_idle_periods(rules, moved, idle_periods);
+        system.base_fee = if rules.free { 0 } else { after_idle_periods(rules, moved, idle_periods) };
         system.period = period;
         system.period_gas = 0;
     }
@@ -44,6 +48,14 @@ pub(super) fn open_period(rules: &Rules, time: UnixMillis, system: &mut System) 
 /// Adds a block's gas to the meter.
 pub(super) fn close_block(gas_used: Gas, system: &mut System) {
     system.period_gas = system.period_gas.saturating_add(gas_used.0);
+}
+
+/// Adapts the meter to the next epoch's fees, if they differ. The base fee begins anew at their floor, in a new period.
+pub(super) fn carry_over(rules: &Rules, next: &Settings, time: UnixMillis, system: &mut System) {
+    if (next.free, &next.fees) != (rules.free, &rules.fees) {
+        system.period = time.0.saturating_sub(rules.genesis_time.0) / next.fees.period_ms;
+        (system.base_fee, system.period_gas) = (next.least_base_fee(), 0);
+    }
 }
 
 /// The gas in one period at which the fee stays the same. At least 1.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use synod_types::block::{FORMAT_VERSION, HEADER_VERSION, transactions_root};
+use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::hash::list_root;
 use synod_types::{
     Address, B256, Block, BlockHash, Bloom, Commitment, Gas, Genesis, Header, Height, Position,
@@ -37,7 +38,7 @@ impl Beginning {
     }
 }
 
-/// The first state: the allocated balances, the contracts, and the fee meter with the initial base fee.
+/// The first state: the allocated balances, the contracts, the lists, and the fee meter with the initial base fee.
 pub fn genesis_entries(genesis: &Genesis) -> Entries {
     let genesis = genesis.whole();
     let funded = genesis.alloc.iter().filter(|(_, balance)| !balance.is_zero());
@@ -57,11 +58,19 @@ pub fn genesis_entries(genesis: &Genesis) -> Entries {
             filled.map(|(slot, value)| (RecordKey::Slot(*address, *slot), Record::Slot((*value).into()))),
         );
     }
+    let (slots, register) = super::lists::first(&genesis.consortium);
+    records.extend(
+        slots
+            .into_iter()
+            .map(|(slot, value)| (RecordKey::Slot(COMMITTEE_ADDRESS, slot), Record::Slot(value))),
+    );
+    records.sort_by_key(|(key, _)| *key);
+    code.extend(register);
     Entries {
         accounts: accounts.into_iter().filter(|(_, account)| !account.is_empty()).collect(),
         records,
         code: code.into_iter().collect(),
-        system: System { base_fee: u128::from(genesis.fees.initial_base_fee), ..System::default() },
+        system: System { base_fee: genesis.initial_base_fee(), ..System::default() },
     }
 }
 
@@ -79,7 +88,7 @@ pub fn genesis_block(genesis: &Genesis) -> Block {
         logs_bloom: Bloom::ZERO,
         gas_used: Gas(0),
         gas_limit: genesis.limits.block_gas,
-        base_fee: u128::from(genesis.fees.initial_base_fee),
+        base_fee: genesis.initial_base_fee(),
         proposer: Address::ZERO,
         fee_recipient: Address::ZERO,
         next_committee: B256::ZERO,

@@ -15,7 +15,8 @@
 //! machine ([`contract`]). All others are transfers, and do not.
 //!
 //! **Committees.** A transaction to one special address changes the committee, if a quorum signed the change
-//! ([`committee`]).
+//! ([`committee`]). It may amend the rules and the [`lists`] of who may take part, too ([`amend`], [`permission`]). Each
+//! block runs under the rules in its parent's state.
 //!
 //! **Order within a block.** First the reward that matures is credited. Then the transactions run, one after
 //! another. At the end, this block's own reward is added to the immature ones.
@@ -24,14 +25,18 @@
 //! the balance before anything changes. After every block, the totals are checked: balances, immature rewards
 //! and burnt money together must have grown by exactly the issued amount. If not, the process stops.
 
+pub mod amend;
 mod charge;
 pub mod committee;
 pub mod contract;
 mod draft;
 pub mod fees;
 mod genesis;
+pub mod lists;
 mod payments;
+pub mod permission;
 mod rewards;
+mod rules;
 mod seal;
 #[cfg(test)]
 mod tests;
@@ -42,83 +47,17 @@ pub use contract::{Ancestors, BLOCK_HASHES, RECEIPT_OUTPUT_LIMIT};
 pub use draft::Draft;
 pub use genesis::{Beginning, genesis_block, genesis_entries};
 pub use payments::Payment;
+pub use rules::Rules;
 pub use seal::{Difference, Roots, compare, receipts_root, seal};
 use synod_types::committee::EpochRecord;
-use synod_types::fork::Forks;
-use synod_types::genesis::{Fees, Limits, Ordering, ProofOfWork};
-use synod_types::transaction::Chain;
 use synod_types::{
-    Address, B256, BlockHash, Gas, Genesis, Height, Position, Receipt, U256, UnixMillis, VerifiedTransaction,
+    Address, BlockHash, Gas, Height, Position, Receipt, U256, UnixMillis, VerifiedTransaction,
 };
 use synod_vm::Vm;
-use synod_vm::fork::Fork;
 pub(crate) use trace::trace_each;
 pub use trace::{Traced, trace};
 
 use crate::state::{Diff, DiffBuilder, StateRead};
-
-/// The rules for every block of a chain.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rules {
-    /// The chain id that transactions name.
-    pub chain_id: u64,
-    /// The genesis hash that signatures cover.
-    pub genesis: B256,
-    /// The time from which fee periods are counted.
-    pub genesis_time: UnixMillis,
-    /// Whether transactions of Ethereum's tools are valid.
-    pub ethereum_transactions: bool,
-    /// Whether those may lack a chain id.
-    pub unprotected_transactions: bool,
-    /// The forks of the virtual machine, by height.
-    pub forks: Forks,
-    /// The ordering of the chain; it decides which rules for rewards and committees hold.
-    pub ordering: Ordering,
-    /// The first epoch's record; `None` under proof of work.
-    pub committee: Option<EpochRecord>,
-    /// The rules for fees.
-    pub fees: Fees,
-    /// The limits of a block.
-    pub limits: Limits,
-    /// The rules for rewards.
-    pub pow: ProofOfWork,
-}
-
-impl From<&Genesis> for Rules {
-    fn from(genesis: &Genesis) -> Self {
-        Self {
-            chain_id: genesis.chain_id,
-            genesis: genesis.hash(),
-            genesis_time: genesis.time,
-            ethereum_transactions: genesis.ethereum_transactions,
-            unprotected_transactions: genesis.unprotected_transactions,
-            forks: genesis.forks(),
-            ordering: genesis.ordering,
-            committee: EpochRecord::first(genesis),
-            fees: genesis.fees.clone(),
-            limits: genesis.limits.clone(),
-            pow: genesis.pow.clone(),
-        }
-    }
-}
-
-impl Rules {
-    /// The chain that transactions must be signed for.
-    pub fn chain(&self) -> Chain {
-        Chain {
-            id: self.chain_id,
-            genesis: self.genesis,
-            takes_ethereum: self.ethereum_transactions,
-            takes_unprotected: self.unprotected_transactions,
-            takes_authorizations: self.forks.take_authorizations(),
-        }
-    }
-
-    /// The virtual machine's rules in the block at `height`.
-    pub fn fork_at(&self, height: Height) -> &'static Fork {
-        Fork::named(self.forks.at(height))
-    }
-}
 
 /// The parent block's data that execution needs.
 #[derive(Clone, Copy)]
@@ -169,6 +108,8 @@ pub struct Outcome {
     pub left_out: Vec<(VerifiedTransaction, LeftOut)>,
     /// Gas used by all.
     pub gas_used: Gas,
+    /// The block's limit of gas.
+    pub gas_limit: Gas,
     /// The next epoch's record, if the block ends its epoch.
     pub next_committee: Option<EpochRecord>,
     /// The changes of the state.
@@ -187,7 +128,7 @@ pub fn execute<S: StateRead + ?Sized>(
     parent: &Parent<'_>,
     proposal: Proposal,
 ) -> Outcome {
-    let time = seal::clamp_time(proposal.time);
+    let (rules, time) = (&*rules.in_force(state), seal::clamp_time(proposal.time));
     let mut changes = DiffBuilder::new(state);
     changes.fetch(named_accounts(&proposal));
     let mut block = open_block(rules, parent, time, proposal.fee_recipient, &mut changes);
@@ -199,6 +140,7 @@ pub fn execute<S: StateRead + ?Sized>(
             Ok(receipt) => {
                 let (index, moved) = (receipts.len() as u32, std::mem::take(&mut changes.moved));
                 payments.extend(payments::within(index, (&transaction, &receipt), fees, moved));
+                payments.append(&mut block.minted);
                 receipts.push(receipt);
                 included.push(transaction);
             }
@@ -206,8 +148,11 @@ pub fn execute<S: StateRead + ?Sized>(
         }
     }
     let gas_used = block.gas_used();
-    let (position, next_committee) = block.close();
+    let (position, next) = block.close();
     fees::close_block(gas_used, changes.system());
+    if let Some(next) = &next {
+        fees::carry_over(rules, &next.constitution.settings, time, changes.system());
+    }
     rewards::issue(rules, height, proposal.fee_recipient, &mut changes);
     let diff = changes.finish();
     check_books(&diff);
@@ -223,7 +168,8 @@ pub fn execute<S: StateRead + ?Sized>(
         payments,
         left_out,
         gas_used,
-        next_committee,
+        gas_limit: rules.limits.block_gas,
+        next_committee: next.map(|next| next.record),
         diff,
     }
 }

@@ -12,7 +12,7 @@ use synod_types::{Address, Receipt, U256, VerifiedTransaction};
 pub struct Payment {
     /// The transaction's index in its block.
     pub index: u32,
-    /// The payer.
+    /// The payer; [`COMMITTEE_ADDRESS`](synod_types::committee::COMMITTEE_ADDRESS) for minted money.
     pub from: Address,
     /// The receiver; `None` for money that a contract destroyed.
     pub to: Option<Address>,

@@ -26,7 +26,7 @@ pub fn receipts_root(receipts: &[Receipt]) -> B256 {
 
 /// The header and commitment of an outcome on `parent`. `bits` is the mining target. The nonces are zero.
 pub fn seal(
-    rules: &Rules,
+    _rules: &Rules,
     parent: BlockHash,
     outcome: &Outcome,
     roots: Roots,
@@ -42,7 +42,7 @@ pub fn seal(
         receipts_root: roots.receipts,
         logs_bloom: logs_bloom(&outcome.receipts),
         gas_used: outcome.gas_used,
-        gas_limit: rules.limits.block_gas,
+        gas_limit: outcome.gas_limit,
         base_fee: outcome.base_fee,
         proposer: outcome.proposer,
         fee_recipient: outcome.fee_recipient,

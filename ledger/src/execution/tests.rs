@@ -6,7 +6,7 @@ use alloy_primitives::U512;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::genesis::Fees;
 use synod_types::transaction::AccessListItem;
-use synod_types::{Bytes, NativeTransaction, TransactionId};
+use synod_types::{B256, Bytes, NativeTransaction, TransactionId};
 
 use super::fees::{base_fee_at, close_block, open_period, target_gas};
 use super::*;

@@ -201,9 +201,9 @@ fn kind_of(kind: MovementKind) -> u8 {
     }
 }
 
-const KINDS: [MovementKind; 6] = {
-    use MovementKind::{Contract, Genesis, Nft, Reward, Tips, Token};
-    [Contract, Tips, Reward, Genesis, Token, Nft]
+const KINDS: [MovementKind; 7] = {
+    use MovementKind::{Contract, Genesis, Minted, Nft, Reward, Tips, Token};
+    [Contract, Tips, Reward, Genesis, Token, Nft, Minted]
 };
 
 /// Each address is absent, the key's account, or written out.

@@ -8,6 +8,8 @@ use synod_vm::code::code_hash;
 
 use super::chunk::{Chunk, Item};
 use super::manifest::{ChunkName, Manifest};
+use crate::execution::committee::RECORD_SLOT;
+use crate::execution::lists::{REGISTER_SLOT, Register};
 use crate::state::{Record, RecordKey};
 use crate::trie::spine::Spine;
 
@@ -44,6 +46,8 @@ enum Named {
     Contract,
     /// The storage slot that names an epoch's record.
     Record,
+    /// The storage slot that names the register of listed nodes.
+    Register,
 }
 
 impl Named {
@@ -51,6 +55,7 @@ impl Named {
         match self {
             Self::Contract => code_hash(code) == hash,
             Self::Record => EpochRecord::from_bytes(code).is_ok_and(|record| record.hash() == hash),
+            Self::Register => Register::hash_of(code) == hash,
         }
     }
 }
@@ -165,9 +170,11 @@ fn named(item: &Item) -> Option<(B256, Named)> {
             let hash = **account.code_hash.as_ref()?;
             (hash != code_hash(&[])).then_some((hash, Named::Contract))
         }
-        Item::Record(RecordKey::Slot(address, _), Record::Slot(value)) if *address == COMMITTEE_ADDRESS => {
-            Some((B256::from(*value), Named::Record))
-        }
+        Item::Record(RecordKey::Slot(COMMITTEE_ADDRESS, slot), Record::Slot(value)) => match *slot {
+            RECORD_SLOT => Some((B256::from(*value), Named::Record)),
+            REGISTER_SLOT => Some((B256::from(*value), Named::Register)),
+            _ => None,
+        },
         _ => None,
     }
 }

@@ -71,7 +71,7 @@ pub struct System {
     /// Money that was burnt, in wei.
     #[serde(with = "fixed")]
     pub burnt: U256,
-    /// All rewards since genesis, in wei.
+    /// All rewards and all minted money since genesis, in wei.
     #[serde(with = "fixed")]
     pub issued: U256,
 }

@@ -14,5 +14,6 @@ mod programs;
 mod random_chains;
 mod readers;
 mod refusals;
+mod rules;
 mod trials;
 mod unmaintained;

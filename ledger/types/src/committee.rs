@@ -23,6 +23,7 @@ use crate::hash::sha256;
 use crate::keys::{PublicKey, SecretKey};
 use crate::mutant;
 use crate::number::{Epoch, Height};
+use crate::rules::{Amendment, Terms};
 use crate::signature::{self, Signature};
 
 /// The recipient of committee changes. Nobody has its key: it stands for the ledger itself.
@@ -270,7 +271,7 @@ pub fn statement_bytes(tag: &[u8], genesis: B256, epoch: Epoch, content: &[u8]) 
 pub struct CommitteeChange {
     /// The epoch to end.
     pub epoch: Epoch,
-    /// The next epoch's protocol.
+    /// The next epoch's protocol, and after it any amendments of the rules ([`Terms`]).
     pub ordering: String,
     /// The next epoch's members.
     pub members: Vec<Member>,
@@ -334,6 +335,9 @@ pub enum ChangeError {
     /// A signature is wrong.
     #[error("the signature of member {0} is wrong")]
     BadSignature(u8),
+    /// A quorum signed amendments that the present rules do not allow.
+    #[error("the rules cannot be amended in this way")]
+    Amendments,
 }
 
 impl CommitteeChange {
@@ -342,17 +346,28 @@ impl CommitteeChange {
         statement_bytes(CHANGE_TAG, genesis, self.epoch, &codec::encode(self))
     }
 
+    /// The next epoch's terms. `None` if this release does not know the protocol, or one of the amendments.
+    pub fn terms(&self) -> Option<Terms> {
+        Terms::parse(&self.ordering).filter(|terms| Ordering::from_name(&terms.ordering).is_some())
+    }
+
+    /// The amendments of the rules, if this release knows all of them.
+    pub fn amendments(&self) -> Vec<Amendment> {
+        self.terms().map(|terms| terms.amendments).unwrap_or_default()
+    }
+
     /// The next epoch's record, if the block at `base` executes the change. This does not check whether the
     /// change is allowed.
     ///
     /// # Errors
     /// [`ChangeError::Ordering`].
     pub fn record(&self, base: Height) -> Result<EpochRecord, ChangeError> {
-        let ordering = Ordering::from_name(&self.ordering).and_then(fault_model);
+        let unknown = || ChangeError::Ordering(self.ordering.clone());
+        let ordering = self.terms().ok_or_else(unknown)?.ordering;
         Ok(EpochRecord {
             epoch: Epoch(self.epoch.0.saturating_add(1)),
-            ordering: self.ordering.clone(),
-            model: ordering.ok_or_else(|| ChangeError::Ordering(self.ordering.clone()))?,
+            model: Ordering::from_name(&ordering).and_then(fault_model).ok_or_else(unknown)?,
+            ordering,
             base,
             members: self.members.clone(),
         })
@@ -419,7 +434,7 @@ impl SignedChange {
     /// approved by a quorum of it. The number of approvals is checked before any signature.
     ///
     /// Releases that do not know the ordering write one reason into the receipt of every such change. So an invalid
-    /// change from another ordering to one that the first release lacks fails with the same reason here. Otherwise
+    /// change with amendments, or to an ordering that the first release lacks, fails with that reason here. Otherwise
     /// anybody could split a network of old and new releases with an unsigned change.
     ///
     /// # Errors
@@ -440,10 +455,10 @@ impl SignedChange {
         })
     }
 
-    /// The ordering of the next epoch, if a quorum chose one that this release does not know. A node must stop
+    /// The terms of the next epoch, if a quorum chose an ordering or a rule that this release does not know. A node must stop
     /// before the block with such a change: it cannot tell what the block contains.
     pub fn unknown_ordering(&self, current: &EpochRecord, genesis: B256) -> Option<&str> {
-        let is_unknown = Ordering::from_name(&self.change.ordering).is_none();
+        let is_unknown = self.change.terms().is_none();
         let quorum = current.check().ok()?.quorum;
         let is_chosen = is_unknown
             && self.change.epoch == current.epoch
@@ -603,6 +618,8 @@ mod tests {
         assert_eq!(chosen(change("raft"), &[0, 1, 3]), Some("raft".to_owned()));
         assert_eq!(chosen(change("raft"), &[0, 1]), None);
         assert_eq!(chosen(change("zab"), &[0, 1, 3]), None);
+        assert_eq!(chosen(change("zab; closed=true"), &[0, 1, 3]), None);
+        assert_eq!(chosen(change("zab; colour=red"), &[0, 1, 3]), Some("zab; colour=red".to_owned()));
         assert_eq!(chosen(CommitteeChange { epoch: Epoch(3), ..change("raft") }, &[0, 1, 3]), None);
         let mut forged = signed(change("raft"), &[0, 1, 3]);
         forged.change.ordering = "chain".to_owned();

@@ -1,6 +1,4 @@
-//! The forks of Ethereum's virtual machine, and which of them holds at a height.
-//!
-//! [`Forks::at`] is the one place that answers this. `synod_vm::fork` has each fork's rules.
+//! The forks of Ethereum's virtual machine. `synod_vm::fork` has each fork's rules.
 
 use std::fmt;
 
@@ -50,7 +48,7 @@ impl fmt::Display for ForkName {
     }
 }
 
-/// The forks of a chain by height. A chain keeps the fork of its genesis.
+/// The forks of a chain by height, as long as its committee does not [change](crate::rules) the fork.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Forks {
     first: ForkName,

@@ -18,6 +18,8 @@ use crate::fork::{ForkName, Forks};
 use crate::hash::sha256;
 use crate::keys::PublicKey;
 use crate::number::{Gas, UnixMillis};
+use crate::rules::Consortium;
+pub(crate) use contracts::each_key_once;
 pub use contracts::{CREATE2_DEPLOYER, Contract};
 #[doc(hidden)]
 pub use left_out::{LeftOut, Reload};
@@ -76,6 +78,9 @@ pub struct Genesis {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[serde(serialize_with = "named::contracts", deserialize_with = "contracts::each_key_once")]
     pub contracts: BTreeMap<Address, Contract>,
+    /// Who may take part, and whether money is needed or made. Only a committee has this.
+    #[serde(default, skip_serializing_if = "Consortium::is_default", serialize_with = "named::consortium")]
+    pub consortium: Consortium,
     /// `None`, except in a running node that has dropped a large `alloc` from its memory. It is no part of the document.
     #[serde(skip)]
     pub left_out: Option<LeftOut>,
@@ -315,7 +320,13 @@ impl Genesis {
 
     /// The sum of all initial balances, in wei.
     pub fn supply(&self) -> U256 {
-        self.alloc.values().fold(U256::ZERO, |sum, balance| sum.saturating_add(*balance))
+        let left_out = self.left_out.as_ref().map_or(U256::ZERO, |left_out| left_out.supply);
+        self.alloc.values().fold(left_out, |sum, balance| sum.saturating_add(*balance))
+    }
+
+    /// The first block's base fee, in wei for each unit of gas.
+    pub fn initial_base_fee(&self) -> u128 {
+        if self.consortium.free { 0 } else { self.fees.initial_base_fee.into() }
     }
 
     /// Checks the limits that the rest of the system relies on.
@@ -339,6 +350,7 @@ impl Genesis {
             "needs ethereum_transactions",
         )?;
         self.contracts.iter().try_for_each(|(address, contract)| contract.check(address))?;
+        self.consortium.check(self.ordering.has_committee(), self.testnet)?;
         self.check_fees(demand)?;
         self.check_members(demand)?;
         self.check_pow(demand)
@@ -449,7 +461,7 @@ mod named {
         )*};
     }
 
-    named!(fork unprotected_transactions contracts transaction_gas);
+    named!(fork unprotected_transactions contracts transaction_gas consortium);
 }
 
 /// A `u128` as a decimal string in JSON.
@@ -567,6 +579,7 @@ mod tests {
             testnet: true,
             fork: Default::default(),
             unprotected_transactions: false,
+            consortium: Default::default(),
             left_out: None,
             contracts: Default::default(),
         }

@@ -12,6 +12,7 @@
 //! - [`ethereum`]: transactions as Ethereum's tools sign them, and their keys.
 //! - [`fork`]: the forks of the virtual machine, by height.
 //! - [`committee`]: the members by epoch, and how one committee follows another.
+//! - [`rules`]: the rules that a committee can change, and who may take part.
 //! - [`number`]: separate types for heights, slots, epochs, gas and times.
 //! - [`hostile`]: hostile inputs for the tests of every crate.
 
@@ -31,6 +32,7 @@ mod median;
 pub mod mutant;
 pub mod number;
 pub mod receipt;
+pub mod rules;
 pub mod signature;
 pub mod transaction;
 #[doc(hidden)]

@@ -199,6 +199,23 @@ pub struct Chain {
 }
 
 impl Chain {
+    /// The same chain with every kind of transaction that its committee could come to take.
+    #[must_use]
+    pub const fn at_its_widest(self) -> Self {
+        Self { takes_ethereum: true, takes_authorizations: true, ..self }
+    }
+
+    /// Checks a transaction's kind again, after its signature was checked for [`Self::at_its_widest`].
+    ///
+    /// # Errors
+    /// [`TransactionError`], as [`Transaction::verify`] would give it.
+    pub fn takes(&self, verified: &VerifiedTransaction) -> Result<(), TransactionError> {
+        match verified.transaction() {
+            Transaction::Native(_) => Ok(()),
+            other => other.check_fields(self),
+        }
+    }
+
     /// A chain that accepts only native transactions.
     pub const fn native(id: u64, genesis: B256) -> Self {
         Self { id, genesis, takes_ethereum: false, takes_unprotected: false, takes_authorizations: false }
@@ -235,7 +252,7 @@ pub enum TransactionError {
     #[error("signed without a chain id (before EIP-155): sign it for chain {0}")]
     NoChain(u64),
     /// The network accepts native transactions only.
-    #[error("this network's genesis does not allow Ethereum transactions, only native ones")]
+    #[error("this network's rules do not allow Ethereum transactions, only native ones")]
     NativeOnly,
     /// The bytes are not an Ethereum transaction, or are of a type that the ledger refuses.
     #[error(transparent)]

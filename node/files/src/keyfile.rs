@@ -177,6 +177,11 @@ impl KeyFile {
         Self::seal_key(&AccountKey::Native(SecretKey::from_seed(seed)), password, fresh)
     }
 
+    /// Whether the key signs Ethereum's transactions.
+    pub fn is_ethereum(&self) -> bool {
+        self.kind == ETHEREUM
+    }
+
     /// Encrypts a key of either kind with `password`.
     ///
     /// # Errors

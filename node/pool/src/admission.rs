@@ -1,4 +1,4 @@
-//! Admits transactions. The checks have a fixed order: known or not, cheap limits, nonce, funds, replacement,
+//! Admits transactions. The checks have a fixed order: known or not, permission, cheap limits, nonce, funds, replacement,
 //! room.
 
 use synod_types::{Gas, TransactionId, U256, UnixMillis, VerifiedTransaction};
@@ -6,6 +6,9 @@ use synod_vm::fork::Fork;
 
 use super::queue::{Entry, cost};
 use super::{AccountState, AccountView, Arrival, Insertion, Origin, Pool, Rejection};
+
+/// Without fees, a sender may replace one transaction in this many milliseconds, and this many at once.
+const REPLACEMENTS: (u64, u64) = (1_000, 16);
 
 impl Pool {
     /// Adds a transaction. Adding one that is there already changes nothing (RPC-4).
@@ -22,6 +25,7 @@ impl Pool {
         if let Some(known) = self.recognise(transaction.id(), origin) {
             return Ok(known);
         }
+        view.permits(&transaction)?;
         let account = view.account(&transaction.sender());
         self.admit(transaction, Arrival { origin, now }, account, true)
     }
@@ -51,6 +55,10 @@ impl Pool {
         self.check_nonce(transaction.body().nonce, account)?;
         let cost = self.check_funds(&transaction, account, funded)?;
         let existing = self.check_replacement(&transaction)?;
+        let replaced_until = existing
+            .filter(|_| self.rules.free)
+            .map(|old| self.check_rate(&transaction, old, arrival))
+            .transpose()?;
 
         self.now = arrival.now;
         self.refresh(sender, account);
@@ -71,6 +79,9 @@ impl Pool {
                 if let Some(existing) = existing {
                     self.replaced.note(existing, id);
                 }
+                if let Some((queue, until)) = self.queues.get_mut(&sender).zip(replaced_until) {
+                    queue.replaced_until = until;
+                }
                 Ok(Insertion::Added { replaced: existing, evicted })
             }
             Err(rank) => {
@@ -80,13 +91,13 @@ impl Pool {
                 }
                 self.settle(sender);
                 let cheapest = self.cheapest().next().map_or(rank.max_fee, |tail| tail.rank.max_fee);
-                Err(Rejection::PoolFull { cheapest })
+                Err(if self.rules.free { Rejection::ShareUsed } else { Rejection::PoolFull { cheapest } })
             }
         }
     }
 
     /// Checks everything that does not depend on the account.
-    fn check_bounds(&self, transaction: &VerifiedTransaction) -> Result<(), Rejection> {
+    pub(super) fn check_bounds(&self, transaction: &VerifiedTransaction) -> Result<(), Rejection> {
         let body = transaction.body();
         let bytes = transaction.transaction().encoded_length();
         let limit = self.limits.transaction_bytes.min(self.rules.block_bytes);
@@ -140,7 +151,7 @@ impl Pool {
         let waiting = queue.map_or(U256::ZERO, |queue| queue.cost_below(transaction.body().nonce));
         let balance = account.balance;
         let refuse = |cost| Rejection::InsufficientFunds { cost, waiting, balance };
-        let cost = cost(transaction).ok_or(refuse(U256::MAX))?;
+        let cost = cost(transaction, self.rules.free).ok_or(refuse(U256::MAX))?;
         if funded && cost.checked_add(waiting).is_none_or(|sum| sum > balance) {
             return Err(refuse(cost));
         }
@@ -158,10 +169,33 @@ impl Pool {
         let Some(entry) = queue.and_then(|queue| queue.entry(body.nonce)) else { return Ok(None) };
         let (existing, held) = (entry.id, entry.transaction.body());
         let (fee_needed, tip_needed) = (raised(held.max_fee), raised(held.max_tip));
-        if body.max_fee < fee_needed || body.max_tip < tip_needed || held.max_fee == u128::MAX {
+        let pays_too_little =
+            body.max_fee < fee_needed || body.max_tip < tip_needed || held.max_fee == u128::MAX;
+        if pays_too_little && !self.rules.free {
             return Err(Rejection::ReplacementUnderpriced { existing, fee_needed, tip_needed });
         }
         Ok(Some(existing))
+    }
+
+    /// Without fees, no price orders the transactions with one nonce, and a replacement costs nothing. So a replaced one
+    /// never returns, and the rate is limited. Returns the sender's next `replaced_until`.
+    fn check_rate(
+        &self,
+        transaction: &VerifiedTransaction,
+        existing: TransactionId,
+        arrival: Arrival,
+    ) -> Result<UnixMillis, Rejection> {
+        if self.replaced.by(transaction.id()).is_some() {
+            return Err(Rejection::WasReplaced { by: existing });
+        }
+        let (pause_ms, burst) = REPLACEMENTS;
+        // Peers take all that the sender's node took, even if it arrives in a bunch.
+        let burst = if arrival.origin == Origin::Local { burst } else { 2 * burst };
+        let used = self.queues.get(&transaction.sender()).map_or(0, |queue| queue.replaced_until.0);
+        let until = used.max(arrival.now.0).saturating_add(pause_ms);
+        (until - arrival.now.0 <= burst * pause_ms)
+            .then_some(UnixMillis(until))
+            .ok_or(Rejection::ReplacedTooOften)
     }
 
     /// Updates the account's state at the tip, and drops the transactions that can no longer be in a block

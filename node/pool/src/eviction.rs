@@ -2,7 +2,8 @@
 //!
 //! Only the last transaction of a queue may leave, so that no queue gets a gap. The cheapest one leaves
 //! first. Those that no block could take now leave before all others, however much they offer, since such an
-//! offer costs their sender nothing.
+//! offer costs their sender nothing. No offer costs anything on a network without fees, so there the sender with the most
+//! bytes in the pool loses a transaction.
 //!
 //! The index of last transactions costs time at every change. So it is made when the pool is half full, and dropped
 //! when less than a quarter is left.
@@ -22,6 +23,8 @@ const USUAL_SENDERS: usize = 4_096;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Rank {
     pub(super) executable: bool,
+    /// Without fees: the sender's bytes up to this transaction.
+    pub(super) share: Reverse<usize>,
     pub(super) max_fee: u128,
     pub(super) max_tip: u128,
     /// Of equal ones, the newest leaves first.
@@ -38,8 +41,8 @@ pub(super) struct Tail {
 }
 
 /// Brings a queue's entry in the index up to date.
-pub(super) fn index(tails: &mut BTreeSet<Tail>, sender: Address, queue: &mut Queue) {
-    let tail = queue.tail(sender);
+pub(super) fn index(tails: &mut BTreeSet<Tail>, sender: Address, queue: &mut Queue, is_free: bool) {
+    let tail = queue.tail(sender, is_free);
     if queue.indexed_tail.as_deref() == tail.as_ref() {
         return;
     }
@@ -55,7 +58,7 @@ impl Pool {
     pub(super) fn index_if_crowded(&mut self) {
         if self.tails.is_none() && self.bytes > self.limits.bytes / 2 {
             let tails = self.tails.insert(BTreeSet::new());
-            self.queues.iter_mut().for_each(|(sender, queue)| index(tails, *sender, queue));
+            self.queues.iter_mut().for_each(|(sender, queue)| index(tails, *sender, queue, self.rules.free));
         }
     }
 
@@ -95,7 +98,7 @@ impl Pool {
             }
             excess = excess.saturating_sub(tail.bytes);
             let queue = &self.queues[&tail.sender];
-            exposed.extend(queue.tail_below(tail.sender, tail.nonce));
+            exposed.extend(queue.tail_below(tail.sender, tail.nonce, self.rules.free));
             victims.push(tail);
         }
         Ok(victims)
@@ -105,7 +108,7 @@ impl Pool {
     /// size. 0 while it has room.
     pub fn fee_to_enter(&self) -> u128 {
         let room = self.limits.bytes.saturating_sub(self.bytes);
-        let full = room < self.limits.transaction_bytes.min(self.limits.bytes / 8);
+        let full = !self.rules.free && room < self.limits.transaction_bytes.min(self.limits.bytes / 8);
         let cheapest = self.cheapest().find(|tail| tail.rank.executable);
         cheapest.filter(|_| full).map_or(0, |tail| tail.rank.max_fee.saturating_add(1))
     }

@@ -110,6 +110,7 @@ pub fn rules() -> ChainRules {
         fee_floor: FLOOR,
         transaction_gas: None,
         forks: Default::default(),
+        free: false,
         intrinsic_gas: |_| Gas(21_000),
     }
 }

@@ -9,6 +9,8 @@
 //!   nothing says that it can pay for a second one.
 //! - Fees decide which transactions stay when the pool is full. The cheapest last transaction of a queue
 //!   leaves first, and those that could not be in the next block leave before all others.
+//! - On a network without fees, prices decide nothing. The sender with the most waiting bytes loses a transaction when
+//!   the pool is full, and replacements are limited in rate.
 //! - The pool after a new tip depends only on the tip and the pool before it (POW-10). Transactions of
 //!   reverted blocks return in nonce order, and those that conflict with the new chain leave (POW-9).
 //!
@@ -80,6 +82,14 @@ pub struct AccountState {
 pub trait AccountView {
     /// The account. One that does not exist has nonce and balance 0.
     fn account(&self, address: &Address) -> AccountState;
+
+    /// Checks whether the chain's present rules let the sender send this transaction.
+    ///
+    /// # Errors
+    /// Why they do not.
+    fn permits(&self, _transaction: &VerifiedTransaction) -> Result<(), Rejection> {
+        Ok(())
+    }
 }
 
 /// The tip, as far as the pool needs it.
@@ -256,7 +266,7 @@ impl Pool {
             queue.executable().next().map(|entry| Head::after(queue.head, entry, &self.base_fee, self.now));
         queue.head = head;
         if let Some(tails) = &mut self.tails {
-            eviction::index(tails, sender, queue);
+            eviction::index(tails, sender, queue, self.rules.free);
         }
         if queue.entries().is_empty() {
             self.line.remove(&queue.turn);

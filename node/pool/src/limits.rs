@@ -2,6 +2,8 @@
 
 use synod_types::codec::TRANSACTION_LIMIT;
 use synod_types::fork::Forks;
+use synod_types::genesis::Limits;
+use synod_types::rules::Settings;
 use synod_types::transaction::Body;
 use synod_types::{Gas, Genesis};
 
@@ -36,6 +38,8 @@ pub struct ChainRules {
     pub block_bytes: usize,
     /// The lowest possible base fee, in wei for each unit of gas.
     pub fee_floor: u128,
+    /// Whether the network has no fees.
+    pub free: bool,
     /// The gas that a transaction costs before any code runs.
     pub intrinsic_gas: fn(&Body<'_>) -> Gas,
 }
@@ -43,12 +47,18 @@ pub struct ChainRules {
 impl ChainRules {
     /// The rules of a genesis. The ledger computes the intrinsic gas.
     pub fn of(genesis: &Genesis, intrinsic_gas: fn(&Body<'_>) -> Gas) -> Self {
+        Self::under(&Settings::of(genesis), intrinsic_gas)
+    }
+
+    /// The rules under these settings.
+    pub fn under(settings: &Settings, intrinsic_gas: fn(&Body<'_>) -> Gas) -> Self {
         Self {
-            block_gas: genesis.limits.block_gas,
-            transaction_gas: genesis.limits.transaction_gas,
-            forks: genesis.forks(),
-            block_bytes: genesis.limits.block_bytes as usize,
-            fee_floor: u128::from(genesis.fees.base_fee_floor),
+            block_gas: settings.limits.block_gas,
+            transaction_gas: settings.limits.transaction_gas,
+            forks: Forks::beginning_with(settings.fork),
+            block_bytes: settings.limits.block_bytes as usize,
+            fee_floor: settings.least_base_fee(),
+            free: settings.free,
             intrinsic_gas,
         }
     }
@@ -68,10 +78,15 @@ pub struct BlockRoom {
 impl BlockRoom {
     /// A whole block of this genesis.
     pub fn of(genesis: &Genesis) -> Self {
+        Self::within(&genesis.limits)
+    }
+
+    /// A whole block under these limits.
+    pub fn within(limits: &Limits) -> Self {
         Self {
-            gas: genesis.limits.block_gas,
-            bytes: genesis.limits.block_bytes as usize,
-            transactions: genesis.limits.block_transactions as usize,
+            gas: limits.block_gas,
+            bytes: limits.block_bytes as usize,
+            transactions: limits.block_transactions as usize,
         }
     }
 }

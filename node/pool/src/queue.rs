@@ -61,9 +61,9 @@ impl Entry {
 }
 
 /// The most that a transaction can cost. `None` beyond 2^256.
-pub(super) fn cost(transaction: &VerifiedTransaction) -> Option<U256> {
+pub(super) fn cost(transaction: &VerifiedTransaction, is_free: bool) -> Option<U256> {
     let body = transaction.body();
-    let fee = U256::from(body.max_fee).checked_mul(U256::from(body.gas_limit.0))?;
+    let fee = U256::from(if is_free { 0 } else { body.max_fee }).checked_mul(U256::from(body.gas_limit.0))?;
     fee.checked_add(body.value)
 }
 
@@ -83,11 +83,21 @@ pub(super) struct Queue {
     pub(super) counted: usize,
     /// The first entry, if that is executable.
     pub(super) head: Option<Head>,
+    /// Without fees: the time up to which the sender's replacements have used its rate.
+    pub(super) replaced_until: UnixMillis,
 }
 
 impl Queue {
     pub(super) fn new(account: AccountState, turn: u64) -> Self {
-        Self { account, turn, entries: Vec::with_capacity(1), indexed_tail: None, counted: 0, head: None }
+        Self {
+            account,
+            turn,
+            entries: Vec::with_capacity(1),
+            indexed_tail: None,
+            counted: 0,
+            head: None,
+            replaced_until: UnixMillis(0),
+        }
     }
 
     /// All entries, by nonce.
@@ -115,6 +125,13 @@ impl Queue {
             self.entries.shrink_to_fit();
         }
         Some(entry)
+    }
+
+    /// Computes the costs again, after fees have begun or ended.
+    pub(super) fn reprice(&mut self, is_free: bool) {
+        for entry in &mut self.entries {
+            entry.cost = cost(&entry.transaction, is_free).unwrap_or(U256::MAX);
+        }
     }
 
     fn place(&self, nonce: u64) -> Result<usize, usize> {
@@ -153,20 +170,22 @@ impl Queue {
     }
 
     /// The last entry, as the eviction index stores it.
-    pub(super) fn tail(&self, sender: Address) -> Option<Tail> {
-        self.entries.last().map(|entry| self.tail_of(sender, entry))
+    pub(super) fn tail(&self, sender: Address, is_free: bool) -> Option<Tail> {
+        self.entries.last().map(|entry| self.tail_of(sender, entry, is_free))
     }
 
     /// The last entry that would be left without `nonce` and all above it.
-    pub(super) fn tail_below(&self, sender: Address, nonce: u64) -> Option<Tail> {
-        self.below(nonce).last().map(|entry| self.tail_of(sender, entry))
+    pub(super) fn tail_below(&self, sender: Address, nonce: u64, is_free: bool) -> Option<Tail> {
+        self.below(nonce).last().map(|entry| self.tail_of(sender, entry, is_free))
     }
 
-    fn tail_of(&self, sender: Address, entry: &Entry) -> Tail {
+    fn tail_of(&self, sender: Address, entry: &Entry, is_free: bool) -> Tail {
+        let share = || entry.bytes + self.below(entry.nonce).iter().map(|below| below.bytes).sum::<usize>();
         let rank = Rank {
             executable: self.executable().any(|one| one.nonce == entry.nonce),
-            max_fee: entry.max_fee,
-            max_tip: entry.transaction.body().max_tip,
+            share: Reverse(if is_free { share() } else { 0 }),
+            max_fee: if is_free { 0 } else { entry.max_fee },
+            max_tip: if is_free { 0 } else { entry.transaction.body().max_tip },
             age: Reverse(entry.ticket),
         };
         Tail { rank, sender, nonce: entry.nonce, bytes: entry.bytes }

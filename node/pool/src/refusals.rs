@@ -8,6 +8,13 @@ use crate::{Rejection, verify};
 impl From<&Rejection> for Refusal {
     fn from(rejection: &Rejection) -> Self {
         let (code, hint, details) = explain(rejection);
+        let hint = match rejection {
+            Rejection::MayNotSend(sender) => format!("{hint}: synod validator allow account {sender}"),
+            Rejection::MayNotDeploy(sender) => {
+                format!("{hint}: synod validator allow account {sender} --deploy")
+            }
+            _ => hint.to_owned(),
+        };
         Self::new(code, rejection.to_string()).hint(hint).details(details)
     }
 }
@@ -70,5 +77,18 @@ fn explain(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value
         Rejection::TooLarge { limit, .. } => {
             (ErrorCode::TooLarge, "split it into smaller transactions", json!({ "limit": limit }))
         }
+        Rejection::MayNotSend(sender) | Rejection::MayNotDeploy(sender) => {
+            (ErrorCode::NotPermitted, "the committee can list it", json!({ "sender": sender.to_string() }))
+        }
+        Rejection::Kind(_) => {
+            (ErrorCode::NotPermitted, "`synod chain rules` shows what the network takes", json!({}))
+        }
+        Rejection::ShareUsed => (ErrorCode::PoolFull, "try again later", json!({ "cheapest": "0" })),
+        Rejection::WasReplaced { by } => (
+            ErrorCode::ReplacementUnderpriced,
+            "to send it after all, use the next nonce",
+            json!({ "existing": by.to_string(), "fee_needed": "0", "tip_needed": "0" }),
+        ),
+        Rejection::ReplacedTooOften => (ErrorCode::Busy, "submit it again in a second", json!({})),
     }
 }

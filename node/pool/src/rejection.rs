@@ -1,6 +1,7 @@
 //! Why the pool refuses a transaction. Each sentence says what it would accept.
 
-use synod_types::{Gas, Height, TransactionId, U256};
+use synod_types::transaction::TransactionError;
+use synod_types::{Address, Gas, Height, TransactionId, U256};
 
 /// Why the pool refuses a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -107,4 +108,25 @@ pub enum Rejection {
         /// The longest that is allowed.
         limit: usize,
     },
+    /// Only listed accounts may send.
+    #[error("{0} is not among the accounts that may send on this network")]
+    MayNotSend(Address),
+    /// Only listed accounts may create contracts.
+    #[error("{0} is not among the accounts that may deploy contracts on this network")]
+    MayNotDeploy(Address),
+    /// The network does not take this kind of transaction at present.
+    #[error(transparent)]
+    Kind(TransactionError),
+    /// The pool of a network without fees is full.
+    #[error("the pool is full, and no other sender has more waiting than this one: wait")]
+    ShareUsed,
+    /// On a network without fees, another transaction has replaced this one.
+    #[error("this transaction was replaced, and {by} waits with its nonce")]
+    WasReplaced {
+        /// The waiting transaction.
+        by: TransactionId,
+    },
+    /// On a network without fees, the sender replaces transactions too fast.
+    #[error("without fees, a sender may replace one waiting transaction a second: wait")]
+    ReplacedTooOften,
 }

@@ -6,7 +6,7 @@ use foldhash::HashSet;
 use synod_types::{Address, TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::queue::Entry;
-use super::{AccountView, Arrival, Insertion, Origin, Pool, Rejection, Tip};
+use super::{AccountView, Arrival, ChainRules, Insertion, Origin, Pool, Rejection, Tip};
 
 /// The accounts that a change of tip touched.
 #[derive(Debug, Clone, Copy)]
@@ -81,6 +81,26 @@ impl Pool {
         self.take_back(new.reverted, new.view, new.now, &included, &mut report);
         self.relax();
         report
+    }
+
+    /// Applies the rules of a new epoch, after [`Self::reset`]. Returns the transactions that left, because no block could
+    /// take them now.
+    pub fn amend(&mut self, rules: ChainRules, view: &impl AccountView) -> Vec<(TransactionId, Rejection)> {
+        self.rules = rules;
+        self.queues.values_mut().for_each(|queue| queue.reprice(rules.free));
+        let mut left = Vec::new();
+        for sender in self.sorted_senders() {
+            let refused = self.queues[&sender].entries().iter().filter_map(|entry| {
+                let verdict =
+                    view.permits(&entry.transaction).and_then(|()| self.check_bounds(&entry.transaction));
+                Some((entry.nonce, verdict.err()?))
+            });
+            for (nonce, rejection) in refused.collect::<Vec<_>>() {
+                left.extend(self.take(sender, nonce).map(|entry| (entry.id, rejection)));
+            }
+            self.settle(sender);
+        }
+        left
     }
 
     fn senders_of(&self, changed: Changed<'_>) -> Vec<Address> {

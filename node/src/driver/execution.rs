@@ -61,8 +61,8 @@ pub(super) enum ExecutionError {
     OutOfOrder { position: Position, next: Position },
     /// The next epoch needs a newer release.
     #[error(
-        "the committee chose the ordering {ordering:?} for the time after block {after}, and this version does not \
-         know it: update synod, and start it again"
+        "the committee chose the ordering or the rules {ordering:?} for the time after block {after}, and this version \
+         does not know them: update synod, and start it again"
     )]
     UnknownOrdering { ordering: String, after: Height },
 }

@@ -34,7 +34,8 @@ use super::types::{
     AccessView, AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView,
     CommitteeView, Cursor, ErrorCode, EstimateView, Event, EvidenceView, FeesView, HistoryPage, LogsFilter,
     LogsPage, LogsRequest, PeerView, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal,
-    SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView, TransactionStatusView,
+    RulesView, SolveView, StatusView, StorageView, SubmitView, TemplateView, TraceView,
+    TransactionStatusView,
 };
 
 /// The ends of the chain that subscribers follow.
@@ -442,6 +443,14 @@ pub trait Backend: Send + Sync + 'static {
     /// # Errors
     /// `cursor_too_old` for a block that is not known.
     fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal>;
+
+    /// The rules after a block. With `only`, no other listed account is shown.
+    ///
+    /// # Errors
+    /// The block or its state is not here.
+    fn rules(&self, _only: Option<Address>, _at: Option<BlockReference>) -> Result<RulesView, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "this node cannot tell the rules now"))
+    }
 
     // Asking: await the thread that owns the answer.
 

@@ -7,6 +7,11 @@ pub(super) async fn validators<B: Backend>(call: Call<'_, B>) -> Answer {
     call.context()?.backend.validators().map(|view| json(&view))
 }
 
+pub(super) async fn rules<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let (only, at) = (call.arguments.optional_address()?, call.arguments.optional()?);
+    call.read(move |backend| backend.rules(only, at)).await
+}
+
 pub(super) async fn certificate<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = call.arguments.optional()?;
     call.read(move |backend| backend.certificate(at)).await

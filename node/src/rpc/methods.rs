@@ -121,6 +121,8 @@ methods! {
         "the calls of a transaction, as a tree";
     "synod_validators" [] => committee::validators,
         "the committee and its members";
+    "synod_rules" [ADDRESS.optional(), BLOCK.optional()] => committee::rules,
+        "the rules after a block and since when they hold, the listed nodes and accounts, and the supply";
     "synod_certificate" [BLOCK.optional()] => committee::certificate,
         "the signatures that make a block final";
     "synod_evidence" [] => committee::evidence,
@@ -130,7 +132,7 @@ methods! {
     "synod_readIndex" [] => committee::read_index,
         "the height from which on a read misses nothing that was final when you asked";
     "synod_readiness" [] => committee::readiness,
-        "asks each member which orderings it knows, whether it votes, and whom it caught in a lie";
+        "asks each member which orderings and rules it knows, who follows it, whether it votes, and whom it caught in a lie";
     "synod_template" [REWARD_TO, WAIT_FOR_CHANGE_OF.optional()] => mining::template,
         "work for a miner; the second parameter waits until there is newer work";
     "synod_solve" [TEMPLATE_ID, EXTRA_NONCE, TIME, NONCE] => mining::solve,

@@ -45,6 +45,7 @@ pub(crate) fn genesis() -> Genesis {
         testnet: true,
         fork: Default::default(),
         unprotected_transactions: false,
+        consortium: Default::default(),
         left_out: None,
         contracts: Default::default(),
     }

@@ -6,7 +6,11 @@ use crate::fork::DELEGATION_PREFIX;
 use crate::gas;
 use alloy_primitives::{Address, U256};
 use std::sync::Arc;
+use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::ethereum::Authorization;
+
+/// An account that may not send delegates here, whatever its code says. This address never has code.
+const NOWHERE: Address = COMMITTEE_ADDRESS;
 
 impl Journal<'_> {
     /// Applies an authorization, or skips it if it is invalid. This happens before the first checkpoint, so a
@@ -18,7 +22,10 @@ impl Journal<'_> {
         }
         let Some(authority) = authorization.authority() else { return };
         let (id, _) = self.access(&authority);
-        if self.is_contract(id) || self.account(id).nonce != authorization.nonce {
+        if self.is_contract(id)
+            || self.account(id).nonce != authorization.nonce
+            || !self.host.may_send(&authority)
+        {
             return;
         }
         if self.entry(id).original.is_some() || !self.account(id).is_empty() {
@@ -42,7 +49,9 @@ impl Journal<'_> {
     /// delegation of that account is not followed.
     #[inline]
     pub(crate) fn access_delegate(&mut self, id: AccountId) -> Option<(AccountId, bool)> {
-        self.delegate(id).map(|delegate| self.access(&delegate))
+        let delegate = self.delegate(id)?;
+        let may_act = self.host.may_send(&self.address(id));
+        Some(self.access(if may_act { &delegate } else { &NOWHERE }))
     }
 
     #[inline]

@@ -98,6 +98,11 @@ impl<'h> Journal<'h> {
         self.fork
     }
 
+    /// As [`Host::may_deploy`].
+    pub(crate) fn may_deploy(&self, sender: &Address) -> bool {
+        self.host.may_deploy(sender)
+    }
+
     /// Adds to the refund counter; `refund` may be negative.
     pub(crate) fn add_refund(&mut self, refund: i64) {
         self.tables.refund += refund;

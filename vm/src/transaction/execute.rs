@@ -51,6 +51,12 @@ impl Vm {
         transaction: &Transaction,
         tracer: &mut T,
     ) -> Result<Execution, Refusal> {
+        let unpriced = block.free.then(|| Transaction {
+            max_fee_per_gas: U256::ZERO,
+            max_tip_per_gas: U256::ZERO,
+            ..transaction.clone()
+        });
+        let transaction = unpriced.as_ref().unwrap_or(transaction);
         let mut journal = Journal::new(host, block.rules(), &mut self.code_cache, &mut self.tables);
         let sender = journal.load(&transaction.sender);
         let is_contract = journal.is_contract(sender);

@@ -81,6 +81,8 @@ pub struct Block {
     pub fork: ForkName,
     /// The highest gas limit of one transaction (EIP-7825), if it is below the block's.
     pub transaction_gas_cap: Option<u64>,
+    /// Whether gas costs nothing, whatever a transaction offers. The base fee must then be 0.
+    pub free: bool,
 }
 
 impl Block {

@@ -284,6 +284,7 @@ fn genesis(pow: ProofOfWork) -> Genesis {
         testnet: true,
         fork: Default::default(),
         unprotected_transactions: false,
+        consortium: Default::default(),
         left_out: None,
         contracts: Default::default(),
     }

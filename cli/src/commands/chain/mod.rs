@@ -7,6 +7,7 @@ mod diff;
 mod evidence;
 pub(crate) mod peers;
 mod proof;
+mod rules;
 pub(crate) mod status;
 mod stored;
 mod transaction;
@@ -30,6 +31,7 @@ pub(crate) enum Chain {
     Verify(verify::Verify),
     Certificate(certificate::Certificate),
     Validators(validators::Validators),
+    Rules(rules::Rules),
     Peers(peers::Peers),
     Evidence(evidence::Evidence),
     Audit(audit::Audit),
@@ -53,6 +55,7 @@ impl Chain {
             Self::Verify(command) => command.run(context),
             Self::Certificate(command) => command.run(context),
             Self::Validators(command) => command.run(context),
+            Self::Rules(command) => command.run(context),
             Self::Peers(command) => command.run(context),
             Self::Evidence(command) => command.run(context),
             Self::Audit(command) => command.run(context),

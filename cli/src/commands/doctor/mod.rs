@@ -83,7 +83,12 @@ impl Doctor {
             // It is no help to start a member that has stopped for the fork.
             found.retain(|one| one.code != "node_down");
         }
-        let illness = fork.or_else(|| illness(&witnesses, status, now));
+        let is_refused =
+            status.links.iter().any(|link| link.refuses) && status.links.iter().all(|link| !link.connected);
+        let shut_out = found
+            .iter()
+            .find(|one| is_refused && one.code == "not_listed" && one.hint.ends_with(&status.peer_id));
+        let illness = fork.or_else(|| shut_out.cloned()).or_else(|| illness(&witnesses, status, now));
         let others = found.iter().filter(|one| Some(*one) != illness.as_ref());
         warnings.extend(others.map(|one| format!("{}; {}", one.sentence, one.hint)));
         let history_from = history_from(&witnesses, status);

@@ -8,11 +8,13 @@
 //! that joins a committee's network follows without a vote until the committee adds it.
 //!
 //! - [`committee`]: the ordering, and the first members. [`network`]: the rest of a genesis. [`allocation`]: its
-//!   money, also from an [`ethereum_genesis`]. [`machine`]: its rules for contracts.
+//!   money, also from an [`ethereum_genesis`]. [`machine`]: its rules for contracts. [`consortium`]: its other
+//!   rules.
 //! - [`nodes`]: folders and configurations. [`keys`]: the sealed keys in them.
 
 mod allocation;
 mod committee;
+mod consortium;
 mod ethereum_genesis;
 pub(crate) mod keys;
 mod machine;
@@ -30,9 +32,11 @@ use synod_node::network::Endpoint;
 use synod_types::amount::format_syn;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
+use synod_types::rules::Consortium;
 use synod_types::{ForkName, Genesis};
 
 use self::committee::CommitteeOptions;
+use self::consortium::RuleOptions;
 use self::machine::MachineOptions;
 use self::network::{NetworkOptions, refuse_mining};
 use self::nodes::{NodeAddress, Nodes};
@@ -59,7 +63,7 @@ pub(crate) struct Init {
     /// The folder for the files; with --node, it gets a subfolder for each node
     folder: PathBuf,
     /// Join the network of this genesis document instead of making a new one
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["network", "machine", "committee", "nodes"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["network", "machine", "rules", "committee", "nodes"])]
     genesis: Option<PathBuf>,
     /// Make a folder for a node with this name and this address for others; may be given again
     #[arg(long = "node", id = "nodes", value_name = "NAME=IP:PORT", conflicts_with_all = ["name", "p2p_listen", "address"])]
@@ -73,6 +77,8 @@ pub(crate) struct Init {
     network: NetworkOptions,
     #[command(flatten)]
     machine: MachineOptions,
+    #[command(flatten)]
+    rules: RuleOptions,
     #[command(flatten)]
     settings: SettingsOptions,
     #[command(flatten)]
@@ -95,6 +101,8 @@ struct Made {
     accounts: usize,
     fork: ForkName,
     contracts: usize,
+    #[serde(skip_serializing_if = "Consortium::is_default")]
+    consortium: Consortium,
     nodes: Vec<nodes::MadeNode>,
     warnings: Vec<String>,
     #[serde(skip)]
@@ -143,6 +151,7 @@ impl Init {
                 let members = self.committee.members(nodes.voters())?;
                 let (mut genesis, measured) = self.network.build(context, ordering, members, miners)?;
                 self.machine.apply(&mut genesis)?;
+                self.rules.apply(context, &mut genesis)?;
                 (genesis, measured)
             }
         };
@@ -157,6 +166,7 @@ impl Init {
         let (made, mut warnings) = nodes.write(&genesis, password.as_ref())?;
         drop(progress);
         warnings.extend(self.machine.warning());
+        warnings.extend(created.then(|| consortium::warnings(&genesis)).into_iter().flatten());
         for warning in &warnings {
             context.output.warning(warning);
         }
@@ -177,6 +187,7 @@ impl Init {
             accounts: genesis.alloc.len(),
             fork: genesis.fork,
             contracts: genesis.contracts.values().filter(|contract| !contract.code.is_empty()).count(),
+            consortium: genesis.consortium.clone(),
             mines: nodes.mine(),
             nodes: made,
             warnings,
@@ -247,6 +258,10 @@ impl fmt::Display for Made {
         }
         let (supply, accounts) = (format_syn(self.supply.0), self.accounts);
         match accounts {
+            0 if self.consortium.mintable => {
+                writeln!(formatter, "  money    none until the committee mints some")?;
+            }
+            0 if self.consortium.free => writeln!(formatter, "  money    none, and none is needed")?,
             0 if self.committee.is_some() => {
                 writeln!(
                     formatter,
@@ -263,6 +278,9 @@ impl fmt::Display for Made {
             self.fork,
             count(self.contracts as u64, "contract")
         )?;
+        if let Some(rules) = consortium::summary(&self.consortium) {
+            writeln!(formatter, "  rules    {rules}")?;
+        }
         for node in &self.nodes {
             writeln!(formatter, "  node     {} in {}", shown(&node.name), node.folder)?;
             writeln!(formatter, "           {}", node.shown_address())?;
@@ -306,6 +324,14 @@ impl Made {
         let Some(key) = node.validator_key else { return Ok(()) };
         if committee.members.iter().any(|member| member.key == key) {
             return Ok(());
+        }
+        if self.consortium.closed && !self.consortium.nodes.values().any(|id| id.to_string() == node.peer_id)
+        {
+            write!(
+                formatter,
+                "\n  the network is closed; a member must list the node before it can connect:\n  synod validator allow node NAME --peer {} --out change.json --member FOLDER",
+                node.peer_id
+            )?;
         }
         write!(
             formatter,

@@ -120,6 +120,7 @@ impl NetworkOptions {
             testnet: false,
             fork: ForkName::default(),
             unprotected_transactions: false,
+            consortium: Default::default(),
             left_out: None,
         };
         Ok((genesis, measured))

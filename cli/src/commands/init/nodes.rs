@@ -76,7 +76,7 @@ pub(super) struct MadeNode {
     pub(super) name: String,
     pub(super) folder: String,
     pub(super) config: String,
-    peer_id: String,
+    pub(super) peer_id: String,
     /// The public key for its votes, under a committee.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) validator_key: Option<PublicKey>,

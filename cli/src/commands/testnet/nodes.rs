@@ -12,6 +12,7 @@ use super::browser::AddedChain;
 use super::failure;
 use crate::client::Node;
 use crate::client::locate::Located;
+use crate::commands::validator::admit_local_node;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::output::count;
@@ -89,6 +90,18 @@ impl Join {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("starting");
         let joined = testnet.join().map_err(failure)?;
+        // A new node knows only the genesis, so the others are asked.
+        let others = read_endpoints(testnet.root())
+            .map_err(failure)?
+            .nodes
+            .into_iter()
+            .filter(|node| node.name != joined.name);
+        let running = others.filter_map(|node| Some((status_of(&node)?.head.height, node.rpc)));
+        if let Some((_, rpc)) = running.max() {
+            let again =
+                format!("{0} runs, but is not listed yet: synod validator allow node {0}", joined.name);
+            admit_local_node(&context.within(rpc), &joined.name).map_err(|failure| failure.hint(again))?;
+        }
         drop(progress);
         context.output.result(&Done::new(&[joined.name], "ready"));
         Ok(())

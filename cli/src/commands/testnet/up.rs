@@ -16,6 +16,7 @@ use synod_testnet::ports::Moved;
 use synod_types::ForkName;
 use synod_types::committee::usual_members;
 use synod_types::genesis::{CHAIN_ID_LIMIT, Ordering};
+use synod_types::rules::Consortium;
 
 use super::failure;
 use super::nodes::{Done, status_of};
@@ -37,7 +38,7 @@ const ANEW_WITH_MINING: &str =
 /// Start the network, or those of its nodes that are not running
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --heartbeat 2s\n  synod testnet up --chain-id 31337\n  synod testnet up --faults"
+    after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --heartbeat 2s\n  synod testnet up --chain-id 31337\n  synod testnet up --closed --free\n  synod testnet up --faults"
 )]
 pub(crate) struct Up {
     /// Number of nodes [default: 4, or 3 under paxos and zab]
@@ -61,6 +62,15 @@ pub(crate) struct Up {
     /// The fork of Ethereum's virtual machine [default: osaka]
     #[arg(long, value_parser = forks())]
     fork: Option<ForkName>,
+    /// Under a committee: let only members and listed nodes connect
+    #[arg(long)]
+    closed: bool,
+    /// Under a committee: charge no fees
+    #[arg(long)]
+    free: bool,
+    /// Under a committee: let `synod validator mint` make money
+    #[arg(long)]
+    mintable: bool,
     /// Show native transactions to Ethereum's tools as type 2; Go's client and `cast run` need it
     #[arg(long)]
     native_as_type_2: bool,
@@ -185,6 +195,12 @@ impl Up {
             chain_id: self.chain_id,
             fork: Some(self.fork.unwrap_or(ForkName::NEWEST)),
             native_as_type_2: self.native_as_type_2,
+            consortium: Consortium {
+                closed: self.closed,
+                free: self.free,
+                mintable: self.mintable,
+                ..Consortium::default()
+            },
         }
     }
 
@@ -199,6 +215,10 @@ impl Up {
             let message = "--heartbeat needs a committee, but this network is mined";
             return Err(Failure::usage("no_committee", message)
                 .hint("miners make empty blocks anyway; --spacing sets how often"));
+        }
+        if (self.closed || self.free || self.mintable) && !ordering.has_committee() {
+            let message = "--closed, --free and --mintable need a committee, but this network is mined";
+            return Err(Failure::usage("no_committee", message));
         }
         let hint = match existing {
             None => "add --ordering pow",
@@ -238,6 +258,11 @@ impl Up {
         if let Some(fork) = self.fork.filter(|fork| *fork != has) {
             ignored.push(format!("--fork {fork} (it has {has})"));
         }
+        let first = &existing.consortium;
+        for (rule, is_new) in [("closed", self.closed && !first.closed), ("free", self.free && !first.free)] {
+            ignored.extend(is_new.then(|| format!("--{rule} (`synod validator set {rule}=true` sets it)")));
+        }
+        ignored.extend((self.mintable && !first.mintable).then(|| "--mintable".to_owned()));
         if self.native_as_type_2 && !existing.native_as_type_2 {
             ignored.push("--native-as-type-2 (rpc.native_as_type_2 in each node.toml sets it)".to_owned());
         }

@@ -13,6 +13,7 @@ use synod_types::committee::{
 use synod_types::genesis::Ordering;
 use synod_types::{Bytes, Epoch, U256};
 
+use super::amend::consequences::Amended;
 use super::change::Standing;
 use crate::client::Settle;
 use crate::commands::chain::peers::members_that_stay_apart;
@@ -107,6 +108,9 @@ impl CarryOptions {
             ));
         }
         let signer = self.signer(standing)?;
+        if let Some(amended) = Amended::by(standing, &signed.change)? {
+            amended.demand_way_back(standing, &signer)?;
+        }
         let data = Bytes::from(signed.to_bytes());
         let to = Account { name: None, address: COMMITTEE_ADDRESS };
         let payment = self.send.payment(context, &standing.session, signer.account().address)?;

@@ -4,14 +4,14 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use synod_api::types::{CommitteeView, MemberView};
+use synod_api::types::{CommitteeView, ErrorCode, MemberView, RulesView};
 use synod_consensus::epaxos;
 use synod_node::identity::{self, Password};
 use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange, fault_model};
 use synod_types::genesis::Ordering;
-use synod_types::{B256, Epoch, PublicKey, SecretKey};
+use synod_types::{Address, B256, Epoch, PublicKey, SecretKey};
 
-use crate::client::Settle;
+use crate::client::{CallError, Settle};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{in_quotes, quoted, shown};
@@ -103,6 +103,19 @@ impl Standing {
         self.session.network.genesis_hash
     }
 
+    /// The rules of the next block. With `only`, no other listed account is shown.
+    pub(super) fn rules(&self, only: Option<Address>) -> Outcome<RulesView> {
+        match self.session.node.rules(only, None) {
+            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => {
+                let message =
+                    format!("the release of the node at {} cannot change rules", self.session.node.url());
+                Err(Failure::new(Exit::Refused, "old_release", message)
+                    .hint("update synod there, restart the node, and try again"))
+            }
+            rules => rules.settle(),
+        }
+    }
+
     /// The index of a member by its name. `3` is short for `node3`, unless `synod chain validators` shows another
     /// member with that number.
     pub(super) fn find(&self, name: &str) -> Outcome<usize> {
@@ -124,6 +137,11 @@ impl Standing {
         change.follow(&self.record, self.record.base).map_err(|error| refused(&error))?;
         Ok(change)
     }
+}
+
+/// The name of the protocol that a change chooses.
+pub(super) fn ordering_of(change: &CommitteeChange) -> String {
+    change.terms().map_or_else(|| change.ordering.clone(), |terms| terms.ordering)
 }
 
 /// Why an ordering should not have so many members. Only EPaxos has a limit.
@@ -208,13 +226,17 @@ pub(super) fn key_of_node(context: &Context, name: &str, otherwise: &str) -> Out
 }
 
 impl Approvers {
-    /// Approves the change with each member's key in the given folders.
+    /// Approves the change with each member's key in the given folders. `what` is shown before any password is asked for.
     pub(super) fn approve(
         &self,
         context: &Context,
         standing: &Standing,
         signed: &mut SignedChange,
+        what: &str,
     ) -> Outcome<()> {
+        if !self.folders.is_empty() {
+            context.output.note(format_args!("signing: {what}"));
+        }
         let testnet = standing.session.network.testnet;
         let folders = match self.folders.is_empty() && testnet {
             true => local_folders(context)?,

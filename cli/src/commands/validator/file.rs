@@ -11,11 +11,12 @@ use synod_types::codec;
 use synod_types::committee::{CHANGE_LIMIT, Member, SignedChange};
 use synod_types::hash::sha256;
 
+use super::amend::consequences::Amended;
 use super::carry::CarryOptions;
-use super::change::{Approvers, Standing, refused};
+use super::change::{Approvers, Standing, ordering_of, refused};
 use super::ready::{self, Force};
 use crate::context::Context;
-use crate::failure::{Failure, Outcome};
+use crate::failure::{Exit, Failure, Outcome};
 use crate::output::quoted;
 
 /// Approve a change of the committee
@@ -55,8 +56,8 @@ impl Sign {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let standing = Standing::ask(context)?;
         let mut signed = read(&self.file, &standing)?;
-        self.approvers.approve(context, &standing, &mut signed)?;
-        let what = difference(&standing, &signed);
+        let what = difference(&standing, &signed)?;
+        self.approvers.approve(context, &standing, &mut signed, &what)?;
         write(context, &self.file, &standing, &signed, &what)
     }
 }
@@ -71,14 +72,14 @@ impl Submit {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let standing = Standing::ask(context)?;
         let signed = read(&self.file, &standing)?;
-        let what = difference(&standing, &signed);
+        let what = difference(&standing, &signed)?;
         ready::check(context, &standing, &signed.change, self.force, true)?;
         self.carry.carry(context, &standing, &signed, &what)
     }
 }
 
 /// Describes the change for the members who approve it.
-fn difference(standing: &Standing, signed: &SignedChange) -> String {
+fn difference(standing: &Standing, signed: &SignedChange) -> Outcome<String> {
     let (before, after) = (&standing.record.members, &signed.change.members);
     let replaces = |new: &Member, old: &Member, after: &[Member]| {
         new.name == old.name
@@ -87,7 +88,7 @@ fn difference(standing: &Standing, signed: &SignedChange) -> String {
     };
     let gone =
         before.iter().filter(|old| !after.iter().any(|new| new.key == old.key || replaces(new, old, after)));
-    let ordering = &signed.change.ordering;
+    let ordering = &ordering_of(&signed.change);
     let is_switch = *ordering != standing.record.ordering;
     let switch = is_switch.then(|| format!("order by {ordering} instead of {}", standing.record.ordering));
     let gone = gone.map(|member| format!("remove {}", quoted(&member.name)));
@@ -107,7 +108,8 @@ fn difference(standing: &Standing, signed: &SignedChange) -> String {
             Some(_) => {}
         }
     }
-    if parts.is_empty() { "begin a new epoch with the same members".to_owned() } else { parts.join(", ") }
+    parts.extend(Amended::by(standing, &signed.change)?.map(|amended| amended.words(standing)));
+    Ok(if parts.is_empty() { "begin a new epoch with the same members".to_owned() } else { parts.join(", ") })
 }
 
 fn parse(path: &Path) -> Outcome<SignedChange> {
@@ -120,6 +122,11 @@ fn parse(path: &Path) -> Outcome<SignedChange> {
 /// Reads a change, and checks that it fits the present epoch and that all its approvals are valid.
 fn read(path: &Path, standing: &Standing) -> Outcome<SignedChange> {
     let signed = parse(path)?;
+    if signed.change.terms().is_none() {
+        let message = format!("{} has an ordering or a rule that this release does not know", path.display());
+        return Err(Failure::new(Exit::Refused, "bad_change", message)
+            .hint("update synod; if the file was edited, make it again"));
+    }
     signed.change.follow(&standing.record, standing.record.base).map_err(|error| refused(&error))?;
     signed.check_approvals(&standing.record, standing.genesis()).map_err(|error| refused(&error))?;
     Ok(signed)

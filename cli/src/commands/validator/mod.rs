@@ -1,4 +1,4 @@
-//! `synod validator`: adds and removes members of the committee.
+//! `synod validator`: changes the committee, and the chain's rules.
 //!
 //! A quorum of the members signs a change. Then anybody with an account submits it, and the block that includes it
 //! ends the epoch. On a test network all members' keys are on this machine, so one command does everything. On a real
@@ -9,9 +9,11 @@
 //! - [`change`]: builds a change, and signs it with members' keys.
 //! - [`carry`]: submits a change, and waits for the next epoch.
 //! - [`order`]: another ordering. [`replace`]: another key. [`ready`]: whether the members are ready for a change.
+//! - [`amend`]: other rules, the lists of nodes and accounts, and new money.
 //! - [`mod@file`]: the file with a change.
 //! - [`balances`]: saves the balances for a new network when this one can never decide again.
 
+mod amend;
 mod balances;
 mod carry;
 mod change;
@@ -28,16 +30,17 @@ use synod_node::driver::{MemberMemory, begin_member, is_lying, member_memory};
 use synod_types::committee::{CommitteeChange, Member, SignedChange};
 use synod_types::{B256, PublicKey};
 
+pub(crate) use self::amend::admit_local_node;
 use self::carry::CarryOptions;
 pub(crate) use self::change::too_many;
 use self::change::{Approvers, Standing};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// Add, remove and readmit members of the committee, replace their keys, and change how it orders
+/// Change the committee's members, keys and ordering, the chain's rules, and who may take part
 #[derive(Debug, Subcommand)]
 #[command(
-    after_help = "Examples:\n  synod testnet join && synod validator add node4\n  synod validator remove node4\n  synod validator rejoin node3\n  synod validator order zab\n  synod validator add acme --key 3b6a27bc… --out change.json"
+    after_help = "Examples:\n  synod testnet join && synod validator add node4\n  synod validator remove node4\n  synod validator rejoin node3\n  synod validator order zab\n  synod validator set closed=true\n  synod validator add acme --key 3b6a27bc… --out change.json"
 )]
 pub(crate) enum Validator {
     Add(Add),
@@ -45,6 +48,12 @@ pub(crate) enum Validator {
     Rejoin(Rejoin),
     Replace(replace::Replace),
     Order(order::Order),
+    Set(amend::Set),
+    #[command(subcommand)]
+    Allow(amend::Allow),
+    #[command(subcommand)]
+    Deny(amend::Deny),
+    Mint(amend::Mint),
     Sign(file::Sign),
     Submit(file::Submit),
     Key(key::Key),
@@ -100,7 +109,7 @@ pub(crate) struct Rejoin {
 
 /// The flags of every command that changes the committee.
 #[derive(Debug, Args)]
-struct ChangeOptions {
+pub(crate) struct ChangeOptions {
     /// Write the change and its approvals to a file for others to sign, and submit nothing
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -135,6 +144,10 @@ impl Validator {
             Self::Rejoin(command) => command.run(context),
             Self::Replace(command) => command.run(context),
             Self::Order(command) => command.run(context),
+            Self::Set(command) => command.run(context),
+            Self::Allow(command) => command.run(context),
+            Self::Deny(command) => command.run(context),
+            Self::Mint(command) => command.run(context),
             Self::Sign(command) => command.run(context),
             Self::Submit(command) => command.run(context),
             Self::Key(command) => command.run(context),
@@ -242,10 +255,10 @@ impl ChangeOptions {
         what: &str,
     ) -> Outcome<()> {
         // A file is submitted later, and checked then. Only another ordering is refused at once.
-        let is_binding = self.out.is_none() || change.ordering != standing.record.ordering;
+        let is_binding = self.out.is_none() || change::ordering_of(&change) != standing.record.ordering;
         ready::check(context, &standing, &change, self.force, is_binding)?;
         let mut signed = SignedChange::new(change);
-        self.approvers.approve(context, &standing, &mut signed)?;
+        self.approvers.approve(context, &standing, &mut signed, what)?;
         match &self.out {
             Some(path) => file::write(context, path, &standing, &signed, what),
             None => self.carry.carry(context, &standing, &signed, what),

@@ -1,7 +1,7 @@
 //! Whether the members are ready for a change.
 //!
 //! A committee that cannot decide after the change stops for good, because changing back needs a decision, too. So the
-//! members are asked first: each must support the new ordering, and enough of them must vote now. If the old ordering
+//! members are asked first: each must know the new ordering and rules, and enough of them must vote now. If the old ordering
 //! tolerates lying members and the new one does not, members that are proven to have lied must leave.
 
 use std::collections::BTreeSet;
@@ -13,7 +13,8 @@ use synod_types::committee::{CommitteeChange, EpochRecord, FaultModel, Member, Q
 use synod_types::genesis::Ordering;
 use synod_types::{Height, PublicKey};
 
-use super::change::Standing;
+use super::amend::consequences::Amended;
+use super::change::{Standing, ordering_of};
 use crate::client::{CallError, Settle};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -46,6 +47,8 @@ pub(super) fn check(
     force: Force,
     is_binding: bool,
 ) -> Outcome<()> {
+    let amended = Amended::by(standing, change)?;
+    let change = &CommitteeChange { ordering: ordering_of(change), ..change.clone() };
     let model = Ordering::from_name(&change.ordering).and_then(fault_model).unwrap_or(FaultModel::Byzantine);
     let (present, until) = (&standing.record, Instant::now() + PATIENCE);
     let is_switch = change.ordering != present.ordering;
@@ -64,6 +67,7 @@ pub(super) fn check(
         return Err(Failure::new(Exit::Refused, "old_release", problem)
             .hint("update synod there, restart the node, and try again"));
     }
+    amended.map_or(Ok(()), |amended| amended.check(context, &told, change))?;
     let liars = if present.model == FaultModel::Byzantine { next.liars() } else { None };
     let stuck = next.no_quorum()?;
     let findings = [
@@ -261,6 +265,9 @@ mod tests {
 
     fn told(index: u8) -> ReadyMemberView {
         ReadyMemberView {
+            rules: Vec::new(),
+            followers: Vec::new(),
+            has_tokens: false,
             index,
             name: format!("node{index}"),
             key: key(index),

@@ -130,6 +130,12 @@ impl Replacement {
         let fees = Fees::of(&slot.latest().transaction).raised(&offer);
         (transaction.max_fee, transaction.max_tip) = (fees.max_fee, fees.max_tip);
         transaction.valid_until = offer.valid_until.or(transaction.valid_until);
+        if transaction == slot.latest().transaction {
+            let message =
+                "the replacement would be the same transaction: without fees, there is no fee to raise";
+            return Err(Failure::new(Exit::Refused, "no_fees", message)
+                .hint("`synod wallet history ACCOUNT` says why it waits"));
+        }
         self.show(context, &session, &transaction)?;
         let earlier = slot.latest();
         let purpose = earlier.purpose.clone().filter(|_| earlier.transaction.data == transaction.data);

@@ -4,11 +4,13 @@
 
 use alloy_json_abi::JsonAbi;
 use synod_api::types::{BlockReference, CallRequest, CallView, TransactionStatus};
+use synod_node::mempool::Rejection;
 use synod_types::{Address, ForkName, Gas, TransactionId, U256};
+use synod_vm::Halt;
 use synod_vm::fork::Fork;
 
 use super::payment::Payment;
-use crate::client::Settle;
+use crate::client::{CallError, Settle};
 use crate::context::{Context, Session};
 use crate::contract::book::{Book, Directory};
 use crate::contract::reason::Reason;
@@ -69,6 +71,9 @@ impl Trial<'_> {
         };
         if view.succeeded {
             return Ok(Some(view));
+        }
+        if let Some(sender) = request.from.filter(|_| view.reason == Some(Halt::MayNotDeploy.to_string())) {
+            return Err(CallError::Refused((&Rejection::MayNotDeploy(sender)).into())).settle();
         }
         let directory = Directory { names: &self.session.names, book: self.book };
         let reason = directory.reason(&view.output, view.reason.as_deref(), request.to, self.abi);

@@ -65,10 +65,10 @@ impl Contract {
 }
 
 /// Reads a map and refuses equal keys. Serde's own maps silently keep the last of them.
-pub(super) fn each_key_once<'de, D, K, V>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
+pub(crate) fn each_key_once<'de, D, K, V>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
 where
     D: Deserializer<'de>,
-    K: Deserialize<'de> + Ord + Copy + fmt::Display,
+    K: Deserialize<'de> + Ord + fmt::Display,
     V: Deserialize<'de>,
 {
     deserializer.deserialize_map(EachKeyOnce(PhantomData))
@@ -78,21 +78,22 @@ struct EachKeyOnce<K, V>(PhantomData<(K, V)>);
 
 impl<'de, K, V> Visitor<'de> for EachKeyOnce<K, V>
 where
-    K: Deserialize<'de> + Ord + Copy + fmt::Display,
+    K: Deserialize<'de> + Ord + fmt::Display,
     V: Deserialize<'de>,
 {
     type Value = BTreeMap<K, V>;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("an object whose keys are 0x and hex digits")
+        formatter.write_str("an object")
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Self::Value, A::Error> {
         let mut map = BTreeMap::new();
         while let Some((key, value)) = entries.next_entry::<K, V>()? {
-            if map.insert(key, value).is_some() {
-                return Err(A::Error::custom(format!("contracts: {key} is listed twice: list it once")));
+            if map.contains_key(&key) {
+                return Err(A::Error::custom(format!("{key} is listed twice: list it once")));
             }
+            map.insert(key, value);
         }
         Ok(map)
     }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use alloy_primitives::B256;
+use alloy_primitives::{B256, U256};
 
 use super::Genesis;
 
@@ -16,6 +16,7 @@ pub type Reload = Arc<dyn Fn() -> Arc<Genesis> + Send + Sync>;
 #[derive(Clone)]
 pub struct LeftOut {
     pub(super) hash: B256,
+    pub(super) supply: U256,
     reload: Reload,
 }
 
@@ -39,10 +40,20 @@ impl Genesis {
     #[must_use]
     pub fn lean(&self, reload: Reload) -> Self {
         let (left_out, (alloc, contracts)) =
-            (Some(LeftOut { hash: self.hash(), reload }), Default::default());
+            (Some(LeftOut { hash: self.hash(), supply: self.supply(), reload }), Default::default());
         let (members, fees, limits, pow) =
             (self.members.clone(), self.fees.clone(), self.limits.clone(), self.pow.clone());
-        Self { alloc, contracts, left_out, members, fees, limits, pow, ..*self }
+        Self {
+            alloc,
+            contracts,
+            left_out,
+            members,
+            fees,
+            limits,
+            pow,
+            consortium: self.consortium.clone(),
+            ..*self
+        }
     }
 
     /// The genesis with all its entries.

@@ -63,6 +63,7 @@ pub fn of_network(witnesses: &[Witness], names: &BTreeMap<String, String>, now: 
     let mut found: Vec<Concern> = Vec::new();
     found.extend(forked(&answers));
     found.extend(foreign(&silent(|answer| matches!(answer, Answer::Foreign)), &answers, names));
+    found.extend(answers.iter().filter_map(|status| not_listed(status)));
     found.extend(twins(&answers, names));
     found.extend(down(&silent(|answer| matches!(answer, Answer::Nobody))));
     found.extend(frozen(&silent(|answer| matches!(answer, Answer::Silence))));
@@ -127,6 +128,15 @@ fn foreign(asked: &[&str], answers: &[&StatusView], names: &BTreeMap<String, Str
             format!("{} {has} another genesis than {}, so they never connect", listed(foreign), first.name);
         let hint = "compare their genesis.json, and give each node an exact copy of the founder's";
         Concern::new("other_genesis", false, sentence, hint)
+    })
+}
+
+/// A node that a closed network refuses.
+fn not_listed(status: &StatusView) -> Option<Concern> {
+    status.links.iter().any(|link| link.refuses).then(|| {
+        let sentence = format!("the network is closed, and {} is neither a member nor listed", status.name);
+        let hint = format!("a member must run: synod validator allow node NAME --peer {}", status.peer_id);
+        Concern::new("not_listed", true, sentence, hint)
     })
 }
 

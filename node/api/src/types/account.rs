@@ -75,6 +75,8 @@ pub enum HistoryKind {
     Token,
     /// An ERC-721 transfer: `value` is the token's number.
     Nft,
+    /// Money that the committee made.
+    Minted,
 }
 
 impl HistoryKind {

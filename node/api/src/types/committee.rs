@@ -1,6 +1,7 @@
 //! Committees and their certificates.
 
 use serde::{Deserialize, Serialize};
+use synod_types::rules::NodeId;
 use synod_types::{Address, B256, BlockHash, Bytes, Height, Position, PublicKey};
 
 use super::text;
@@ -40,7 +41,7 @@ pub struct WeakestView {
     pub assumes: String,
 }
 
-/// `synod_readiness`: each member's state before the committee changes its ordering.
+/// `synod_readiness`: each member's state before the committee changes its ordering or its rules.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadinessView {
     /// The epoch.
@@ -82,6 +83,26 @@ pub struct ReadyMemberView {
     pub votes: bool,
     /// The height of its tip.
     pub height: Option<Height>,
+    /// The changes of the rules that its release can apply.
+    #[serde(default)]
+    pub rules: Vec<String>,
+    /// Its peers that are no members.
+    #[serde(default)]
+    pub followers: Vec<FollowerView>,
+    /// Whether its RPC and its page ask for a token.
+    #[serde(default)]
+    pub has_tokens: bool,
+}
+
+/// A node that follows the chain through a member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FollowerView {
+    /// Its libp2p id.
+    pub peer_id: NodeId,
+    /// Its IP address, as the member sees it.
+    pub ip: String,
+    /// Whether its release is too old to follow a change of the rules.
+    pub is_old: bool,
 }
 
 /// The outcome of a request to a member.

@@ -19,6 +19,7 @@ mod peer;
 mod pool;
 mod recent;
 mod refusal;
+mod rules;
 pub mod text;
 mod transaction;
 
@@ -26,7 +27,8 @@ pub use account::{AccountView, HistoryItem, HistoryKind, HistoryKinds, HistoryPa
 pub use block::{BlockReference, BlockSummary, BlockTransactions, BlockView, CommitmentView, HeaderView};
 pub use committee::{
     CandidateView, CaughtView, CertificateView, CommitteeView, ContradictionView, DivergenceView,
-    EvidenceView, MemberAnswer, MemberView, ReadIndexView, ReadinessView, ReadyMemberView, WeakestView,
+    EvidenceView, FollowerView, MemberAnswer, MemberView, ReadIndexView, ReadinessView, ReadyMemberView,
+    WeakestView,
 };
 pub use contract::{
     CallRequest, CallView, CodeView, EstimateView, LogItem, LogsFilter, LogsPage, LogsRequest, StorageView,
@@ -39,6 +41,7 @@ pub use peer::{LinkView, PeerView};
 pub use pool::{PoolEntry, PoolView, SubmitOutcome, SubmitView};
 pub use recent::{LeaderChange, LeaderReason, LostBlock, RecentView};
 pub use refusal::{ErrorCode, Refusal};
+pub use rules::{ListedAccountView, ListedNodeView, RulesView};
 pub use transaction::{
     AccessView, LogView, ReceiptView, TransactionStatus, TransactionStatusView, TransactionView,
 };

@@ -45,4 +45,6 @@ pub struct LinkView {
     pub replaced: u32,
     /// Whether the peer has another genesis.
     pub other_genesis: bool,
+    /// Whether the peer refuses this node, which is not listed in its closed network.
+    pub refuses: bool,
 }

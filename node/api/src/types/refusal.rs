@@ -49,6 +49,7 @@ codes! {
     ReplacementUnderpriced = "replacement_underpriced", -32000,
         "a transaction with this nonce is pending, and this one does not pay 10 % more";
     PoolFull = "pool_full", -32000, "the pool is full of transactions that pay more";
+    NotPermitted = "not_permitted", -32000, "only listed accounts may send or deploy, and the sender is not one";
     BadSignature = "bad_signature", -32000, "the signature is not the sender's";
     WeakKey = "weak_key", -32000, "the key may not own an account";
     WrongChain = "wrong_chain", -32000, "signed for another chain";
@@ -187,7 +188,7 @@ impl From<&TransactionError> for Refusal {
                 .hint("sign again for this chain")
                 .details(json!({ "chain_id": ours })),
             TransactionError::NativeOnly => refuse(ErrorCode::Unavailable)
-                .hint("pay from a native account (`synod wallet new NAME`); new networks accept both kinds"),
+                .hint("pay from a native account (`synod wallet new NAME`); a committee can run `synod validator set ethereum_transactions=true`"),
             TransactionError::Ethereum(_) => refuse(ErrorCode::Malformed),
             TransactionError::BadSignature => refuse(ErrorCode::BadSignature)
                 .hint("sign again with the sender's key for this network's genesis"),

@@ -7,3 +7,4 @@ mod model;
 mod properties;
 mod stories;
 mod turns;
+mod without_fees;

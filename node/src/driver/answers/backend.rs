@@ -38,9 +38,9 @@ use crate::rpc::changes;
 use crate::rpc::types::{
     AccountView, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView, ErrorCode,
     EstimateView, Event, EventKind, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
-    PeerView, PoolEntry, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal, SolveView,
-    StatusView, StorageView, SubmitOutcome, SubmitView, TemplateView, TraceView, TransactionStatus,
-    TransactionStatusView,
+    PeerView, PoolEntry, PoolView, ProofView, ReadIndexView, ReadinessView, RecentView, Refusal, RulesView,
+    SolveView, StatusView, StorageView, SubmitOutcome, SubmitView, TemplateView, TraceView,
+    TransactionStatus, TransactionStatusView,
 };
 
 /// How long a reader waits for the ledger's thread.
@@ -109,13 +109,14 @@ where
     fn fees(&self) -> FeesView {
         let head = self.chain.reader().head();
         let (height, next_base_fee) = self.intake.pool.height_and_base_fee();
+        let rules = self.intake.pool.rules();
         FeesView {
             base_fee: head.commitment.base_fee,
             next_base_fee,
-            suggested_tip: SUGGESTED_TIP,
-            gas_target_per_second: self.chain.reader().genesis().fees.target_gas_per_second,
-            fork: self.chain.reader().rules().forks.at(Height(height.0.saturating_add(1))),
-            transaction_gas: self.chain.reader().rules().limits.transaction_gas,
+            suggested_tip: if rules.free { 0 } else { SUGGESTED_TIP },
+            gas_target_per_second: rules.fees.target_gas_per_second,
+            fork: rules.forks.at(Height(height.0.saturating_add(1))),
+            transaction_gas: rules.limits.transaction_gas,
             height,
         }
     }
@@ -142,7 +143,7 @@ where
     }
 
     fn chain(&self) -> transaction::Chain {
-        self.chain.reader().rules().chain()
+        self.intake.pool.rules().chain()
     }
 
     fn arrivals(&self) -> broadcast::Receiver<TransactionId> {
@@ -151,7 +152,9 @@ where
 
     fn unlocks_test_accounts(&self) -> bool {
         let genesis = self.chain.reader().genesis();
-        genesis.testnet && genesis.ethereum_transactions && self.config.rpc.listen.ip().is_loopback()
+        genesis.testnet
+            && self.intake.pool.rules().ethereum_transactions
+            && self.config.rpc.listen.ip().is_loopback()
     }
 
     fn shows_native_as_type_2(&self) -> bool {
@@ -450,6 +453,10 @@ where
         at: Option<BlockReference>,
     ) -> Result<StorageView, Refusal> {
         self.read_slot(address, slot, at)
+    }
+
+    fn rules(&self, only: Option<Address>, at: Option<BlockReference>) -> Result<RulesView, Refusal> {
+        self.read_rules(only, at)
     }
 
     fn changes(&self, query: ChangesQuery) -> Result<Vec<Event>, Refusal> {

@@ -161,7 +161,7 @@ impl<D: Disk> NodeBackend<D> {
     /// The most gas that one question may use (RPC-3). It equals a block's limit, so that everything that
     /// fits into a block can be tried.
     fn block_gas(&self) -> u64 {
-        self.chain.reader().rules().limits.block_gas.0
+        self.intake.pool.rules().limits.block_gas.0
     }
 
     /// Runs a question within the limits of gas, memory and time.

@@ -98,6 +98,7 @@ impl<D: Disk> NodeBackend<D> {
                 MovementKind::Genesis => HistoryKind::Genesis,
                 MovementKind::Token => HistoryKind::Token,
                 MovementKind::Nft => HistoryKind::Nft,
+                MovementKind::Minted => HistoryKind::Minted,
             };
             let (id, index) = (
                 receipt.map(|receipt| receipt.transaction),

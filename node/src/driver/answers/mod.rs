@@ -4,6 +4,7 @@
 //! publish. Only proofs and mining templates are made by the ledger's thread itself.
 //!
 //! - [`backend`]: accounts, blocks, transactions and the pool. [`status`]: `synod_status`. [`history`]: `synod_history`.
+//!   [`rules`]: `synod_rules`.
 //! - [`contracts`]: calls, estimates, logs and storage. [`traces`]: the same under a tracer.
 //! - [`views`]: blocks and transactions in the RPC's types. [`refusals`]: errors in the RPC's types.
 //! - [`metrics`], [`health`]: the figures for `/metrics`.
@@ -15,6 +16,7 @@ mod history;
 mod metrics;
 mod pending;
 mod refusals;
+mod rules;
 mod status;
 mod traces;
 pub(super) mod views;

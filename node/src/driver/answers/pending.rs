@@ -17,7 +17,8 @@ use crate::rpc::{PendingAccount, Trial};
 impl<D: Disk> NodeBackend<D> {
     /// The transactions of the next block, in order.
     pub(super) fn next_transactions(&self) -> Vec<VerifiedTransaction> {
-        let (room, base_fee) = (BlockRoom::of(self.chain.reader().genesis()), self.intake.pool.base_fee());
+        let (room, base_fee) =
+            (BlockRoom::within(&self.intake.pool.rules().limits), self.intake.pool.base_fee());
         self.intake.pool.lock().select(room, base_fee)
     }
 

@@ -172,6 +172,7 @@ fn link_view(link: LinkInfo) -> LinkView {
         fell_silent: health.fell_silent,
         replaced: health.replaced,
         other_genesis: health.is_foreign,
+        refuses: health.has_refused,
     }
 }
 

@@ -27,6 +27,7 @@ use crate::driver::committee::epoch::{Current, Known, Now};
 use crate::driver::committee::evidence::EvidenceFolder;
 use crate::driver::committee::fetch::QUESTIONS;
 use crate::driver::committee::keys::OwnKeys;
+use crate::driver::committee::outlook::Outlook;
 use crate::driver::committee::vote_journal::{Opened, VoteJournal};
 use crate::driver::committee::wire::{Reader, Writer};
 use crate::driver::intake::TransactionHandler;
@@ -152,6 +153,7 @@ impl Wiring<'_> {
         let contacts =
             Contacts::open(folder, self.genesis.hash(), None, false, now.current().committee().record());
         Reader {
+            outlook: Outlook::new(self.genesis, now.clone(), self.network.clone(), false),
             events,
             network: self.network.clone(),
             now,

@@ -11,11 +11,13 @@ use std::sync::Arc;
 use synod_consensus_core::agreement::{Agreement, Config};
 use synod_consensus_core::committee::{Certificate, Committee, History, Limits, Pickup};
 use synod_consensus_core::{Durable, Replica};
+use synod_ledger::Executed;
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, BlockHash, Genesis, Height, Slot};
 
 use super::certificates::Certificates;
 use super::checked::CheckedPayloads;
+use super::door;
 use super::epoch::{Current, Epochs, Now};
 use super::keys::OwnKeys;
 use super::restored::Held;
@@ -29,6 +31,7 @@ use crate::driver::ordering::{NETWORK_QUEUE, Next, Successor};
 use crate::driver::start::{NodeError, random};
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::past;
+use crate::network::Network;
 
 /// Everything that an epoch begins with.
 pub(super) struct Begun {
@@ -49,6 +52,7 @@ pub(super) struct Beginner {
     pub(super) certificates: Certificates<NodeDisk>,
     pub(super) epochs: Epochs<NodeDisk>,
     pub(super) intake: Intake,
+    pub(super) network: Network,
     pub(super) checked: CheckedPayloads,
     pub(super) clock: Clock,
     /// The limits of this member's ordering.
@@ -115,13 +119,17 @@ impl Beginner {
         let Opened { mut journal, records, signer, is_unused } =
             VoteJournal::open(&self.folder, self.sync, committee, key.as_ref())?;
         journal.syncs = self.syncs.clone();
+        let (reader, before) = (self.chain.reader(), self.block_within(has_ended));
+        let rules = reader.rules_after(&before);
+        self.network.admit(committee.epoch(), door::guests(&rules, &before, committee.record()));
         let validity = Payloads {
             signatures: Arc::clone(&self.intake.signatures),
             demand: Arc::clone(&self.intake.demand),
-            limits: self.genesis.limits.clone(),
+            limits: rules.limits.clone(),
+            chain: rules.chain(),
             checked: self.checked.clone(),
         };
-        let (block, own) = (&self.genesis.limits, self.limits.clone());
+        let (block, own) = (&rules.limits, self.limits.clone());
         let config = Config::with_limits(committee.clone(), signer, Arc::new(validity), block, own)?;
         let replica = Replica::recover(
             config.clone(),
@@ -133,6 +141,13 @@ impl Beginner {
             self.clock.wall(),
         );
         Ok(Begun { config, replica, journal, is_unused })
+    }
+
+    /// A block whose state has the epoch's rules. After the epoch's last block, the state has those of the next one.
+    fn block_within(&self, has_ended: bool) -> Arc<Executed> {
+        let (reader, head) = (self.chain.reader(), self.chain.reader().head());
+        let parent = has_ended.then(|| reader.state_at(Height(head.height().0.saturating_sub(1))).ok());
+        parent.flatten().unwrap_or(head)
     }
 
     fn history(&self, committee: &Committee, has_ended: bool) -> History {

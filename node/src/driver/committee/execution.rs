@@ -17,6 +17,7 @@ use synod_types::{
 };
 
 use super::checked::CheckedPayloads;
+use super::epoch::Now;
 use super::keys::OwnKeys;
 use super::payload::{PayloadError, after, payload_of, payload_room, read_decided};
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
@@ -57,6 +58,8 @@ pub(in crate::driver) struct Executor {
     pub(super) reward_to: Option<Address>,
     /// The record of the epoch of the next block.
     pub(super) record: EpochRecord,
+    /// The epoch that ordering is in. It follows `record` once the previous epoch's last block is certified.
+    pub(super) now: Now,
     pub(super) checked: CheckedPayloads,
     /// Only in a member of a test network that lies.
     pub(super) lie: Option<FalseSelection>,
@@ -225,12 +228,16 @@ impl Executor {
         D: Disk + Send + 'static,
         D::File: Send + Sync,
     {
+        // A payload after the epoch's last block is void. Made under the next rules, it could even be invalid.
+        if self.now.current().epoch() != self.record.epoch {
+            return None;
+        }
         // A block's time is never below its parent's. The payload still carries this node's own clock time.
         // If wrong clocks had put the parent far into the future, all members would refuse a payload with
         // that time for as long (PBFT-2).
         let time = context.clock.wall();
         let base_fee = context.ledger.base_fee_at(time.max(context.ledger.head().time()));
-        let whole = BlockRoom::of(context.ledger.genesis());
+        let whole = BlockRoom::within(&context.ledger.next_rules().limits);
         let room = payload_room(whole, max_bytes, max_transactions);
         let mut selected = context.intake.demand.select_beyond_offers(room, base_fee);
         if let Some(lie) = &mut self.lie {

@@ -60,6 +60,7 @@ pub(in crate::driver) fn genesis() -> Genesis {
         testnet: true,
         fork: Default::default(),
         unprotected_transactions: false,
+        consortium: Default::default(),
         left_out: None,
         contracts: Default::default(),
     }

@@ -16,6 +16,7 @@ use crate::driver::start::NodeError;
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::rename_durably;
 use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, Password, VALIDATOR_KEY_FILE};
+use crate::network::Network;
 
 /// How often the node looks for a next key.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -79,7 +80,7 @@ impl OwnKeys {
     }
 
     /// The present key and the next one.
-    pub(super) fn all(&self) -> Vec<SecretKey> {
+    pub(in crate::driver) fn all(&self) -> Vec<SecretKey> {
         let keys = self.keys();
         keys.present.iter().chain(&keys.next).cloned().collect()
     }
@@ -105,12 +106,18 @@ impl OwnKeys {
             next.inspect_err(|error| tracing::error!(%error, "the next key cannot be used")).ok().flatten();
     }
 
-    /// Looks for a next key until the node stops.
-    pub(super) async fn watch(self, stop: Stop) {
+    /// Looks for a next key until the node stops, and proves the keys to peers whenever they change.
+    pub(super) async fn watch(self, network: Network, stop: Stop) {
+        let mut proven = Vec::new();
         while tokio::time::timeout(PAUSE, stop.stopped()).await.is_err() {
             let keys = self.clone();
             // It fails only while the runtime shuts down.
             let _ = tokio::task::spawn_blocking(move || keys.read_next()).await;
+            let all = self.all();
+            let public: Vec<PublicKey> = all.iter().map(SecretKey::public).collect();
+            if std::mem::replace(&mut proven, public) != proven {
+                network.prove(&all);
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! Questions about who may vote. They have a protocol name of their own, which older releases do not offer.
 //!
 //! - Before a change of the committee: which keys could a peer vote with? It signs its own name with each.
+//! - Before a change of the rules: which rules does a member know, and who follows it (`outlook`)?
 //! - At a member's start: which certificates do the members' newest signatures stand in (`restored`)?
 
 use std::time::Duration;
@@ -14,6 +15,7 @@ use synod_types::{B256, Height, PublicKey, codec};
 
 use super::epoch::Known;
 use super::keys::OwnKeys;
+use super::outlook::{Outlook, Seen};
 use crate::network::{Network, PeerName, RequestError, Subject};
 
 /// The domain tag of a key's proof.
@@ -33,6 +35,8 @@ enum Question {
     Keys,
     /// The answer is a list of certificates.
     Signed,
+    /// The answer is a [`Seen`].
+    Outlook,
 }
 
 /// A node that could vote.
@@ -68,13 +72,14 @@ fn signed_bytes(genesis: B256, name: PeerName) -> Vec<u8> {
 pub(super) fn answer(
     question: &[u8],
     keys: &OwnKeys,
-    genesis: B256,
-    name: PeerName,
+    (genesis, name): (B256, PeerName),
     epochs: &impl Known,
+    outlook: &Outlook,
 ) -> Option<Bytes> {
     let answer = match codec::decode::<Question, 16>(question).ok()? {
         Question::Keys => codec::encode(&Candidate::own(keys, genesis, name, epochs.tip())),
         Question::Signed => codec::encode(&epochs.newest_of_each_signer()),
+        Question::Outlook => codec::encode(&outlook.seen()),
     };
     Some(answer.into())
 }
@@ -82,6 +87,11 @@ pub(super) fn answer(
 /// Asks a peer for its keys.
 pub(super) async fn ask_keys(network: &Network, peer: PeerName) -> Result<Candidate, RequestError> {
     ask(network, peer, Question::Keys).await
+}
+
+/// Asks a member what a change of the rules would meet there.
+pub(super) async fn ask_outlook(network: &Network, peer: PeerName) -> Result<Seen, RequestError> {
+    ask(network, peer, Question::Outlook).await.map(Seen::bounded)
 }
 
 /// Asks a peer for the newest certificate that each member has signed. They are not checked.

@@ -18,6 +18,7 @@
 //! - `evidence`: proof of members' faults, on disk. `evidence_sync`: asks peers for theirs.
 //! - `reads`: reads that see everything that was final before them. `readiness`: whether the members can change the
 //!   ordering.
+//! - `door`: whom a closed network admits. `outlook`: what a change of the rules would meet at this node.
 //! - `keys`: this node's validator key, and the next one. `membership`: asks peers who may vote. `restored`: finds out
 //!   whether this folder is an older copy.
 //! - `certificates`: the proofs that blocks are final. `fetch`: fetches blocks from peers, and serves them.
@@ -31,6 +32,7 @@ mod begin;
 pub(super) mod certificates;
 mod checked;
 pub(super) mod contacts;
+pub(super) mod door;
 pub(super) mod epoch;
 pub(super) mod evidence;
 mod evidence_sync;
@@ -44,6 +46,7 @@ pub(super) mod members;
 mod membership;
 pub(super) mod old_certificates;
 pub(super) mod outlet;
+pub(super) mod outlook;
 pub(super) mod past;
 mod payload;
 pub(super) mod proof;

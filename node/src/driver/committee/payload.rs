@@ -5,7 +5,7 @@ use synod_consensus_core::committee::Payload;
 use synod_ledger::execution::Proposal;
 use synod_types::codec::{self, BLOCK_LIMIT, DecodeError};
 use synod_types::genesis::Limits;
-use synod_types::transaction::TransactionError;
+use synod_types::transaction::{Chain, TransactionError};
 use synod_types::{Address, Payload as Decoded, Transaction, UnixMillis, VerifiedTransaction};
 
 use crate::mempool::{BlockRoom, Verdicts};
@@ -41,6 +41,12 @@ pub fn check_payload(
     verify: impl FnOnce(Vec<Transaction>) -> Verdicts,
 ) -> Result<Proposal, String> {
     checked_content(payload, limits, verify).map_err(|error| error.to_string())
+}
+
+/// The verdicts on signatures, with an error for each transaction of a kind that the epoch does not take.
+pub(super) fn of_kinds(chain: &Chain, verdicts: Verdicts) -> Verdicts {
+    let taken = |verified| chain.takes(&verified).map(|()| verified);
+    verdicts.into_iter().map(|verdict| verdict.and_then(taken)).collect()
 }
 
 fn checked_content(

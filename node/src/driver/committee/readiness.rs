@@ -24,7 +24,8 @@ use tokio::time::timeout;
 use super::epoch::{Epochs, Known, Now};
 use super::evidence::{Caught, EvidenceFolder, TOLD};
 use super::keys::OwnKeys;
-use super::membership::{Candidate, ask_keys};
+use super::membership::{Candidate, ask_keys, ask_outlook};
+use super::outlook::{Outlook, Seen};
 use super::reads::stand;
 use crate::network::{Demerit, Network, PeerName, RequestError, Subject};
 use crate::rpc::types::{
@@ -75,6 +76,7 @@ pub(super) struct Readiness<D: Disk> {
     kept: EvidenceFolder,
     network: Network,
     keys: OwnKeys,
+    outlook: Outlook,
     /// One client at a time: each question goes to every member.
     place: Semaphore,
 }
@@ -90,8 +92,9 @@ where
         kept: EvidenceFolder,
         network: Network,
         keys: OwnKeys,
+        outlook: Outlook,
     ) -> Self {
-        Self { now, epochs, kept, network, keys, place: Semaphore::new(1) }
+        Self { now, epochs, kept, network, keys, outlook, place: Semaphore::new(1) }
     }
 
     /// Every member's answer.
@@ -120,7 +123,7 @@ where
                 (member, told)
             });
         }
-        let candidates = self.candidates().await;
+        let (candidates, mut outlooks) = tokio::join!(self.candidates(), self.outlooks());
         let told: BTreeMap<MemberIndex, Result<Told, MemberAnswer>> =
             answers.join_all().await.into_iter().collect();
         // A node without a vote may have seen a lie, too.
@@ -130,6 +133,7 @@ where
         let record = current.committee().record();
         let member = |(index, told): (MemberIndex, Result<Told, MemberAnswer>)| {
             let member = &record.members[usize::from(index.0)];
+            let Seen { rules, followers, has_tokens } = outlooks.remove(&index).unwrap_or_default();
             let (index, name, key) = (index.0, member.name.clone(), member.key);
             match told {
                 Ok(Told { stand, orderings, .. }) => ReadyMemberView {
@@ -140,6 +144,9 @@ where
                     orderings,
                     votes: stand.votes && stand.epoch == record.epoch,
                     height: Some(stand.height),
+                    rules,
+                    followers,
+                    has_tokens,
                 },
                 Err(answer) => ReadyMemberView {
                     index,
@@ -149,6 +156,9 @@ where
                     orderings: Vec::new(),
                     votes: false,
                     height: None,
+                    rules,
+                    followers,
+                    has_tokens,
                 },
             }
         };
@@ -159,6 +169,17 @@ where
             caught,
             candidates,
         })
+    }
+
+    /// What a change of the rules would meet at each member that can tell.
+    async fn outlooks(&self) -> BTreeMap<MemberIndex, Seen> {
+        let (current, mut answers) = (self.now.current(), JoinSet::new());
+        for member in current.committee().indexes() {
+            let (network, peer) = (self.network.clone(), current.members.peer(member));
+            answers.spawn(async move { Some((member, ask_outlook(&network, peer?).await.ok()?)) });
+        }
+        let own = current.config.me().map(|me| (me, self.outlook.seen()));
+        answers.join_all().await.into_iter().flatten().chain(own).collect()
     }
 
     /// The keys that this node and its peers prove to have.

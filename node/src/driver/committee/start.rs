@@ -27,6 +27,7 @@ use super::execution::{Executor, Task};
 use super::fetch::{Fetching, QUESTIONS, Question, Serving};
 use super::keys::OwnKeys;
 use super::outlet::CommitteeOutlet;
+use super::outlook::Outlook;
 use super::past::CommitteePast;
 use super::proof::Proof;
 use super::readiness::Readiness;
@@ -91,7 +92,7 @@ pub(in crate::driver) fn start(
     let (fetches, goals) = bounded(1);
     let (questions, asked) = bounded(QUESTIONS);
     let kept = EvidenceFolder::of(&config.folder);
-    let execution = wiring.execution(stores.ledger, inputs.answers, command_queue)?;
+    let execution = wiring.execution(&now, stores.ledger, inputs.answers, command_queue)?;
     let outlet = wiring.outlet(&now, &kept, commands.clone(), fetches);
     let ordering = wiring.ordering(beginner, begun, outlet, inbox);
     let status = ordering.status.subscribe();
@@ -171,6 +172,7 @@ impl<'a> Wiring<'a> {
             certificates: self.certificates.clone(),
             epochs: self.epochs.clone(),
             intake: self.shared.intake.clone(),
+            network: self.shared.network.clone(),
             checked: self.checked.clone(),
             limits: self.config.committee.limits(),
             syncs: self.syncs.clone(),
@@ -180,6 +182,7 @@ impl<'a> Wiring<'a> {
 
     fn execution(
         &self,
+        now: &Now,
         ledger: Ledger<SharedBlocks<NodeDisk>>,
         answers: Sender<Input<Agreement>>,
         commands: Receiver<Command<Task>>,
@@ -190,6 +193,7 @@ impl<'a> Wiring<'a> {
                 keys: self.keys.clone(),
                 reward_to: self.config.mining.reward_to,
                 record: record_at_tip(&self.shared.chain)?,
+                now: now.clone(),
                 checked: self.checked.clone(),
                 lie: self.config.p2p.attack.and_then(FalseSelection::of),
             },
@@ -255,6 +259,7 @@ impl<'a> Wiring<'a> {
                 kept.clone(),
                 network.clone(),
                 self.keys.clone(),
+                self.outlook(&now),
             ),
             contacts,
             network: network.clone(),
@@ -264,6 +269,15 @@ impl<'a> Wiring<'a> {
             snapshots: Arc::clone(&self.snapshots),
             kept,
         }
+    }
+
+    fn outlook(&self, now: &Now) -> Outlook {
+        Outlook::new(
+            self.genesis,
+            now.clone(),
+            self.shared.network.clone(),
+            self.config.rpc.tokens_file.is_some(),
+        )
     }
 
     fn spawn_tasks(&self, side: &CommitteeSide<NodeDisk>) -> Vec<(&'static str, AbortHandle)> {
@@ -299,7 +313,7 @@ impl<'a> Wiring<'a> {
             ("the task that asks peers for evidence", evidence_sync),
             (
                 "the task that looks for a next key",
-                tokio::spawn(self.keys.clone().watch(stop.clone())).abort_handle(),
+                tokio::spawn(self.keys.clone().watch(network.clone(), stop.clone())).abort_handle(),
             ),
             ("the task that measures links and disks", tokio::spawn(survey.run()).abort_handle()),
         ]
@@ -318,6 +332,7 @@ impl<'a> Wiring<'a> {
             epochs: self.epochs.clone(),
             shown: BTreeMap::new(),
             keys: self.keys.clone(),
+            outlook: self.outlook(&side.now),
             contacts: side.contacts.clone(),
             kept: side.kept.clone(),
             heights: self.shared.peers.clone(),

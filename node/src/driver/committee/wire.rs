@@ -30,7 +30,8 @@ use super::footprint::footprint_of;
 use super::keys::OwnKeys;
 use super::members::{Introduction, Refused};
 use super::membership;
-use super::payload::check_payload;
+use super::outlook::Outlook;
+use super::payload::{check_payload, of_kinds};
 use super::readiness;
 use super::reads::stand;
 use super::survey::Claims;
@@ -93,6 +94,8 @@ pub(super) struct Payloads {
     pub(super) signatures: Arc<SignatureCheck>,
     pub(super) demand: Arc<DemandReport>,
     pub(super) limits: Limits,
+    /// The kinds of transaction that the epoch takes.
+    pub(super) chain: synod_types::transaction::Chain,
     pub(super) checked: CheckedPayloads,
 }
 
@@ -105,7 +108,7 @@ impl std::fmt::Debug for Payloads {
 impl Validity for Payloads {
     fn check(&self, payload: &Payload) -> Result<(), String> {
         let content = check_payload(payload, &self.limits, |transactions| {
-            let verdicts = self.signatures.verify(transactions);
+            let verdicts = of_kinds(&self.chain, self.signatures.verify(transactions));
             self.demand.offered_elsewhere(&verdicts);
             verdicts
         })?;
@@ -133,6 +136,8 @@ pub(in crate::driver) struct Reader<T, K> {
     pub(in crate::driver) contacts: Contacts,
     /// This node's validator keys.
     pub(in crate::driver) keys: OwnKeys,
+    /// What this node says before a change of the rules.
+    pub(in crate::driver) outlook: Outlook,
     /// The members that were caught in a lie.
     pub(in crate::driver) kept: EvidenceFolder,
     /// The heights that peers reported.
@@ -193,7 +198,9 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
             }
             NetworkEvent::Request { from, subject: Subject::Membership, data, reply } => {
                 let (genesis, name) = (self.now.current().committee().genesis(), self.network.name());
-                self.answer(from, reply, membership::answer(&data, &self.keys, genesis, name, &self.epochs));
+                let answer =
+                    membership::answer(&data, &self.keys, (genesis, name), &self.epochs, &self.outlook);
+                self.answer(from, reply, answer);
             }
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
                 self.answer(from, reply, self.transactions.asked(&data));
@@ -277,6 +284,7 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
                 }
             }
             Ok(Wire::Where { epoch, height }) => self.located(from, epoch, height, &current),
+            Ok(Wire::Waiting(_)) if self.network.is_guide(from) => {}
             Ok(Wire::Waiting(batch)) => self.transactions.pushed(from, batch),
             Ok(Wire::Claims(claims)) => current.members.claimed(from, claims),
             Ok(Wire::Urge(transaction)) => {
@@ -524,7 +532,8 @@ pub(in crate::driver) fn waiting_message(batch: Vec<Bytes>) -> Bytes {
 }
 
 fn send(network: &Network, to: PeerName, class: Class, message: &Wire) {
-    network.send(to, class, Bytes::from(codec::encode(message)));
+    let send = if matches!(message, Wire::Where { .. }) { Network::send_to_any } else { Network::send };
+    send(network, to, class, Bytes::from(codec::encode(message)));
 }
 
 fn class(message: &Message) -> Class {

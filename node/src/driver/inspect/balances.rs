@@ -110,7 +110,7 @@ pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesEr
         return Err(BalancesError::OnlyGenesis);
     }
     let view = chain.reader().view_at(height).map_err(|_| BalancesError::Unproven(height))?;
-    let fork = chain.reader().rules().fork_at(height);
+    let fork = chain.reader().next_rules().fork_at(height);
     let (mut accounts, mut contracts) = (Vec::new(), Vec::new());
     for (address, account) in view.entries().accounts {
         // An account that delegates (EIP-7702) has code, but its key still spends its money.

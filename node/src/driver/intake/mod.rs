@@ -104,7 +104,7 @@ impl Intake {
         let (moved, moves) = bounded(1);
 
         let threads = thread::available_parallelism().map_or(1, NonZero::get);
-        let verifier = Verifier::start(threads, Rules::from(genesis).chain())?;
+        let verifier = Verifier::start(threads, Rules::from(genesis).chain_for_signatures())?;
         let pool = Arc::new(SharedPool::new(genesis, limits, head, moved, clock));
         let demand = Arc::new(DemandReport::new(Arc::clone(&pool), board, clock)?);
         let signatures =

@@ -1,15 +1,16 @@
 //! The pool as the node's threads share it, with the tip that it belongs to and the payloads in flight.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crossbeam_channel::Sender;
 use synod_ledger::Executed;
-use synod_ledger::execution::{Rules, fees, intrinsic_gas};
+use synod_ledger::execution::committee::record_in_force;
+use synod_ledger::execution::{LeftOut, Rules, fees, intrinsic_gas, permission};
 use synod_ledger::state::{Account, StateRead, View};
 use synod_types::transaction::TransactionError;
-use synod_types::{Address, B256, Genesis, Height, TransactionId, VerifiedTransaction};
+use synod_types::{Address, B256, Epoch, Genesis, Height, TransactionId, VerifiedTransaction};
 use tokio::sync::{Notify, broadcast};
 
 use crate::driver::clock::Clock;
@@ -29,6 +30,7 @@ pub(in crate::driver) struct SharedPool {
     head: Mutex<Head>,
     /// The transactions in this node's payloads that are in flight.
     offers: Mutex<Offers>,
+    /// The rules of the genesis.
     rules: Rules,
     /// Tells the thread of submissions that the tip has moved.
     moved: Sender<()>,
@@ -39,9 +41,24 @@ pub(in crate::driver) struct SharedPool {
 }
 
 /// The chain's tip, as the pool last heard of it.
+#[derive(Clone)]
 struct Head {
     view: View,
     height: Height,
+    /// The rules of the next block.
+    rules: Arc<Rules>,
+    epoch: Option<Epoch>,
+}
+
+impl Head {
+    fn new(first: &Rules, view: &View, height: Height) -> Self {
+        let (rules, epoch) = (Arc::new(first.in_force(view).into_owned()), epoch_after(first, view));
+        Self { view: view.clone(), height, rules, epoch }
+    }
+}
+
+fn epoch_after(rules: &Rules, view: &View) -> Option<Epoch> {
+    record_in_force(rules, view).map(|record| record.epoch)
 }
 
 /// Why a submission is refused.
@@ -77,10 +94,15 @@ impl SharedPool {
         clock: Clock,
     ) -> Self {
         let rules = Rules::from(genesis);
-        let tip = Tip { height: head.height(), base_fee: base_fee(&rules, &head.view, &clock) };
+        let head = Head::new(&rules, &head.view, head.height());
+        let tip = Tip { height: head.height, base_fee: base_fee(&head.rules, &head.view, &clock) };
         Self {
-            pool: Mutex::new(Pool::new(limits, ChainRules::of(genesis, intrinsic_gas), tip)),
-            head: Mutex::new(Head { view: head.view.clone(), height: head.height() }),
+            pool: Mutex::new(Pool::new(
+                limits,
+                ChainRules::under(&head.rules.settings(), intrinsic_gas),
+                tip,
+            )),
+            head: Mutex::new(head),
             offers: Mutex::default(),
             rules,
             moved,
@@ -100,14 +122,17 @@ impl SharedPool {
         let read = self.read_ahead(verdicts.iter().flatten().map(VerifiedTransaction::sender));
         let (now, mut pool) = (self.clock.wall(), self.lock());
         // Read under the pool's lock, so that pool and view belong to the same tip.
-        let view = self.head().view.clone();
+        let head = self.head().clone();
         let (before, mut is_news) = (pool.bytes(), false);
         let inserted = verdicts.into_iter().map(|verdict| {
             let verified = verdict.map_err(Refused::Invalid)?;
             let id = verified.id();
-            let inserted = pool
-                .insert(verified.clone(), origin, now, &TipAccounts(&view, &read))
-                .map_err(|rejection| Refused::Pool { id, rejection: Box::new(rejection) })?;
+            let inserted = pool.insert(verified.clone(), origin, now, &TipAccounts(&head, &read)).map_err(
+                |rejection| match rejection {
+                    Rejection::Kind(error) => Refused::Invalid(error),
+                    rejection => Refused::Pool { id, rejection: Box::new(rejection) },
+                },
+            )?;
             is_news |= matches!(inserted, Insertion::Added { .. });
             Ok((verified, inserted))
         });
@@ -119,14 +144,16 @@ impl SharedPool {
     pub(super) fn urged(&self, member: u8, transaction: &VerifiedTransaction) -> bool {
         let read = self.read_ahead([transaction.sender()].into_iter());
         let (now, mut pool) = (self.clock.wall(), self.lock());
-        let view = self.head().view.clone();
-        pool.urged(member, transaction, now, &TipAccounts(&view, &read)).is_ok()
+        let head = self.head().clone();
+        pool.urged(member, transaction, now, &TipAccounts(&head, &read)).is_ok()
     }
 
     /// Reads accounts at the tip. That may need the disk, so the pool must not be locked.
     fn read_ahead(&self, accounts: impl Iterator<Item = Address>) -> ReadAhead {
-        let view = self.head().view.clone();
-        ReadAhead::of(view, accounts)
+        let Head { view, rules, .. } = self.head().clone();
+        // Reading an entry of the list brings it into memory.
+        let accounts = accounts.inspect(|account| _ = rules.permissions.may_send(&view, account));
+        ReadAhead::of(view.clone(), accounts)
     }
 
     /// Brings the pool to a new tip. If transactions have returned to it, the caller reports the new demand.
@@ -145,16 +172,30 @@ impl SharedPool {
             view.clone(),
             senders.into_iter().chain(reverted.iter().map(VerifiedTransaction::sender)),
         );
+        let before = self.head().clone();
+        let is_new_epoch = before.epoch != epoch_after(&self.rules, view);
+        let head = if is_new_epoch {
+            Head::new(&self.rules, view, height)
+        } else {
+            Head { view: view.clone(), height, ..before }
+        };
         let mut pool = self.lock();
-        *self.head() = Head { view: view.clone(), height };
+        *self.head() = head.clone();
         let report = pool.reset(NewTip {
             tip: Tip { height, base_fee: self.base_fee() },
-            view: &TipAccounts(view, &read),
+            view: &TipAccounts(&head, &read),
             changed,
             included,
             reverted,
             now: self.clock.wall(),
         });
+        if is_new_epoch {
+            let rules = ChainRules::under(&head.rules.settings(), intrinsic_gas);
+            let left = pool.amend(rules, &TipAccounts(&head, &read));
+            if let Some((id, reason)) = left.first() {
+                tracing::info!(transactions = left.len(), first = %id, %reason, "new rules removed waiting transactions");
+            }
+        }
         let mut offers = self.offers();
         included.iter().for_each(|(_, id)| offers.included(*id));
         drop(offers);
@@ -176,7 +217,12 @@ impl SharedPool {
     /// The tip's height, and the base fee of a block made on it now.
     pub(in crate::driver) fn height_and_base_fee(&self) -> (Height, u128) {
         let head = self.head();
-        (head.height, base_fee(&self.rules, &head.view, &self.clock))
+        (head.height, base_fee(&head.rules, &head.view, &self.clock))
+    }
+
+    /// The rules of the next block.
+    pub(in crate::driver) fn rules(&self) -> Arc<Rules> {
+        Arc::clone(&self.head().rules)
     }
 
     /// The base fee of a block made now, in wei for each unit of gas.
@@ -270,17 +316,26 @@ impl ReadAhead {
 }
 
 /// The tip's accounts, as the pool asks for them.
-struct TipAccounts<'a>(&'a View, &'a ReadAhead);
+struct TipAccounts<'a>(&'a Head, &'a ReadAhead);
 
 impl AccountView for TipAccounts<'_> {
     fn account(&self, address: &Address) -> AccountState {
-        let Self(tip, read) = self;
+        let Self(Head { view: tip, .. }, read) = self;
         let known = read
             .accounts
             .get(address)
             .and_then(|account| tip.carried_from(&read.view, address, account.clone()));
         let account = known.unwrap_or_else(|| tip.account(address));
         AccountState { nonce: account.nonce, balance: account.balance, has_code: account.has_code() }
+    }
+
+    fn permits(&self, transaction: &VerifiedTransaction) -> Result<(), Rejection> {
+        let Head { rules, view, .. } = self.0;
+        rules.chain().takes(transaction).map_err(Rejection::Kind)?;
+        permission::check(rules, view, transaction).map_err(|reason| match reason {
+            LeftOut::MayNotDeploy => Rejection::MayNotDeploy(transaction.sender()),
+            _ => Rejection::MayNotSend(transaction.sender()),
+        })
     }
 }
 

@@ -55,6 +55,7 @@ use super::answers::NodeBackend;
 use super::chain::Chain;
 use super::clock::Clock;
 use super::committee;
+use super::committee::keys::OwnKeys;
 use super::guard::Guard;
 use super::intake::{self, Intake, IntakeWorkers};
 use super::ordering::DemandBoard;
@@ -125,15 +126,18 @@ impl Node {
         let (stores, headers) = startup.open_ledger().await?;
         let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &headers));
 
+        let keys = startup.validator_keys(password.as_ref())?;
+        let mut settings = startup.opening().network()?;
+        settings.door = committee::door::at_start(&chain, settings.key.name(), &keys);
         let mut registry = Registry::default();
-        let (network, events) = network::start(startup.opening().network()?, &mut registry).await?;
+        let (network, events) = network::start(settings, &mut registry).await?;
 
         let queues = OrderingQueues::new(genesis.ordering)?;
         let (intake, intake_workers) = startup.start_intake(&stores, &network, queues.demand())?;
 
         let shared = Shared { chain, intake, network, peers: PeerTable::default(), clock, stop };
         let parts = Parts { config: &config, genesis, shared: &shared, stores, headers, events };
-        let (running, workers) = queues.start(parts, password.as_ref())?;
+        let (running, workers) = queues.start(parts, keys)?;
 
         let backend = Arc::new(startup.backend(&shared, running));
         let servers = Servers::start(startup.opening(), Arc::clone(&backend), registry).await?;
@@ -210,6 +214,14 @@ impl<'a> Startup<'a> {
             );
             shelf.unshelve(segment).map_err(|error| NodeError::BlockLog(error.into()))?;
         }
+    }
+
+    /// Opens the keys for votes. A miner has none.
+    fn validator_keys(&self, password: Option<&Password>) -> Result<OwnKeys, NodeError> {
+        if !self.genesis.ordering.has_committee() {
+            return Ok(OwnKeys::default());
+        }
+        OwnKeys::open(self.config.folder.clone(), self.genesis.testnet, password)
     }
 
     /// Starts the intake, and fills the pool from the pool log.

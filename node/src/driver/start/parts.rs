@@ -28,7 +28,7 @@ use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::history::SharedBlocks;
 use crate::driver::{committee, pow};
-use crate::identity::Password;
+
 use crate::network::{Network, NetworkEvents};
 
 /// Everything that is needed to start ordering.
@@ -123,18 +123,11 @@ impl OrderingQueues {
         }
     }
 
-    /// Starts the ordering that reads these queues. The password decrypts a member's validator key.
-    pub(super) fn start(
-        self,
-        parts: Parts<'_>,
-        password: Option<&Password>,
-    ) -> Result<(Running, Workers), NodeError> {
+    /// Starts the ordering that reads these queues.
+    pub(super) fn start(self, parts: Parts<'_>, keys: OwnKeys) -> Result<(Running, Workers), NodeError> {
         match self {
             Self::Pow(inputs, inbox) => pow::start(parts, inputs, inbox),
-            Self::Committee(inputs, inbox) => {
-                let keys = OwnKeys::open(parts.config.folder.clone(), parts.genesis.testnet, password)?;
-                committee::start(parts, keys, inputs, inbox)
-            }
+            Self::Committee(inputs, inbox) => committee::start(parts, keys, inputs, inbox),
         }
     }
 }

@@ -10,7 +10,7 @@ import { since } from "./time.js";
 import { tokenAmount } from "./tokens.js";
 
 /** The source of each kind of item in a history that has no sender. */
-const SOURCES = { reward: "mining reward", tips: "tips", genesis: "the genesis", opening: "opening balance" };
+const SOURCES = { reward: "mining reward", tips: "tips", minted: "minted", genesis: "the genesis", opening: "opening balance" };
 
 /** What these transactions are and what became of them, in the same order. */
 export function look(ids) {

@@ -41,6 +41,7 @@ fn genesis() -> Genesis {
         testnet: true,
         fork: Default::default(),
         unprotected_transactions: false,
+        consortium: Default::default(),
         left_out: None,
         contracts: Default::default(),
     }

@@ -93,6 +93,7 @@ impl Scene {
             blob_base_fee: U256::from(1),
             fork: self.fork,
             transaction_gas_cap: Some(10_025_000).filter(|_| self.fork == ForkName::Osaka),
+            free: false,
         }
     }
 

@@ -103,6 +103,7 @@ pub(crate) fn options(ordering: Ordering, nodes: usize, sync: bool) -> Outcome<O
         chain_id: None,
         fork: None,
         native_as_type_2: false,
+        consortium: Default::default(),
     })
 }
 

@@ -41,6 +41,7 @@ fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
     let (is_out, other) = (book.is_out(item), book.other(item)?);
     let side = match item.kind {
         HistoryKind::Reward => "mining reward".to_owned(),
+        HistoryKind::Minted => "minted by the committee".to_owned(),
         HistoryKind::Tips => "tips".to_owned(),
         HistoryKind::Genesis => "from the genesis".to_owned(),
         HistoryKind::Opening => "opening balance".to_owned(),

@@ -241,6 +241,7 @@ fn kind(item: &HistoryItem) -> &'static str {
         HistoryKind::Transaction => "transaction",
         HistoryKind::Contract => "contract",
         HistoryKind::Reward => "reward",
+        HistoryKind::Minted => "minted",
         HistoryKind::Tips => "tips",
         HistoryKind::Genesis => "genesis",
         HistoryKind::Opening => "opening",

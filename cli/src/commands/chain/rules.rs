@@ -1,0 +1,106 @@
+//! `synod chain rules`: the rules, since when they hold, and who is listed.
+
+use std::fmt;
+
+use clap::Args;
+use serde::Serialize;
+use synod_api::types::{BlockReference, RulesView};
+use synod_types::Height;
+use synod_types::address::format_address;
+use synod_types::amount::format_syn;
+use synod_types::rules::Role;
+
+use crate::client::Settle;
+use crate::context::Context;
+use crate::failure::Outcome;
+use crate::output::shown;
+use crate::rules::value;
+
+/// Show the rules and since when they hold, the listed nodes and accounts, and the supply
+///
+/// `synod validator set`, `allow`, `deny` and `mint` change them.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod chain rules\n  synod chain rules --account alice\n  synod chain rules --at 1200"
+)]
+pub(crate) struct Rules {
+    /// Of the listed accounts, show only this one
+    #[arg(long, value_name = "ACCOUNT")]
+    account: Option<String>,
+    /// Show the rules under which this block ran [default: those of the next block]
+    #[arg(long, value_name = "HEIGHT")]
+    at: Option<u64>,
+}
+
+/// The node's answer, unchanged in JSON.
+#[derive(Debug, Serialize)]
+struct Shown {
+    #[serde(flatten)]
+    view: RulesView,
+    /// The listed accounts' names in this wallet.
+    #[serde(skip)]
+    names: Vec<String>,
+    /// The account that was asked for.
+    #[serde(skip)]
+    asked: Option<String>,
+}
+
+impl Rules {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let session = context.session()?;
+        let only = self.account.as_deref().map(|account| session.names.account(account)).transpose()?;
+        let parent = self.at.map(|height| BlockReference::Height(Height(height.saturating_sub(1))));
+        let view = session.node.rules(only.map(|account| account.address), parent).settle()?;
+        let name =
+            |address| Ok(session.names.title(address)?.map(|name| name.to_string()).unwrap_or_default());
+        let names = view.accounts.iter().map(|listed| name(listed.address)).collect::<Outcome<_>>()?;
+        context.output.result(&Shown { view, names, asked: self.account });
+        Ok(())
+    }
+}
+
+fn since(height: Height) -> String {
+    if height == Height(0) { "since the genesis".to_owned() } else { format!("since block {height}") }
+}
+
+impl fmt::Display for Shown {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let view = &self.view;
+        writeln!(formatter, "rules of block {}", view.height.0.saturating_add(1))?;
+        for setting in view.settings.each() {
+            let height = view.since.get(setting.key()).copied().unwrap_or_default();
+            writeln!(formatter, "  {:<22} {:<11} {}", setting.key(), value(setting), since(height))?;
+        }
+        writeln!(formatter, "listed nodes: {}", view.nodes.len())?;
+        for node in &view.nodes {
+            writeln!(formatter, "  {:<12} {}  {}", shown(&node.name), node.peer_id, since(node.since))?;
+        }
+        writeln!(formatter, "listed accounts: {}", view.listed_accounts)?;
+        for (account, name) in view.accounts.iter().zip(&self.names) {
+            let may = if account.role == Role::Deploy { "sends, deploys" } else { "sends" };
+            writeln!(
+                formatter,
+                "  {name:<12} {}  {may:<14}  {}",
+                format_address(&account.address),
+                since(account.since)
+            )?;
+        }
+        match &self.asked {
+            Some(asked) if view.accounts.is_empty() => {
+                writeln!(formatter, "  {} is not listed", shown(asked))?;
+            }
+            None if (view.accounts.len() as u64) < view.listed_accounts => {
+                writeln!(formatter, "  and more; --account asks for one")?;
+            }
+            _ => {}
+        }
+        write!(
+            formatter,
+            "supply: {} SYN, after {} were issued and {} burnt; {}",
+            format_syn(view.supply),
+            format_syn(view.issued),
+            format_syn(view.burnt),
+            if view.mintable { "a quorum can mint" } else { "nobody can mint" }
+        )
+    }
+}

@@ -1,0 +1,148 @@
+//! A new network's rules that a committee can change later: who may take part, the fees, and the limits of a block.
+
+use clap::Args;
+use synod_types::rules::{Consortium, NodeId, Role, Setting, Settings, Who};
+use synod_types::{ForkName, Genesis};
+
+use crate::commands::settings::recipient;
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+use crate::output::count;
+use crate::rules::{parse_node_name, parse_peer, setting};
+
+/// The flags.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "A new network's rules (`synod validator set` changes them later)")]
+#[group(id = "rules", multiple = true)]
+pub(super) struct RuleOptions {
+    /// Let only members and listed nodes connect
+    #[arg(long)]
+    closed: bool,
+    /// List a node that is no member; may be given again
+    #[arg(long, value_name = "NAME=PEER_ID", requires = "closed", value_parser = listed_node)]
+    allow_node: Vec<(String, NodeId)>,
+    /// Let only listed accounts send, and list this one; may be given again
+    #[arg(long, value_name = "ACCOUNT")]
+    allow_account: Vec<String>,
+    /// Let only listed deployers create contracts, and list this one; it may send, too; may be given again
+    #[arg(long, value_name = "ACCOUNT")]
+    allow_deployer: Vec<String>,
+    /// Charge no fees; only listed accounts may send
+    #[arg(long, conflicts_with_all = ["base_fee_floor", "target_gas_per_second", "fee_period_ms"])]
+    free: bool,
+    /// Let a quorum make money with `synod validator mint`; this cannot be changed later
+    #[arg(long)]
+    mintable: bool,
+    /// The lowest base fee, for each unit of gas [default: 1gwei]
+    #[arg(long, value_name = "FEE", value_parser = |text: &str| setting("base_fee_floor", text))]
+    base_fee_floor: Option<Setting>,
+    /// The load above which the base fee rises [default: 50000000]
+    #[arg(long, value_name = "GAS", value_parser = |text: &str| setting("target_gas_per_second", text))]
+    target_gas_per_second: Option<Setting>,
+    /// How often the base fee moves [default: 2000]
+    #[arg(long, value_name = "MS", value_parser = |text: &str| setting("fee_period_ms", text))]
+    fee_period_ms: Option<Setting>,
+    /// A block's gas [default: 100000000]
+    #[arg(long, value_name = "GAS", value_parser = |text: &str| setting("block_gas", text))]
+    block_gas: Option<Setting>,
+    /// A block's size [default: 4MiB]
+    #[arg(long, value_name = "SIZE", value_parser = |text: &str| setting("block_bytes", text))]
+    block_bytes: Option<Setting>,
+    /// A block's transactions [default: 10000]
+    #[arg(long, value_name = "COUNT", value_parser = |text: &str| setting("block_transactions", text))]
+    block_transactions: Option<Setting>,
+    /// Refuse the transactions of Ethereum's tools
+    #[arg(long, conflicts_with = "unprotected_transactions")]
+    no_ethereum_transactions: bool,
+}
+
+fn listed_node(text: &str) -> Result<(String, NodeId), String> {
+    let (name, peer) = text.split_once('=').ok_or("write NAME=PEER_ID")?;
+    Ok((parse_node_name(name)?, parse_peer(peer)?))
+}
+
+impl RuleOptions {
+    /// Adds the rules to a new genesis, whose ordering and fork are set.
+    ///
+    /// # Errors
+    /// For unknown accounts, and for rules that do not go with the ordering or the fork.
+    pub(super) fn apply(&self, context: &Context, genesis: &mut Genesis) -> Outcome<()> {
+        let mut settings = Settings::of(genesis);
+        let fees = [self.base_fee_floor, self.target_gas_per_second, self.fee_period_ms];
+        let limits = [self.block_gas, self.block_bytes, self.block_transactions];
+        fees.into_iter().chain(limits).flatten().for_each(|setting| settings.set(setting));
+        (genesis.fees, genesis.limits) = (settings.fees, settings.limits);
+        genesis.fees.initial_base_fee = genesis.fees.base_fee_floor;
+        genesis.ethereum_transactions = !self.no_ethereum_transactions;
+        genesis.consortium = self.consortium(context)?;
+        if genesis.consortium.is_default() {
+            return Ok(());
+        }
+        let flags = "--closed, --free, --mintable and lists of accounts";
+        if !genesis.ordering.has_committee() {
+            return Err(Failure::usage("no_committee", format!("{flags} need a committee"))
+                .hint("add --ordering pbft"));
+        }
+        if genesis.fork == ForkName::Cancun {
+            let message = format!(
+                "--fork cancun makes a network that earlier releases can join, and they do not know {flags}"
+            );
+            return Err(Failure::usage("needs_osaka", message).hint("leave out one of the two"));
+        }
+        Ok(())
+    }
+
+    fn consortium(&self, context: &Context) -> Outcome<Consortium> {
+        let mut consortium = Consortium {
+            closed: self.closed,
+            free: self.free,
+            mintable: self.mintable,
+            ..Consortium::default()
+        };
+        for (name, id) in &self.allow_node {
+            if consortium.nodes.insert(name.clone(), *id).is_some() {
+                return Err(Failure::usage("repeated_node", format!("--allow-node names {name} twice")));
+            }
+        }
+        for (accounts, role) in [(&self.allow_account, Role::Send), (&self.allow_deployer, Role::Deploy)] {
+            for account in accounts {
+                consortium.accounts.insert(recipient(context, account, false)?, role);
+            }
+        }
+        if self.free && consortium.accounts.is_empty() {
+            let message = "--free needs a list of senders, because anybody could fill the chain for nothing";
+            return Err(Failure::usage("senders_needed", message)
+                .hint("add --allow-account ACCOUNT or --allow-deployer ACCOUNT"));
+        }
+        let who = |is_listed| if is_listed { Who::Listed } else { Who::All };
+        consortium.senders = who(self.free || !self.allow_account.is_empty());
+        consortium.deployers = who(!consortium.accounts.is_empty());
+        Ok(consortium)
+    }
+}
+
+/// What the founder may have overlooked.
+pub(super) fn warnings(genesis: &Genesis) -> Vec<String> {
+    let consortium = &genesis.consortium;
+    let is_stuck =
+        |owner: &&_| consortium.senders == Who::Listed && !consortium.accounts.contains_key(*owner);
+    let stuck = genesis.alloc.keys().filter(is_stuck).count() as u64;
+    let money = (stuck > 0)
+        .then(|| format!("{} with money may not send: --allow-account lists one", count(stuck, "account")));
+    let tokens = "a closed network's RPC and page still show the chain to anybody who reaches them; `synod node token \
+                  --help` says how to guard them";
+    money.into_iter().chain(consortium.closed.then(|| tokens.to_owned())).collect()
+}
+
+/// The rules in a line; `None` for an open network with fees and a fixed supply.
+pub(super) fn summary(consortium: &Consortium) -> Option<String> {
+    let parts = [
+        (consortium.closed, "closed"),
+        (consortium.senders == Who::Listed, "listed senders"),
+        (consortium.deployers == Who::Listed, "listed deployers"),
+        (consortium.free, "no fees"),
+        (consortium.mintable, "mintable"),
+    ];
+    let words: Vec<&str> = parts.into_iter().filter_map(|(holds, word)| holds.then_some(word)).collect();
+    (!words.is_empty()).then(|| words.join(", "))
+}

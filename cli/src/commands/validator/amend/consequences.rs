@@ -1,0 +1,192 @@
+//! What amendments would do: refuses those that the ledger would refuse, that a member's release does not know, or after
+//! which nobody could pay for another change. Names the nodes and accounts that they shut out.
+
+use synod_api::types::{FollowerView, MemberAnswer, ReadinessView, ReadyMemberView, RulesView};
+use synod_ledger::execution::amend::Constitution;
+use synod_ledger::execution::lists::Register;
+use synod_types::amount::format_syn;
+use synod_types::committee::CommitteeChange;
+use synod_types::rules::{Amendment, Role, RuleError, Setting, Who};
+use synod_types::{Height, U256};
+
+use crate::client::Settle;
+use crate::commands::validator::change::Standing;
+use crate::context::Context;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::output::{count, shown};
+use crate::wallet::names::Signer;
+
+/// The gas of the largest change.
+const CHANGE_BACK_GAS: u64 = 1_000_000;
+
+/// The rules before and after a change.
+pub(in crate::commands::validator) struct Amended {
+    before: RulesView,
+    after: Constitution,
+    amendments: Vec<Amendment>,
+}
+
+impl Amended {
+    /// `None` for a change without amendments.
+    ///
+    /// # Errors
+    /// The ledger would refuse them.
+    pub(in crate::commands::validator) fn by(
+        standing: &Standing,
+        change: &CommitteeChange,
+    ) -> Outcome<Option<Self>> {
+        let amendments = change.amendments();
+        if amendments.is_empty() {
+            return Ok(None);
+        }
+        let before = standing.rules(None)?;
+        let nodes = before.nodes.iter().map(|node| (node.name.clone(), (node.peer_id, node.since))).collect();
+        let present = Constitution {
+            settings: before.settings.clone(),
+            register: Register { since: before.since.clone(), nodes },
+            testnet: standing.session.network.testnet,
+            mintable: before.mintable,
+            issued: before.issued,
+        };
+        let after = present.amended(&amendments, Height(0)).map_err(|error| {
+            let failure = Failure::new(Exit::Refused, "bad_rules", error.to_string());
+            match error {
+                RuleError::FreeForAll if !present.settings.free => failure.hint(
+                    "list the senders with `synod validator allow account`, then set both: free=true senders=listed",
+                ),
+                RuleError::FreeForAll => failure.hint("set both: free=false senders=all"),
+                _ => failure,
+            }
+        })?;
+        Ok(Some(Self { before, after, amendments }))
+    }
+
+    /// The amendments in words.
+    pub(in crate::commands::validator) fn words(&self, standing: &Standing) -> String {
+        super::words::of(standing, &self.before, &self.amendments)
+    }
+
+    /// Refuses the change if a member that stays would stop at it, and warns of all others whom it shuts out.
+    pub(in crate::commands::validator) fn check(
+        &self,
+        context: &Context,
+        told: &ReadinessView,
+        change: &CommitteeChange,
+    ) -> Outcome<()> {
+        let stays = |told: &&ReadyMemberView| change.members.iter().any(|member| member.key == told.key);
+        let (absent, asked): (Vec<_>, Vec<_>) =
+            told.members.iter().filter(stays).partition(|member| member.answer == MemberAnswer::NotConnected);
+        for name in self.amendments.iter().map(Amendment::name) {
+            let lacking: Vec<_> =
+                asked.iter().copied().filter(|member| !member.rules.contains(&name)).collect();
+            if !lacking.is_empty() {
+                let message = format!("the release of {} does not know the rule {name}", names(&lacking));
+                return Err(Failure::new(Exit::Refused, "old_release", message)
+                    .hint("update synod there, restart the node, and try again"));
+            }
+        }
+        if !absent.is_empty() {
+            let names = names(&absent);
+            context
+                .output
+                .warning(format_args!("{names} could not be asked: an older release stops at this change"));
+        }
+        self.of_nodes(&asked)
+            .into_iter()
+            .chain(self.of_accounts())
+            .for_each(|line| context.output.warning(line));
+        Ok(())
+    }
+
+    fn of_nodes(&self, members: &[&ReadyMemberView]) -> Vec<String> {
+        let mut followers: Vec<&FollowerView> = members.iter().flat_map(|member| &member.followers).collect();
+        followers.sort_by_key(|follower| follower.peer_id);
+        followers.dedup_by_key(|follower| follower.peer_id);
+        let closes = self.after.settings.closed && !self.before.settings.closed;
+        let is_listed = |follower: &FollowerView| {
+            self.after.register.nodes.values().any(|(id, _)| *id == follower.peer_id)
+        };
+        let fate = |follower: &FollowerView| {
+            let (id, ip) = (follower.peer_id, shown(&follower.ip));
+            if closes && !is_listed(follower) {
+                return Some(format!(
+                    "the follower at {ip} will be cut off; to keep it: synod validator allow node NAME --peer {id}"
+                ));
+            }
+            follower.is_old.then(|| {
+                format!("the follower {id} at {ip} has an older release, and stops until it is updated")
+            })
+        };
+        let mut lines: Vec<String> = followers.into_iter().filter_map(fate).collect();
+        let open: Vec<_> = members.iter().copied().filter(|member| !member.has_tokens).collect();
+        if closes && !open.is_empty() {
+            lines.push(format!(
+                "the RPC and the page of {} ask for no token, so anybody who reaches them reads the chain; \
+                 `synod node token --help` says how to change that",
+                names(&open)
+            ));
+        }
+        let allows = self
+            .amendments
+            .iter()
+            .any(|amendment| matches!(amendment, Amendment::AllowNode(..) | Amendment::DenyNode(_)));
+        if allows && !self.after.settings.closed {
+            lines.push("every node may connect until `synod validator set closed=true`".to_owned());
+        }
+        lines
+    }
+
+    fn of_accounts(&self) -> Option<String> {
+        let (after, listed) = (&self.after.settings, self.before.listed_accounts);
+        self.amendments.iter().find_map(|amendment| match amendment {
+            Amendment::Set(Setting::Senders(Who::Listed)) => Some(format!(
+                "the list has {}, and no other can send afterwards; `synod validator allow account` lists more",
+                count(listed, "account")
+            )),
+            Amendment::AllowAccount(_, Role::Deploy) if after.deployers == Who::Listed => None,
+            Amendment::AllowAccount(..) | Amendment::DenyAccount(_) if after.senders == Who::All => {
+                Some("every account may send until `synod validator set senders=listed`".to_owned())
+            }
+            _ => None,
+        })
+    }
+
+    /// Refuses new fees, and the end of Ethereum's transactions, unless the account that carries this change could carry
+    /// another one. Otherwise perhaps none could.
+    pub(in crate::commands::validator) fn demand_way_back(
+        &self,
+        standing: &Standing,
+        payer: &Signer,
+    ) -> Outcome<()> {
+        let (before, after) = (&self.before.settings, &self.after.settings);
+        let refused = |problem: String, hint: &str| {
+            let message = format!("{problem}, so perhaps nobody could pay for a change back");
+            Err(Failure::new(Exit::Refused, "no_way_back", message).hint(hint))
+        };
+        let is_harder = after.least_base_fee() > before.least_base_fee()
+            || (before.ethereum_transactions && !after.ethereum_transactions);
+        if after.free || !is_harder {
+            return Ok(());
+        }
+        if !after.ethereum_transactions && payer.signs_as_ethereum() {
+            let problem = "the paying account signs Ethereum's transactions, which the network would refuse";
+            return refused(problem.to_owned(), "pay --from a native account");
+        }
+        let needed =
+            U256::from(CHANGE_BACK_GAS) * U256::from(before.least_base_fee() + after.least_base_fee());
+        let balance = standing.session.node.account(payer.account().address).settle()?.balance;
+        if balance < needed {
+            let problem = format!(
+                "the paying account has {} SYN, and needs {} at the new fees",
+                format_syn(balance),
+                format_syn(needed)
+            );
+            return refused(problem, "pay --from an account with more money");
+        }
+        Ok(())
+    }
+}
+
+fn names(members: &[&ReadyMemberView]) -> String {
+    members.iter().map(|member| shown(&member.name)).collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,148 @@
+//! A chain's rules as people write and read them.
+
+use synod_node::config::Size;
+use synod_types::amount::format_gwei;
+use synod_types::rules::{NodeId, Setting, Who, is_node_name};
+use synod_types::{ForkName, U256};
+
+use crate::duration;
+use crate::output::in_quotes;
+use crate::wallet::fees::parse_fee;
+
+/// The rules that `synod validator set` changes, for its help.
+pub(crate) const RULES: &str = "\
+  closed=true|false                  only members and listed nodes may connect
+  senders=all|listed                 who may send transactions
+  deployers=all|listed               whose transactions may create contracts
+  free=true|false                    no fees
+  base_fee_floor=1gwei               the lowest base fee, for each unit of gas
+  target_gas_per_second=50000000     the load above which the base fee rises
+  fee_period_ms=2000                 how often the base fee moves
+  block_gas=100000000                a block's gas
+  block_bytes=4MiB                   a block's size
+  block_transactions=10000           a block's transactions
+  transaction_gas=16777216|none      one transaction's gas
+  fork=osaka                         the fork of the virtual machine; it only goes forwards
+  ethereum_transactions=true|false   whether transactions of Ethereum's tools are taken";
+
+/// Reads `KEY=VALUE`, and checks the value by itself.
+pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
+    let (key, value) = text.split_once('=').ok_or("write KEY=VALUE without spaces, such as closed=true")?;
+    setting(&key.trim().to_lowercase().replace('-', "_"), value)
+}
+
+/// Reads the value of the rule with this name.
+pub(crate) fn setting(key: &str, value: &str) -> Result<Setting, String> {
+    let value = &value.trim().to_lowercase();
+    let small = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
+    let setting = match key {
+        "closed" => Setting::Closed(yes_or_no(value)?),
+        "free" => Setting::Free(yes_or_no(value)?),
+        "ethereum_transactions" => Setting::EthereumTransactions(yes_or_no(value)?),
+        "senders" => Setting::Senders(who(value)?),
+        "deployers" => Setting::Deployers(who(value)?),
+        "base_fee_floor" => match parse_fee(value)? {
+            0 => return Err("for a network without fees, set free=true".to_owned()),
+            wei => Setting::BaseFeeFloor(u64::try_from(wei).unwrap_or(u64::MAX)),
+        },
+        "target_gas_per_second" => Setting::TargetGasPerSecond(number(value)?),
+        "fee_period_ms" if value.ends_with(char::is_alphabetic) => {
+            Setting::FeePeriodMs(u64::try_from(duration::any(value)?.as_millis()).unwrap_or(u64::MAX))
+        }
+        "fee_period_ms" => Setting::FeePeriodMs(number(value)?),
+        "block_gas" => Setting::BlockGas(number(value)?),
+        "block_bytes" => Setting::BlockBytes(small(value.parse::<Size>()?.0)),
+        "block_transactions" => Setting::BlockTransactions(small(number(value)?)),
+        "transaction_gas" if value == "none" => Setting::TransactionGas(None),
+        "transaction_gas" => Setting::TransactionGas(Some(number(value)?)),
+        "fork" => Setting::Fork(ForkName::from_name(value).ok_or("the forks are cancun and osaka")?),
+        "mintable" => return Err("only the genesis decides whether money can be minted".to_owned()),
+        "ordering" => return Err("`synod validator order` changes the ordering".to_owned()),
+        _ => {
+            let keys: Vec<&str> = RULES.lines().filter_map(|line| line.trim().split('=').next()).collect();
+            return Err(format!("there is no rule {}; the rules are {}", in_quotes(key), keys.join(", ")));
+        }
+    };
+    setting.check().map(|()| setting).map_err(|error| error.to_string())
+}
+
+fn yes_or_no(value: &str) -> Result<bool, String> {
+    match value {
+        "true" | "yes" | "on" => Ok(true),
+        "false" | "no" | "off" => Ok(false),
+        _ => Err("write true or false".to_owned()),
+    }
+}
+
+fn who(value: &str) -> Result<Who, String> {
+    value
+        .parse()
+        .map_err(|()| "write all or listed; `synod validator allow account` lists an account".to_owned())
+}
+
+fn number(value: &str) -> Result<u64, String> {
+    value.replace('_', "").parse().map_err(|_| "write a whole number in digits, such as 30000000".to_owned())
+}
+
+/// A value with its unit, as [`setting`] reads it.
+pub(crate) fn value(setting: Setting) -> String {
+    match setting {
+        Setting::BaseFeeFloor(wei) => format!("{}gwei", format_gwei(U256::from(wei))),
+        Setting::BlockBytes(bytes) => Size(bytes.into()).to_string().replace(' ', ""),
+        other => other.value(),
+    }
+}
+
+/// Reads a peer id, alone or at the end of a peer address.
+pub(crate) fn parse_peer(text: &str) -> Result<NodeId, String> {
+    let id = text.trim().trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+    id.parse()
+        .map_err(|error| format!("{error}; `synod init` prints it, and so does the log of a refused node"))
+}
+
+/// Reads the name of a listed node.
+pub(crate) fn parse_node_name(text: &str) -> Result<String, String> {
+    if parse_peer(text).is_ok() {
+        return Err("give the node's name here; `synod chain rules` shows the listed ones, and a new one needs --peer ID".to_owned());
+    }
+    is_node_name(text)
+        .then(|| text.to_owned())
+        .ok_or("a node's name has 1 to 32 ASCII letters, digits, -, _ or .".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_rule_of_the_help_is_read_as_it_is_shown() {
+        let examples = RULES.lines().filter_map(|line| line.trim().split([' ', '|']).next());
+        let settings: Vec<Setting> = examples.map(|example| parse_setting(example).unwrap()).collect();
+        let all = synod_types::rules::Settings::of(&synod_ledger::testing::genesis()).each();
+        assert_eq!(settings.iter().map(|one| one.key()).collect::<Vec<_>>(), all.map(Setting::key));
+        for one in settings {
+            assert_eq!(setting(one.key(), &value(one)), Ok(one));
+        }
+    }
+
+    #[test]
+    fn values_as_people_write_them() {
+        for (text, meant) in [
+            ("Block-Gas=30_000_000", Setting::BlockGas(30_000_000)),
+            ("closed=Yes", Setting::Closed(true)),
+            ("fee_period_ms=5s", Setting::FeePeriodMs(5_000)),
+            ("base_fee_floor=7wei", Setting::BaseFeeFloor(7)),
+        ] {
+            assert_eq!(parse_setting(text), Ok(meant));
+        }
+        for (text, cause) in [
+            ("base_fee_floor=2", "unit is missing"),
+            ("base_fee_floor=0wei", "free=true"),
+            ("block_gas=30.000.000", "whole number"),
+            ("block_bytes=8GiB", "must be from"),
+            ("gas=5", "the rules are closed, senders"),
+        ] {
+            assert!(parse_setting(text).unwrap_err().contains(cause), "{text}");
+        }
+    }
+}

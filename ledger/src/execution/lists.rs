@@ -1,0 +1,178 @@
+//! The listed accounts and nodes, and since when each rule holds. All of it is storage of
+//! [`COMMITTEE_ADDRESS`], so the state root, snapshots and old states cover it without a format of their own.
+//!
+//! | slot | value |
+//! |---|---|
+//! | 0 | the hash of the epoch's record ([`super::committee`]) |
+//! | 1 | the hash of the [`Register`], whose bytes are stored like a contract's code |
+//! | 2 | the number of listed accounts |
+//! | 1, zeros, an address | that account's role, its place in the list, and since when it has the role |
+//! | 2, zeros, a place | the address at that place |
+//!
+//! A transaction costs one read, however long the list is.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use synod_types::committee::COMMITTEE_ADDRESS;
+use synod_types::hash::sha256;
+use synod_types::rules::{Consortium, NodeId, Role};
+use synod_types::{Address, B256, Bytes, Height, U256, codec};
+
+use crate::state::{DiffBuilder, StateRead};
+
+pub(crate) const REGISTER_SLOT: B256 = B256::with_last_byte(1);
+const COUNT_SLOT: B256 = B256::with_last_byte(2);
+const REGISTER_TAG: &[u8] = b"synod/register/v1";
+/// The longest encoding of a register.
+const REGISTER_LIMIT: usize = 24 * 1024;
+
+/// The listed nodes, and the age of the rules.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Register {
+    /// For each rule that was amended, the first block with its present value.
+    pub since: BTreeMap<String, Height>,
+    /// The listed nodes by name, each with the first block since which it is listed.
+    pub nodes: BTreeMap<String, (NodeId, Height)>,
+}
+
+/// An account's entry in the list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Listing {
+    /// What it may do.
+    pub role: Role,
+    /// The first block with this role.
+    pub since: Height,
+    place: u64,
+}
+
+impl Register {
+    /// The register in a state.
+    ///
+    /// # Panics
+    /// If the state names a register that it does not contain. Only a bug can cause this.
+    pub fn of<S: StateRead + ?Sized>(state: &S) -> Self {
+        let named = state.slot(&COMMITTEE_ADDRESS, &REGISTER_SLOT);
+        if named.is_zero() {
+            return Self::default();
+        }
+        let bytes = state.code(&B256::from(named)).expect("the state holds the register that it names");
+        codec::decode::<Self, REGISTER_LIMIT>(&bytes).expect("a register was written by `write`")
+    }
+
+    pub(super) fn write<S: StateRead + ?Sized>(&self, changes: &mut DiffBuilder<'_, S>) {
+        let (hash, bytes) = self.stored();
+        changes.add_code(hash, bytes);
+        changes.set_slot(&COMMITTEE_ADDRESS, REGISTER_SLOT, hash.into());
+    }
+
+    fn stored(&self) -> Stored {
+        let bytes = codec::encode(self);
+        (Self::hash_of(&bytes), bytes.into())
+    }
+
+    /// The hash under which a register's bytes are stored.
+    pub(crate) fn hash_of(bytes: &[u8]) -> B256 {
+        sha256(&[REGISTER_TAG, bytes])
+    }
+}
+
+impl Listing {
+    /// An account's entry in a state.
+    pub fn of<S: StateRead + ?Sized>(state: &S, account: &Address) -> Option<Self> {
+        Self::from_word(state.slot(&COMMITTEE_ADDRESS, &account_slot(account)))
+    }
+
+    fn from_word(word: U256) -> Option<Self> {
+        let [role, place, since, _] = word.into_limbs();
+        let role = [Role::Send, Role::Deploy].into_iter().find(|known| *known as u64 == role)?;
+        Some(Self { role, since: Height(since), place })
+    }
+
+    fn to_word(self) -> U256 {
+        U256::from_limbs([self.role as u64, self.place, self.since.0, 0])
+    }
+}
+
+/// How many accounts are listed.
+pub fn count<S: StateRead + ?Sized>(state: &S) -> u64 {
+    state.slot(&COMMITTEE_ADDRESS, &COUNT_SLOT).saturating_to()
+}
+
+/// The listed accounts. An account that leaves the list gives its place to the last one.
+pub fn accounts<S: StateRead + ?Sized>(state: &S) -> impl Iterator<Item = (Address, Listing)> {
+    (0..count(state)).filter_map(|place| {
+        let account = Address::from_word(state.slot(&COMMITTEE_ADDRESS, &place_slot(place)).into());
+        Some((account, Listing::of(state, &account)?))
+    })
+}
+
+/// Lists an account, or changes its role.
+pub(super) fn allow<S: StateRead + ?Sized>(
+    account: &Address,
+    role: Role,
+    since: Height,
+    changes: &mut DiffBuilder<'_, S>,
+) {
+    let count: u64 = changes.slot(&COMMITTEE_ADDRESS, &COUNT_SLOT).saturating_to();
+    let place = listing(account, changes).map_or(count, |listed| listed.place);
+    put(account, Listing { role, since, place }, changes);
+    changes.set_slot(&COMMITTEE_ADDRESS, COUNT_SLOT, U256::from(count.max(place + 1)));
+}
+
+/// Takes an account off the list, if it is there.
+pub(super) fn deny<S: StateRead + ?Sized>(account: &Address, changes: &mut DiffBuilder<'_, S>) {
+    let Some(Listing { place, .. }) = listing(account, changes) else { return };
+    let end = changes.slot(&COMMITTEE_ADDRESS, &COUNT_SLOT).saturating_to::<u64>() - 1;
+    let last = Address::from_word(changes.slot(&COMMITTEE_ADDRESS, &place_slot(end)).into());
+    let moved = listing(&last, changes).expect("each place has a listed account");
+    put(&last, Listing { place, ..moved }, changes);
+    for (slot, value) in [(account_slot(account), 0), (place_slot(end), 0), (COUNT_SLOT, end)] {
+        changes.set_slot(&COMMITTEE_ADDRESS, slot, U256::from(value));
+    }
+}
+
+/// A register's hash and bytes.
+type Stored = (B256, Bytes);
+
+/// The slots and the register of a first state. A genesis without lists has none.
+pub(super) fn first(consortium: &Consortium) -> (Vec<(B256, U256)>, Option<Stored>) {
+    let listed = consortium.accounts.iter().zip(0..);
+    let mut slots: Vec<_> = listed
+        .flat_map(|((account, role), place)| {
+            slots_of(account, Listing { role: *role, since: Height(0), place })
+        })
+        .collect();
+    slots.push((COUNT_SLOT, U256::from(consortium.accounts.len())));
+    let nodes = consortium.nodes.iter().map(|(name, id)| (name.clone(), (*id, Height(0)))).collect();
+    let register = (!consortium.nodes.is_empty()).then(|| Register { nodes, ..Register::default() }.stored());
+    slots.extend(register.iter().map(|(hash, _)| (REGISTER_SLOT, (*hash).into())));
+    slots.retain(|(_, value)| !value.is_zero());
+    (slots, register)
+}
+
+fn listing<S: StateRead + ?Sized>(account: &Address, changes: &DiffBuilder<'_, S>) -> Option<Listing> {
+    Listing::from_word(changes.slot(&COMMITTEE_ADDRESS, &account_slot(account)))
+}
+
+fn put<S: StateRead + ?Sized>(account: &Address, listing: Listing, changes: &mut DiffBuilder<'_, S>) {
+    for (slot, value) in slots_of(account, listing) {
+        changes.set_slot(&COMMITTEE_ADDRESS, slot, value);
+    }
+}
+
+fn slots_of(account: &Address, listing: Listing) -> [(B256, U256); 2] {
+    [(account_slot(account), listing.to_word()), (place_slot(listing.place), account.into_word().into())]
+}
+
+fn account_slot(account: &Address) -> B256 {
+    let mut slot = account.into_word();
+    slot[0] = 1;
+    slot
+}
+
+fn place_slot(place: u64) -> B256 {
+    let mut slot = B256::from(U256::from(place));
+    slot[0] = 2;
+    slot
+}

@@ -1,0 +1,96 @@
+use alloy_primitives::{Address, U256};
+
+use super::*;
+use crate::ForkName;
+use crate::genesis::{Fees, Limits};
+use crate::number::Gas;
+
+fn settings() -> Settings {
+    Settings {
+        limits: Limits::default(),
+        free: false,
+        fees: Fees::default(),
+        fork: ForkName::Osaka,
+        ethereum_transactions: true,
+        closed: false,
+        senders: Who::All,
+        deployers: Who::All,
+    }
+}
+
+/// Members sign this text, and blocks contain it.
+#[test]
+fn golden_text_of_all_amendments() {
+    let account = Address::repeat_byte(0xab);
+    let mut amendments = settings().each().map(Amendment::Set).to_vec();
+    amendments.extend([
+        Amendment::AllowNode("audit-1".to_owned(), NodeId([7; 32])),
+        Amendment::DenyNode("old".to_owned()),
+        Amendment::AllowAccount(account, Role::Send),
+        Amendment::AllowAccount(account, Role::Deploy),
+        Amendment::DenyAccount(account),
+        Amendment::Mint(account, U256::from(12)),
+    ]);
+    let known = Amendment::known_names(&settings());
+    assert!(amendments.iter().all(|amendment| known.contains(&amendment.name())));
+    let terms = Terms { ordering: "pbft".to_owned(), amendments };
+    let account = "0xABaBaBaBABabABabAbAbABAbABabababaBaBABaB";
+    let text = format!(
+        "pbft; closed=false; senders=all; deployers=all; free=false; base_fee_floor=1000000000; \
+         target_gas_per_second=50000000; fee_period_ms=2000; block_gas=100000000; block_bytes=4194304; \
+         block_transactions=10000; transaction_gas=none; fork=osaka; ethereum_transactions=true; \
+         allow_node=audit-1:12D3KooWAHoEkEqnKzM5PXFygh2movVBCSX3k8tDsT2cneU68Gyt; deny_node=old; allow_account={account}; \
+         allow_deployer={account}; deny_account={account}; mint={account}:12"
+    );
+    assert_eq!(terms.to_string(), text);
+    assert_eq!(Terms::parse(&text), Some(terms));
+}
+
+#[test]
+fn any_other_spelling_is_an_unknown_rule() {
+    for text in [
+        "pbft; ",
+        "pbft; colour=red",
+        "pbft; fork=amsterdam",
+        "pbft; block_gas=+5",
+        "pbft; block_gas=05",
+        "pbft; block_bytes=4294967296",
+        "pbft; deny_node=a b",
+        "pbft; allow_node=a:12D3KooW",
+        "pbft; deny_account=0xabababababababababababababababababababab",
+    ] {
+        assert_eq!(Terms::parse(text), None, "{text}");
+    }
+}
+
+#[test]
+fn values_that_could_stop_a_committee_are_refused() {
+    let amended = |changes: &[Setting]| settings().amended(changes.iter().copied(), false);
+    for setting in [
+        Setting::BlockGas(999_999),
+        Setting::BlockGas(1_000_000_001),
+        Setting::TransactionGas(Some(21_000)),
+        Setting::BlockBytes(16_384),
+        Setting::BlockTransactions(0),
+        Setting::BaseFeeFloor(0),
+        Setting::BaseFeeFloor(u64::MAX),
+        Setting::TargetGasPerSecond(0),
+        Setting::FeePeriodMs(0),
+    ] {
+        assert!(matches!(amended(&[setting]), Err(RuleError::OutOfBounds { .. })), "{setting}");
+    }
+    let above = RuleError::CapAboveBlock { cap: Gas(3_000_000), block: Gas(2_000_000) };
+    assert_eq!(
+        amended(&[Setting::TransactionGas(Some(3_000_000)), Setting::BlockGas(2_000_000)]),
+        Err(above)
+    );
+    assert_eq!(amended(&[Setting::Fork(ForkName::Cancun)]), Err(RuleError::ForkGoesBack(ForkName::Osaka)));
+}
+
+#[test]
+fn only_a_test_network_is_free_for_everybody() {
+    assert!(settings().amended([Setting::Free(true)], true).is_ok());
+    assert_eq!(settings().amended([Setting::Free(true)], false), Err(RuleError::FreeForAll));
+    let free = settings().amended([Setting::Free(true), Setting::Senders(Who::Listed)], false).unwrap();
+    assert_eq!(free.amended([Setting::Senders(Who::All)], false), Err(RuleError::FreeForAll));
+}

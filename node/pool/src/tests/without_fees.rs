@@ -1,0 +1,78 @@
+//! The pool of a network without fees, and of one whose rules change.
+
+use synod_types::{Address, Gas, UnixMillis, VerifiedTransaction};
+
+use crate::fixture::{Accounts, NOW, ROOM, TIP, Terms, address, rules, verified};
+use crate::{AccountState, AccountView, ChainRules, Origin, Pool, PoolLimits, Rejection, Tip};
+
+fn free_rules() -> ChainRules {
+    ChainRules { free: true, fee_floor: 0, ..rules() }
+}
+
+fn free_pool(limits: PoolLimits) -> Pool {
+    Pool::new(limits, free_rules(), Tip { base_fee: 0, ..TIP })
+}
+
+fn gratis() -> Terms {
+    Terms { max_fee: 0, max_tip: 0, value: 0, ..Terms::default() }
+}
+
+#[test]
+fn a_sender_cannot_crowd_out_the_others_whatever_it_offers() {
+    let bytes = verified(&gratis()).transaction().encoded_length();
+    let (mut pool, nobody) =
+        (free_pool(PoolLimits { bytes: 30 * bytes, ..PoolLimits::default() }), Accounts::default());
+    let mut insert = |terms| pool.insert(verified(&terms), Origin::Network, NOW, &nobody);
+    let greedy = |nonce| Terms { nonce, max_fee: 1 << 60, max_tip: 1 << 60, ..gratis() };
+    (0..30).for_each(|nonce| drop(insert(greedy(nonce)).unwrap()));
+    assert_eq!(insert(greedy(30)), Err(Rejection::ShareUsed));
+    for (sender, nonce) in (0..10).flat_map(|nonce| [(2, nonce), (3, nonce)]) {
+        insert(Terms { sender, nonce, ..gratis() }).unwrap();
+    }
+    let selected = pool.select(ROOM, 0);
+    let shares =
+        [1, 2, 3].map(|sender| selected.iter().filter(|one| one.sender() == address(sender)).count());
+    assert_eq!((shares, pool.fee_to_enter()), ([10, 10, 10], 0));
+}
+
+#[test]
+fn replacements_at_price_0_are_limited_in_rate_and_never_undone() {
+    let (mut pool, nobody) = (free_pool(PoolLimits::default()), Accounts::default());
+    let version = |data| verified(&Terms { data, ..gratis() });
+    let mut insert =
+        |data, after_ms| pool.insert(version(data), Origin::Local, UnixMillis(NOW.0 + after_ms), &nobody);
+    (0..=16).for_each(|data| drop(insert(data, 0).unwrap()));
+    assert_eq!(insert(17, 999), Err(Rejection::ReplacedTooOften));
+    assert!(insert(17, 1_000).is_ok());
+    assert_eq!(insert(18, 1_000), Err(Rejection::ReplacedTooOften));
+    // A peer may still have the original.
+    assert_eq!(insert(0, 60_000), Err(Rejection::WasReplaced { by: version(17).id() }));
+}
+
+/// Sender 2 may not send.
+struct Listed;
+
+impl AccountView for Listed {
+    fn account(&self, _: &Address) -> AccountState {
+        AccountState::default()
+    }
+
+    fn permits(&self, transaction: &VerifiedTransaction) -> Result<(), Rejection> {
+        (transaction.sender() != address(2)).then_some(()).ok_or(Rejection::MayNotSend(address(2)))
+    }
+}
+
+#[test]
+fn new_rules_remove_what_no_block_could_take_and_price_the_rest_again() {
+    let mut pool = free_pool(PoolLimits::default());
+    let priced = |sender, gas| verified(&Terms { sender, gas, value: 0, ..Terms::default() });
+    let [stays, denied, heavy] = [priced(1, 21_000), priced(2, 21_000), priced(3, 2_000_000)];
+    let cheap = verified(&Terms { sender: 4, ..gratis() });
+    for transaction in [&stays, &denied, &heavy, &cheap] {
+        pool.insert(transaction.clone(), Origin::Network, NOW, &Accounts::default()).unwrap();
+    }
+    assert_eq!(pool.select(ROOM, 0).len(), 4);
+    assert_eq!(pool.amend(ChainRules { block_gas: Gas(1_000_000), ..rules() }, &Listed).len(), 3);
+    assert!(pool.has(stays.id()) && pool.select(ROOM, 0).is_empty(), "its sender has no money for the fee");
+    assert_eq!(pool.insert(denied, Origin::Local, NOW, &Listed), Err(Rejection::MayNotSend(address(2))));
+}

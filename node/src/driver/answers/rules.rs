@@ -1,0 +1,56 @@
+//! `synod_rules`: the rules, the lists and the supply after a block.
+
+use synod_ledger::disk::Disk;
+use synod_ledger::execution::lists::{self, Listing, Register};
+use synod_ledger::state::StateRead;
+use synod_types::Address;
+
+use super::backend::NodeBackend;
+use super::refusals;
+use crate::rpc::types::{BlockReference, ListedAccountView, ListedNodeView, Refusal, RulesView};
+
+/// The most accounts in one answer.
+const ACCOUNTS: usize = 10_000;
+
+impl<D> NodeBackend<D>
+where
+    D: Disk + Send + Sync + 'static,
+    D::File: Send + Sync,
+{
+    pub(super) fn read_rules(
+        &self,
+        only: Option<Address>,
+        at: Option<BlockReference>,
+    ) -> Result<RulesView, Refusal> {
+        let ((height, hash), reader) =
+            (self.reference(at.unwrap_or(BlockReference::Latest))?, self.chain.reader());
+        let block = reader.state_at(height).map_err(refusals::no_state)?;
+        if block.hash != hash {
+            return Err(refusals::not_on_best_chain(hash));
+        }
+        let (rules, state) = (reader.rules_after(&block), &block.view);
+        let (Register { since, nodes }, system) = (Register::of(state), state.system());
+        let listed: Vec<_> = match only {
+            Some(account) => {
+                Listing::of(state, &account).map(|listing| (account, listing)).into_iter().collect()
+            }
+            None => lists::accounts(state).take(ACCOUNTS).collect(),
+        };
+        let account = |(address, Listing { role, since, .. })| ListedAccountView { address, role, since };
+        Ok(RulesView {
+            height,
+            settings: rules.settings(),
+            since,
+            nodes: nodes
+                .into_iter()
+                .map(|(name, (peer_id, since))| ListedNodeView { name, peer_id, since })
+                .collect(),
+            accounts: listed.into_iter().map(account).collect(),
+            listed_accounts: lists::count(state),
+            mintable: rules.mintable,
+            issued: system.issued,
+            burnt: system.burnt,
+            supply: reader.genesis().supply().saturating_add(system.issued).saturating_sub(system.burnt),
+        })
+    }
+}
