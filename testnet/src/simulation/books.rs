@@ -1,19 +1,23 @@
 //! A second, naive ledger that checks the real one (A2, A4). It has maps, 128-bit amounts and one book per block, and
-//! shares nothing with the real ledger except basic types. It knows only plain transfers, since the simulated clients
-//! send no others.
+//! shares nothing with the real ledger except basic types. It knows only plain transfers and the operator's
+//! amendments, since the simulated clients send nothing else.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use synod_consensus::sim::Complaint;
 use synod_ledger::execution::genesis_block;
 use synod_ledger::state::View;
 use synod_types::address::address_of;
+use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
 use synod_types::genesis::Ordering;
+use synod_types::rules::{Amendment, Settings, Who};
 use synod_types::{Address, Block, BlockHash, Genesis, NativeTransaction, Transaction};
 
 /// The gas of a transfer.
 const TRANSFER_GAS: u64 = 21_000;
+/// The further gas of a change of the committee.
+const CHANGE_GAS: u64 = 500_000;
 
 /// The state after one block.
 #[derive(Debug, Clone)]
@@ -27,6 +31,9 @@ struct Book {
     base_fee: u128,
     burnt: u128,
     issued: u128,
+    epoch: u64,
+    settings: Settings,
+    listed: BTreeSet<Address>,
 }
 
 /// The books of all executed blocks of a run.
@@ -48,6 +55,9 @@ impl Books {
             base_fee: u128::from(genesis.fees.initial_base_fee),
             burnt: 0,
             issued: 0,
+            epoch: 0,
+            settings: Settings::of(genesis),
+            listed: genesis.consortium.accounts.keys().copied().collect(),
         };
         let hash = genesis_block(genesis).hash();
         Self { genesis: genesis.clone(), books: [(hash, Rc::new(first))].into() }
@@ -110,10 +120,17 @@ impl Book {
             return Err(format!("its base fee is {}, not {}", block.commitment.base_fee, self.base_fee));
         }
         let tips_to = block.commitment.fee_recipient;
+        if block.transactions.len() > self.settings.limits.block_transactions as usize {
+            return Err(format!("it has {} transactions", block.transactions.len()));
+        }
+        let mut amendments = None;
         for transaction in &block.transactions {
             let Transaction::Native(signed) = transaction else { return Err("no transfer".to_owned()) };
             self.charge(&signed.transaction, tips_to)?;
-            self.period_gas += TRANSFER_GAS;
+            amendments = amendments.or_else(|| self.amendments_in(&signed.transaction, genesis));
+        }
+        if let Some(amendments) = amendments {
+            self.amend(amendments, block.time().0.saturating_sub(genesis.time.0));
         }
         let halvings = ((self.height - 1) / genesis.pow.halving_interval).min(127);
         let reward = if genesis.ordering == Ordering::Pow { genesis.pow.reward >> halvings } else { 0 };
@@ -125,12 +142,47 @@ impl Book {
         Ok(())
     }
 
+    /// The operator signs with all members or with one less than a quorum.
+    fn amendments_in(&self, transaction: &NativeTransaction, genesis: &Genesis) -> Option<Vec<Amendment>> {
+        let signed = SignedChange::from_bytes(&transaction.data).ok()?;
+        let is_valid = signed.change.epoch.0 == self.epoch && signed.approvals.len() == genesis.members.len();
+        is_valid.then(|| signed.change.amendments())
+    }
+
+    fn amend(&mut self, amendments: Vec<Amendment>, age_ms: u64) {
+        let before = (self.settings.free, self.settings.fees.clone());
+        self.epoch += 1;
+        for amendment in amendments {
+            match amendment {
+                Amendment::Set(setting) => self.settings.set(setting),
+                Amendment::DenyAccount(account) => drop(self.listed.remove(&account)),
+                Amendment::Mint(to, wei) => {
+                    self.accounts.entry(to).or_default().1 += wei.to::<u128>();
+                    self.issued += wei.to::<u128>();
+                }
+                _ => {}
+            }
+        }
+        let Settings { free, fees, .. } = &self.settings;
+        if before != (*free, fees.clone()) {
+            self.base_fee = if *free { 0 } else { fees.base_fee_floor.into() };
+            (self.period, self.period_gas) = (age_ms / fees.period_ms, 0);
+        }
+    }
+
     fn charge(&mut self, transaction: &NativeTransaction, tips_to: Address) -> Result<(), String> {
         let sender = address_of(&transaction.sender);
         let (nonce, balance) = self.accounts.get(&sender).copied().unwrap_or_default();
         let value = transaction.value.to::<u128>();
         let tip = transaction.max_tip.min(transaction.max_fee.saturating_sub(self.base_fee));
-        let paid = u128::from(TRANSFER_GAS) * (self.base_fee + tip);
+        let tip = if self.settings.free { 0 } else { tip };
+        let data: u64 = transaction.data.iter().map(|byte| if *byte == 0 { 4 } else { 16 }).sum();
+        let gas =
+            TRANSFER_GAS + data + if transaction.to == Some(COMMITTEE_ADDRESS) { CHANGE_GAS } else { 0 };
+        let paid = u128::from(gas) * (self.base_fee + tip);
+        if self.settings.senders == Who::Listed && !self.listed.contains(&sender) {
+            return Err(format!("{sender} may not send"));
+        }
         if nonce != transaction.nonce || transaction.max_fee < self.base_fee {
             return Err(format!(
                 "it has nonce {} of {sender}, but the next one is {nonce}",
@@ -141,16 +193,17 @@ impl Book {
         let to = transaction.to.ok_or("it creates a contract")?;
         self.accounts.insert(sender, (nonce + 1, left));
         self.accounts.entry(to).or_default().1 += value;
-        self.accounts.entry(tips_to).or_default().1 += u128::from(TRANSFER_GAS) * tip;
-        self.burnt += u128::from(TRANSFER_GAS) * self.base_fee;
+        self.accounts.entry(tips_to).or_default().1 += u128::from(gas) * tip;
+        self.burnt += u128::from(gas) * self.base_fee;
+        self.period_gas += gas;
         Ok(())
     }
 
     fn move_fee(&mut self, genesis: &Genesis, time: u64) {
-        let fees = &genesis.fees;
+        let fees = &self.settings.fees;
         let period = time.saturating_sub(genesis.time.0) / fees.period_ms;
         let target = u128::from(fees.target_gas_per_second) * u128::from(fees.period_ms) / 1000;
-        while self.period < period {
+        while self.period < period && !self.settings.free {
             let (gas, fee) = (u128::from(self.period_gas), self.base_fee);
             if gas > target {
                 self.base_fee += (fee * (gas - target).min(target) / target / 8).max(1);

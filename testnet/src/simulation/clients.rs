@@ -10,7 +10,7 @@ use synod_ledger::testing::{account, key, signed, unsigned};
 use synod_types::{Address, TransactionId, VerifiedTransaction};
 
 /// The number of clients, who all have money.
-const CLIENTS: u64 = 10;
+pub(super) const CLIENTS: u64 = 10;
 /// The number of accounts that get payments: the clients and some others.
 const PAYEES: u64 = 14;
 /// The most transfers with the same nonce.
@@ -77,6 +77,11 @@ impl Clients {
             wish.transfers.first().cloned()
         };
         (0..CLIENTS).filter_map(first).collect()
+    }
+
+    /// Notes a transaction that the operator has signed.
+    pub(super) fn note(&mut self, id: TransactionId) {
+        self.signed.insert(id);
     }
 
     /// Whether a client signed this transaction.

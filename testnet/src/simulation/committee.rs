@@ -5,6 +5,7 @@
 //! blocks.
 
 use std::cmp;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::marker::PhantomData;
 use std::rc::Rc;
@@ -26,7 +27,7 @@ use synod_consensus::sim::committee::application::{Chain, Node, Waiting, Wanted}
 use synod_consensus::sim::committee::ordering::Simulated;
 use synod_consensus::sim::pow::EPOCH_MS;
 use synod_ledger::BlockHistory as _;
-use synod_ledger::execution::Rules;
+use synod_ledger::execution::{LeftOut, Rules};
 use synod_ledger::state::StateRead as _;
 use synod_ledger::testing::account;
 use synod_ledger::verify::verify;
@@ -34,12 +35,14 @@ use synod_node::driver::{
     RecordJournal as _, check_payload, footprint_of, payload_of, payload_room, proposal_of,
 };
 use synod_node::mempool::{BlockRoom, Offers, Origin};
+use synod_types::committee::FaultModel;
 use synod_types::genesis::{Limits, Member, Ordering as Ordered};
 use synod_types::{
     Address, Block, BlockHash, Genesis, Height, Payload as Decoded, PublicKey, Slot, Transaction, UnixMillis,
     VerifiedTransaction, codec,
 };
 
+use super::amendments::Operator;
 use super::books::wrong;
 use super::clients::Clients;
 use super::disk::{Storage, Votes};
@@ -77,7 +80,7 @@ impl fmt::Debug for Transfer {
 }
 
 /// The chain of real members.
-pub(super) struct RealChain<P>(Rc<Common>, PhantomData<P>);
+pub(super) struct RealChain<P>(Rc<Common>, Operator, PhantomData<P>);
 
 /// The checks that a member makes before it votes, with the node's own code.
 #[derive(Debug)]
@@ -114,8 +117,11 @@ where
     fn begin(members: &[PublicKey]) -> Self {
         let member = |(index, key): (usize, &PublicKey)| Member { name: format!("m{index}"), key: *key };
         let members = members.iter().enumerate().map(member).collect();
-        // Any ordering with a committee will do for the ledger.
-        Self(Common::new(Genesis { ordering: Ordered::Pbft, members, ..genesis() }), PhantomData)
+        // Any ordering with the same quorums will do for the ledger.
+        let ordering = if P::MODEL == FaultModel::Byzantine { Ordered::Pbft } else { Ordered::Paxos };
+        let mut genesis = Genesis { ordering, members, ..genesis() };
+        let operator = Operator::new(&mut genesis);
+        Self(Common::new(genesis), operator, PhantomData)
     }
 
     fn genesis(&self) -> B256 {
@@ -135,6 +141,10 @@ where
         let view = random.pick(running)?.below.view();
         let nonce_of = |address: Address| view.account(&address).nonce;
         let mut clients = self.0.clients.borrow_mut();
+        if let Some(change) = self.1.wish(&self.0.rules, &view, random) {
+            clients.note(change.id());
+            return Some(Transfer(change));
+        }
         let client = Clients::caller(nonce_of, &clients, random);
         let nonce = nonce_of(account(client));
         Some(Transfer(clients.transfer(&self.0.rules, client, nonce, now, random)))
@@ -171,6 +181,8 @@ pub(super) struct MemberNode<R> {
     offers: Offers,
     /// The hashes of the blocks from height 1 on.
     hashes: Vec<BlockHash>,
+    /// The heights of those that end an epoch.
+    ends: BTreeSet<u64>,
     /// The number of these blocks that are durable.
     synced: usize,
     certificate: Option<Certificate>,
@@ -199,6 +211,7 @@ impl<R: Kept> MemberNode<R> {
             pending: None,
             offers: Offers::default(),
             hashes: Vec::new(),
+            ends: BTreeSet::new(),
             synced: 0,
             certificate: None,
             synced_certificate,
@@ -218,15 +231,20 @@ impl<R: Kept> MemberNode<R> {
             }
         }
         let blocks = &self.below.running().blocks;
-        let hash = |height| {
-            let block = blocks.block_at(Height(height)).expect("the log was read at the start");
-            block.expect("it is not above the tip").hash()
-        };
-        self.hashes = (1..=blocks.height().0).map(hash).collect();
+        let block = |height| blocks.block_at(Height(height)).expect("the log was read at the start");
+        let all: Vec<Block> =
+            (1..=blocks.height().0).map(|height| block(height).expect("it is not above the tip")).collect();
+        (self.hashes, self.ends) = Default::default();
+        all.iter().for_each(|block| self.push(block));
         self.synced = self.hashes.len();
         self.certificate.clone_from(&self.synced_certificate);
         self.offers = Offers::default();
         self.pending = None;
+    }
+
+    fn push(&mut self, block: &Block) {
+        self.hashes.push(block.hash());
+        self.ends.extend((block.commitment.next_committee != B256::ZERO).then_some(block.height().0));
     }
 
     fn votes(&self) -> &Votes<R> {
@@ -287,6 +305,10 @@ impl<R: Kept> Node for MemberNode<R> {
         self.hashes.get(usize::try_from(height.checked_sub(1)?).ok()?).copied()
     }
 
+    fn epoch_end(&self, height: u64) -> Option<Vec<u32>> {
+        self.ends.contains(&height).then(|| vec![0; self.below.common.genesis.members.len()])
+    }
+
     fn append(&mut self, body: &Bytes) -> Result<BlockHash, String> {
         let parent = self.below.running().ledger.head().time();
         let known = std::mem::replace(&mut self.below.known, synod_ledger::VerifiedCache::new(0));
@@ -300,6 +322,12 @@ impl<R: Kept> Node for MemberNode<R> {
                 self.below.pool.remove(transaction.id());
             }
         }
+        if extended.left_out.iter().any(|(_, reason)| *reason == LeftOut::MayNotSend) {
+            self.below.happened.push("unlisted sender left out");
+        }
+        if extended.executed.commitment.next_committee != B256::ZERO {
+            self.below.happened.push("rules amended");
+        }
         if !extended.left_out.is_empty() {
             self.below.happened.push("transfer left out of a block");
         }
@@ -311,7 +339,7 @@ impl<R: Kept> Node for MemberNode<R> {
         if let Ok(payload) = Payload::new(body.clone()) {
             self.offers.end(payload.digest());
         }
-        self.hashes.push(executed.hash);
+        self.push(&block);
         Ok(executed.hash)
     }
 
@@ -357,7 +385,7 @@ impl<R: Kept> Node for MemberNode<R> {
                     return true;
                 }
             }
-            self.hashes.push(block.hash());
+            self.push(block);
         }
         true
     }
@@ -404,7 +432,9 @@ impl<R: Kept> Node for MemberNode<R> {
     }
 
     fn is_over(&self, transfer: &Transfer) -> bool {
-        self.below.view().account(&transfer.0.sender()).nonce > transfer.0.body().nonce
+        let (view, sender) = (self.below.view(), transfer.0.sender());
+        view.account(&sender).nonce > transfer.0.body().nonce
+            || !self.below.running().ledger.next_rules().permissions.may_send(&view, &sender)
     }
 
     fn waiting(&mut self) -> Waiting {
@@ -440,7 +470,7 @@ impl<R: Kept> Node for MemberNode<R> {
 
     fn assemble(&mut self, wanted: Wanted) -> Option<Payload> {
         let ledger = &self.below.running().ledger;
-        let whole = BlockRoom::of(&self.below.common.genesis);
+        let whole = BlockRoom::within(&ledger.next_rules().limits);
         let room = payload_room(whole, wanted.max_bytes, wanted.max_transactions);
         let base_fee = ledger.base_fee_at(wanted.wall.max(ledger.head().time()));
         let mut selected = self.below.pool.select_beyond(&self.offers, room, base_fee);

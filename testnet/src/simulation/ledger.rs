@@ -174,6 +174,10 @@ impl NodeLedger {
             reverted,
             now: self.pool_time.unwrap_or(head.time()),
         });
+        // This pool does not ask who may send, so each proposer tries to get around the list.
+        if let std::borrow::Cow::Owned(rules) = ledger.next_rules() {
+            self.pool.amend(ChainRules::under(&rules.settings(), intrinsic_gas), &Accounts(&head.view));
+        }
     }
 
     pub(super) fn submit(&mut self, transfer: VerifiedTransaction, origin: Origin, wall: UnixMillis) {

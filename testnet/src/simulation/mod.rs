@@ -10,8 +10,9 @@
 //! - [`ledger`]: one node's ledger and pool.
 //! - [`committee`]: a member's node, with its journal of votes.
 //! - [`books`]: a naive second ledger that checks the real one.
-//! - [`clients`]: clients that sign and submit transfers.
+//! - [`clients`]: clients that sign and submit transfers. [`amendments`]: an operator who changes the rules meanwhile.
 
+mod amendments;
 mod books;
 mod clients;
 mod committee;
@@ -72,7 +73,7 @@ pub fn run(options: &Options) -> Report {
         Subject::FastPaxos => run_on::<RealChain<FastPaxos>>(options),
         Subject::Bpcon => run_on::<RealChain<Bpcon>>(options),
         Subject::EPaxos => run_on::<RealChain<EPaxos>>(options),
-        // Committees change on the model alone.
+        // Members and orderings change on the model alone.
         Subject::Switching => synod_consensus::sim::run(options),
     }
 }

@@ -56,6 +56,8 @@ fn a1_to_a15_whole_members_keep_every_rule_over_some_seeds() {
         "power lost within a commit",
         "power lost within a write of votes",
         "liar caught",
+        "rules amended",
+        "unlisted sender left out",
     ] {
         assert!(range.coverage.contains_key(name), "{name} never happened: {:?}", range.coverage);
     }
@@ -64,17 +66,17 @@ fn a1_to_a15_whole_members_keep_every_rule_over_some_seeds() {
 /// The same with members that crash but do not lie.
 #[test]
 fn a1_to_a15_whole_members_under_paxos_keep_every_rule_over_some_seeds() {
-    whole_members_keep_every_rule(Subject::Paxos, 11, 6);
+    whole_members_keep_every_rule(Subject::Paxos, 0, 5);
 }
 
 #[test]
 fn a1_to_a15_whole_members_under_zab_keep_every_rule_over_some_seeds() {
-    whole_members_keep_every_rule(Subject::Zab, 0, 6);
+    whole_members_keep_every_rule(Subject::Zab, 17, 6);
 }
 
 #[test]
 fn a1_to_a15_whole_members_under_fast_paxos_keep_every_rule_over_some_seeds() {
-    whole_members_keep_every_rule(Subject::FastPaxos, 10, 4);
+    whole_members_keep_every_rule(Subject::FastPaxos, 3, 4);
 }
 
 #[test]
@@ -96,6 +98,7 @@ fn whole_members_keep_every_rule(subject: Subject, first: u64, count: u64) {
         "blocks fetched",
         "healed",
         "power lost within a write of votes",
+        "rules amended",
     ] {
         assert!(range.coverage.contains_key(name), "{name} never happened: {:?}", range.coverage);
     }

@@ -239,8 +239,8 @@ pub fn run_on<C: Chain>(options: &Options) -> Report {
     world.report(options)
 }
 
-/// Fixed keys for the simulation.
-fn known_keys(members: usize) -> Vec<SecretKey> {
+/// The members' keys in every run.
+pub fn known_keys(members: usize) -> Vec<SecretKey> {
     (0..members).map(|index| SecretKey::from_seed(&[index as u8 + 1; 32])).collect()
 }
 
