@@ -3,7 +3,9 @@
 //! The document is JSON. Its hash identifies the network and is part of every signature and handshake. The
 //! hash is over the canonical encoding, so spaces and the order of keys do not matter.
 
+mod check;
 mod contracts;
+mod encoding;
 mod left_out;
 
 use std::collections::BTreeMap;
@@ -11,7 +13,6 @@ use std::collections::BTreeMap;
 use alloy_primitives::{Address, B256, U256};
 use serde::{Deserialize, Serialize};
 
-use crate::address::{format_address, parse_address};
 use crate::amount::{GWEI, SYN};
 use crate::codec::{self, fixed};
 use crate::fork::{ForkName, Forks};
@@ -21,6 +22,7 @@ use crate::number::{Gas, UnixMillis};
 use crate::rules::Consortium;
 pub(crate) use contracts::each_key_once;
 pub use contracts::{CREATE2_DEPLOYER, Contract};
+use encoding::{allocation, decimal, named};
 #[doc(hidden)]
 pub use left_out::{LeftOut, Reload};
 
@@ -28,8 +30,6 @@ pub use left_out::{LeftOut, Reload};
 const GENESIS_TAG: &[u8] = b"synod/genesis/v1";
 /// Below this limit, JSON numbers represent chain ids exactly.
 pub const CHAIN_ID_LIMIT: u64 = 1 << 52;
-/// The lowest cap on a transaction's gas. A change of the committee must fit below it.
-const LEAST_TRANSACTION_GAS: u64 = 1_000_000;
 
 /// The genesis document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -328,241 +328,12 @@ impl Genesis {
     pub fn initial_base_fee(&self) -> u128 {
         if self.consortium.free { 0 } else { self.fees.initial_base_fee.into() }
     }
-
-    /// Checks the limits that the rest of the system relies on.
-    ///
-    /// # Errors
-    /// [`GenesisError::Value`].
-    pub fn check(&self) -> Result<(), GenesisError> {
-        let demand = |holds: bool, field: &'static str, problem: &str| {
-            if holds { Ok(()) } else { Err(GenesisError::Value { field, problem: problem.to_owned() }) }
-        };
-        demand((1..CHAIN_ID_LIMIT).contains(&self.chain_id), "chain_id", "must be from 1 to 2^52 - 1")?;
-        demand(self.supply() < U256::from(1) << 128, "alloc", "the sum must be below 2^128 wei")?;
-        demand(
-            self.time.seconds() < u64::from(u32::MAX),
-            "time",
-            "must be below 2^32 seconds, because headers have 32 bits for it",
-        )?;
-        demand(
-            self.ethereum_transactions || !self.unprotected_transactions,
-            "unprotected_transactions",
-            "needs ethereum_transactions",
-        )?;
-        self.contracts.iter().try_for_each(|(address, contract)| contract.check(address))?;
-        self.consortium.check(self.ordering.has_committee(), self.testnet)?;
-        self.check_fees(demand)?;
-        self.check_members(demand)?;
-        self.check_pow(demand)
-    }
-
-    fn check_members<F>(&self, demand: F) -> Result<(), GenesisError>
-    where
-        F: Fn(bool, &'static str, &str) -> Result<(), GenesisError>,
-    {
-        if !self.ordering.has_committee() {
-            return demand(self.members.is_empty(), "members", "must be empty under proof of work");
-        }
-        demand(!self.members.is_empty(), "members", "a committee needs members")?;
-        demand(self.members.len() <= 64, "members", "a committee has at most 64 members")?;
-        for (index, member) in self.members.iter().enumerate() {
-            let others = &self.members[..index];
-            demand((1..=32).contains(&member.name.len()), "members.name", "must have 1 to 32 bytes")?;
-            demand(
-                others.iter().all(|other| other.name != member.name),
-                "members.name",
-                "two members have the same name",
-            )?;
-            demand(
-                others.iter().all(|other| other.key != member.key),
-                "members.key",
-                "two members have the same key, so one voter would have two votes",
-            )?;
-        }
-        Ok(())
-    }
-
-    fn check_fees<F>(&self, demand: F) -> Result<(), GenesisError>
-    where
-        F: Fn(bool, &'static str, &str) -> Result<(), GenesisError>,
-    {
-        let (fees, limits) = (&self.fees, &self.limits);
-        demand(fees.base_fee_floor >= 1, "fees.base_fee_floor", "must be at least 1 wei")?;
-        demand(
-            fees.initial_base_fee >= fees.base_fee_floor,
-            "fees.initial_base_fee",
-            "must not be below fees.base_fee_floor",
-        )?;
-        demand(fees.target_gas_per_second >= 21_000, "fees.target_gas_per_second", "must be at least 21000")?;
-        demand((1..=3_600_000).contains(&fees.period_ms), "fees.period_ms", "must be from 1 to 3600000")?;
-        demand(
-            (21_000..=1_000_000_000_000).contains(&limits.block_gas.0),
-            "limits.block_gas",
-            "must be from 21000 to 10^12",
-        )?;
-        demand(
-            limits
-                .transaction_gas
-                .is_none_or(|gas| (LEAST_TRANSACTION_GAS..=limits.block_gas.0).contains(&gas.0)),
-            "limits.transaction_gas",
-            "must be from 1000000 to limits.block_gas",
-        )?;
-        demand(
-            (1024..=4 * 1024 * 1024).contains(&limits.block_bytes),
-            "limits.block_bytes",
-            "must be from 1024 to 4194304",
-        )?;
-        demand(
-            (1..=10_000).contains(&limits.block_transactions),
-            "limits.block_transactions",
-            "must be from 1 to 10000",
-        )
-    }
-
-    fn check_pow<F>(&self, demand: F) -> Result<(), GenesisError>
-    where
-        F: Fn(bool, &'static str, &str) -> Result<(), GenesisError>,
-    {
-        let pow = &self.pow;
-        demand(
-            (1..=86_400).contains(&pow.spacing_seconds),
-            "pow.spacing_seconds",
-            "must be from 1 to 86400",
-        )?;
-        demand(
-            (1..=31_536_000).contains(&pow.half_life_seconds),
-            "pow.half_life_seconds",
-            "must be from 1 second to a year",
-        )?;
-        demand(
-            (1..=7_200).contains(&pow.future_limit_seconds),
-            "pow.future_limit_seconds",
-            "must be from 1 to 7200",
-        )?;
-        demand(pow.halving_interval >= 1, "pow.halving_interval", "must be at least 1")?;
-        demand((1..=100_000).contains(&pow.settled_depth), "pow.settled_depth", "must be from 1 to 100000")?;
-        demand(pow.reward < 1 << 120, "pow.reward", "must be below 2^120 wei")
-    }
-}
-
-/// Rules that a genesis may leave out. The canonical encoding has a rule's name before its value, so no two sets of
-/// rules have the same bytes.
-mod named {
-    use serde::{Serialize, Serializer};
-
-    macro_rules! named {
-        ($($name:ident)*) => {$(
-            pub(super) fn $name<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
-                if serializer.is_human_readable() {
-                    return value.serialize(serializer);
-                }
-                (stringify!($name), value).serialize(serializer)
-            }
-        )*};
-    }
-
-    named!(fork unprotected_transactions contracts transaction_gas consortium);
-}
-
-/// A `u128` as a decimal string in JSON.
-mod decimal {
-    use serde::de::Error;
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-    pub(super) fn serialize<S: Serializer>(value: &u128, serializer: S) -> Result<S::Ok, S::Error> {
-        if serializer.is_human_readable() {
-            return serializer.collect_str(value);
-        }
-        value.serialize(serializer)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u128, D::Error> {
-        if deserializer.is_human_readable() {
-            let text = String::deserialize(deserializer)?;
-            let refuse = |_| D::Error::custom(format!("{text:?} is not a decimal number of wei"));
-            return text.parse().map_err(refuse);
-        }
-        u128::deserialize(deserializer)
-    }
-}
-
-/// In JSON, addresses with checksums and decimal strings of wei; in the canonical encoding, plain bytes.
-mod allocation {
-    use super::*;
-    use serde::de::{Error, MapAccess, Visitor};
-    use serde::{Deserializer, Serializer};
-
-    #[derive(Serialize, Deserialize)]
-    struct Entry {
-        #[serde(with = "fixed")]
-        address: Address,
-        #[serde(with = "fixed")]
-        balance: U256,
-    }
-
-    pub(super) fn serialize<S: Serializer>(
-        alloc: &BTreeMap<Address, U256>,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        if serializer.is_human_readable() {
-            let entries =
-                alloc.iter().map(|(address, balance)| (format_address(address), balance.to_string()));
-            return serializer.collect_map(entries);
-        }
-        serializer.collect_seq(alloc.iter().map(|(&address, &balance)| Entry { address, balance }))
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
-        deserializer: D,
-    ) -> Result<BTreeMap<Address, U256>, D::Error> {
-        if !deserializer.is_human_readable() {
-            let entries = Vec::<Entry>::deserialize(deserializer)?;
-            return Ok(entries.into_iter().map(|entry| (entry.address, entry.balance)).collect());
-        }
-        deserializer.deserialize_map(Balances)
-    }
-
-    /// Reads one entry after the other. A map would silently keep only the last of two equal keys.
-    struct Balances;
-
-    impl<'de> Visitor<'de> for Balances {
-        type Value = BTreeMap<Address, U256>;
-
-        fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-            formatter.write_str(
-                "an object of addresses, each with its balance: a string of decimal digits, in wei",
-            )
-        }
-
-        fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Self::Value, A::Error> {
-            let mut alloc = BTreeMap::new();
-            while let Some(written) = entries.next_key::<String>()? {
-                let refuse = |problem: String| A::Error::custom(format!("alloc: {written}: {problem}"));
-                let address = parse_address(&written).map_err(|error| refuse(error.to_string()))?;
-                let balance = entries.next_value::<String>().map_err(|error| refuse(error.to_string()))?;
-                let balance = wei(&balance).ok_or_else(|| {
-                    refuse(format!("its balance {balance:?} is not a decimal number of wei"))
-                })?;
-                if alloc.insert(address, balance).is_some() {
-                    return Err(refuse(
-                        "the account is listed twice: list it once, with the whole balance".to_owned(),
-                    ));
-                }
-            }
-            Ok(alloc)
-        }
-    }
-
-    /// An amount needs a digit, but the parser reads an empty text as 0.
-    fn wei(text: &str) -> Option<U256> {
-        let has_digit = text.bytes().any(|byte| byte.is_ascii_digit());
-        U256::from_str_radix(text, 10).ok().filter(|_| has_digit)
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::address::format_address;
 
     fn sample() -> Genesis {
         Genesis {
