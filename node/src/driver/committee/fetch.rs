@@ -347,7 +347,7 @@ where
             }
             return Err(Ended::Diverged(format!(
                 "at height {} this node has block {}, but the committee certified {base}: this member stops; \
-                 compare the two with `synod chain diff`, and see \"After a fork\" in docs/consortium.md",
+                 compare the two with `synod chain diff`, and see \"After a fork\" in docs/recovery.md",
                 head.height(),
                 head.hash
             )));

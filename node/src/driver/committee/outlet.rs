@@ -135,7 +135,7 @@ where
                 tracing::error!(%position, %ours, %theirs, %height, "THIS MEMBER AND THE COMMITTEE DISAGREE");
                 let reason = format!(
                     "at height {height} this node has {ours} and the committee has {theirs}: this member \
-                     stops; compare the two with `synod chain diff`, and see \"After a fork\" in docs/consortium.md"
+                     stops; compare the two with `synod chain diff`, and see \"After a fork\" in docs/recovery.md"
                 );
                 let kept = match self.kept.divergence(position, height, ours, theirs) {
                     Ok(name) => format!("the evidence is in evidence/{name}"),
