@@ -79,6 +79,11 @@ fn a_stranger_and_a_denied_node_get_nothing_and_pass_nothing_on() {
 
     follow(&net, &hint);
     net.agree(&[0, 4]);
+    let other = synod_types::rules::NodeId([7; 32]).to_string();
+    assert_eq!(
+        refused(&net, &["validator", "allow", "node", "guest", "--peer", &other])["code"],
+        "name_taken"
+    );
     net.json(&["validator", "deny", "node", "guest"]);
     shut_out(&net, 4);
     // A node that joins is listed by itself, and as a member it needs no entry.

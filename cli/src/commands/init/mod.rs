@@ -32,7 +32,7 @@ use synod_node::network::Endpoint;
 use synod_types::amount::format_syn;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
-use synod_types::rules::Consortium;
+use synod_types::rules::{Consortium, is_node_name};
 use synod_types::{ForkName, Genesis};
 
 use self::committee::CommitteeOptions;
@@ -329,7 +329,8 @@ impl Made {
         {
             write!(
                 formatter,
-                "\n  the network is closed; a member must list the node before it can connect:\n  synod validator allow node NAME --peer {} --out change.json --member FOLDER",
+                "\n  the network is closed; a member must list the node before it can connect:\n  synod validator allow node {} --peer {} --out change.json --member FOLDER",
+                if is_node_name(&node.name) { &node.name } else { "NAME" },
                 node.peer_id
             )?;
         }

@@ -126,6 +126,14 @@ impl Amended {
                 names(&open)
             ));
         }
+        let is_denied =
+            |member: &&&ReadyMemberView| self.amendments.contains(&Amendment::DenyNode(member.name.clone()));
+        lines.extend(members.iter().find(is_denied).map(|member| {
+            format!(
+                "{} may still connect as a member; `synod validator remove` ends that",
+                shown(&member.name)
+            )
+        }));
         let allows = self
             .amendments
             .iter()

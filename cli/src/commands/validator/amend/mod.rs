@@ -225,7 +225,14 @@ impl Wish {
                 let id = peer.map_or_else(|| peer_of_local_node(context, &name), Ok)?;
                 match rules.nodes.iter().find(|node| node.name == name) {
                     Some(node) if node.peer_id == id => Err(nothing(format!("{name} is listed already"))),
-                    _ => Ok(vec![Amendment::AllowNode(name, id)]),
+                    // The ledger would replace the other node, and so cut it off.
+                    Some(other) => {
+                        Err(Failure::usage("name_taken", format!("{name} is the name of {}", other.peer_id))
+                            .hint(format!(
+                                "choose another name, or first run: synod validator deny node {name}"
+                            )))
+                    }
+                    None => Ok(vec![Amendment::AllowNode(name, id)]),
                 }
             }
             Self::DenyNode(name) => {
