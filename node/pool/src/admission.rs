@@ -195,7 +195,7 @@ impl Pool {
         let until = used.max(arrival.now.0).saturating_add(pause_ms);
         (until - arrival.now.0 <= burst * pause_ms)
             .then_some(UnixMillis(until))
-            .ok_or(Rejection::ReplacedTooOften)
+            .ok_or(Rejection::ReplacedTooOften { existing })
     }
 
     /// Updates the account's state at the tip, and drops the transactions that can no longer be in a block

@@ -89,6 +89,6 @@ fn explain(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value
             "to send it after all, use the next nonce",
             json!({ "existing": by.to_string(), "fee_needed": "0", "tip_needed": "0" }),
         ),
-        Rejection::ReplacedTooOften => (ErrorCode::Busy, "submit it again in a second", json!({})),
+        Rejection::ReplacedTooOften { .. } => (ErrorCode::Busy, "submit it again in a second", json!({})),
     }
 }

@@ -128,5 +128,8 @@ pub enum Rejection {
     },
     /// On a network without fees, the sender replaces transactions too fast.
     #[error("without fees, a sender may replace one waiting transaction a second: wait")]
-    ReplacedTooOften,
+    ReplacedTooOften {
+        /// The waiting transaction.
+        existing: TransactionId,
+    },
 }

@@ -122,8 +122,14 @@ impl Pool {
         while !self.may_serve(&sender) {
             let obstacle = match self.insert(transaction.clone(), Origin::Network, now, view) {
                 Ok(_) => break,
-                Err(Rejection::ReplacementUnderpriced { existing, .. }) if is_runnable => existing,
-                Err(full @ Rejection::PoolFull { .. }) if is_runnable => self.cheapest_id().ok_or(full)?,
+                Err(
+                    Rejection::ReplacementUnderpriced { existing, .. }
+                    | Rejection::WasReplaced { by: existing }
+                    | Rejection::ReplacedTooOften { existing },
+                ) if is_runnable => existing,
+                Err(full @ (Rejection::PoolFull { .. } | Rejection::ShareUsed)) if is_runnable => {
+                    self.cheapest_id().ok_or(full)?
+                }
                 Err(rejection) => return Err(rejection),
             };
             self.remove(obstacle);

@@ -3,7 +3,9 @@
 use synod_types::{Address, Gas, UnixMillis, VerifiedTransaction};
 
 use crate::fixture::{Accounts, NOW, ROOM, TIP, Terms, address, rules, verified};
-use crate::{AccountState, AccountView, ChainRules, Origin, Pool, PoolLimits, Rejection, Tip};
+use crate::{
+    AccountState, AccountView, ChainRules, Changed, NewTip, Origin, Pool, PoolLimits, Rejection, Tip,
+};
 
 fn free_rules() -> ChainRules {
     ChainRules { free: true, fee_floor: 0, ..rules() }
@@ -42,11 +44,34 @@ fn replacements_at_price_0_are_limited_in_rate_and_never_undone() {
     let mut insert =
         |data, after_ms| pool.insert(version(data), Origin::Local, UnixMillis(NOW.0 + after_ms), &nobody);
     (0..=16).for_each(|data| drop(insert(data, 0).unwrap()));
-    assert_eq!(insert(17, 999), Err(Rejection::ReplacedTooOften));
+    assert_eq!(insert(17, 999), Err(Rejection::ReplacedTooOften { existing: version(16).id() }));
     assert!(insert(17, 1_000).is_ok());
-    assert_eq!(insert(18, 1_000), Err(Rejection::ReplacedTooOften));
+    assert_eq!(insert(18, 1_000), Err(Rejection::ReplacedTooOften { existing: version(17).id() }));
     // A peer may still have the original.
     assert_eq!(insert(0, 60_000), Err(Rejection::WasReplaced { by: version(17).id() }));
+}
+
+/// A user could otherwise have an honest leader deposed, with a version that only the leader cannot run (GEN-16).
+#[test]
+fn a_leader_takes_an_urged_transaction_that_it_has_seen_replaced() {
+    let (mut pool, mut accounts) = (free_pool(PoolLimits::default()), Accounts::rich());
+    let (original, dear) = (verified(&gratis()), verified(&Terms { value: 9, ..gratis() }));
+    for transaction in [&original, &dear] {
+        pool.insert(transaction.clone(), Origin::Network, NOW, &accounts).unwrap();
+    }
+    accounts.set(1, 0, 0);
+    let tip = Tip { base_fee: 0, ..TIP };
+    pool.reset(NewTip {
+        tip,
+        view: &accounts,
+        changed: Changed::Unknown,
+        included: &[],
+        reverted: Vec::new(),
+        now: NOW,
+    });
+    assert!(pool.select(ROOM, 0).is_empty());
+    pool.urged(2, &original, NOW, &accounts).unwrap();
+    assert_eq!(pool.select(ROOM, 0), [original]);
 }
 
 /// Sender 2 may not send.
