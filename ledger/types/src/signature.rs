@@ -5,6 +5,7 @@
 //! disagree on crafted signatures, and a disagreement between nodes would split the chain.
 
 mod batch;
+mod tabled;
 
 use std::fmt;
 
@@ -12,6 +13,7 @@ use ed25519_zebra::{VerificationKey, VerificationKeyBytes};
 use serde::{Deserialize, Serialize};
 
 pub use self::batch::KnownKeys;
+pub use self::tabled::TabledKey;
 use crate::codec::fixed;
 #[allow(deprecated)]
 pub use crate::deprecated::verify_batch;
@@ -93,11 +95,14 @@ mod tests {
         alloy_primitives::hex::decode(value.as_str().expect("hex text")).expect("hex")
     }
 
-    /// Single and batch checks of `claims`, in several random combinations, must agree.
+    /// Single checks of `claims`, with tables and without, and batches in several random combinations, must agree.
     fn assert_one_verdict(claims: &[Claim<'_>], seed: u64) -> Vec<bool> {
         let mut rng = ChaCha20Rng::seed_from_u64(seed);
         let single: Vec<bool> =
             claims.iter().map(|claim| verify(&claim.key, claim.message, &claim.signature)).collect();
+        let by_table =
+            |claim: &Claim<'_>| TabledKey::new(&claim.key).verify_by_table(claim.message, &claim.signature);
+        assert_eq!(claims.iter().map(by_table).collect::<Vec<_>>(), single);
         let known = KnownKeys::new(16);
         assert_eq!(known.verify_batch(claims, &mut rng), single);
         for _ in 0..20 {

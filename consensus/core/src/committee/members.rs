@@ -6,7 +6,7 @@ use std::sync::Arc;
 use alloy_primitives::B256;
 use serde::{Deserialize, Serialize};
 use synod_types::committee::{EpochRecord, Quorums, RecordError, statement_bytes};
-use synod_types::signature::ReadyKey;
+use synod_types::signature::TabledKey;
 use synod_types::{Epoch, PublicKey, SecretKey, Signature, mutant};
 
 use crate::protocol::Peer;
@@ -38,7 +38,7 @@ struct Inner {
     record: EpochRecord,
     quorums: Quorums,
     /// The members' keys, in order, prepared for checking many signatures.
-    keys: Vec<ReadyKey>,
+    keys: Vec<TabledKey>,
 }
 
 /// Leaves out the keys. A machine's debug output has the committee twice, and the epoch identifies it.
@@ -55,7 +55,7 @@ impl Committee {
     /// [`RecordError`].
     pub fn new(genesis: B256, record: EpochRecord) -> Result<Self, RecordError> {
         let quorums = record.check()?;
-        let keys = record.members.iter().map(|member| ReadyKey::new(&member.key)).collect();
+        let keys = record.members.iter().map(|member| TabledKey::new(&member.key)).collect();
         Ok(Self(Arc::new(Inner { genesis, record, quorums, keys })))
     }
 

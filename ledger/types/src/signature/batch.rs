@@ -85,19 +85,22 @@ impl KnownKeys {
 }
 
 impl<'a> Term<'a> {
-    /// `None` if R is not a point, or s is not below the group's order.
     fn new(place: usize, claim: &'a Claim<'a>, a: EdwardsPoint) -> Option<Self> {
-        let (r, s) = (claim.signature.0.first_chunk()?, claim.signature.0.last_chunk()?);
-        let hash = Sha512::new().chain_update(r).chain_update(claim.key.0).chain_update(claim.message);
-        Some(Self {
-            place,
-            claim,
-            a,
-            s: Scalar::from_canonical_bytes(*s).into_option()?,
-            r: CompressedEdwardsY(*r).decompress()?,
-            k: Scalar::from_bytes_mod_order_wide(&hash.finalize().into()),
-        })
+        let (r, s, k) = parts(claim)?;
+        Some(Self { place, claim, a, r, s, k })
     }
+}
+
+/// A signature's R and s, and its challenge k. `None` if R is not a point, or s is not below the group's order.
+pub(super) fn parts(claim: &Claim<'_>) -> Option<(EdwardsPoint, Scalar, Scalar)> {
+    let (r, s) = (claim.signature.0.first_chunk()?, claim.signature.0.last_chunk()?);
+    let hash = Sha512::new().chain_update(r).chain_update(claim.key.0).chain_update(claim.message);
+    let s = Scalar::from_canonical_bytes(*s).into_option()?;
+    Some((
+        CompressedEdwardsY(*r).decompress()?,
+        s,
+        Scalar::from_bytes_mod_order_wide(&hash.finalize().into()),
+    ))
 }
 
 /// Marks the valid signatures among `terms`.
