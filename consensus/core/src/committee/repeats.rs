@@ -3,7 +3,7 @@
 //! Pending messages are repeated after a short pause. The pause doubles up to half of the shortest timeout. If nothing
 //! is pending, a member sends its standing from time to time.
 
-use super::Limits;
+use super::{Config, Limits};
 use crate::effects::Context;
 use crate::protocol::Protocol;
 use crate::random::Random;
@@ -57,8 +57,8 @@ impl Repeats {
     }
 
     /// Plans the first repetition of messages that became pending.
-    pub(crate) fn begin<P: Protocol>(&mut self, limits: &Limits, cx: &mut Context<'_, P>) {
-        self.pause_ms = (limits.pulse_ms() / 8).max(1);
+    pub(crate) fn begin<P: Protocol>(&mut self, config: &Config, cx: &mut Context<'_, P>) {
+        self.pause_ms = first_pause_ms(&config.limits, config.committee.len());
         self.tick_at = self.tick_at.min(cx.now().plus_ms(jittered(self.pause_ms, cx.random())));
     }
 
@@ -77,8 +77,24 @@ impl Repeats {
     }
 }
 
+/// A large committee waits longer. Its decisions take longer, and a repetition by everybody would delay them further.
+fn first_pause_ms(limits: &Limits, members: usize) -> u64 {
+    (limits.pulse_ms() / 8 * (members as u64 / 4).clamp(1, 4)).max(1)
+}
+
 /// Three to five quarters of a pause, so that members do not all repeat at the same time.
 fn jittered(pause_ms: u64, random: &mut Random) -> u64 {
     let quarter = pause_ms / 4;
     pause_ms - quarter + random.below(2 * quarter + 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn larger_committees_repeat_later_but_within_half_a_timeout() {
+        let pauses = [1, 4, 7, 8, 16, 64].map(|members| first_pause_ms(&Limits::default(), members));
+        assert_eq!(pauses, [50, 50, 50, 100, 200, 200]);
+    }
 }

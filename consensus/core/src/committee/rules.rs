@@ -288,7 +288,7 @@ impl<R: Rules> Protocol for R {
         let common = self.common_mut();
         common.urge(proposer, cx);
         if is_pending {
-            common.repeats.begin(&common.config.limits, cx);
+            common.repeats.begin(&common.config, cx);
         }
         if common.begins_journal_anew() {
             cx.restate(self.whole_memory());
