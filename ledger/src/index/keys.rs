@@ -74,21 +74,27 @@ pub(super) fn place_bytes(place: MovementPlace) -> [u8; 14] {
 /// Entries in any order.
 #[derive(Default)]
 pub(super) struct Batch {
+    /// For each entry: the lengths of its key and its value, in one byte and in four, then these two.
     bytes: Vec<u8>,
-    /// The first 16 bytes of each key as a number, and where the key begins, where it ends, and where its value ends.
-    entries: Vec<(u128, [usize; 3])>,
+    /// The first eight bytes of each key as a number, and where its entry begins.
+    entries: Vec<(u64, usize)>,
 }
+
+/// The bytes of an entry's two lengths.
+const LENGTHS: usize = 5;
 
 impl Batch {
     fn add(&mut self, kind: u8, key: &[&[u8]], value: impl FnOnce(&mut Vec<u8>)) {
-        let start = self.bytes.len();
-        self.bytes.push(kind);
+        let (start, mut first) = (self.bytes.len(), [0; 8]);
+        self.bytes.extend([0; LENGTHS].into_iter().chain([kind]));
         key.iter().for_each(|part| self.bytes.extend_from_slice(part));
-        let (middle, mut first) = (self.bytes.len(), [0; 16]);
-        let length = first.len().min(middle - start);
-        first[..length].copy_from_slice(&self.bytes[start..start + length]);
+        let middle = self.bytes.len();
+        first.iter_mut().zip(&self.bytes[start + LENGTHS..]).for_each(|(to, from)| *to = *from);
         value(&mut self.bytes);
-        self.entries.push((u128::from_be_bytes(first), [start, middle, self.bytes.len()]));
+        let value_bytes = u32::try_from(self.bytes.len() - middle).expect("no receipt is that long");
+        self.bytes[start] = u8::try_from(middle - start - LENGTHS).expect("keys are short");
+        self.bytes[start + 1..start + LENGTHS].copy_from_slice(&value_bytes.to_le_bytes());
+        self.entries.push((u64::from_be_bytes(first), start));
     }
 
     pub(super) fn len(&self) -> usize {
@@ -96,10 +102,19 @@ impl Batch {
     }
 
     pub(super) fn sorted(&mut self) -> impl Iterator<Item = (&[u8], &[u8])> {
-        let key = |[start, middle, _]: &[usize; 3]| &self.bytes[*start..*middle];
-        self.entries.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| key(&a.1).cmp(key(&b.1))));
         let bytes = &self.bytes;
-        self.entries.iter().map(|(_, [start, middle, end])| (&bytes[*start..*middle], &bytes[*middle..*end]))
+        let entry = move |start: usize| {
+            let ([key, value @ ..], rest) = bytes[start..].split_first_chunk::<LENGTHS>().expect("an entry");
+            let (key, rest) = rest.split_at(usize::from(*key));
+            (key, &rest[..u32::from_le_bytes(*value) as usize])
+        };
+        // Keys that begin alike are mostly one account's, and were added in their order or against it. So the second
+        // sort reads each of them once, just before it is written.
+        self.entries.sort_unstable_by_key(|(first, start)| u128::from(*first) << 64 | *start as u128);
+        self.entries.chunk_by_mut(|one, other| one.0 == other.0).flat_map(move |alike| {
+            alike.sort_unstable_by_key(|(_, start)| entry(*start).0);
+            alike.iter().map(move |(_, start)| entry(*start))
+        })
     }
 
     pub(super) fn hash(&mut self, height: Height, hash: &BlockHash) {

@@ -75,6 +75,10 @@ impl Writer {
 }
 
 fn run(index: &Index, jobs: &Receiver<Job>) {
+    // On busy cores, blocks go first, and this thread gets half of a fair share. Other systems would lower the
+    // priority of the whole process. Without it, payments only wait longer during a checkpoint.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::nice(3);
     let work = || -> Result<(), StoreError> {
         let mut pause = PAUSE;
         loop {
