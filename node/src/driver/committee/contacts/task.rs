@@ -1,4 +1,4 @@
-//! Keeps asking every connected peer for the members' contacts that this node lacks, and connects to the
+//! Keeps asking the connected peers in turns for the members' contacts that this node lacks, and connects to the
 //! members.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,8 +14,10 @@ use crate::driver::committee::epoch::Now;
 use crate::driver::stop::Stop;
 use crate::network::{Demerit, LearntPeer, Network, PeerName, RequestError, Subject};
 
-/// The pause between two questions to one peer.
+/// The least pause between two questions to one peer.
 const PAUSE: Duration = Duration::from_secs(1);
+/// How many peers are asked again after each pause. They pass on what they have learnt from the others.
+const PEERS: usize = 4;
 /// The pause for a peer that does not know the subject. It may have been upgraded by then.
 const OLD_RELEASE: Duration = Duration::from_secs(60);
 
@@ -51,8 +53,8 @@ impl Acquainting {
         }
     }
 
-    /// Updates this node's own contact, and asks each peer that is due. `asked` holds when that is, or
-    /// nothing while a question is in flight.
+    /// Updates this node's own contact, and asks the new peers and those that have been due for longest. `asked` holds when
+    /// each is due, or nothing while a question is in flight.
     fn ask(&self, asked: &mut BTreeMap<PeerName, Option<Instant>>, answers: &mut JoinSet<Answered>) {
         let connected: BTreeSet<PeerName> = self.network.peers().into_iter().map(|peer| peer.name).collect();
         let current = self.now.current();
@@ -62,15 +64,15 @@ impl Acquainting {
 
         asked.retain(|peer, due| due.is_none() || connected.contains(peer));
         let now = Instant::now();
-        for peer in connected {
-            let due = asked.entry(peer).or_insert(Some(now));
-            if due.is_some_and(|due| due <= now) {
-                *due = None;
-                let (network, question) = (self.network.clone(), Bytes::from(self.contacts.question()));
-                answers.spawn(async move {
-                    (peer, network.request_about(peer, Subject::Members, question).await)
-                });
-            }
+        let mut due: Vec<_> =
+            asked.iter().filter_map(|(peer, due)| Some((due.filter(|due| *due <= now)?, *peer))).collect();
+        due.sort_unstable();
+        let new: Vec<_> = connected.into_iter().filter(|peer| !asked.contains_key(peer)).collect();
+        for peer in due.into_iter().take(PEERS).map(|(_, peer)| peer).chain(new) {
+            asked.insert(peer, None);
+            let (network, question) = (self.network.clone(), Bytes::from(self.contacts.question()));
+            answers
+                .spawn(async move { (peer, network.request_about(peer, Subject::Members, question).await) });
         }
     }
 
