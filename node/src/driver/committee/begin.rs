@@ -197,6 +197,7 @@ impl Beginner {
         // Proposals of the old epoch that were not decided are void, and their transactions can be proposed
         // again.
         self.intake.pool.give_up_offers();
+        self.intake.route.set(None);
         self.intake.demand.pick_up(Pickup::AtOnce);
         writer.say_where(self.chain.reader().head().height());
         Ok(Next { replica, journal, network })

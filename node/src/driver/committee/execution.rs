@@ -21,6 +21,7 @@ use super::epoch::Now;
 use super::keys::OwnKeys;
 use super::payload::{PayloadError, after, payload_of, payload_room, read_decided};
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
+use crate::driver::intake::Proposer;
 use crate::driver::liar::FalseSelection;
 use crate::mempool::BlockRoom;
 
@@ -121,6 +122,18 @@ impl Executor {
         (proposer, self.reward_to.unwrap_or(proposer))
     }
 
+    /// The member that proposed a block, if it is connected. It most likely proposes the next one, too.
+    fn proposer_of(&self, block: &Executed) -> Option<Proposer> {
+        let current = self.now.current();
+        let mut members = current.committee().indexes().zip(&current.committee().record().members);
+        let (index, _) = members.find(|(_, member)| address_of(&member.key) == block.commitment.proposer)?;
+        if current.config.me() == Some(index) {
+            Some(Proposer::ThisNode)
+        } else {
+            current.members.peer(index).map(Proposer::Peer)
+        }
+    }
+
     /// Records a new tip. Ordering hears of an epoch's last block before it is durable, and what it appends
     /// after that block is void.
     fn extended<D>(&mut self, block: &Executed, context: &CommitteeContext<D>)
@@ -175,6 +188,8 @@ impl Executor {
                 context.intake.pool.lock().remove(transaction.id());
             }
         }
+        let has_one = context.intake.demand.has_one_proposer();
+        context.intake.route.set(self.proposer_of(&extended.executed).filter(|_| has_one));
         self.extended(&extended.executed, context);
         context.appended(&extended.executed, Some(position));
         if let Some(digest) = digest {

@@ -128,6 +128,13 @@ impl Members {
         self.table().claims.get(&peer).copied()
     }
 
+    /// Whether all other members of a committee of this size say that they are connected to all members, and to no other node.
+    pub(super) fn are_among_themselves(&self, size: usize) -> bool {
+        let table = self.table();
+        let complete = table.claims.values().filter(|it| it.reaches >= size as u64 && !it.has_others);
+        complete.count() + 1 >= size
+    }
+
     /// The member behind a peer, unless it has just urged this one.
     pub(super) fn may_urge(&self, peer: PeerName, now: Instant) -> Option<MemberIndex> {
         let mut table = self.table();

@@ -15,7 +15,7 @@ use super::execution::Task;
 use super::wire::Writer;
 use crate::driver::chain::Chain;
 use crate::driver::execution::Command;
-use crate::driver::intake::{DemandReport, SharedPool};
+use crate::driver::intake::{DemandReport, Route, SharedPool};
 use crate::driver::ordering::Outlet;
 use crate::driver::stop::Stop;
 
@@ -30,6 +30,7 @@ pub(in crate::driver) struct CommitteeOutlet<D: Disk> {
     pub(super) certificates: Certificates<D>,
     pub(super) pool: Arc<SharedPool>,
     pub(super) demand: Arc<DemandReport>,
+    pub(super) route: Arc<Route>,
     /// Where evidence of members' faults is stored.
     pub(super) kept: EvidenceFolder,
     /// Ends the node.
@@ -119,6 +120,7 @@ where
             }
             Event::LeaderChanged { view, leader } => {
                 tracing::info!(view, leader, "a new view began");
+                self.route.set(None);
                 let current = self.writer.now.current();
                 let is_there = |it| current.config.me() == Some(it) || current.members.peer(it).is_some();
                 self.chain.recent.led(current.committee().record(), view, leader, is_there);

@@ -218,6 +218,7 @@ impl<'a> Wiring<'a> {
             certificates: self.certificates.clone(),
             pool: Arc::clone(&intake.pool),
             demand: Arc::clone(&intake.demand),
+            route: Arc::clone(&intake.route),
             kept: kept.clone(),
             stop: stop.clone(),
         }

@@ -30,6 +30,8 @@ pub(super) struct Claims {
     sync_ms: u64,
     /// How many members it is connected to, with itself.
     pub(super) reaches: u64,
+    /// Whether it is connected to a node that is no member.
+    pub(super) has_others: bool,
 }
 
 /// The durations of the journal's last two syncs. Clones share them.
@@ -77,7 +79,8 @@ impl Survey {
         let members: Vec<Reach> = links.iter().filter_map(|link| reach(&current, link)).collect();
         let (sync_ms, reaches) = (self.syncs.usual_ms(), members.len() as u64 + 1);
         if tells_members && current.config.me().is_some() {
-            self.writer.claim(Claims { timeout_ms: self.timeout_ms, sync_ms, reaches });
+            let has_others = links.iter().filter(|link| link.connected).count() > members.len();
+            self.writer.claim(Claims { timeout_ms: self.timeout_ms, sync_ms, reaches, has_others });
         }
         self.demand.measured(members.iter().map(|reach| reach.round_trip_ms).max().unwrap_or(0));
         // A full queue loses one measurement, and the next one follows soon.

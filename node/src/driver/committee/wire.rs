@@ -56,7 +56,7 @@ const SHORT_WITH_BODY: usize = 1024;
 const SHOWING_PAUSE: Duration = Duration::from_millis(250);
 /// How often this node tells its peers where it is.
 const SAYING_PAUSE: Duration = Duration::from_secs(2);
-/// A gossiped batch of this many bytes is passed on only if a peer may lack it.
+/// A gossiped batch of this many bytes is large.
 const LARGE_BATCH: usize = 16 * 1024;
 /// A peer that is not a member.
 const STRANGER: Peer = Peer(u64::MAX);
@@ -79,8 +79,8 @@ enum Wire {
         /// The height of its tip.
         height: Height,
     },
-    /// Transactions that were submitted at the sender and wait there. Only members of the first release send
-    /// this and need it. Others ask for them (`intake::pool_sync`).
+    /// Transactions that were submitted at the sender and wait there. A node under load sends them to the proposer
+    /// (`intake::direct`). Members of the first release need all of them so; others ask for them (`intake::pool_sync`).
     Waiting(Vec<Bytes>),
     /// What the sender says about itself. Older releases cannot read this, or the variants below.
     Claims(Claims),
@@ -180,7 +180,7 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
             NetworkEvent::Message { from, data } => self.direct(from, &data),
             NetworkEvent::Gossip { id, topic: Topic::Blocks, .. } => self.network.report(id, Verdict::Reject),
             NetworkEvent::Gossip { id, topic: Topic::Transactions, from, data } => {
-                if data.len() >= LARGE_BATCH && self.reaches_all_peers(from) {
+                if self.is_everywhere(from, data.len()) {
                     self.transactions.gossiped_to_all(id, from, data);
                 } else {
                     self.transactions.gossiped(id, from, data);
@@ -235,13 +235,17 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         reply.send(answer);
     }
 
-    /// Whether a member says that it is connected to all peers of this node. On narrow links, passing its batches on
-    /// would take the room of the payloads. If it lies, its peers fetch them from each other's pools.
-    fn reaches_all_peers(&self, from: PeerName) -> bool {
+    /// Whether all peers of this node have a gossiped batch without its help. If a member lies about that, its peers fetch
+    /// the batch from each other's pools.
+    ///
+    /// Where the network is just the committee, a batch's origin has sent it to all. Elsewhere the sender may only have passed
+    /// it on to a few. That is accepted for a large batch, which would take the room of the payloads on narrow links.
+    fn is_everywhere(&self, from: PeerName, bytes: usize) -> bool {
         let current = self.now.current();
-        let all = current.committee().len() as u64;
-        current.members.claims(from).is_some_and(|claims| claims.reaches >= all)
-            && self.network.peers().iter().all(|peer| current.members.member(peer.name).is_some())
+        let (members, all) = (&current.members, current.committee().len());
+        members.claims(from).is_some_and(|claims| claims.reaches >= all as u64)
+            && (bytes >= LARGE_BATCH || members.are_among_themselves(all))
+            && self.network.peers().iter().all(|peer| members.member(peer.name).is_some())
     }
 
     fn introduce_to(&self, peer: PeerName) {
@@ -526,7 +530,7 @@ impl Writer {
     }
 }
 
-/// Waiting transactions, as a message for members of the first release.
+/// Waiting transactions, as a message for one peer.
 pub(in crate::driver) fn waiting_message(batch: Vec<Bytes>) -> Bytes {
     codec::encode(&Wire::Waiting(batch)).into()
 }

@@ -1,12 +1,16 @@
-//! Gossips the transactions of this node's clients, in batches.
+//! Sends the transactions of this node's clients on in batches: by gossip, or [to the proposer alone](super::direct).
 
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use alloy_primitives::Bytes;
-use crossbeam_channel::{Receiver, select};
+use crossbeam_channel::{Receiver, after, never, select};
 use synod_types::codec;
 
+use super::direct::{Direct, Outgoing, Proposer, Route};
+use super::shared_pool::SharedPool;
+use crate::driver::committee::waiting_message;
 use crate::driver::stop::Stop;
 use crate::network::{Network, Topic};
 
@@ -14,49 +18,104 @@ use crate::network::{Network, Topic};
 pub(super) const BATCH_BYTES: usize = 60 * 1024;
 /// The time between two batches that are not full.
 const BATCH_AGE: Duration = Duration::from_millis(5);
+/// How often an idle thread looks whether the proposer has taken what only it has.
+const RECHECK: Duration = Duration::from_millis(50);
 
-/// Starts the thread. It gossips until the node stops.
-///
-/// # Errors
-/// The system has no thread left.
-pub(super) fn spawn(
-    outgoing: Receiver<Vec<Bytes>>,
-    network: Network,
-    stop: Stop,
-) -> std::io::Result<JoinHandle<()>> {
-    std::thread::Builder::new().name("batches".to_owned()).spawn(move || gossip(&outgoing, &network, &stop))
+/// The thread's state.
+pub(super) struct Batches {
+    pub(super) network: Network,
+    pub(super) route: Arc<Route>,
+    pub(super) pool: Arc<SharedPool>,
 }
 
-fn gossip(outgoing: &Receiver<Vec<Bytes>>, network: &Network, stop: &Stop) {
-    collect(outgoing, BATCH_AGE, stop, |batch| {
-        if let Err(error) = network.gossip(Topic::Transactions, codec::encode(&batch).into()) {
+impl Batches {
+    /// Starts the thread. It sends until the node stops.
+    ///
+    /// # Errors
+    /// The system has no thread left.
+    pub(super) fn spawn(
+        self,
+        outgoing: Receiver<Vec<Outgoing>>,
+        stop: Stop,
+    ) -> std::io::Result<JoinHandle<()>> {
+        let mut direct = Direct::new(Instant::now());
+        let send = move |batch| {
+            self.send(batch, &mut direct);
+            !direct.is_empty()
+        };
+        std::thread::Builder::new()
+            .name("batches".to_owned())
+            .spawn(move || collect(&outgoing, BATCH_AGE, &stop, send))
+    }
+
+    /// Sends a batch, which may be empty, after the earlier ones that are due for gossip.
+    fn send(&self, batch: Vec<Outgoing>, direct: &mut Direct) {
+        let now = Instant::now();
+        let proposer = self.route.proposer(now);
+        let keep_waiting = |batch: &mut Vec<Outgoing>| {
+            let pool = self.pool.lock();
+            batch.retain(|(id, _)| pool.has(*id));
+        };
+        while let Some(due) = direct.next_due(proposer, now, keep_waiting) {
+            self.gossip(&due);
+        }
+        if batch.is_empty() {
+            return;
+        }
+        let is_worthwhile = direct.is_worthwhile(batch.len(), now);
+        let reaches = |proposer: &Proposer| match proposer {
+            Proposer::ThisNode => true,
+            Proposer::Peer(peer) => self.network.send_new(*peer, waiting_message(encodings(&batch))),
+        };
+        match proposer.filter(|proposer| is_worthwhile && reaches(proposer)) {
+            Some(proposer) => direct.hold(batch, proposer, now),
+            None => self.gossip(&batch),
+        }
+    }
+
+    fn gossip(&self, batch: &[Outgoing]) {
+        if let Err(error) = self.network.gossip(Topic::Transactions, codec::encode(&encodings(batch)).into())
+        {
             tracing::debug!(%error, "a batch of transactions was not gossiped");
         }
-    });
+    }
+}
+
+fn encodings(batch: &[Outgoing]) -> Vec<Bytes> {
+    batch.iter().map(|(_, bytes)| bytes.clone()).collect()
 }
 
 /// Passes transactions to `send` in batches until the node stops. After a quiet time a batch leaves at once. The
-/// transactions behind it are collected for `age`.
-fn collect(outgoing: &Receiver<Vec<Bytes>>, age: Duration, stop: &Stop, mut send: impl FnMut(Vec<Bytes>)) {
-    let mut due = Instant::now();
+/// transactions behind it are collected for `age`. While `send` returns true, it is also called with none now and then.
+fn collect(
+    outgoing: &Receiver<Vec<Outgoing>>,
+    age: Duration,
+    stop: &Stop,
+    mut send: impl FnMut(Vec<Outgoing>) -> bool,
+) {
+    let (mut due, mut is_open) = (Instant::now(), false);
     loop {
         let first = select! {
             recv(outgoing) -> first => first,
+            recv(if is_open { after(RECHECK) } else { never() }) -> _ => {
+                is_open = send(Vec::new());
+                continue;
+            }
             recv(stop.signal()) -> _ => return,
         };
         let Ok(first) = first else { return };
         let (mut size, mut batch) = (0, Vec::new());
         let later = std::iter::from_fn(|| outgoing.recv_deadline(due).ok()).flatten();
-        for bytes in first.into_iter().chain(later) {
+        for (id, bytes) in first.into_iter().chain(later) {
             if size > 0 && size + bytes.len() > BATCH_BYTES {
                 send(std::mem::take(&mut batch));
                 size = 0;
             }
             size += bytes.len() + 8;
-            batch.push(bytes);
+            batch.push((id, bytes));
         }
         due = Instant::now() + age;
-        send(batch);
+        is_open = send(batch);
     }
 }
 
@@ -72,9 +131,10 @@ mod tests {
         let ((submit, outgoing), (send, sent)) = (bounded(8), bounded(8));
         let long = Duration::from_secs(3_600);
         std::thread::spawn(move || {
-            collect(&outgoing, long, &Stop::new(), |batch| send.send(batch.len()).unwrap());
+            collect(&outgoing, long, &Stop::new(), |batch| send.send(batch.len()).is_err());
         });
-        let quarter = || submit.send(vec![Bytes::from(vec![0; BATCH_BYTES / 4])]).unwrap();
+        let id = synod_types::TransactionId(synod_types::B256::ZERO);
+        let quarter = || submit.send(vec![(id, Bytes::from(vec![0; BATCH_BYTES / 4]))]).unwrap();
         quarter();
         assert_eq!(sent.recv_timeout(Duration::from_secs(30)), Ok(1));
         (0..5).for_each(|_| quarter());

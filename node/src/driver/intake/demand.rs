@@ -116,10 +116,14 @@ impl DemandReport {
         pool.select_due(&self.pool.offers(), waits, now, room, base_fee)
     }
 
+    /// Whether one member proposes all transactions.
+    pub(in crate::driver) fn has_one_proposer(&self) -> bool {
+        self.waits().pickup == Pickup::AtOnce
+    }
+
     /// Another member has proposed these transactions.
     pub(in crate::driver) fn offered_elsewhere(&self, verdicts: &Verdicts) {
-        let proposes_alone = self.waits().pickup == Pickup::AtOnce;
-        if !proposes_alone {
+        if !self.has_one_proposer() {
             let ids = verdicts.iter().flatten().map(VerifiedTransaction::id);
             self.pool.lock().offered_elsewhere(ids, self.clock.wall());
         }

@@ -15,7 +15,7 @@
 //!
 //! - [`submissions`] takes clients' transactions and writes the pool log. [`backlog`] slows clients down under
 //!   overload.
-//! - [`batches`] gossips clients' transactions.
+//! - [`batches`] gossips clients' transactions. Under load it sends them to the proposer alone ([`direct`]).
 //! - [`pool_sync`] fetches from peers' pools what gossip did not deliver.
 //!
 //! Locks are taken in this order: the last demand, the pool, then the tip or the offers.
@@ -23,6 +23,7 @@
 mod backlog;
 mod batches;
 mod demand;
+mod direct;
 mod pool_sync;
 mod shared_pool;
 mod signatures;
@@ -41,7 +42,10 @@ use synod_types::Genesis;
 use tokio::task::AbortHandle;
 
 use self::backlog::Backlog;
+use self::batches::Batches;
 pub(super) use self::demand::DemandReport;
+use self::direct::Outgoing;
+pub(super) use self::direct::{Proposer, Route};
 use self::pool_sync::PoolSync;
 pub(super) use self::shared_pool::{Refused, SharedPool};
 pub(super) use self::signatures::SignatureCheck;
@@ -65,10 +69,11 @@ pub(super) struct Intake {
     pub(super) signatures: Arc<SignatureCheck>,
     pub(super) pool: Arc<SharedPool>,
     pub(super) demand: Arc<DemandReport>,
+    pub(super) route: Arc<Route>,
     /// The queue into the thread of [`submissions`].
     submissions: Sender<Submission>,
     /// The queue into the thread of [`batches`].
-    outgoing: Sender<Vec<Bytes>>,
+    outgoing: Sender<Vec<Outgoing>>,
 }
 
 /// Everything that [`Intake::start`] needs.
@@ -109,9 +114,14 @@ impl Intake {
         let demand = Arc::new(DemandReport::new(Arc::clone(&pool), board, clock)?);
         let signatures =
             Arc::new(SignatureCheck::new(verifier, Arc::clone(&pool), Arc::clone(&demand), network.clone()));
-        let intake = Self { signatures, pool, demand, submissions, outgoing };
+        let intake = Self { signatures, pool, demand, route: Arc::default(), submissions, outgoing };
 
-        let batches = batches::spawn(queued, network.clone(), stop.clone())?;
+        let batches = Batches {
+            network: network.clone(),
+            route: Arc::clone(&intake.route),
+            pool: Arc::clone(&intake.pool),
+        };
+        let batches = batches.spawn(queued, stop.clone())?;
         let submissions = Submissions {
             intake: intake.clone(),
             log,
@@ -146,7 +156,7 @@ pub(super) trait TransactionHandler: Send + 'static {
     /// A peer asks about this pool. `None` when the question is malformed.
     fn asked(&self, question: &[u8]) -> Option<Bytes>;
 
-    /// A peer of the first release sends transactions that wait in its pool.
+    /// A peer sends transactions that wait in its pool, to this node alone.
     fn pushed(&self, from: PeerName, batch: Vec<Bytes>);
 }
 

@@ -79,8 +79,7 @@ impl SignatureCheck {
         }
     }
 
-    /// Takes transactions that a peer of the first release sent from its pool. They are not passed on,
-    /// because that peer sends them to everybody it connects to.
+    /// Takes transactions that a peer sent to this node alone. They are not passed on: that peer sees to it.
     pub(super) fn take_pushed(self: &Arc<Self>, from: PeerName, batch: &[Bytes]) {
         if self.queue_pushed(from, batch) == Err(Verdict::Reject) {
             self.network.demote(from, Demerit::Invalid);

@@ -9,11 +9,12 @@ use std::time::Instant;
 
 use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, TrySendError, never, select};
-use synod_types::{Transaction, TransactionId};
+use synod_types::{Transaction, TransactionId, VerifiedTransaction};
 use tokio::sync::oneshot;
 
 use super::Intake;
 use super::backlog::{Backlog, Client};
+use super::direct::Outgoing;
 use super::shared_pool::{Inserted, Refused};
 use crate::driver::stop::Stop;
 use crate::mempool::journal::{JournalError, PoolLog};
@@ -63,13 +64,13 @@ impl Intake {
     pub(in crate::driver) fn restore(&self, transactions: Vec<Transaction>) -> usize {
         let inserted = self.signatures.take_local(transactions);
         let restored = inserted.into_iter().flatten();
-        let restored: Vec<Bytes> = restored.map(|(one, _)| one.transaction().to_bytes().into()).collect();
+        let restored: Vec<Outgoing> = restored.map(|(one, _)| encoded(&one)).collect();
         self.gossip(&restored);
         restored.len()
     }
 
     /// Sends encoded transactions to the peers.
-    fn gossip(&self, transactions: &[Bytes]) {
+    fn gossip(&self, transactions: &[Outgoing]) {
         for group in transactions.chunks(OUTGOING_GROUP) {
             if let Err(TrySendError::Full(_)) = self.outgoing.try_send(group.to_vec()) {
                 tracing::debug!("transactions are not gossiped: the queue is full");
@@ -156,10 +157,11 @@ impl Submissions {
         let inserted = self.intake.signatures.take_local(transactions);
         let is_new = |insertion: &Insertion| !matches!(insertion, Insertion::Known { newly_local: false });
         let fresh = inserted.iter().flatten().filter(|(_, insertion)| is_new(insertion));
-        let fresh: Vec<Bytes> = fresh.map(|(verified, _)| verified.transaction().to_bytes().into()).collect();
+        let fresh: Vec<Outgoing> = fresh.map(|(verified, _)| encoded(verified)).collect();
         // Gossip promises nothing, so it need not wait for the sync.
         self.intake.gossip(&fresh);
         let answers = self.answers(replies.iter().map(|(client, _)| *client).zip(inserted));
+        let fresh: Vec<Bytes> = fresh.into_iter().map(|(_, bytes)| bytes).collect();
         let kept = self.journal(&fresh).inspect_err(|error| self.stop.fail(error.to_string()));
         for ((_, reply), answer) in replies.into_iter().zip(answers) {
             // The client may have disconnected.
@@ -200,6 +202,10 @@ impl Submissions {
             self.intake.pool.lock().local().map(|one| one.transaction().clone()).collect();
         self.log.compact(&live)
     }
+}
+
+fn encoded(verified: &VerifiedTransaction) -> Outgoing {
+    (verified.id(), verified.transaction().to_bytes().into())
 }
 
 fn refuse(submission: Submission) {
