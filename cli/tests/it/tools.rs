@@ -12,6 +12,19 @@ use crate::support::ask;
 use crate::support::net::Net;
 
 #[test]
+fn the_first_question_for_a_receipt_waits_for_the_block_that_is_on_its_way() {
+    let (net, _) = Net::up(&[]);
+    let rpc = net.rpc(1);
+    let result = |method: &str, parameter: Value| ask(&rpc, method, json!([parameter])).unwrap();
+    let is_answered = |_| {
+        let signed = result("eth_signTransaction", json!({ "from": WELL_KNOWN[0], "to": WELL_KNOWN[1] }));
+        let hash = result("eth_sendRawTransaction", signed.get("raw").unwrap_or(&signed).clone());
+        result("eth_getTransactionReceipt", hash)["status"] == "0x1"
+    };
+    net.until("four receipts in a row", || (0..4).all(is_answered));
+}
+
+#[test]
 fn unlocked_accounts_send_at_once_and_scripts_read_right_after() {
     let (net, started) = Net::up(&["--chain-id", "31337", "--no-sync", "--native-as-type-2"]);
     let rpc = net.rpc(1);

@@ -320,6 +320,11 @@ pub trait Backend: Send + Sync + 'static {
     /// Only when the node cannot read.
     fn pending(&self, sender: Option<Address>, limit: usize) -> Result<Pending, Refusal>;
 
+    /// Whether a block will most likely hold this waiting transaction in a moment. By default none will.
+    fn is_imminent(&self, _id: TransactionId) -> bool {
+        false
+    }
+
     /// The next block as this node would fill it from its pool now, with its receipts. By default it is empty.
     ///
     /// # Errors

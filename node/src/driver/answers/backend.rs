@@ -47,6 +47,8 @@ use crate::rpc::types::{
 const PATIENCE: Duration = Duration::from_secs(5);
 /// The pause before an account is proven in a later state.
 const PAUSE: Duration = Duration::from_millis(10);
+/// A committee that has not executed a transaction within this many milliseconds is busy or far apart.
+const IMMINENT_MS: u64 = 100;
 /// How many transactions one answer about the pool lists.
 pub(super) const POOL_PAGE: usize = 1_000;
 /// A tip that is enough for the next block while blocks are not full, in wei for each unit of gas.
@@ -282,6 +284,13 @@ where
         Ok(answer)
     }
 
+    fn is_imminent(&self, id: TransactionId) -> bool {
+        let (pool, now) = (self.intake.pool.lock(), self.clock.wall());
+        self.chain.reader().rules().ordering.has_committee()
+            && pool.find(id).is_some_and(|listed| now.0.abs_diff(listed.received.0) < IMMINENT_MS)
+            && pool.waiting(id, self.intake.pool.base_fee()) == Some(Waiting::Turn)
+    }
+
     fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
         let (height, hash) = self.reference(reference)?;
         let block = self.block_of((height, hash))?;
@@ -468,13 +477,20 @@ where
         let steps = changes::steps(&*self.chain, query.after, end, query.limit)?;
         let mut events = Vec::with_capacity(steps.len());
         for step in steps {
-            let block = self.read_block(step.block)?;
             let kind = match (query.boundary, step.joins) {
                 (Boundary::Head, true) => EventKind::Block,
                 (Boundary::Head, false) => EventKind::Reverted,
                 (Boundary::Settled, true) => EventKind::Settled,
                 (Boundary::Settled, false) => EventKind::SettledReversed,
             };
+            let needs_body = query.transactions || query.logs.is_some();
+            let kept = self.chain.reader().recent_block(&step.block).filter(|kept| kept.has_receipts());
+            if let Some(kept) = kept.filter(|_| !needs_body) {
+                let (cursor, block) = (step.cursor, views::executed_summary(&kept));
+                events.push(Event { kind, cursor, block, transactions: None, logs: None, truncated: false });
+                continue;
+            }
+            let block = self.read_block(step.block)?;
             let receipts =
                 if step.joins && query.transactions { self.receipts(block.height())? } else { None };
             let transactions = query.transactions.then(|| {

@@ -1,5 +1,7 @@
 //! Blocks, the transactions in them, and their receipts.
 
+use std::time::Duration;
+
 use alloy_primitives::{B256, U64};
 use serde::Serialize;
 use synod_types::{Block, BlockHash, Receipt, Transaction, TransactionId};
@@ -7,11 +9,16 @@ use synod_types::{Block, BlockHash, Receipt, Transaction, TransactionId};
 use super::block::BlockAnswer;
 use super::receipt::ReceiptAnswer;
 use super::reference::Reference;
+use super::submit::receipt_within;
 use super::transaction::{Place, Style, TransactionAnswer, raw};
 use super::{if_found, receipt};
 use crate::rpc::backend::Backend;
+use crate::rpc::caller::Lane;
 use crate::rpc::context::{Answer, Call, json};
 use crate::rpc::types::{BlockReference, Refusal, TransactionStatusView};
+
+/// How long the question for a receipt waits for a block that is on its way.
+const MOMENT: Duration = Duration::from_millis(100);
 
 pub(super) async fn number<B: Backend>(call: Call<'_, B>) -> Answer {
     let tip = call.context()?.backend.tips().borrow().head;
@@ -121,9 +128,18 @@ fn place_of(found: &TransactionStatusView) -> Option<Place> {
     })
 }
 
+/// Tools ask once right after they have sent a transaction, and then only after seconds. So the answer waits a moment for
+/// a block that is on its way.
 pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id: TransactionId = call.arguments.required()?;
-    call.read(move |backend| receipt_of(backend, id)).await
+    let steps = call.steps()?;
+    let look = move |backend: &B| {
+        (!backend.is_imminent(id)).then(|| Ok(json(&receipt_of(backend, id)?))).transpose()
+    };
+    match steps.on(Lane::Reads, look).await? {
+        Some(answer) => Ok(answer),
+        None => Ok(json(&receipt_within(&steps, id, MOMENT).await)),
+    }
 }
 
 /// The receipt of a transaction that a block holds.
