@@ -6,6 +6,7 @@ use synod_api::client::{self, Patience, Url, http};
 
 use crate::support;
 use crate::support::Home;
+use crate::support::net::Net;
 
 #[test]
 fn transfers_are_counted_again_in_the_chain_and_nothing_is_left_behind() {
@@ -24,6 +25,37 @@ fn transfers_are_counted_again_in_the_chain_and_nothing_is_left_behind() {
     assert_eq!(step["cpu"].as_array().unwrap().len(), 4, "{result}");
     assert!(step["final_after"]["p50"].as_u64() <= step["final_after"]["p99"].as_u64(), "{result}");
     assert!(!folder.join("testnet/endpoints.json").exists(), "the network is gone");
+}
+
+#[test]
+fn transfers_of_a_token_are_counted_again_in_the_chain() {
+    let line = ["bench", "transfers", "--token", "--rate", "40", "--for", "1", "--senders", "5", "--json"];
+    let result = Home::new().run(&line).json();
+    let step = &result["steps"][0];
+    assert!(step["sent"].as_u64() >= Some(40) && step["sent"] == step["counted"], "{result}");
+    assert_eq!(result["limit_readings"].as_array().unwrap().len(), 10, "{result}");
+    // A recovery takes tens of microseconds.
+    let cores = std::thread::available_parallelism().unwrap().get() as f64;
+    assert!(result["limit_per_second"].as_f64() < Some(50_000.0 * cores), "{result}");
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn under_load_only_the_proposer_gets_transactions_before_their_block() {
+    for (protocol, role) in [("pbft", "primary"), ("paxos", "leader")] {
+        let (net, _) = Net::up(&["--ordering", protocol, "--nodes", "4"]);
+        net.pay(0);
+        let leader: usize = net.fact(0, role).parse().unwrap();
+        let (origin, other) = ((leader + 1) % 4, (leader + 2) % 4);
+        let load = ["--rate", "1000", "--for", "6", "--senders", "200"];
+        let result = net.json(&[&["bench", "transfers", "--rpc", &net.rpc(origin)][..], &load].concat());
+        let step = &result["steps"][0];
+        assert_eq!((&step["counted"], &step["twice"]), (&step["sent"], &0.into()), "{result}");
+        let series = r#"synod_network_bytes_total{direction="in",class="gossip_transactions"}"#;
+        // A transfer has more than 150 bytes.
+        let gossiped = net.metric(other, series).unwrap();
+        assert!(gossiped < 75 * step["sent"].as_u64().unwrap(), "{gossiped} bytes: {result}");
+    }
 }
 
 #[test]

@@ -6,18 +6,18 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use alloy_primitives::hex;
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
 use synod_ledger::log::bench::Percentiles;
-use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
+use synod_types::ethereum::EthereumKey;
 use synod_types::genesis::Ordering;
 use synod_types::hash::sha256;
-use synod_types::{Address, Bytes, Gas, U256};
+use synod_types::{Address, Bytes};
 use synod_vm::bench::{token_data, transfer_data};
 
 use super::load::connection::Connection;
+use super::load::holders::{self, SEND, in_hex};
 use super::load::lane::{self, Item};
 use super::load::network::Network;
 use super::load::payers::{Terms, fund, nonce};
@@ -26,7 +26,6 @@ use super::{DiskSync, Figures, Micros, Scratch};
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
 
-const SEND: &str = "eth_sendRawTransaction";
 /// The number of connections that submit.
 const LANES: usize = 8;
 /// The transfers of each sender, and the events that a search finds. Every pool takes 64 from one sender.
@@ -149,21 +148,7 @@ fn deploy(
 
 /// A payment of 1 wei, or with `data` a contract's creation or call.
 fn signed(key: &EthereumKey, nonce: u64, to: Option<Address>, data: Bytes, terms: &Terms) -> Item {
-    let (gas, value) = if data.is_empty() { (21_000, U256::ONE) } else { (2_000_000, U256::ZERO) };
-    let request = EthereumRequest {
-        kind: EthereumKind::DynamicFee,
-        chain_id: Some(terms.chain_id),
-        nonce,
-        max_tip: terms.max_tip,
-        max_fee: terms.max_fee,
-        gas_limit: Gas(gas),
-        to,
-        value,
-        data,
-        access_list: Vec::new(),
-        authorizations: Vec::new(),
-    };
-    Item { due: Duration::ZERO, number: 0, hex: hex::encode(request.sign(key).raw()).into_bytes().into() }
+    Item { due: Duration::ZERO, number: 0, hex: in_hex(&holders::signed(key, nonce, to, data, terms)).1 }
 }
 
 /// How long it takes until something holds.

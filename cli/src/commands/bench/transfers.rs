@@ -11,9 +11,12 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::json;
 use synod_api::types::StatusView;
+use synod_types::TransactionId;
 use synod_types::genesis::Ordering;
 
 use super::load::connection::Connection;
+use super::load::holders::{self, Holders};
+use super::load::lane::Item;
 use super::load::network::Network;
 use super::load::payers::{Payers, Terms};
 use super::load::step::{Step, StepResult};
@@ -28,11 +31,13 @@ const LANES: usize = 4;
 const LONE_RATE: u32 = 4;
 /// Each of their senders pays once in half a minute.
 const LONE_SENDERS: u32 = 30 * LONE_RATE;
+/// How often the limit is read before the load, and after it. Single readings differ by a third on a shared machine.
+const READINGS: usize = 5;
 
 /// Measure signed transfers through a whole network: how many become final per second, and how fast
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod bench transfers\n  synod bench transfers --rate 5000,15000 --for 60 --no-sync --json\n  synod bench transfers --rpc http://127.0.0.1:8545"
+    after_help = "Examples:\n  synod bench transfers\n  synod bench transfers --rate 5000,15000 --for 60 --no-sync --json\n  synod bench transfers --token --rate 12000\n  synod bench transfers --rpc http://127.0.0.1:8545"
 )]
 pub(crate) struct Transfers {
     /// Transfers to send per second; one step per number
@@ -44,6 +49,9 @@ pub(crate) struct Transfers {
     /// Number of accounts that pay
     #[arg(long, default_value_t = 4_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     senders: u32,
+    /// Transfer an ERC-20 token in Ethereum's transactions, instead of SYN in native ones
+    #[arg(long)]
+    token: bool,
     /// Never sync to disk
     #[arg(long)]
     no_sync: bool,
@@ -59,14 +67,40 @@ struct TransfersResult {
     /// Whether the nodes sync to disk; unknown for a running network.
     synced: Option<bool>,
     senders: u32,
+    /// Whether the transfers are those of an ERC-20 token.
+    token: bool,
     #[serde(serialize_with = "crate::duration::as_seconds")]
     seconds: Duration,
     disk: DiskSync,
     steps: Vec<StepResult>,
     /// The highest number of final transfers per second.
     best_per_second: f64,
-    /// The transfers per second if the nodes only checked signatures; unknown for a running network.
+    /// The transfers per second if the nodes only checked signatures: the median of the readings. It is unknown for a
+    /// running network.
     limit_per_second: Option<f64>,
+    /// The single readings, before and after the load.
+    limit_readings: Vec<f64>,
+}
+
+/// The accounts that send.
+enum Senders {
+    Native(Payers),
+    Token(Holders),
+}
+
+impl Senders {
+    fn transfers(
+        &mut self,
+        terms: &Terms,
+        rate: u32,
+        count: u32,
+        lanes: usize,
+    ) -> (Vec<Vec<Item>>, Vec<TransactionId>) {
+        match self {
+            Self::Native(payers) => payers.transfers(terms, rate, count, lanes),
+            Self::Token(holders) => holders.transfers(terms, rate, count, lanes),
+        }
+    }
 }
 
 impl Transfers {
@@ -92,7 +126,18 @@ impl Transfers {
         }
         let terms = Terms::of(&status, &mut connection)?;
         progress.say("funding the paying accounts");
-        let mut payers = Payers::funded(self.senders, &terms, &network)?;
+        let funded = |count| match self.token {
+            true => Holders::funded(count, &terms, &network).map(Senders::Token),
+            false => Payers::funded(count, &terms, &network).map(Senders::Native),
+        };
+        let mut payers = funded(self.senders)?;
+        let read_limit = || {
+            let readings = (0..READINGS).filter(|_| named.is_empty());
+            readings
+                .map(|_| checks_per_second(self.token, &terms) / network.nodes.len() as f64)
+                .collect::<Vec<_>>()
+        };
+        let mut limit_readings = read_limit();
 
         let mut steps = Vec::new();
         for rate in self.rate.iter().copied() {
@@ -102,13 +147,13 @@ impl Transfers {
             let [count, lone] =
                 [rate, LONE_RATE].map(|rate| (f64::from(rate) * (warm_up + steady).as_secs_f64()) as u32);
             let (mut lanes, mut ids) = payers.transfers(&terms, rate, count, network.nodes.len() * LANES);
-            let mut others = Payers::funded(lone.min(LONE_SENDERS), &terms, &network)?;
+            let mut others = funded(lone.min(LONE_SENDERS))?;
             let (mut lone_lanes, lone_ids) = others.transfers(&terms, LONE_RATE, lone, network.nodes.len());
             lone_lanes.iter_mut().flatten().for_each(|item| item.number += count);
             lanes.extend(lone_lanes);
             ids.extend(lone_ids);
             progress.say(format!("{rate} transfers a second"));
-            let method = "synod_submit";
+            let method = if self.token { holders::SEND } else { "synod_submit" };
             let step =
                 Step { network: &network, method, rate, warm_up, steady, lanes, ids, first_lone: count }
                     .run()?;
@@ -119,17 +164,21 @@ impl Transfers {
                 break;
             }
         }
+        limit_readings.extend(read_limit());
+        let whole: Vec<u64> = limit_readings.iter().map(|reading| *reading as u64).collect();
         let best = steps.iter().map(|step| step.committed_per_second).fold(0.0, f64::max);
         let result = TransfersResult {
             ordering: status.ordering,
             nodes: network.nodes.len(),
             synced: named.is_empty().then_some(!self.no_sync),
             senders: self.senders,
+            token: self.token,
             seconds: self.length,
             disk,
             steps,
             best_per_second: best,
-            limit_per_second: named.is_empty().then(|| checks_per_second() / network.nodes.len() as f64),
+            limit_per_second: synod_types::median(&whole).map(|limit| limit as f64),
+            limit_readings,
         };
         let lines: Vec<String> = result.steps.iter().map(StepResult::line).collect();
         let kept =
@@ -137,8 +186,9 @@ impl Transfers {
         let text = format!(
             "at most {best:.0} transfers final per second{}; {}\n{}\n{} nodes under {}, {}; {}",
             result.limit_per_second.map_or(String::new(), |limit| format!(
-                ", {:.0} % of the {limit:.0} that signature checks allow",
-                100.0 * best / limit
+                ", {:.0} % of the {limit:.0} that {}",
+                100.0 * best / limit,
+                if self.token { "key recovery allows" } else { "signature checks allow" }
             )),
             kept.map_or("the network kept up with no step".to_owned(), |rate| format!(
                 "the network kept up with {rate} per second"
@@ -157,10 +207,13 @@ impl Transfers {
     }
 }
 
-/// `bench verify` on all cores at once.
-fn checks_per_second() -> f64 {
+/// `bench verify`, or the recovery of keys, on all cores at once.
+fn checks_per_second(token: bool, terms: &Terms) -> f64 {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    let measure = || synod_ledger::bench::verify(1_024, 8, 1_024).per_second;
+    let measure = || match token {
+        true => holders::recoveries_per_second(terms),
+        false => synod_ledger::bench::verify(1_024, 8, 1_024).per_second,
+    };
     std::thread::scope(|scope| {
         let threads: Vec<_> = (0..cores).map(|_| scope.spawn(measure)).collect();
         threads.into_iter().map(|thread| thread.join().expect("checking does not panic")).sum()

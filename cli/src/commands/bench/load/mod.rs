@@ -7,11 +7,12 @@
 //! - [`members`]: a committee that orders bytes and executes nothing.
 //! - [`connection`], [`follower`]: calls over a kept connection, and a subscription to final blocks.
 //! - [`lane`]: one connection that submits on a schedule.
-//! - [`payers`]: accounts with money, and their transfers.
+//! - [`payers`]: accounts with money, and their transfers. [`holders`]: the same for a token.
 //! - [`step`]: one rate for a fixed time, and its results. [`window`]: a fixed number in flight instead.
 
 pub(super) mod connection;
 pub(super) mod follower;
+pub(super) mod holders;
 pub(super) mod lane;
 pub(super) mod members;
 pub(super) mod network;

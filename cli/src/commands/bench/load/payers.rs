@@ -41,10 +41,7 @@ pub(crate) struct Payers {
 impl Payers {
     /// New accounts with money, so that no earlier benchmark has used their nonces.
     pub(crate) fn funded(count: u32, terms: &Terms, network: &Network) -> Outcome<Self> {
-        let mut salt = [0; 32];
-        getrandom::fill(&mut salt).map_err(|error| {
-            Failure::failed("bench", format!("the operating system gives no random bytes: {error}"))
-        })?;
+        let salt = salt()?;
         let key = |number: u32| {
             let key =
                 SecretKey::from_seed(&sha256(&[b"synod/bench/payer/v1", &salt, &number.to_be_bytes()]).0);
@@ -64,36 +61,58 @@ impl Payers {
         count: u32,
         lanes: usize,
     ) -> (Vec<Vec<Item>>, Vec<TransactionId>) {
-        let payers = self.keys.len();
-        let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let (keys, firsts) = (&self.keys, &self.next_nonce);
-        let sign = |number: u32| {
-            let (payer, round) = (number as usize % payers, number as usize / payers);
-            let to = keys[(payer * 7 + round + 1) % payers].1;
-            let nonce = firsts[payer] + round as u64;
-            let (id, transaction) = terms.transfer(&keys[payer].0, nonce, to, U256::from(1));
-            let due = Duration::from_secs_f64(f64::from(number) / f64::from(rate));
-            (payer % lanes, id, item(&transaction, due, number))
-        };
-        let numbers: Vec<u32> = (0..count).collect();
-        let signed: Vec<(usize, TransactionId, Item)> = std::thread::scope(|scope| {
-            let parts = numbers.chunks(numbers.len().div_ceil(cores).max(1));
-            let parts: Vec<_> = parts
-                .map(|part| scope.spawn(move || part.iter().map(|number| sign(*number)).collect::<Vec<_>>()))
-                .collect();
-            parts.into_iter().flat_map(|part| part.join().expect("signing does not panic")).collect()
-        });
-        let (mut items, mut ids) = (Vec::new(), Vec::with_capacity(signed.len()));
-        items.resize_with(lanes, Vec::new);
-        for (lane, id, item) in signed {
-            items[lane].push(item);
-            ids.push(id);
-        }
-        for (payer, next) in self.next_nonce.iter_mut().enumerate() {
-            *next += (count as usize).saturating_sub(payer).div_ceil(payers) as u64;
-        }
-        (items, ids)
+        take_turns(&mut self.next_nonce, rate, count, lanes, |payer, payee, nonce| {
+            let (id, transaction) =
+                terms.transfer(&self.keys[payer].0, nonce, self.keys[payee].1, U256::from(1));
+            (id, item(&transaction, Duration::ZERO, 0).hex)
+        })
     }
+}
+
+/// Random bytes for new keys.
+pub(super) fn salt() -> Outcome<[u8; 32]> {
+    let mut salt = [0; 32];
+    getrandom::fill(&mut salt).map_err(|error| {
+        Failure::failed("bench", format!("the operating system gives no random bytes: {error}"))
+    })?;
+    Ok(salt)
+}
+
+/// Schedules `count` transfers among accounts with these next nonces, and advances those. `sign` gets the payer, the payee
+/// and the nonce, and gives the id and the hex digits.
+pub(super) fn take_turns(
+    next_nonce: &mut [u64],
+    rate: u32,
+    count: u32,
+    lanes: usize,
+    sign: impl Fn(usize, usize, u64) -> (TransactionId, Box<[u8]>) + Sync,
+) -> (Vec<Vec<Item>>, Vec<TransactionId>) {
+    let (payers, firsts) = (next_nonce.len(), &*next_nonce);
+    let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+    let sign = &|number: u32| {
+        let (payer, round) = (number as usize % payers, number as usize / payers);
+        let (id, hex) = sign(payer, (payer * 7 + round + 1) % payers, firsts[payer] + round as u64);
+        let due = Duration::from_secs_f64(f64::from(number) / f64::from(rate));
+        (payer % lanes, id, Item { due, number, hex })
+    };
+    let numbers: Vec<u32> = (0..count).collect();
+    let signed: Vec<(usize, TransactionId, Item)> = std::thread::scope(|scope| {
+        let parts = numbers.chunks(numbers.len().div_ceil(cores).max(1));
+        let parts: Vec<_> = parts
+            .map(|part| scope.spawn(move || part.iter().map(|number| sign(*number)).collect::<Vec<_>>()))
+            .collect();
+        parts.into_iter().flat_map(|part| part.join().expect("signing does not panic")).collect()
+    });
+    let (mut items, mut ids) = (Vec::new(), Vec::with_capacity(signed.len()));
+    items.resize_with(lanes, Vec::new);
+    for (lane, id, item) in signed {
+        items[lane].push(item);
+        ids.push(id);
+    }
+    for (payer, next) in next_nonce.iter_mut().enumerate() {
+        *next += (count as usize).saturating_sub(payer).div_ceil(payers) as u64;
+    }
+    (items, ids)
 }
 
 impl Terms {
@@ -182,7 +201,7 @@ pub(crate) fn fund(accounts: &[Address], terms: &Terms, network: &Network) -> Ou
 ///
 /// # Errors
 /// When it takes too long.
-fn pause_for_money(begun: Instant) -> Outcome<()> {
+pub(super) fn pause_for_money(begun: Instant) -> Outcome<()> {
     if begun.elapsed() > PATIENCE {
         let message = "the paying accounts did not get their money from dev0 to dev9 in time";
         return Err(

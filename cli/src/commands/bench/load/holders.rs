@@ -1,0 +1,131 @@
+//! Accounts of Ethereum's kind that hold an ERC-20 token, and their signed transfers of it.
+
+use std::time::{Duration, Instant};
+
+use alloy_primitives::hex;
+use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest, EthereumTransaction};
+use synod_types::hash::sha256;
+use synod_types::{Address, B256, Bytes, Gas, Transaction, TransactionId, U256};
+use synod_vm::bench::{token_data, transfer_data};
+
+use super::connection::Connection;
+use super::lane::{self, Item};
+use super::network::Network;
+use super::payers::{Terms, fund, nonce, pause_for_money, salt, take_turns};
+use super::step::PATIENCE;
+use crate::failure::Outcome;
+
+/// The method that takes the transfers.
+pub(crate) const SEND: &str = "eth_sendRawTransaction";
+/// The gas limit of a token's transfer, and of its creation.
+const GAS: (u64, u64) = (80_000, 2_000_000);
+/// Each holder's tokens, in their smallest unit. A transfer moves one.
+const TOKENS: u64 = 1_000_000;
+
+/// The holders of a new token.
+pub(crate) struct Holders {
+    keys: Vec<(EthereumKey, Address)>,
+    next_nonce: Vec<u64>,
+    token: Address,
+}
+
+impl Holders {
+    /// New accounts with money and tokens. Every node has their balances afterwards.
+    pub(crate) fn funded(count: u32, terms: &Terms, network: &Network) -> Outcome<Self> {
+        let salt = salt()?;
+        let key = |number: u32| {
+            EthereumKey::from_bytes(&sha256(&[b"synod/bench/holder/v1", &salt, &number.to_be_bytes()]).0)
+        };
+        let mut keys: Vec<_> = (0..=count)
+            .filter_map(key)
+            .map(|key| (key.address(), key))
+            .map(|(address, key)| (key, address))
+            .collect();
+        fund(&keys.iter().map(|(_, address)| *address).collect::<Vec<_>>(), terms, network)?;
+        let (owner, from) = keys.remove(0);
+        let token = synod_vm::create_address(&from, 0);
+        let gifts = keys.iter().map(|(_, holder)| (Some(token), transfer_data(*holder, TOKENS)));
+        let calls = [(None, token_data(1_000))].into_iter().chain(gifts).zip(0..);
+        let item = |((to, data), nonce)| Item {
+            due: Duration::ZERO,
+            number: 0,
+            hex: in_hex(&signed(&owner, nonce, to, data, terms)).1,
+        };
+        let (items, begun): (Vec<Item>, _) = (calls.map(item).collect(), Instant::now());
+        lane::submit(&mut Connection::open(&network.nodes[0])?, SEND, &items, begun, begun + PATIENCE)?;
+        for url in &network.nodes {
+            let mut connection = Connection::open(url)?;
+            while nonce(&mut connection, from)? < items.len() as u64 {
+                pause_for_money(begun)?;
+            }
+        }
+        Ok(Self { next_nonce: vec![0; keys.len()], keys, token })
+    }
+
+    /// As [`Payers::transfers`](super::payers::Payers::transfers).
+    pub(crate) fn transfers(
+        &mut self,
+        terms: &Terms,
+        rate: u32,
+        count: u32,
+        lanes: usize,
+    ) -> (Vec<Vec<Item>>, Vec<TransactionId>) {
+        take_turns(&mut self.next_nonce, rate, count, lanes, |payer, payee, nonce| {
+            in_hex(&signed(
+                &self.keys[payer].0,
+                nonce,
+                Some(self.token),
+                transfer_data(self.keys[payee].1, 1),
+                terms,
+            ))
+        })
+    }
+}
+
+/// How many senders one thread recovers from such transactions in a second.
+pub(crate) fn recoveries_per_second(terms: &Terms) -> f64 {
+    const COUNT: u64 = 2_048;
+    let key = EthereumKey::from_bytes(&[1; 32]).expect("a valid key");
+    let sign = |nonce| signed(&key, nonce, Some(Address::ZERO), transfer_data(Address::ZERO, 1), terms);
+    let transactions: Vec<_> = (0..COUNT).map(sign).collect();
+    let begun = Instant::now();
+    for one in &transactions {
+        let sender = EthereumTransaction::from_raw(one.raw().clone()).map(|read| read.sender());
+        assert_eq!(sender.ok(), Some(one.sender()), "it was just signed");
+    }
+    COUNT as f64 / begun.elapsed().as_secs_f64()
+}
+
+/// A payment of 1 wei, or with `data` a contract's creation or a token's transfer.
+pub(crate) fn signed(
+    key: &EthereumKey,
+    nonce: u64,
+    to: Option<Address>,
+    data: Bytes,
+    terms: &Terms,
+) -> EthereumTransaction {
+    let (gas, value) = match to {
+        Some(_) if data.is_empty() => (21_000, U256::ONE),
+        Some(_) => (GAS.0, U256::ZERO),
+        None => (GAS.1, U256::ZERO),
+    };
+    let request = EthereumRequest {
+        kind: EthereumKind::DynamicFee,
+        chain_id: Some(terms.chain_id),
+        nonce,
+        max_tip: terms.max_tip,
+        max_fee: terms.max_fee,
+        gas_limit: Gas(gas),
+        to,
+        value,
+        data,
+        access_list: Vec::new(),
+        authorizations: Vec::new(),
+    };
+    request.sign(key)
+}
+
+/// A transaction's id, and its parameter of [`SEND`].
+pub(crate) fn in_hex(signed: &EthereumTransaction) -> (TransactionId, Box<[u8]>) {
+    (Transaction::Ethereum(signed.clone()).id(B256::ZERO), hex::encode(signed.raw()).into_bytes().into())
+}
