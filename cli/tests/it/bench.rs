@@ -153,7 +153,10 @@ fn every_ordering_of_a_committee_stands_in_one_table_and_one_picture() {
         assert!(times["p95"].as_u64() <= times["p99"].as_u64(), "{result}");
         let cost = |name: &str| step["decision"][name].as_f64().unwrap();
         // A leader tells every other member at least once, and each of them answers.
-        assert!(cost("messages") >= 4.0 && cost("bytes") >= 1024.0 && cost("payloads") >= 0.9, "{result}");
+        assert!(cost("messages") >= 4.0 && cost("bytes") >= 1024.0, "{result}");
+        // At each end of the measured second, a decision may be counted without its payload.
+        let payloads = step["committed_per_second"].as_f64().unwrap();
+        assert!(cost("payloads") >= 0.9 * payloads / (payloads + 2.0), "{result}");
         assert!(cost("syncs") < 0.5, "nothing is synced: {result}");
     }
     let picture = std::fs::read_to_string(home.folder().join("all.svg")).unwrap();
