@@ -184,7 +184,7 @@ impl Transfers {
         let kept =
             result.steps.iter().filter(|step| step.kept_up()).map(|step| step.offered_per_second).max();
         let text = format!(
-            "at most {best:.0} transfers final per second{}; {}\n{}\n{} nodes under {}, {}; {}",
+            "at most {best:.0} transfers final per second{}; {}\n{}\n{} under {}, {}; {}",
             result.limit_per_second.map_or(String::new(), |limit| format!(
                 ", {:.0} % of the {limit:.0} that {}",
                 100.0 * best / limit,
@@ -194,7 +194,10 @@ impl Transfers {
                 "the network kept up with {rate} per second"
             )),
             lines.join("\n"),
-            result.nodes,
+            match result.synced {
+                Some(_) => format!("{} nodes", result.nodes),
+                None => format!("sent to {} of a running network's nodes,", result.nodes),
+            },
             result.ordering,
             match result.synced {
                 Some(true) => "synced",

@@ -119,7 +119,11 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
             _ if answer.id != Some(*at) => return Err(broken("not in order".to_owned())),
             None => {}
             Some(error) if is_passing(error) => again.push(*at),
-            Some(error) => return Err(broken(error.to_owned())),
+            Some(error) => {
+                let read: serde_json::Value = serde_json::from_str(error).unwrap_or_default();
+                let reason = read["message"].as_str().unwrap_or(error);
+                return Err(Failure::failed("bench", format!("the node refused the load: {reason}")));
+            }
         }
     }
     Ok(again)
@@ -150,7 +154,7 @@ mod tests {
         assert!(refused(answer, &[5, 4]).is_err(), "answers of other calls");
         let bad =
             br#"[{"jsonrpc":"2.0","id":4,"error":{"code":1,"message":"m","data":{"code":"bad_signature"}}}]"#;
-        assert!(refused(bad, &[4]).is_err());
+        assert!(format!("{:?}", refused(bad, &[4]).unwrap_err()).contains("refused the load: m\""));
         let whole = br#"{"jsonrpc":"2.0","id":null,"error":{"code":1,"message":"m","data":{"code":"busy"}}}"#;
         assert_eq!(refused(whole, &[4, 5]).unwrap(), [4, 5]);
     }
