@@ -130,7 +130,7 @@ impl RpcServer {
         self.accepting.abort_handle()
     }
 
-    /// Accepts no more connections, finishes the calls in progress, and returns when all connections are closed.
+    /// Accepts no more connections, gives the calls in progress a few seconds, and returns when all connections are closed.
     pub async fn stop(mut self) {
         // An error means that it has stopped already.
         let _ = self.stop.stop();
@@ -260,7 +260,8 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
         }
         () = shared.stop.clone().shutdown() => {
             speaking.as_mut().graceful_shutdown();
-            speaking.await
+            // A call may wait for a thread that has ended.
+            tokio::time::timeout(socket::LAST_CALLS, speaking).await.unwrap_or(Ok(()))
         }
     };
     if let Err(error) = ended {

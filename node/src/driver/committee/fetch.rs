@@ -359,7 +359,7 @@ where
             let blocks =
                 self.ask(Question::Blocks { first }, &mut askable, |answer| read_blocks(answer, expected))?;
             done += blocks.len();
-            self.install(blocks)?;
+            install(blocks, &self.commands, &self.stop)?;
         }
         Ok(())
     }
@@ -386,16 +386,6 @@ where
         }
         descending.reverse();
         Ok((descending, expected))
-    }
-
-    fn install(&self, blocks: Vec<Block>) -> Result<(), Ended> {
-        let (reply, verdict) = bounded(1);
-        let task = Task::Install { blocks, reply };
-        self.commands.send(Command::Task(task)).map_err(|_| Ended::Stopping)?;
-        let verdict = verdict.recv().map_err(|_| Ended::Stopping)?;
-        verdict.map_err(|error| {
-            Ended::Diverged(format!("this node's ledger refuses a certified block: {error}"))
-        })
     }
 
     /// Asks one peer after another, until one sends a valid answer.
@@ -455,6 +445,18 @@ where
         let waited = self.stop.signal().recv_timeout(PAUSE);
         !waited.is_err_and(|error| error.is_disconnected())
     }
+}
+
+/// Has the ledger's thread execute the blocks, and waits for it.
+fn install(blocks: Vec<Block>, commands: &Sender<Command<Task>>, stop: &Stop) -> Result<(), Ended> {
+    let (reply, verdict) = bounded(1);
+    commands.send(Command::Task(Task::Install { blocks, reply })).map_err(|_| Ended::Stopping)?;
+    // If that thread stops first, the task stays in its queue, and `reply` is never dropped.
+    let verdict = select! {
+        recv(verdict) -> verdict => verdict.map_err(|_| Ended::Stopping)?,
+        recv(stop.signal()) -> _ => return Err(Ended::Stopping),
+    };
+    verdict.map_err(|error| Ended::Diverged(format!("this node's ledger refuses a certified block: {error}")))
 }
 
 /// A peer's answer, or `None` if there was none.
@@ -534,6 +536,19 @@ mod tests {
 
     fn headers_of(blocks: &[Block]) -> Vec<u8> {
         blocks.iter().flat_map(|block| block.header.to_bytes()).collect()
+    }
+
+    #[test]
+    fn a_stop_ends_the_wait_for_blocks_that_the_ledger_has_not_taken_up() {
+        let ((commands, queue), (tell, ended), stop) = (bounded(1), bounded(1), Stop::new());
+        let seen = stop.clone();
+        std::thread::spawn(move || tell.send(install(chain(1), &commands, &seen)));
+        let mut arrival = crossbeam_channel::Select::new();
+        arrival.recv(&queue);
+        arrival.ready();
+        stop.ask();
+        drop(queue);
+        assert!(matches!(ended.recv_timeout(Duration::from_secs(30)), Ok(Err(Ended::Stopping))));
     }
 
     #[test]

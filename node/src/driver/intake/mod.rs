@@ -39,6 +39,7 @@ use crossbeam_channel::{Sender, bounded};
 use synod_ledger::Executed;
 use synod_ledger::execution::Rules;
 use synod_types::Genesis;
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use self::backlog::Backlog;
@@ -72,6 +73,8 @@ pub(super) struct Intake {
     pub(super) route: Arc<Route>,
     /// The queue into the thread of [`submissions`].
     submissions: Sender<Submission>,
+    /// Closes when that thread ends.
+    running: watch::Receiver<()>,
     /// The queue into the thread of [`batches`].
     outgoing: Sender<Vec<Outgoing>>,
 }
@@ -114,7 +117,8 @@ impl Intake {
         let demand = Arc::new(DemandReport::new(Arc::clone(&pool), board, clock)?);
         let signatures =
             Arc::new(SignatureCheck::new(verifier, Arc::clone(&pool), Arc::clone(&demand), network.clone()));
-        let intake = Self { signatures, pool, demand, route: Arc::default(), submissions, outgoing };
+        let (runs, running) = watch::channel(());
+        let intake = Self { signatures, pool, demand, route: Arc::default(), submissions, running, outgoing };
 
         let batches = Batches {
             network: network.clone(),
@@ -124,6 +128,7 @@ impl Intake {
         let batches = batches.spawn(queued, stop.clone())?;
         let submissions = Submissions {
             intake: intake.clone(),
+            _running: runs,
             log,
             backlog: Backlog::new(Instant::now()),
             is_paced: has_committee,

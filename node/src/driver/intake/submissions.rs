@@ -10,7 +10,7 @@ use std::time::Instant;
 use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, TrySendError, never, select};
 use synod_types::{Transaction, TransactionId, VerifiedTransaction};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use super::Intake;
 use super::backlog::{Backlog, Client};
@@ -56,7 +56,7 @@ impl Intake {
             TrySendError::Full(_) => Refused::Busy(Busy),
             TrySendError::Disconnected(_) => Refused::Stopping,
         })?;
-        answer.await.unwrap_or(Err(Refused::Stopping))
+        answered(answer, self.running.clone()).await
     }
 
     /// Restores transactions from the pool log after a restart. The nonce check refuses those that the chain
@@ -79,6 +79,18 @@ impl Intake {
     }
 }
 
+/// Waits for an answer while the thread runs. What is still in its queue when it ends is neither answered nor dropped.
+async fn answered(
+    answer: oneshot::Receiver<Result<Submitted, Refused>>,
+    mut running: watch::Receiver<()>,
+) -> Result<Submitted, Refused> {
+    tokio::select! {
+        biased;
+        answer = answer => answer.unwrap_or(Err(Refused::Stopping)),
+        _ = running.changed() => Err(Refused::Stopping),
+    }
+}
+
 /// The thread's state.
 pub(super) struct Submissions {
     pub(super) intake: Intake,
@@ -87,6 +99,8 @@ pub(super) struct Submissions {
     /// Whether the backlog is limited. On a mined chain long waits are normal, and fees decide what stays in the pool.
     pub(super) is_paced: bool,
     pub(super) stop: Stop,
+    /// Never sends. It is dropped when the thread ends.
+    pub(super) _running: watch::Sender<()>,
 }
 
 impl Submissions {
@@ -211,4 +225,25 @@ fn encoded(verified: &VerifiedTransaction) -> Outgoing {
 fn refuse(submission: Submission) {
     // The client may have disconnected.
     let _ = submission.reply.send(Err(Refused::Overloaded));
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_submission_that_stays_in_the_queue_is_refused_when_the_thread_ends() {
+        let ((_queued, answer), (_, running)) = (oneshot::channel(), watch::channel(()));
+        let answer = tokio::time::timeout(Duration::from_secs(30), answered(answer, running)).await;
+        assert!(matches!(answer, Ok(Err(Refused::Stopping))));
+    }
+
+    #[tokio::test]
+    async fn the_last_answer_of_the_thread_counts() {
+        let ((reply, answer), (_, running)) = (oneshot::channel(), watch::channel(()));
+        assert!(reply.send(Err(Refused::Overloaded)).is_ok());
+        assert!(matches!(answered(answer, running).await, Err(Refused::Overloaded)));
+    }
 }

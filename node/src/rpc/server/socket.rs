@@ -33,7 +33,7 @@ use crate::rpc::types::{ErrorCode, Refusal};
 /// How many answers, and how many messages of subscriptions, may wait for the writer.
 const QUEUE: usize = 8;
 /// How long the calls in progress may go on when the server stops, and how long the last answers may take.
-const LAST_CALLS: Duration = Duration::from_secs(5);
+pub(super) const LAST_CALLS: Duration = Duration::from_secs(5);
 
 type Stream = Compat<BufStream<TokioIo<Upgraded>>>;
 
