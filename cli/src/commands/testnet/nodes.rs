@@ -96,8 +96,10 @@ impl Join {
             .nodes
             .into_iter()
             .filter(|node| node.name != joined.name);
-        let running = others.filter_map(|node| Some((status_of(&node)?.head.height, node.rpc)));
-        if let Some((_, rpc)) = running.max() {
+        // A node that was denied may have the last block, but it has no peers.
+        let running =
+            others.filter_map(|node| status_of(&node).map(|it| (it.head.height, it.peers, node.rpc)));
+        if let Some((.., rpc)) = running.max() {
             let again =
                 format!("{0} runs, but is not listed yet: synod validator allow node {0}", joined.name);
             admit_local_node(&context.within(rpc), &joined.name).map_err(|failure| failure.hint(again))?;
