@@ -99,7 +99,9 @@ fn tokens_are_paid_in_their_own_unit_and_statements_add_up() {
         history.contains("+50 SYN  from payer") && history.contains("+2.5 GLD (gold)  from dev0"),
         "{history}"
     );
-    assert!(said(&net, &["wallet", "history", "dev0"]).contains("to gold, a new contract  fee 0.00"));
+    // If dev0's member leads, each block adds a line of tips.
+    let history = said(&net, &["wallet", "history", "dev0", "--limit", "100"]);
+    assert!(history.contains("to gold, a new contract  fee 0.00"), "{history}");
 
     for account in ["seller", "dev0"] {
         assert_eq!(held(&net, account)["spendable"], add_up(&net, account).to_string());
