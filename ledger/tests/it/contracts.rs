@@ -200,13 +200,17 @@ fn rpc_3_a_page_of_events_ends_by_the_blocks_that_were_read() {
     let mut chain = start(MemoryHistory::default(), &folder.path().join("index"));
     let codes = [&[0x60, 7, 0x5f, 0x5f, 0xa1][..], &[0x5f, 0x5f, 0xa0]];
     let deployments = codes.map(|code| create(&chain, code)).to_vec();
-    let receipts = block(&mut chain, deployments).1;
+    let (first, receipts) = block(&mut chain, deployments);
     let contracts: Vec<Address> = receipts.iter().map(|receipt| receipt.created.unwrap()).collect();
-    let blocks = PAGE_READS as u64 + 20;
-    for _ in 0..blocks {
+    let mut log = MemoryHistory::default();
+    log.append(&first).unwrap();
+    for _ in 0..PAGE_READS + 20 {
         let calls = contracts.iter().map(|contract| call(&chain, *contract, [0, 0])).collect();
-        block(&mut chain, calls);
+        log.append(&block(&mut chain, calls).0).unwrap();
     }
+    // Blocks that wait in memory for the index are not read, and do not count.
+    chain.close();
+    let chain = start(log, &folder.path().join("index"));
     let filter = LogFilter { addresses: vec![contracts[1]], topics: vec![vec![B256::with_last_byte(7)]] };
     let page = |from| chain.reader().logs(&filter, from, Height(u64::MAX), 10).unwrap();
     let first = page(LogPlace { height: Height(2), index: 0 });
