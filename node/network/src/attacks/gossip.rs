@@ -106,8 +106,8 @@ async fn p2p_1_prune_with_an_endless_backoff_does_not_crash() {
 
 #[tokio::test]
 async fn p2p_1_grafts_to_a_hundred_thousand_topics_leave_nothing_behind() {
+    let before = take_turn().await;
     let mut victim = Victim::new().await;
-    let before = resident();
     let mut raw = Raw::joined(&mut victim).await;
     let mut next = 0;
     while next < 100_000 {
@@ -125,8 +125,8 @@ async fn p2p_1_grafts_to_a_hundred_thousand_topics_leave_nothing_behind() {
 
 #[tokio::test]
 async fn p2p_1_a_control_message_with_everything_at_once_is_refused() {
+    let before = take_turn().await;
     let mut victim = Victim::new().await;
-    let before = resident();
     let mut raw = Raw::joined(&mut victim).await;
     let grafts: Vec<u8> = (0..100_000).flat_map(|number| graft(&format!("/topic/{number}"))).collect();
     raw.rpc(&grafts).await;
@@ -137,8 +137,8 @@ async fn p2p_1_a_control_message_with_everything_at_once_is_refused() {
 
 #[tokio::test]
 async fn p2p_1_a_flood_of_subscriptions_is_filtered() {
+    let before = take_turn().await;
     let mut victim = Victim::new().await;
-    let before = resident();
     let mut raw = Raw::joined(&mut victim).await;
     let ours = topic(Topic::Blocks);
     for round in 0..300 {
@@ -157,8 +157,8 @@ async fn p2p_1_a_flood_of_subscriptions_is_filtered() {
 
 #[tokio::test]
 async fn p2p_1_floods_of_ihave_and_iwant_are_bounded() {
+    let before = take_turn().await;
     let mut victim = Victim::new().await;
-    let before = resident();
     let mut raw = Raw::joined(&mut victim).await;
     let blocks = topic(Topic::Blocks);
     let mut dice = Dice(0xfeed);
@@ -213,8 +213,8 @@ async fn p2p_2_a_message_beyond_its_topics_cap_never_reaches_the_node() {
 /// The victim keeps working, whatever bytes arrive as gossip.
 #[tokio::test]
 async fn s_n4_hostile_bytes_as_gossip_do_no_harm() {
+    let before = take_turn().await;
     let mut victim = Victim::new().await;
-    let before = resident();
     let mut dice = Dice(0xace);
     let mut raw = Raw::joined(&mut victim).await;
     for _ in 0..200 {

@@ -26,7 +26,7 @@ use libp2p::{PeerId, Stream, StreamProtocol, Swarm, SwarmBuilder, noise, tcp, ya
 use prometheus_client::registry::Registry;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{Mutex, MutexGuard, oneshot};
 use tokio::time::timeout;
 
 /// On an idle machine, everything here takes less than a tenth of this.
@@ -291,9 +291,21 @@ fn resident() -> Option<usize> {
     Some(pages.split_whitespace().nth(1)?.parse::<usize>().ok()? * 4096)
 }
 
+/// The memory before an attack. All tests share one process, so the attacks that are measured take turns.
+struct Before {
+    resident: Option<usize>,
+    _turn: MutexGuard<'static, ()>,
+}
+
+async fn take_turn() -> Before {
+    static TURN: Mutex<()> = Mutex::const_new(());
+    let _turn = TURN.lock().await;
+    Before { resident: resident(), _turn }
+}
+
 /// Checks that an attack left no more than `limit` bytes behind.
-fn grew_at_most(before: Option<usize>, limit: usize) {
-    if let (Some(before), Some(after)) = (before, resident()) {
+fn grew_at_most(before: Before, limit: usize) {
+    if let (Some(before), Some(after)) = (before.resident, resident()) {
         let grown = after.saturating_sub(before);
         assert!(grown <= limit, "memory grew by {grown} bytes, at most {limit} are allowed");
     }

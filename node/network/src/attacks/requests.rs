@@ -23,9 +23,9 @@ async fn ask(attacker: &mut Attacker, question: &[u8]) -> Option<u8> {
 
 #[tokio::test]
 async fn p2p_5_a_flood_of_requests_is_limited_and_then_ends_the_connection() {
+    let before = take_turn().await;
     let limits = NetworkLimits { request_burst: 20, requests_per_second: 1, ..NetworkLimits::default() };
     let mut victim = Victim::with(limits).await;
-    let before = resident();
     let (mut attacker, _direct) = Attacker::joined(&mut victim, &sync_name()).await;
     let culprit = PeerName::of(attacker.swarm.local_peer_id()).unwrap();
     let (counted, mut count) = oneshot::channel();
