@@ -45,14 +45,19 @@ pub(super) struct Approvers {
 }
 
 impl Standing {
-    /// Asks the node for the present committee.
+    /// Asks the node for the present committee. If its last block is made, waits a while for the next one.
     ///
     /// # Errors
     /// When no node answers, or the network has no committee.
     pub(super) fn ask(context: &Context) -> Outcome<Self> {
-        let session = context.session()?;
-        let view = session.node.validators().settle()?;
-        Self::of(session, view)
+        let (session, begun) = (context.session()?, Instant::now());
+        loop {
+            let view = session.node.validators().settle()?;
+            if !view.ends || begun.elapsed() > PATIENCE {
+                return Self::of(session, view);
+            }
+            session.node.pause(PAUSE).settle()?;
+        }
     }
 
     fn of(session: Session, view: CommitteeView) -> Outcome<Self> {
