@@ -214,6 +214,19 @@ async fn rpc_1_a_websocket_and_a_call_under_way_keep_their_places() {
 }
 
 #[tokio::test]
+async fn a_call_that_never_ends_does_not_keep_the_server_from_stopping() {
+    let (_release, hold) = std::sync::mpsc::sync_channel::<()>(0);
+    let (server, _, address) = serve_with(Mock::holding(hold), |_| {}).await;
+    let call = request("synod_call", json!([{}])).to_string();
+    let calling = tokio::spawn(async move { Http::connect(address).await.post(call.as_bytes()).await });
+    while server.connections() == 0 || server.idle() > 0 {
+        tokio::task::yield_now().await;
+    }
+    tokio::time::timeout(Duration::from_secs(60), server.stop()).await.unwrap();
+    assert!(calling.await.unwrap().is_none());
+}
+
+#[tokio::test]
 async fn rpc_1_websockets_are_capped_and_places_are_given_back() {
     let (_server, _, address) = serve_limited(|limits| limits.websockets = 2).await;
     let (first, _second) = (Socket::connect(address).await, Socket::connect(address).await);
