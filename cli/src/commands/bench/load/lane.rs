@@ -8,6 +8,7 @@ use serde::Deserialize;
 use super::connection::Connection;
 use super::network::go_on;
 use crate::failure::{Failure, Outcome};
+use crate::output::shown;
 
 /// The most calls in a batch (RPC-1).
 const BATCH: usize = 100;
@@ -122,7 +123,10 @@ fn refused(answer: &[u8], batch: &[usize]) -> Outcome<Vec<usize>> {
             Some(error) => {
                 let read: serde_json::Value = serde_json::from_str(error).unwrap_or_default();
                 let reason = read["message"].as_str().unwrap_or(error);
-                return Err(Failure::failed("bench", format!("the node refused the load: {reason}")));
+                let failure =
+                    Failure::failed("bench", format!("the node refused the load: {}", shown(reason)));
+                let hint = read["data"]["hint"].as_str();
+                return Err(hint.into_iter().fold(failure, |failure, hint| failure.hint(shown(hint))));
             }
         }
     }
@@ -153,8 +157,9 @@ mod tests {
         assert!(refused(answer, &[4]).is_err(), "an answer too many");
         assert!(refused(answer, &[5, 4]).is_err(), "answers of other calls");
         let bad =
-            br#"[{"jsonrpc":"2.0","id":4,"error":{"code":1,"message":"m","data":{"code":"bad_signature"}}}]"#;
-        assert!(format!("{:?}", refused(bad, &[4]).unwrap_err()).contains("refused the load: m\""));
+            br#"[{"id":4,"error":{"code":1,"message":"m","data":{"code":"bad_signature","hint":"h"}}}]"#;
+        let failure = refused(bad, &[4]).unwrap_err();
+        assert_eq!((&*failure.to_string(), failure.next_step()), ("the node refused the load: m", Some("h")));
         let whole = br#"{"jsonrpc":"2.0","id":null,"error":{"code":1,"message":"m","data":{"code":"busy"}}}"#;
         assert_eq!(refused(whole, &[4, 5]).unwrap(), [4, 5]);
     }
