@@ -4,6 +4,7 @@
 set -eu
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 command -v prometheus >/dev/null || { echo "this needs Prometheus: apt-get install prometheus" >&2; exit 2; }
+promtool test rules "$root/testnet/operators/slow-alerts.yml"
 unset RPC SYNOD_RPC SYNOD_RPC_TOKEN_FILE
 set -- --faults "$@"
 . "$root/testnet/clients/network.sh"
