@@ -109,6 +109,30 @@ fn a_wrong_token_gets_nothing() {
 }
 
 #[test]
+fn a_test_network_is_watched_and_joined_with_a_token() {
+    let node = Guarded::new();
+    std::fs::write(node.file("alice.token"), &node.token).unwrap();
+    let with_token =
+        |words: &[&str]| node.run(&[words, &["--rpc-token-file", &node.file("alice.token")]].concat());
+    with_token(&["validator", "set", "closed=true", "--yes"]).json();
+    let height = |status: Ran, node: usize| status.json()["nodes"][node]["height"].as_u64();
+    let tip = height(with_token(&["testnet", "status"]), 0);
+    assert!(tip > Some(0) && height(node.run(&["testnet", "status"]), 0).is_none());
+    for line in [&["testnet", "soak"][..], &["testnet", "attack", "0", "silent"]] {
+        let refusal = with_token(line).error(1);
+        assert!(refusal["hint"].as_str().unwrap().contains(&node.file("node.toml")), "{refusal}");
+    }
+
+    let unlisted = support::ran(node.net.synod(&["testnet", "join"]));
+    assert!(unlisted.stderr.contains("synod validator allow node node1"), "{unlisted:?}");
+    with_token(&["testnet", "join"]).json();
+    with_token(&["validator", "allow", "node", "node1"]).json();
+    for joined in [1, 2] {
+        node.net.until("the chain", || height(with_token(&["testnet", "status"]), joined) > tip);
+    }
+}
+
+#[test]
 fn the_command_pays_through_tls_and_keeps_the_token_to_itself() {
     let node = Guarded::new();
     let port = tls::proxy(node.rpc.clone());

@@ -26,7 +26,9 @@ mod up;
 use std::path::PathBuf;
 
 use clap::Subcommand;
+use synod_node::config::Config;
 use synod_testnet::error::TestnetError;
+use synod_testnet::folder::read_endpoints;
 use synod_testnet::network::Testnet;
 
 pub(crate) use self::attack::kinds;
@@ -90,8 +92,8 @@ impl TestnetCommand {
             Self::Mine(mine) => mine.run(context),
             Self::Faucet(faucet) => faucet.run(context),
             Self::Fault(fault) => fault.run(&testnet, context),
-            Self::Attack(attack) => attack.run(&testnet, context),
-            Self::Soak(soak) => soak.run(&testnet, context),
+            Self::Attack(attack) => attack.run(without_tokens(&testnet)?, context),
+            Self::Soak(soak) => soak.run(without_tokens(&testnet)?, context),
             Self::Proxy { root } => fault::run_proxy(&root),
         }
     }
@@ -102,6 +104,20 @@ fn testnet(context: &Context) -> Outcome<Testnet> {
         Failure::failed("system", format!("cannot find the path of this program: {error}"))
     })?;
     Ok(Testnet::new(&synod, &context.home()?.testnet()))
+}
+
+/// Refuses a network with a node that demands tokens. Attacks and soaks send none.
+fn without_tokens(testnet: &Testnet) -> Outcome<&Testnet> {
+    let nodes = read_endpoints(testnet.root()).map_err(failure)?.nodes;
+    let mut settings = nodes.iter().map(|node| node.folder.join("node.toml"));
+    match settings.find(|file| Config::read(file).is_ok_and(|config| config.rpc.tokens_file.is_some())) {
+        None => Ok(testnet),
+        Some(file) => Err(Failure::failed("unauthorized", "a node demands tokens, and this command sends none")
+            .hint(format!(
+                "remove `tokens_file` from {} and the other nodes' settings; then: synod testnet down && synod testnet up",
+                file.display()
+            ))),
+    }
 }
 
 /// Turns a network's error into a command's failure.

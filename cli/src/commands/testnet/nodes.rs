@@ -60,7 +60,8 @@ pub(crate) struct Down {
 
 impl Status {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
-        let nodes = testnet.status().map_err(failure)?.into_iter().map(Row::new).collect();
+        let nodes = testnet.status().map_err(failure)?.into_iter().map(|node| Row::new(node, context));
+        let nodes = nodes.collect::<Outcome<_>>()?;
         let ethereum_chain = AddedChain::of(&read_endpoints(testnet.root()).map_err(failure)?);
         context.output.result(&Rows { nodes, ethereum_chain });
         Ok(())
@@ -96,13 +97,17 @@ impl Join {
             .nodes
             .into_iter()
             .filter(|node| node.name != joined.name);
+        let running = statuses(others, context)?.into_iter();
         // A node that was denied may have the last block, but it has no peers.
-        let running =
-            others.filter_map(|node| status_of(&node).map(|it| (it.head.height, it.peers, node.rpc)));
-        if let Some((.., rpc)) = running.max() {
-            let again =
-                format!("{0} runs, but is not listed yet: synod validator allow node {0}", joined.name);
+        let best = running.map(|(node, status)| (status.head.height, status.peers, node.rpc)).max();
+        let allow = format!("synod validator allow node {}", joined.name);
+        if let Some((.., rpc)) = best {
+            let again = format!("{} runs, but is not listed yet: {allow}", joined.name);
             admit_local_node(&context.within(rpc), &joined.name).map_err(|failure| failure.hint(again))?;
+        } else {
+            context.output.warning(format_args!(
+                "the other nodes are stopped, or demand a token; if the network is closed, run `{allow}`"
+            ));
         }
         drop(progress);
         context.output.result(&Done::new(&[joined.name], "ready"));
@@ -135,22 +140,35 @@ struct Row {
 }
 
 impl Row {
-    fn new(node: NodeStatus) -> Self {
-        let told = node.pid.and_then(|_| status_of(&node.endpoint));
+    fn new(node: NodeStatus, context: &Context) -> Outcome<Self> {
+        let told = if node.pid.is_some() { status_of(&node.endpoint, context)? } else { None };
         let (height, block_hash, peers) = match told {
             Some(told) => {
                 (Some(told.head.height.0), Some(told.head.hash.to_string()), Some(told.peers as u64))
             }
             None => (None, None, None),
         };
-        Self { node, height, block_hash, peers }
+        Ok(Self { node, height, block_hash, peers })
     }
 }
 
 /// A node's status, if it answers.
-pub(super) fn status_of(node: &Endpoint) -> Option<StatusView> {
-    let url = Url::parse(&node.rpc).ok()?;
-    Node::new(Located { url, how_to_start: String::new() }).status().ok()
+fn status_of(node: &Endpoint, context: &Context) -> Outcome<Option<StatusView>> {
+    let Ok(url) = Url::parse(&node.rpc) else { return Ok(None) };
+    let located = Located { url, how_to_start: String::new() }.with(&context.access)?;
+    Ok(Node::new(located).status().ok())
+}
+
+/// The nodes that answer, each with its status.
+///
+/// # Errors
+/// When the file of tokens cannot be used.
+pub(super) fn statuses(
+    nodes: impl IntoIterator<Item = Endpoint>,
+    context: &Context,
+) -> Outcome<Vec<(Endpoint, StatusView)>> {
+    let ask = |node: Endpoint| Ok(status_of(&node, context)?.map(|status| (node, status)));
+    nodes.into_iter().map(ask).filter_map(Result::transpose).collect()
 }
 
 impl fmt::Display for Rows {

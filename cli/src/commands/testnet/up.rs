@@ -19,7 +19,7 @@ use synod_types::genesis::{CHAIN_ID_LIMIT, Ordering};
 use synod_types::rules::Consortium;
 
 use super::failure;
-use super::nodes::{Done, status_of};
+use super::nodes::{Done, statuses};
 use crate::choice::{forks, orderings};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -125,7 +125,7 @@ impl Up {
         let progress = context.output.progress("measuring this machine, starting nodes");
         let mut started = testnet.up(&self.options(existing.is_some())).map_err(failure)?;
         if !started.created && !started.endpoints.has_miners() {
-            started.endpoints.ordering = present_ordering(&started.endpoints);
+            started.endpoints.ordering = present_ordering(&started.endpoints, context)?;
             self.check_ordering(testnet, &started)?;
         }
         drop(progress);
@@ -311,9 +311,10 @@ pub(super) fn tell_moved(context: &Context, started: &Started) {
 }
 
 /// The ordering at the node that is furthest ahead, or that of the genesis if no node answers.
-fn present_ordering(endpoints: &Endpoints) -> String {
-    let furthest = endpoints.nodes.iter().filter_map(status_of).max_by_key(|status| status.head.height);
-    furthest.map_or_else(|| endpoints.ordering.clone(), |status| status.ordering)
+fn present_ordering(endpoints: &Endpoints, context: &Context) -> Outcome<String> {
+    let told = statuses(endpoints.nodes.clone(), context)?.into_iter().map(|(_, status)| status);
+    let furthest = told.max_by_key(|status| status.head.height);
+    Ok(furthest.map_or_else(|| endpoints.ordering.clone(), |status| status.ordering))
 }
 
 fn anew_with(ordering: Ordering) -> String {
