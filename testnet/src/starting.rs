@@ -44,6 +44,7 @@ fn runs(process: &Path, node: &Endpoint) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Read;
     use std::process::{Command, Stdio};
 
     use super::*;
@@ -55,10 +56,13 @@ mod tests {
         fs::write(&config, "").expect("written");
         // Scripts that wait for input. Their names become the first argument, as `node` is for `synod`.
         let mut children = ["node", "edit"].map(|name| {
-            fs::write(folder.path().join(name), "read line").expect("written");
+            fs::write(folder.path().join(name), "echo; read line").expect("written");
             let mut command = Command::new("sh");
             command.arg(name).arg("--config").arg(&config).current_dir(folder.path());
-            command.stdin(Stdio::piped()).spawn().expect("started")
+            let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("started");
+            // The system shows a new process's arguments only after a moment.
+            child.stdout.as_mut().expect("a pipe").read_exact(&mut [0]).expect("it runs");
+            child
         });
         let node = Endpoint {
             name: "node0".to_owned(),
