@@ -8,7 +8,8 @@ use std::fs::OpenOptions;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use synod_types::SecretKey;
+use synod_types::address::address_of;
+use synod_types::{Address, SecretKey};
 use zeroize::Zeroizing;
 
 use crate::files::{self, FileError};
@@ -139,6 +140,18 @@ pub fn open_next_validator(
     password: Option<&Password>,
 ) -> Result<Option<SecretKey>, IdentityError> {
     open_at(folder.join(NEXT_VALIDATOR_KEY_FILE), testnet, password)
+}
+
+/// The address of the key in a file, which needs no password. `None` if there is no such file.
+///
+/// # Errors
+/// [`IdentityError`].
+#[doc(hidden)]
+pub fn address_in(path: &Path) -> Result<Option<Address>, IdentityError> {
+    Ok(read(path)?.map(|stored| match stored {
+        Stored::Plain(key) => address_of(&key.public()),
+        Stored::Sealed(file) => file.address(),
+    }))
 }
 
 fn open_at(

@@ -20,7 +20,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_files::write::{Existing, write_public};
 use synod_node::config::Config;
-use synod_node::driver::begin_member;
+use synod_node::driver::begin_seat;
 use synod_node::network::PeerName;
 use synod_node::{home, identity};
 use synod_types::Genesis;
@@ -205,7 +205,8 @@ impl Folder {
         if let Some(seed) = &node.validator_seed {
             let key = folder.join(identity::VALIDATOR_KEY_FILE);
             identity::write_plain(&key, seed).map_err(|error| damaged(&key, &error))?;
-            begin_member(&folder, 0).map_err(|error| damaged(&folder.join("votes"), &error))?;
+            begin_seat(&folder, &synod_types::SecretKey::from_seed(seed).public())
+                .map_err(|error| damaged(&folder.join("votes"), &error))?;
         }
         Ok(())
     }

@@ -105,6 +105,31 @@ fn gen_3_a_member_that_was_restored_from_a_copy_does_not_vote_until_it_rejoins()
 }
 
 #[test]
+fn gen_3_a_restored_next_key_gives_no_vote_and_a_former_member_returns_with_its_incarnation() {
+    let (net, _) = Net::up(&["--ordering", "zab"]);
+    let next = net.json(&["validator", "key", &folder(&net, 1).display().to_string(), "--next"]);
+    net.json(&["testnet", "stop", "1"]);
+    let night = copy(&net, 1);
+    net.json(&["testnet", "start", "1"]);
+    net.json(&["validator", "replace", "1", "--key", next["key"].as_str().unwrap()]);
+    net.json(&["testnet", "stop", "1"]);
+    std::fs::remove_dir_all(night.join("votes")).unwrap();
+    restore(&net, 1, night);
+    net.json(&["testnet", "start", "1"]);
+    net.until_fact(1, "epoch", "1");
+    assert_eq!([net.fact(1, "votes"), net.fact(1, "no_vote")], ["false", "missing"]);
+    let other = folder(&net, 2).display().to_string();
+    assert_eq!(run(&net, &["validator", "rejoin", "1", "--folder", &other]).error_code(3), "other_key");
+    net.json(&["validator", "rejoin", "1"]);
+    net.until_fact(1, "votes", "true");
+
+    net.json(&["validator", "remove", "1"]);
+    net.json(&["validator", "add", "lyon", "--key", next["key"].as_str().unwrap()]);
+    net.until_fact(1, "epoch", "4");
+    assert_eq!(net.fact(1, "votes"), "true");
+}
+
+#[test]
 fn a_member_that_was_away_keeps_its_blocks_also_when_it_must_jump_to_a_snapshot() {
     let (net, _) = Net::up(&["--ordering", "paxos"]);
     let all =

@@ -141,7 +141,7 @@ impl Network {
         // The timeout starts when the request may be sent, because this node's other requests are not the
         // peer's fault. Questions about members are short, and must not wait behind blocks.
         let _place = match subject {
-            Subject::Members | Subject::Readiness | Subject::Membership => None,
+            Subject::Members | Subject::Readiness | Subject::Membership | Subject::Seats => None,
             _ => Some(self.0.asking.acquire().await.map_err(|_| RequestError::Stopped)?),
         };
         let answer = timeout(self.0.patience, self.ask(peer, subject, &question)).await;

@@ -57,12 +57,14 @@ pub enum Subject {
     Probe,
     /// Which keys a node could vote with, and what members have signed.
     Membership,
+    /// With which incarnations a node could vote.
+    Seats,
 }
 
 impl Subject {
     /// All subjects.
-    pub const ALL: [Self; 6] =
-        [Self::Sync, Self::Pool, Self::Members, Self::Readiness, Self::Probe, Self::Membership];
+    pub const ALL: [Self; 7] =
+        [Self::Sync, Self::Pool, Self::Members, Self::Readiness, Self::Probe, Self::Membership, Self::Seats];
 
     /// Its protocol's name on the wire.
     pub(super) fn name(self, genesis: &B256) -> String {
@@ -73,6 +75,7 @@ impl Subject {
             Self::Readiness => "readiness",
             Self::Probe => "probe",
             Self::Membership => "membership",
+            Self::Seats => "seats",
         };
         wire_name(genesis, word)
     }
@@ -165,7 +168,7 @@ mod tests {
         let genesis = B256::repeat_byte(0xab);
         assert_eq!(wire_name(&genesis, "vote"), "/synod/abababab/vote/1");
         let subjects = Subject::ALL.map(|subject| subject.name(&genesis));
-        let expected = ["sync", "pool", "members", "readiness", "probe", "membership"]
+        let expected = ["sync", "pool", "members", "readiness", "probe", "membership", "seats"]
             .map(|word| format!("/synod/abababab/{word}/1"));
         assert_eq!(subjects, expected);
         assert_eq!(Topic::Transactions.topic(&genesis).hash().as_str(), "/synod/abababab/batch/1");

@@ -54,10 +54,12 @@ pub use bench::OpaqueMember;
 pub use bench::growth;
 pub use bench::{BenchMember, ordered_log};
 pub use committee::evidence::divergence;
-pub use committee::{
-    MemberMemory, begin_member, check_payload, footprint_of, member_memory, payload_of, payload_room,
-    proposal_of,
-};
+#[allow(deprecated)]
+pub use committee::seat::commands::begin_member;
+pub use committee::seat::commands::{MemberMemory, begin_seat, member_memory};
+#[doc(hidden)]
+pub use committee::seat::commands::{RejoinError, begin_seat_in, has_votes, note_next_key, prepare_rejoin};
+pub use committee::{check_payload, footprint_of, payload_of, payload_room, proposal_of};
 pub use inspect::{
     BalancesError, CertifiedBalances, Damage, FolderCheck, StoredChain, StoredChainError, certified_balances,
     check_folder,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use synod_api::diagnosis::{self, Answer, CommitteeFacts, Witness};
-use synod_api::types::{CommitteeView, Concern, EvidenceView, MemberView, StatusView};
+use synod_api::types::{CommitteeView, Concern, EvidenceView, MemberView, NoVote, StatusView};
 use synod_types::committee::{Quorums, fault_model};
 use synod_types::genesis::Ordering;
 
@@ -132,6 +132,7 @@ fn note_votes(view: &mut CommitteeView, status: &StatusView, is_asked: bool) {
     }
     if let Some(member) = view.members.iter_mut().find(|member| member.name == status.name) {
         member.votes = Some(false);
+        member.no_vote = status.facts.get("no_vote").map(|name| NoVote::from_name(name));
         member.this_node |= is_asked;
     }
 }

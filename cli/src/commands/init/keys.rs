@@ -8,7 +8,7 @@
 use std::path::{Path, PathBuf};
 
 use synod_files::write::{Existing, write_private};
-use synod_node::driver::{MemberMemory, begin_member, member_memory};
+use synod_node::driver::{MemberMemory, begin_seat, member_memory};
 use synod_node::home::GENESIS_FILE;
 use synod_node::identity::{self, NODE_KEY_FILE, VALIDATOR_KEY_FILE};
 use synod_node::network::PeerName;
@@ -108,7 +108,7 @@ impl NodeKeys {
         write(NODE_KEY_FILE, &fresh.node)?;
         if let Some(seed) = &fresh.validator {
             let votes: PathBuf = folder.join(VOTES);
-            begin_member(folder, 0)
+            begin_seat(folder, &SecretKey::from_seed(seed).public())
                 .map_err(|error| Failure::failed("file", format!("{}: {error}", votes.display())))?;
             write(VALIDATOR_KEY_FILE, seed)?;
         }

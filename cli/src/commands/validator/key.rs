@@ -75,7 +75,7 @@ impl fmt::Display for MadeKeys {
         let Self { folder, key, peer_id } = self;
         writeln!(
             formatter,
-            "✓ made a member's keys in {folder}; back them up, and send these to the network's founder:"
+            "✓ made a member's keys in {folder}; back up node.key and validator.key, and send these to the network's founder:"
         )?;
         writeln!(formatter, "  key      {key}")?;
         writeln!(formatter, "  address  /ip4/ADDRESS/tcp/30300/p2p/{peer_id}")?;

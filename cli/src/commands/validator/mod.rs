@@ -9,6 +9,7 @@
 //! - [`change`]: builds a change, and signs it with members' keys.
 //! - [`carry`]: submits a change, and waits for the next epoch.
 //! - [`order`]: another ordering. [`replace`]: another key. [`ready`]: whether the members are ready for a change.
+//! - [`rejoin`]: a new journal for a member that lost its own.
 //! - [`amend`]: other rules, the lists of nodes and accounts, and new money.
 //! - [`mod@file`]: the file with a change.
 //! - [`balances`]: saves the balances for a new network when this one can never decide again.
@@ -21,21 +22,22 @@ mod file;
 mod key;
 mod order;
 mod ready;
+mod rejoin;
 mod replace;
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use synod_node::driver::{MemberMemory, begin_member, is_lying, member_memory};
-use synod_types::committee::{CommitteeChange, Member, SignedChange};
+use synod_types::committee::{CommitteeChange, SignedChange};
 use synod_types::{B256, PublicKey};
 
 pub(crate) use self::amend::admit_local_node;
 use self::carry::CarryOptions;
 pub(crate) use self::change::too_many;
 use self::change::{Approvers, Standing};
+use self::rejoin::Rejoin;
 use crate::context::Context;
-use crate::failure::{Exit, Failure, Outcome};
+use crate::failure::Outcome;
 
 /// Change the committee's members, keys and ordering, the chain's rules, and who may take part
 #[derive(Debug, Subcommand)]
@@ -84,25 +86,6 @@ pub(crate) struct Add {
 pub(crate) struct Remove {
     /// The member's name; 3 is short for node3
     name: String,
-    #[command(flatten)]
-    options: ChangeOptions,
-}
-
-/// Readmit a member that lost its votes
-///
-/// A member without its votes/ does not know what it voted for, so it follows the chain and may not vote. So does a
-/// member of a test network after `synod testnet attack`. This command creates a new votes/ in its folder, as the
-/// member's next incarnation, and asks the committee to accept its votes from the next epoch on.
-#[derive(Debug, Args)]
-#[command(
-    after_help = "Examples:\n  synod validator rejoin node3\n  synod validator rejoin acme --folder /srv/synod --out change.json"
-)]
-pub(crate) struct Rejoin {
-    /// The member's name; 3 is short for node3
-    name: String,
-    /// The folder of its node, for the new votes/ [default on a test network: the local node with its name]
-    #[arg(long, value_name = "FOLDER")]
-    folder: Option<PathBuf>,
     #[command(flatten)]
     options: ChangeOptions,
 }
@@ -186,7 +169,7 @@ impl Add {
         let name = change::full_name(&self.name);
         let mut members = standing.record.members.clone();
         change::check_is_new(&members, &key)?;
-        members.push(Member::new(name.as_str(), key));
+        members.push(ready::newcomer(context, &standing, &name, key)?);
         let change = standing.change(members)?;
         self.options.pursue(context, standing, change, &format!("add {name}"))
     }
@@ -200,49 +183,6 @@ impl Remove {
         let name = members.remove(at).name;
         let change = standing.change(members)?;
         self.options.pursue(context, standing, change, &format!("remove {name}"))
-    }
-}
-
-impl Rejoin {
-    fn run(self, context: &Context) -> Outcome<()> {
-        // A member that lags could report an old incarnation. The next one might then have voted already, and the new
-        // `votes/` would not contain those votes.
-        let standing = Standing::ask_quorum(context)?;
-        let at = standing.find(&self.name)?;
-        let mut members = standing.record.members.clone();
-        let member = &mut members[at];
-        let folder = match self.folder {
-            Some(folder) => folder,
-            None => change::folder_of_node(context, &member.name)
-                .map_err(|failure| failure.hint("give the node's folder with --folder"))?,
-        };
-        if is_lying(&folder) {
-            let message = format!("{} still lies to the others, so it cannot rejoin", member.name);
-            return Err(Failure::new(Exit::Refused, "still_lies", message).hint(format!(
-                "end its attack first: synod testnet stop {name} && synod testnet start {name}",
-                name = member.name
-            )));
-        }
-        let damaged = |error: &dyn std::fmt::Display| {
-            Failure::failed("damaged", format!("{}: {error}", folder.display()))
-                .hint("if its votes/ is damaged, move it away and run the command again")
-        };
-        let found = member_memory(&folder).map_err(|error| damaged(&error))?;
-        if found == MemberMemory::InUse || found == MemberMemory::Of(member.incarnation) {
-            return Err(Failure::new(
-                Exit::Refused,
-                "has_memory",
-                format!("{} still has its votes and takes part, so it cannot rejoin", member.name),
-            ));
-        }
-        member.incarnation =
-            member.incarnation.checked_add(1).ok_or_else(|| damaged(&"too many incarnations"))?;
-        if found != MemberMemory::Of(member.incarnation) {
-            begin_member(&folder, member.incarnation).map_err(|error| damaged(&error))?;
-        }
-        let what = format!("readmit {} as incarnation {}", member.name, member.incarnation);
-        let change = standing.change(members)?;
-        self.options.pursue(context, standing, change, &what)
     }
 }
 

@@ -61,7 +61,7 @@ impl Order {
             what += &format!(", remove {}", shown(&gone.name));
         }
         for new in &self.add {
-            let new = joining(context, new)?;
+            let new = joining(context, &standing, new)?;
             change::check_is_new(&members, &new.key)?;
             what += &format!(", add {}", shown(&new.name));
             members.push(new);
@@ -72,10 +72,10 @@ impl Order {
     }
 }
 
-fn joining(context: &Context, text: &str) -> Outcome<Member> {
+fn joining(context: &Context, standing: &Standing, text: &str) -> Outcome<Member> {
     let (name, key) = match text.split_once('=') {
         Some((name, key)) => (name, parse_key(key).map_err(|problem| Failure::usage("key", problem))?),
         None => (text, change::key_of_node(context, text, "as --add NAME=KEY")?),
     };
-    Ok(Member::new(change::full_name(name), key))
+    super::ready::newcomer(context, standing, &change::full_name(name), key)
 }

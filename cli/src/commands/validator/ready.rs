@@ -8,13 +8,16 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use synod_api::types::{ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView};
+use synod_api::types::{CandidateView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView};
+use synod_node::driver::{MemberMemory, member_memory};
+use synod_node::identity::{self, VALIDATOR_KEY_FILE};
+use synod_types::address::address_of;
 use synod_types::committee::{CommitteeChange, EpochRecord, FaultModel, Member, Quorums, fault_model};
 use synod_types::genesis::Ordering;
 use synod_types::{Height, PublicKey};
 
 use super::amend::consequences::Amended;
-use super::change::{Standing, ordering_of};
+use super::change::{Standing, folder_of_node, ordering_of};
 use crate::client::{CallError, Settle};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -54,10 +57,10 @@ pub(super) fn check(
     let is_switch = change.ordering != present.ordering;
     let told = loop {
         let Some(told) = ask(context, standing, is_switch)? else { return Ok(()) };
-        if !is_binding
-            || Instant::now() >= until
-            || (Next { told: &told, present, change, model }).no_quorum()?.is_none()
-        {
+        let next = Next { told: &told, present, change, model };
+        let may_improve = next.joining().any(|member| next.absence(member).is_some())
+            || (is_binding && next.no_quorum()?.is_some());
+        if !may_improve || Instant::now() >= until {
             break told;
         }
         std::thread::sleep(PAUSE);
@@ -70,6 +73,7 @@ pub(super) fn check(
     amended.map_or(Ok(()), |amended| amended.check(context, &told, change))?;
     let liars = if present.model == FaultModel::Byzantine { next.liars() } else { None };
     let stuck = next.no_quorum()?;
+    next.doubts(stuck.is_none()).iter().for_each(|doubt| context.output.warning(doubt));
     let findings = [
         (stuck, "start them first; --force goes on, but a committee that cannot decide cannot change back"),
         (liars, "leave them out with --remove NAME; --force trusts them all the same"),
@@ -96,9 +100,33 @@ pub(super) fn check(
     Ok(())
 }
 
-/// The members' answers. `None` if the node's release cannot ask them, and the change does not need that.
-fn ask(context: &Context, standing: &Standing, is_switch: bool) -> Outcome<Option<ReadinessView>> {
-    let progress = context.output.progress("asking the members");
+/// A member that joins with this key. A former member comes back with the incarnation of the journal that it has kept.
+pub(super) fn newcomer(
+    context: &Context,
+    standing: &Standing,
+    name: &str,
+    key: PublicKey,
+) -> Outcome<Member> {
+    let candidates = match readiness(context, standing) {
+        Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => Vec::new(),
+        told => told.settle()?.candidates,
+    };
+    let reported = candidates.iter().filter(|one| one.key == key).filter_map(|one| one.incarnation).max();
+    let in_local_folder = || {
+        let folder = folder_of_node(context, name).ok()?;
+        identity::address_in(&folder.join(VALIDATOR_KEY_FILE))
+            .ok()?
+            .filter(|own| *own == address_of(&key))?;
+        match member_memory(&folder) {
+            Ok(MemberMemory::Of(incarnation)) => Some(incarnation),
+            _ => None,
+        }
+    };
+    Ok(Member { name: name.to_owned(), key, incarnation: reported.or_else(in_local_folder).unwrap_or(0) })
+}
+
+fn readiness(context: &Context, standing: &Standing) -> Result<ReadinessView, CallError> {
+    let _progress = context.output.progress("asking the members");
     let (node, until) = (&standing.session.node, Instant::now() + 3 * PATIENCE);
     let mut told = node.readiness();
     while matches!(&told, Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Busy)
@@ -107,8 +135,13 @@ fn ask(context: &Context, standing: &Standing, is_switch: bool) -> Outcome<Optio
         std::thread::sleep(PAUSE);
         told = node.readiness();
     }
-    drop(progress);
-    match told {
+    told
+}
+
+/// The members' answers. `None` if the node's release cannot ask them, and the change does not need that.
+fn ask(context: &Context, standing: &Standing, is_switch: bool) -> Outcome<Option<ReadinessView>> {
+    let node = &standing.session.node;
+    match readiness(context, standing) {
         Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound && !is_switch => {
             context
                 .output
@@ -166,31 +199,75 @@ impl Next<'_> {
         silent.map(|member| shown(&member.name).into_owned()).collect()
     }
 
+    fn stays(&self, member: &Member) -> bool {
+        self.present.members.iter().any(|old| (old.key, old.incarnation) == (member.key, member.incarnation))
+    }
+
+    /// The members that get a new seat.
+    fn joining(&self) -> impl Iterator<Item = &Member> {
+        self.change.members.iter().filter(|member| !self.stays(member))
+    }
+
+    fn has_no_journal(&self, member: &Member) -> bool {
+        self.told.without_votes.contains(&member.key)
+            && self.told.candidates.iter().all(|one| one.key != member.key)
+    }
+
+    /// The node that will vote for a member that joins, or why there is none.
+    fn candidate(&self, member: &Member) -> Result<&CandidateView, String> {
+        let fits = |one: &CandidateView| one.incarnation.is_none_or(|own| own == member.incarnation);
+        let nodes = self.told.candidates.iter().filter(|one| one.key == member.key);
+        match nodes.max_by_key(|one| (fits(one), one.height)) {
+            None if self.has_no_journal(member) => Err(format!(
+                "its node has no votes/ for its key, so it needs `synod validator rejoin {}` afterwards",
+                shown(&member.name)
+            )),
+            None => Err("no node with its key is connected".to_owned()),
+            Some(one) if !fits(one) => {
+                Err("its node has the votes/ of another incarnation, so the change must be made again"
+                    .to_owned())
+            }
+            Some(one) if self.change.members.iter().any(|other| Some(other.key) == one.replaces) => {
+                Err("its key is the next key of a member that stays".to_owned())
+            }
+            Some(one) => Ok(one),
+        }
+    }
+
+    /// Warnings about members that join, and may not vote. Without a quorum, the absent ones are named elsewhere.
+    fn doubts(&self, has_quorum: bool) -> Vec<String> {
+        let doubt = |member: &Member| {
+            match self.absence(member) {
+            Some(absence) => has_quorum.then(|| format!("{absence}; until it votes, it counts as a failed member")),
+            None => self.candidate(member).ok()?.incarnation.is_none().then(|| {
+                format!(
+                    "the incarnation of {name} is unknown, because its node or the asked one has an older release; if it \
+                     does not vote afterwards, it needs `synod validator rejoin {name}`",
+                    name = shown(&member.name)
+                )
+            }),
+        }
+        };
+        self.joining().filter_map(doubt).collect()
+    }
+
     /// Why a member does not count towards the quorum now.
     fn absence(&self, member: &Member) -> Option<String> {
         let name = shown(&member.name);
         let tip = self.told.members.iter().filter_map(|member| member.height).max().unwrap_or(Height(0));
-        let stays = self
-            .present
-            .members
-            .iter()
-            .any(|old| (old.key, old.incarnation) == (member.key, member.incarnation));
-        let height = match self.answer(&member.key).filter(|_| stays) {
-            None => {
-                let proofs = self.told.candidates.iter().filter(|candidate| candidate.key == member.key);
-                let Some(height) = proofs.map(|candidate| candidate.height).max() else {
-                    return Some(format!(
-                        "{name} joins with this change, and no node with its key is connected"
-                    ));
-                };
-                height
-            }
+        let height = match self.answer(&member.key).filter(|_| self.stays(member)) {
+            None => match self.candidate(member) {
+                Ok(candidate) => candidate.height,
+                Err(problem) => return Some(format!("{name} joins with this change, and {problem}")),
+            },
             // It is connected, and can tell no more.
             Some(told) if told.answer == MemberAnswer::OldRelease => return None,
             Some(told) if told.answer != MemberAnswer::Answered => {
                 return Some(format!("{name} does not answer"));
             }
-            Some(told) if !told.votes => return Some(format!("{name} does not vote")),
+            Some(told) if !told.votes || self.has_no_journal(member) => {
+                return Some(format!("{name} does not vote"));
+            }
             Some(told) => told.height.unwrap_or(Height(0)),
         };
         (height.0.saturating_add(NEAR) < tip.0)
@@ -290,6 +367,7 @@ mod tests {
             members: (0..4).map(told).collect(),
             caught: Vec::new(),
             candidates: Vec::new(),
+            without_votes: Vec::new(),
         };
         spoil(&mut view);
         let first = |count| (0..count).map(|index| Member::new(format!("node{index}"), key(index))).collect();
@@ -327,6 +405,35 @@ mod tests {
             view.members[1].votes = false;
         });
         assert!(lag.unwrap().ends_with("node0 is at block 9, and the tip is 100; node1 does not vote"));
+    }
+
+    #[test]
+    fn a_member_that_joins_is_ready_only_if_its_node_will_vote_for_that_seat() {
+        let judged = |spoil: &dyn Fn(&mut ReadinessView)| {
+            found("pbft", 5, spoil, |next| {
+                (next.absence(&next.change.members[4]).is_none(), next.doubts(true).concat())
+            })
+        };
+        let with = |incarnation, replaces| {
+            judged(&|view| {
+                view.candidates.push(CandidateView {
+                    key: key(4),
+                    height: Height(100),
+                    incarnation,
+                    replaces,
+                })
+            })
+        };
+        assert_eq!(with(Some(0), None), (true, String::new()));
+        for ((is_ready, doubt), expected, words) in [
+            (with(None, None), true, "incarnation of node4 is unknown"),
+            (with(Some(1), None), false, "another incarnation"),
+            (with(Some(0), Some(key(1))), false, "next key of a member"),
+            (judged(&|view| view.without_votes.push(key(4))), false, "synod validator rejoin node4"),
+            (judged(&|_| {}), false, "no node with its key"),
+        ] {
+            assert!(is_ready == expected && doubt.contains(words), "{doubt}");
+        }
     }
 
     #[test]

@@ -9,10 +9,10 @@ use clap::Args;
 use serde::Serialize;
 use synod_files::write::{Existing, write_private};
 use synod_node::config::Config;
+use synod_node::driver::{begin_seat_in, has_votes, note_next_key};
 use synod_node::home::read_genesis;
 use synod_node::identity::{self, NEXT_VALIDATOR_KEY_FILE, NODE_KEY_FILE};
-use synod_types::committee::Member;
-use synod_types::{PublicKey, SecretKey};
+use synod_types::{Epoch, PublicKey, SecretKey};
 
 use super::change::{self, Standing};
 use super::{ChangeOptions, parse_key};
@@ -69,7 +69,7 @@ impl Replace {
                     )
                     .hint("on the member's machine, `synod validator key FOLDER --next` makes one")
                 })?;
-                next_key(&folder, &PasswordSource::from_file(None))?
+                local_key(context, &folder)?
             }
         };
         if let Some(owner) = members.iter().find(|member| member.key == key) {
@@ -79,10 +79,23 @@ impl Replace {
             )
             .hint("on the member's machine, `synod validator key FOLDER --next` makes a new one"));
         }
-        members[at] = Member::new(name.as_str(), key);
+        members[at] = super::ready::newcomer(context, &standing, &name, key)?;
         let change = standing.change(members)?;
         self.options.pursue(context, standing, change, &format!("replace the key of {}", shown(&name)))
     }
+}
+
+/// The next key of a local node. A node that has lost its votes gets a journal for that key, as in a rejoin.
+fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
+    let key = next_key(folder, &PasswordSource::from_file(None))?;
+    if !has_votes(folder) {
+        let present = Standing::ask_quorum(context)?.record;
+        if present.find(&key).is_none() {
+            begin_seat_in(folder, &key, Epoch(present.epoch.0.saturating_add(1)))
+                .map_err(|error| Failure::failed("file", error.to_string()))?;
+        }
+    }
+    Ok(key)
 }
 
 /// `synod validator key --next`.
@@ -90,6 +103,13 @@ pub(super) fn show_next_key(context: &Context, folder: &Path, password: &Passwor
     let key = next_key(folder, password)?;
     let name =
         Config::read(&folder.join("node.toml")).map_or_else(|_| "NAME".to_owned(), |config| config.name);
+    if !has_votes(folder) {
+        context.output.warning(format_args!(
+            "this folder has no votes/, and a key alone gives no vote: after the replacement, run `synod validator \
+             rejoin {}`",
+            shown(&name)
+        ));
+    }
     context.output.result(&NextKey { folder: folder.display().to_string(), key, name });
     Ok(())
 }
@@ -112,18 +132,21 @@ fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<PublicKey> {
         return Ok(key.public());
     }
     let (path, seed) = (folder.join(NEXT_VALIDATOR_KEY_FILE), random_secret()?);
+    let key = SecretKey::from_seed(&seed).public();
+    // The note comes first: only a key that does not exist yet is sure to have signed nothing.
+    note_next_key(folder, &key).map_err(|error| Failure::failed("file", error.to_string()))?;
     match &password {
         Some(password) => write_private(&path, seal(&seed, password)?.to_json().as_bytes(), Existing::Keep)
             .map_err(|error| Failure::file(&path, &error))?,
         None => identity::write_plain(&path, &seed).map_err(failed)?,
     }
-    Ok(SecretKey::from_seed(&seed).public())
+    Ok(key)
 }
 
 impl fmt::Display for NextKey {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { folder, key, name } = self;
-        writeln!(formatter, "✓ the member's next key is in {folder}; back it up")?;
+        writeln!(formatter, "✓ the member's next key is in {folder}; back up {NEXT_VALIDATOR_KEY_FILE}")?;
         writeln!(formatter, "  key   {key}")?;
         write!(
             formatter,

@@ -8,7 +8,7 @@ mod network;
 use std::collections::BTreeMap;
 
 pub use self::network::{Answer, Witness, of_fork, of_network, of_wall_clock};
-use crate::types::{CommitteeView, Concern, MemberView};
+use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};
 
 /// A payment that could be in a block may wait this long before it is reported.
 const PATIENCE_SECONDS: u64 = 10;
@@ -237,7 +237,7 @@ impl<'a> Members<'a> {
                 names(&missing),
             );
             let hint = match self.silent.is_empty() {
-                true => "`synod validator rejoin NAME` gives it its vote back",
+                true => &remedy(missing[0]),
                 false => {
                     "start it again, or remove it: `synod validator remove NAME`; `synod chain validators` \
                      shows which members are connected"
@@ -256,15 +256,25 @@ impl<'a> Members<'a> {
             None if self.lost.len() == 1 => format!("{} does", member.name),
             None => format!("{} do", names(&self.lost)),
         };
-        let sentence = format!(
-            "{who} not vote: the record of promises (votes/) is missing, or outdated as in a restored copy"
-        );
-        let hint = format!(
-            "`synod validator rejoin {}` starts a new one, once a quorum of the others agrees",
-            member.name
-        );
+        let sentence = format!("{who} not vote: {}", member.no_vote.unwrap_or(NoVote::Unknown));
         let code = if own.is_some() { "no_vote" } else { "member_without_vote" };
-        Some(Concern::new(code, false, sentence, hint))
+        Some(Concern::new(code, false, sentence, remedy(member)))
+    }
+}
+
+/// How a member gets its vote back.
+fn remedy(member: &MemberView) -> String {
+    let name = &member.name;
+    match member.no_vote.unwrap_or(NoVote::Unknown).remedy() {
+        Remedy::Rejoin => {
+            format!("`synod validator rejoin {name}` starts a new votes/, once a quorum of the others agrees")
+        }
+        Remedy::Replace => format!(
+            "restore its newest validator.key and restart it, or give it a new key with `synod validator replace {name}`"
+        ),
+        Remedy::Wait => {
+            "it votes again when it has caught up; `synod chain peers` shows whom it can ask".to_owned()
+        }
     }
 }
 

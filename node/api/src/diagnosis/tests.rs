@@ -19,6 +19,7 @@ fn view(quorum: u32, letters: &str) -> CommitteeView {
         votes: matches!(letter, 'l' | 'L').then_some(false),
         peer_id: None,
         addresses: Vec::new(),
+        no_vote: None,
         connected_to: None,
     };
     CommitteeView {

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use synod_types::rules::NodeId;
 use synod_types::{Address, B256, BlockHash, Bytes, Height, Position, PublicKey};
 
-use super::text;
+use super::{NoVote, text};
 
 /// `synod_certificate`: proof that a block is final.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +55,9 @@ pub struct ReadinessView {
     /// The keys with which this node and its peers could vote in the next epoch.
     #[serde(default)]
     pub candidates: Vec<CandidateView>,
+    /// The keys that such nodes have, but cannot vote with until they rejoin.
+    #[serde(default)]
+    pub without_votes: Vec<PublicKey>,
 }
 
 /// A key that a connected node has proved to have.
@@ -64,6 +67,12 @@ pub struct CandidateView {
     pub key: PublicKey,
     /// The height of that node's tip.
     pub height: Height,
+    /// The only incarnation with which it can vote. `None` if its release does not tell.
+    #[serde(default)]
+    pub incarnation: Option<u32>,
+    /// The node's present key, if this is its next one. It votes with the present one while that is a member's.
+    #[serde(default)]
+    pub replaces: Option<PublicKey>,
 }
 
 /// One member's answer.
@@ -182,6 +191,9 @@ pub struct MemberView {
     /// Whether it votes: a member that lost its disk runs without voting. `None` until it announces it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub votes: Option<bool>,
+    /// Why it does not vote. A node knows that only of itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_vote: Option<NoVote>,
     /// The network identity with which this member connects, signed by it; `None` until it announces it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer_id: Option<String>,

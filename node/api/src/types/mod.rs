@@ -14,6 +14,7 @@ mod committee;
 mod contract;
 mod event;
 mod mining;
+mod no_vote;
 mod node;
 mod peer;
 mod pool;
@@ -36,6 +37,7 @@ pub use contract::{
 };
 pub use event::{Cursor, Event, EventKind, SubscribeOptions, Topic, TransactionOutcome};
 pub use mining::{SolveOutcome, SolveView, TemplateView};
+pub use no_vote::{NoVote, Remedy};
 pub use node::{Concern, FeesView, MempoolSummary, MiningView, StatusView, SyncView};
 pub use peer::{LinkView, PeerView};
 pub use pool::{PoolEntry, PoolView, SubmitOutcome, SubmitView};

@@ -34,6 +34,8 @@ where
         let (protocol, facts, waits_for) = {
             let ordering = self.ordering.borrow();
             let facts = ordering.facts.iter().map(|(name, value)| ((*name).to_owned(), value.clone()));
+            let no_vote = self.side.committee().and_then(CommitteeSide::no_vote);
+            let facts = facts.chain(no_vote.map(|reason| ("no_vote".to_owned(), reason.name())));
             (ordering.protocol, facts.collect(), ordering.waits_for.clone())
         };
         let pool = self.intake.pool.lock();

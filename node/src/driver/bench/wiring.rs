@@ -28,7 +28,8 @@ use crate::driver::committee::evidence::EvidenceFolder;
 use crate::driver::committee::fetch::QUESTIONS;
 use crate::driver::committee::keys::OwnKeys;
 use crate::driver::committee::outlook::Outlook;
-use crate::driver::committee::vote_journal::{Opened, VoteJournal};
+use crate::driver::committee::seat::{Opened, OwnSeat};
+use crate::driver::committee::vote_journal::VoteJournal;
 use crate::driver::committee::wire::{Reader, Writer};
 use crate::driver::intake::TransactionHandler;
 use crate::driver::ordering::{self, DemandBoard, Inbox, OrderingThread};
@@ -61,8 +62,9 @@ impl Wiring<'_> {
         validator: Option<&SecretKey>,
         events: NetworkEvents,
     ) -> Result<(Front, Vec<JoinHandle<()>>), NodeError> {
+        let keys = validator.cloned().map(OwnKeys::of).unwrap_or_default();
         let Opened { journal, records, signer, .. } =
-            VoteJournal::open(&self.config.folder, self.config.storage.sync, &committee, validator)?;
+            OwnSeat::new(self.config.folder.clone(), self.config.storage.sync, keys).enter(&committee)?;
         let (certificates, unwritten) = self.open_certificates()?;
         let rules = Rules::new(committee, signer, Arc::new(Framed), &self.genesis.limits)?;
 
@@ -162,7 +164,7 @@ impl Wiring<'_> {
             contacts,
             kept: EvidenceFolder::of(folder),
             heights: PeerTable::default(),
-            keys: OwnKeys::default(),
+            seat: OwnSeat::default(),
             transactions: NoTransactions(self.network.clone()),
             // No thread serves blocks, so questions about them are refused.
             questions: bounded(QUESTIONS).0,

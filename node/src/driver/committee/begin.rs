@@ -19,10 +19,10 @@ use super::certificates::Certificates;
 use super::checked::CheckedPayloads;
 use super::door;
 use super::epoch::{Current, Epochs, Now};
-use super::keys::OwnKeys;
-use super::restored::Held;
+use super::seat::inquiry::Inquired;
+use super::seat::{Opened, OwnSeat};
 use super::survey::SyncTimes;
-use super::vote_journal::{Opened, VoteJournal, is_untouched};
+use super::vote_journal::{Owner, VoteJournal};
 use super::wire::{Payloads, Writer};
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
@@ -38,15 +38,15 @@ pub(super) struct Begun {
     pub(super) config: Config,
     pub(super) replica: Replica<Agreement>,
     pub(super) journal: VoteJournal,
-    /// Whether this member has never signed anything.
-    is_unused: bool,
+    /// As in [`Opened`].
+    found: Option<Owner>,
 }
 
 /// Begins epochs.
 pub(super) struct Beginner {
     pub(super) folder: PathBuf,
-    pub(super) sync: bool,
-    pub(super) keys: OwnKeys,
+    pub(super) seat: OwnSeat,
+    pub(super) inquired: Inquired,
     pub(super) genesis: Genesis,
     pub(super) chain: Arc<Chain<NodeDisk>>,
     pub(super) certificates: Certificates<NodeDisk>,
@@ -70,24 +70,14 @@ impl Beginner {
         self.begin(&committee, has_ended)
     }
 
-    /// What the folder accounts for at the node's start. `None` if no signature could show that it is an older copy.
-    pub(super) fn held(&self, begun: &Begun) -> Result<Option<Held>, NodeError> {
-        let committee = begun.config.committee();
-        let keys: Vec<_> = self.keys.all().iter().map(synod_types::SecretKey::public).collect();
-        let height = if begun.config.signer().is_some() {
-            let may_lack =
-                past::may_lack_signed(&self.folder, self.chain.reader().head().time(), !begun.is_unused)?;
-            (!may_lack).then(|| begun.replica.protocol().highest_known())
-        } else if !keys.is_empty()
-            && keys.iter().all(|key| committee.record().find(key).is_none())
-            && is_untouched(&self.folder)
-        {
-            // It may have become a member since the copy was made.
-            None
-        } else {
-            return Ok(None);
-        };
-        Ok(Some(Held { genesis: committee.genesis(), keys, epoch: committee.epoch(), height }))
+    /// Tells the seat what the folder accounts for at the node's start.
+    pub(super) fn begin_inquiry(&self, begun: &Begun) -> Result<(), NodeError> {
+        let tip = self.chain.reader().head().time();
+        let may_lack = begun
+            .found
+            .map_or(Ok(true), |found| past::may_lack_signed(&self.folder, tip, found.epoch.is_some()))?;
+        self.seat.begin_inquiry(begun.found, (!may_lack).then(|| begun.replica.protocol().highest_known()));
+        Ok(())
     }
 
     fn committee(&self, record: EpochRecord) -> Result<Committee, NodeError> {
@@ -115,9 +105,7 @@ impl Beginner {
 
     /// Opens an epoch's ordering, beginning at the block log's tip.
     fn begin(&self, committee: &Committee, has_ended: bool) -> Result<Begun, NodeError> {
-        let key = self.keys.for_epoch(committee)?;
-        let Opened { mut journal, records, signer, is_unused } =
-            VoteJournal::open(&self.folder, self.sync, committee, key.as_ref())?;
+        let Opened { mut journal, records, signer, found } = self.seat.enter(committee)?;
         journal.syncs = self.syncs.clone();
         let (reader, before) = (self.chain.reader(), self.block_within(has_ended));
         let rules = reader.rules_after(&before);
@@ -140,7 +128,7 @@ impl Beginner {
             self.clock.now(),
             self.clock.wall(),
         );
-        Ok(Begun { config, replica, journal, is_unused })
+        Ok(Begun { config, replica, journal, found })
     }
 
     /// A block whose state has the epoch's rules. After the epoch's last block, the state has those of the next one.
@@ -187,6 +175,9 @@ impl Beginner {
     ) -> Result<Next<Agreement, VoteJournal>, NodeError> {
         self.certificates.secure(certificate).map_err(NodeError::Certificates)?;
         let (committee, has_ended) = self.standing()?;
+        if self.seat.might_vote(&committee) {
+            self.inquired.wait();
+        }
         let Begun { config, replica, journal, .. } = self.begin(&committee, has_ended)?;
         let (sender, network) = crossbeam_channel::bounded(NETWORK_QUEUE);
         tracing::info!(

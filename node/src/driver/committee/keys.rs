@@ -3,15 +3,17 @@
 //! `synod validator key --next` puts `validator.next.key` into the folder of a running node, which opens it with its
 //! password. When an epoch begins whose committee has that key instead of the present one, the node changes over
 //! before its first vote. The old key stays in the folder under another name, because its account holds the tips.
+//! A key alone gives no vote ([`super::seat`]).
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use synod_consensus_core::committee::Committee;
-use synod_types::{PublicKey, SecretKey};
+use synod_types::address::address_of;
+use synod_types::committee::EpochRecord;
+use synod_types::{Address, PublicKey, SecretKey};
 
-use super::vote_journal::begin_member;
+use super::seat::before_write;
 use crate::driver::start::NodeError;
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::rename_durably;
@@ -59,8 +61,8 @@ impl OwnKeys {
         Ok(own)
     }
 
-    #[cfg(test)]
-    pub(super) fn of(key: SecretKey) -> Self {
+    /// A key that is open already.
+    pub(in crate::driver) fn of(key: SecretKey) -> Self {
         Self(Arc::new(Inner {
             keys: Mutex::new(Keys { present: Some(key), next: None }),
             ..Inner::default()
@@ -85,14 +87,14 @@ impl OwnKeys {
         keys.present.iter().chain(&keys.next).cloned().collect()
     }
 
-    /// The keys with which this node could vote in the next epoch. The present one needs its `votes/`.
-    pub(super) fn usable(&self) -> Vec<SecretKey> {
-        let (has_votes, keys) = (super::vote_journal::has_votes(&self.0.folder), self.keys());
-        keys.present.iter().filter(|_| has_votes).chain(&keys.next).cloned().collect()
+    /// The addresses of the present key and the next one.
+    pub(super) fn addresses(&self) -> [Option<Address>; 2] {
+        let keys = self.keys();
+        [&keys.present, &keys.next].map(|key| key.as_ref().map(|key| address_of(&key.public())))
     }
 
     /// Reads the next key again if its file has changed.
-    fn read_next(&self) {
+    pub(super) fn read_next(&self) {
         let Inner { folder, testnet, password, read_at, .. } = &*self.0;
         let mut read_at = read_at.lock().unwrap_or_else(PoisonError::into_inner);
         let written_at = std::fs::metadata(folder.join(NEXT_VALIDATOR_KEY_FILE))
@@ -121,26 +123,30 @@ impl OwnKeys {
         }
     }
 
-    /// The key for an epoch. If only the next one is a member's, it becomes the present one. The journal of votes must
-    /// be closed. After a crash in here, the next start does the same again.
+    /// The key that is a member's. If both are, it is the present one.
+    pub(super) fn member_key(&self, record: &EpochRecord) -> Option<SecretKey> {
+        self.read_next();
+        self.all().into_iter().find(|key| record.find(&key.public()).is_some())
+    }
+
+    /// Moves `key` to `validator.key`, if it is the next one.
     ///
     /// # Errors
     /// The disk failed.
-    pub(super) fn for_epoch(&self, committee: &Committee) -> Result<Option<SecretKey>, NodeError> {
-        self.read_next();
-        let (folder, record, mut keys) = (&self.0.folder, committee.record(), self.keys());
-        let place = |key: &Option<SecretKey>| record.find(&key.as_ref()?.public());
-        if let (None, Some(place)) = (place(&keys.present), place(&keys.next)) {
-            begin_member(folder, record.members[place].incarnation)?;
-            let present = folder.join(VALIDATOR_KEY_FILE);
-            if let Some(old) = &keys.present {
-                let kept = format!("validator.{}.key", &old.public().to_string()[2..10]);
-                rename_durably(&present, &folder.join(kept))?;
-            }
-            rename_durably(&folder.join(NEXT_VALIDATOR_KEY_FILE), &present)?;
-            keys.present = keys.next.take();
-            tracing::info!(epoch = %record.epoch, "this member votes with its next key from now on");
+    pub(super) fn make_present(&self, key: &SecretKey) -> Result<(), NodeError> {
+        if self.public() == Some(key.public()) {
+            return Ok(());
         }
-        Ok(keys.present.clone())
+        let mut read_at = self.0.read_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let (folder, present) = (&self.0.folder, self.0.folder.join(VALIDATOR_KEY_FILE));
+        if let Some(old) = self.public().filter(|_| present.exists()) {
+            before_write()?;
+            rename_durably(&present, &folder.join(format!("validator.{}.key", &old.to_string()[2..10])))?;
+        }
+        before_write()?;
+        rename_durably(&folder.join(NEXT_VALIDATOR_KEY_FILE), &present)?;
+        (*self.keys(), *read_at) = (Keys { present: Some(key.clone()), next: None }, None);
+        tracing::info!("this member uses its next key from now on");
+        Ok(())
     }
 }

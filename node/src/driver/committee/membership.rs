@@ -1,8 +1,9 @@
 //! Questions about who may vote. They have a protocol name of their own, which older releases do not offer.
 //!
-//! - Before a change of the committee: which keys could a peer vote with? It signs its own name with each.
+//! - Before a change of the committee: which keys could a peer vote with? It signs its own name with each. The
+//!   question for their incarnations is newer, and has another protocol name.
 //! - Before a change of the rules: which rules does a member know, and who follows it (`outlook`)?
-//! - At a member's start: which certificates do the members' newest signatures stand in (`restored`)?
+//! - At a member's start: which certificates do the members' newest signatures stand in (`seat`)?
 
 use std::time::Duration;
 
@@ -11,12 +12,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::Certificate;
 use synod_types::signature::{self, Signature};
-use synod_types::{B256, Height, PublicKey, codec};
+use synod_types::{B256, Height, PublicKey, SecretKey, codec};
 
 use super::epoch::Known;
-use super::keys::OwnKeys;
 use super::outlook::{Outlook, Seen};
+use super::seat::{Offer, OwnSeat};
 use crate::network::{Network, PeerName, RequestError, Subject};
+use crate::rpc::types::CandidateView;
 
 /// The domain tag of a key's proof.
 const TAG: &[u8] = b"synod/candidate/v1";
@@ -37,30 +39,62 @@ enum Question {
     Signed,
     /// The answer is a [`Seen`].
     Outlook,
+    /// The answer is a [`Seats`].
+    Seats,
 }
 
 /// A node that could vote.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Candidate {
+struct Candidate {
     /// Each key, and its signature of the node's name.
     keys: Vec<(PublicKey, Signature)>,
     /// The height of its tip.
-    pub(super) height: Height,
+    height: Height,
 }
 
 impl Candidate {
     /// This node, which its peers know as `name`.
-    pub(super) fn own(keys: &OwnKeys, genesis: B256, name: PeerName, height: Height) -> Self {
+    fn own(keys: &[SecretKey], genesis: B256, name: PeerName, height: Height) -> Self {
         let signed = signed_bytes(genesis, name);
-        Self { keys: keys.usable().iter().map(|key| (key.public(), key.sign(&signed))).collect(), height }
+        Self { keys: keys.iter().map(|key| (key.public(), key.sign(&signed))).collect(), height }
     }
 
     /// The keys that the peer has proved to have.
-    pub(super) fn proven(&self, genesis: B256, name: PeerName) -> impl Iterator<Item = PublicKey> {
+    fn proven(&self, genesis: B256, name: PeerName) -> impl Iterator<Item = PublicKey> {
         let signed = signed_bytes(genesis, name);
         let valid =
             self.keys.iter().take(KEYS).filter(move |(key, proof)| signature::verify(key, &signed, proof));
         valid.map(|(key, _)| *key)
+    }
+}
+
+/// All keys of a node, the present one first, and whether it would vote with each.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Seats {
+    node: Candidate,
+    offers: Vec<Offer>,
+}
+
+impl Seats {
+    /// This node, which its peers know as `name`.
+    pub(super) fn own(seat: &OwnSeat, genesis: B256, name: PeerName, height: Height) -> Self {
+        let (keys, offers): (Vec<_>, _) = seat.offers().into_iter().unzip();
+        Self { node: Candidate::own(&keys, genesis, name, height), offers }
+    }
+
+    /// The keys that the node has proved to have. Those without a journal are errors.
+    pub(super) fn proven(&self, genesis: B256, name: PeerName) -> Vec<Result<CandidateView, PublicKey>> {
+        let keys: Vec<PublicKey> = self.node.proven(genesis, name).collect();
+        let view = |(&key, offer): (&PublicKey, &Offer)| {
+            let incarnation = match offer {
+                Offer::None => return Err(key),
+                Offer::Unknown => None,
+                Offer::Incarnation(incarnation) => Some(*incarnation),
+            };
+            let replaces = keys.first().copied().filter(|present| *present != key);
+            Ok(CandidateView { key, height: self.node.height, incarnation, replaces })
+        };
+        keys.iter().zip(&self.offers).map(view).collect()
     }
 }
 
@@ -71,13 +105,18 @@ fn signed_bytes(genesis: B256, name: PeerName) -> Vec<u8> {
 /// The answer to a peer. `None` when the question is malformed.
 pub(super) fn answer(
     question: &[u8],
-    keys: &OwnKeys,
+    seat: &OwnSeat,
     (genesis, name): (B256, PeerName),
     epochs: &impl Known,
     outlook: &Outlook,
 ) -> Option<Bytes> {
     let answer = match codec::decode::<Question, 16>(question).ok()? {
-        Question::Keys => codec::encode(&Candidate::own(keys, genesis, name, epochs.tip())),
+        Question::Keys => {
+            let usable = seat.offers().into_iter().filter(|(_, offer)| *offer != Offer::None);
+            let keys: Vec<SecretKey> = usable.map(|(key, _)| key).collect();
+            codec::encode(&Candidate::own(&keys, genesis, name, epochs.tip()))
+        }
+        Question::Seats => codec::encode(&Seats::own(seat, genesis, name, epochs.tip())),
         Question::Signed => codec::encode(&epochs.newest_of_each_signer()),
         Question::Outlook => codec::encode(&outlook.seen()),
     };
@@ -85,8 +124,17 @@ pub(super) fn answer(
 }
 
 /// Asks a peer for its keys.
-pub(super) async fn ask_keys(network: &Network, peer: PeerName) -> Result<Candidate, RequestError> {
-    ask(network, peer, Question::Keys).await
+pub(super) async fn ask_seats(network: &Network, peer: PeerName) -> Result<Seats, RequestError> {
+    let asking = async {
+        match ask(network, peer, Question::Seats).await {
+            Err(RequestError::Unsupported) => Ok(Seats {
+                node: ask(network, peer, Question::Keys).await?,
+                offers: vec![Offer::Unknown; KEYS],
+            }),
+            answer => answer,
+        }
+    };
+    tokio::time::timeout(PATIENCE, asking).await.unwrap_or(Err(RequestError::TimedOut))
 }
 
 /// Asks a member what a change of the rules would meet there.
@@ -106,15 +154,14 @@ async fn ask<T: Serialize + DeserializeOwned>(
     peer: PeerName,
     question: Question,
 ) -> Result<T, RequestError> {
-    let asking = network.request_about(peer, Subject::Membership, codec::encode(&question).into());
+    let subject = if matches!(question, Question::Seats) { Subject::Seats } else { Subject::Membership };
+    let asking = network.request_about(peer, subject, codec::encode(&question).into());
     let answer = tokio::time::timeout(PATIENCE, asking).await.unwrap_or(Err(RequestError::TimedOut))?;
     codec::decode::<T, ANSWER_LIMIT>(&answer).map_err(|error| RequestError::Broken(error.to_string()))
 }
 
 #[cfg(test)]
 mod tests {
-    use synod_types::SecretKey;
-
     use super::*;
 
     #[test]

@@ -19,8 +19,8 @@
 //! - `reads`: reads that see everything that was final before them. `readiness`: whether the members can change the
 //!   ordering.
 //! - `door`: whom a closed network admits. `outlook`: what a change of the rules would meet at this node.
-//! - `keys`: this node's validator key, and the next one. `membership`: asks peers who may vote. `restored`: finds out
-//!   whether this folder is an older copy.
+//! - `keys`: this node's validator key, and the next one. `membership`: asks peers who may vote. `seat`: whether this
+//!   node may.
 //! - `certificates`: the proofs that blocks are final. `fetch`: fetches blocks from peers, and serves them.
 //! - `old_certificates`: those in shelved segments. `refetch`: fetches the blocks of a damaged segment again.
 //! - `past`: the committee's part in snapshots and pruning. `snapshot_sync`: fetches a snapshot from peers.
@@ -53,7 +53,7 @@ pub(super) mod proof;
 mod readiness;
 mod reads;
 pub(super) mod refetch;
-mod restored;
+pub(super) mod seat;
 mod side;
 mod snapshot_sync;
 mod start;
@@ -65,5 +65,4 @@ pub use footprint::footprint_of;
 pub use payload::{check_payload, payload_of, payload_room, proposal_of};
 pub(super) use side::CommitteeSide;
 pub(super) use start::{first_committee, inherited, open_certificates, start};
-pub use vote_journal::{MemberMemory, begin_member, member_memory};
 pub(super) use wire::waiting_message;

@@ -23,10 +23,10 @@ use tokio::time::timeout;
 
 use super::epoch::{Epochs, Known, Now};
 use super::evidence::{Caught, EvidenceFolder, TOLD};
-use super::keys::OwnKeys;
-use super::membership::{Candidate, ask_keys, ask_outlook};
+use super::membership::{Seats, ask_outlook, ask_seats};
 use super::outlook::{Outlook, Seen};
 use super::reads::stand;
+use super::seat::OwnSeat;
 use crate::network::{Demerit, Network, PeerName, RequestError, Subject};
 use crate::rpc::types::{
     CandidateView, CaughtView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView, Refusal,
@@ -75,7 +75,7 @@ pub(super) struct Readiness<D: Disk> {
     epochs: Epochs<D>,
     kept: EvidenceFolder,
     network: Network,
-    keys: OwnKeys,
+    seat: OwnSeat,
     outlook: Outlook,
     /// One client at a time: each question goes to every member.
     place: Semaphore,
@@ -91,10 +91,10 @@ where
         epochs: Epochs<D>,
         kept: EvidenceFolder,
         network: Network,
-        keys: OwnKeys,
+        seat: OwnSeat,
         outlook: Outlook,
     ) -> Self {
-        Self { now, epochs, kept, network, keys, outlook, place: Semaphore::new(1) }
+        Self { now, epochs, kept, network, seat, outlook, place: Semaphore::new(1) }
     }
 
     /// Every member's answer.
@@ -167,7 +167,8 @@ where
             height: self.epochs.tip(),
             members: told.into_iter().map(member).collect(),
             caught,
-            candidates,
+            without_votes: candidates.iter().filter_map(|one| one.as_ref().err().copied()).collect(),
+            candidates: candidates.into_iter().flatten().collect(),
         })
     }
 
@@ -183,19 +184,16 @@ where
     }
 
     /// The keys that this node and its peers prove to have.
-    async fn candidates(&self) -> Vec<CandidateView> {
+    async fn candidates(&self) -> Vec<Result<CandidateView, PublicKey>> {
         let (genesis, own) = (self.now.current().committee().genesis(), self.network.name());
         let mut answers = JoinSet::new();
         for peer in self.network.peers() {
             let network = self.network.clone();
-            answers.spawn(async move { Some((peer.name, ask_keys(&network, peer.name).await.ok()?)) });
+            answers.spawn(async move { Some((peer.name, ask_seats(&network, peer.name).await.ok()?)) });
         }
-        let mut nodes: Vec<(PeerName, Candidate)> = answers.join_all().await.into_iter().flatten().collect();
-        nodes.push((own, Candidate::own(&self.keys, genesis, own, self.epochs.tip())));
-        let proven = nodes.iter().flat_map(|(name, node)| {
-            node.proven(genesis, *name).map(|key| CandidateView { key, height: node.height })
-        });
-        proven.collect()
+        let mut nodes: Vec<(PeerName, Seats)> = answers.join_all().await.into_iter().flatten().collect();
+        nodes.push((own, Seats::own(&self.seat, genesis, own, self.epochs.tip())));
+        nodes.iter().flat_map(|(name, node)| node.proven(genesis, *name)).collect()
     }
 
     /// The liars whose proofs hold.

@@ -16,13 +16,17 @@ use super::epoch::{Epochs, Now};
 use super::evidence::EvidenceFolder;
 use super::readiness::Readiness;
 use super::reads::Reads;
+use super::seat::OwnSeat;
 use crate::driver::peers::PeerTable;
 use crate::network::Network;
-use crate::rpc::types::{CertificateView, CommitteeView, EvidenceView, MemberView, ReadinessView, Refusal};
+use crate::rpc::types::{
+    CertificateView, CommitteeView, EvidenceView, MemberView, NoVote, ReadinessView, Refusal,
+};
 
 /// The committee, as the RPC reads it.
 pub(in crate::driver) struct CommitteeSide<D: Disk> {
     pub(super) now: Now,
+    pub(super) seat: OwnSeat,
     pub(super) contacts: Contacts,
     pub(super) network: Network,
     pub(super) epochs: Epochs<D>,
@@ -93,6 +97,11 @@ where
         &self.reads
     }
 
+    /// Why this node does not vote.
+    pub(in crate::driver) fn no_vote(&self) -> Option<NoVote> {
+        self.seat.no_vote()
+    }
+
     /// The members, and which of them are connected.
     pub(in crate::driver) fn view(&self, peers: &PeerTable, head: &Executed) -> CommitteeView {
         let (current, height) = (self.now.current(), head.height());
@@ -121,6 +130,7 @@ where
                         .filter(|contact| self.network.is_connected(contact.peer()))
                         .map(|contact| contact.votes),
                 },
+                no_vote: self.no_vote().filter(|_| this_node),
                 connected_to: contact.as_ref().and_then(|contact| contact.links.in_epoch(committee.epoch())),
                 peer_id: contact.as_ref().map(|contact| contact.peer().to_string()),
                 addresses: contact.map(|contact| contact.shown()).unwrap_or_default(),

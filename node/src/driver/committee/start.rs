@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
@@ -32,7 +32,8 @@ use super::past::CommitteePast;
 use super::proof::Proof;
 use super::readiness::Readiness;
 use super::reads::Reads;
-use super::restored::Inquiry;
+use super::seat::OwnSeat;
+use super::seat::inquiry::{Inquired, Inquiry};
 use super::side::CommitteeSide;
 use super::survey::{Survey, SyncTimes};
 use super::vote_journal::VoteJournal;
@@ -74,20 +75,19 @@ pub(in crate::driver) fn start(
 ) -> Result<(Running, Workers), NodeError> {
     let Parts { config, genesis, shared, stores, events, .. } = parts;
     let (certificates, unwritten) = open_certificates(&config.folder, config.storage.sync)?;
-    let wiring = Wiring::new(config, genesis, shared, keys, certificates, stores.snapshots)?;
-
     let (journal_folder, twin) = liar::prepare(config, &shared.stop)?;
-    let beginner = wiring.beginner(journal_folder);
-    let begun = beginner.resume()?;
-    let now = Now::new(Current::new(begun.config.clone(), inputs.network));
+    let seat = OwnSeat::new(journal_folder, config.storage.sync, keys.clone());
+    let wiring = Wiring::new(config, genesis, shared, keys, seat, certificates, stores.snapshots)?;
 
-    let inquiry = beginner.held(&begun)?.map(|held| Inquiry {
-        held,
-        folder: config.folder.clone(),
-        now: now.clone(),
-        network: shared.network.clone(),
-        stop: shared.stop.clone(),
-    });
+    let (waiting, inquired) = Inquired::new();
+    let beginner = wiring.beginner(inquired.clone());
+    let begun = beginner.resume()?;
+    let (votes, now) =
+        (begun.config.signer().is_some(), Now::new(Current::new(begun.config.clone(), inputs.network)));
+    if config.p2p.attack.is_none() {
+        beginner.begin_inquiry(&begun)?;
+    }
+
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
     let (fetches, goals) = bounded(1);
     let (questions, asked) = bounded(QUESTIONS);
@@ -98,11 +98,20 @@ pub(in crate::driver) fn start(
     let status = ordering.status.subscribe();
     let side = wiring.side(now, kept);
 
-    let tasks = wiring.spawn_tasks(&side);
+    let mut tasks = wiring.spawn_tasks(&side);
     let ordering = match config.p2p.attack {
         None => {
-            let runtime = tokio::runtime::Handle::current();
-            ordering.spawn_after(move || inquiry.is_none_or(|inquiry| runtime.block_on(inquiry.run())))
+            let (inquiry, stop) = (wiring.inquiry(&side.now).run(waiting), shared.stop.clone());
+            tasks.push((
+                "the task that asks peers for this member's signatures",
+                tokio::spawn(inquiry).abort_handle(),
+            ));
+            ordering.spawn_after(move || {
+                if votes {
+                    inquired.wait();
+                }
+                !stop.is_stopping()
+            })
         }
         Some(attack) => liar::spawn(ordering, attack),
     };
@@ -126,6 +135,7 @@ struct Wiring<'a> {
     genesis: &'a Genesis,
     shared: &'a Shared,
     keys: OwnKeys,
+    seat: OwnSeat,
     certificates: Certificates<NodeDisk>,
     snapshots: Arc<Snapshots<NodeDisk>>,
     epochs: Epochs<NodeDisk>,
@@ -140,6 +150,7 @@ impl<'a> Wiring<'a> {
         genesis: &'a Genesis,
         shared: &'a Shared,
         keys: OwnKeys,
+        seat: OwnSeat,
         certificates: Certificates<NodeDisk>,
         snapshots: Arc<Snapshots<NodeDisk>>,
     ) -> Result<Self, NodeError> {
@@ -152,6 +163,7 @@ impl<'a> Wiring<'a> {
             genesis,
             shared,
             keys,
+            seat,
             certificates,
             snapshots,
             epochs,
@@ -161,12 +173,22 @@ impl<'a> Wiring<'a> {
         })
     }
 
-    /// `folder` holds the vote journal.
-    fn beginner(&self, folder: PathBuf) -> Beginner {
+    fn inquiry(&self, now: &Now) -> Inquiry {
+        let Shared { chain, network, stop, .. } = self.shared;
+        Inquiry {
+            seat: self.seat.clone(),
+            chain: Arc::clone(chain),
+            now: now.clone(),
+            network: network.clone(),
+            stop: stop.clone(),
+        }
+    }
+
+    fn beginner(&self, inquired: Inquired) -> Beginner {
         Beginner {
-            folder,
-            sync: self.config.storage.sync,
-            keys: self.keys.clone(),
+            folder: self.config.folder.clone(),
+            seat: self.seat.clone(),
+            inquired,
             genesis: self.genesis.clone(),
             chain: Arc::clone(&self.shared.chain),
             certificates: self.certificates.clone(),
@@ -259,10 +281,11 @@ impl<'a> Wiring<'a> {
                 self.epochs.clone(),
                 kept.clone(),
                 network.clone(),
-                self.keys.clone(),
+                self.seat.clone(),
                 self.outlook(&now),
             ),
             contacts,
+            seat: self.seat.clone(),
             network: network.clone(),
             now,
             epochs: self.epochs.clone(),
@@ -332,7 +355,7 @@ impl<'a> Wiring<'a> {
             now: side.now.clone(),
             epochs: self.epochs.clone(),
             shown: BTreeMap::new(),
-            keys: self.keys.clone(),
+            seat: self.seat.clone(),
             outlook: self.outlook(&side.now),
             contacts: side.contacts.clone(),
             kept: side.kept.clone(),

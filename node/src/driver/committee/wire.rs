@@ -27,13 +27,13 @@ use super::epoch::{Current, Known, Now};
 use super::evidence::EvidenceFolder;
 use super::fetch::Question;
 use super::footprint::footprint_of;
-use super::keys::OwnKeys;
 use super::members::{Introduction, Refused};
 use super::membership;
 use super::outlook::Outlook;
 use super::payload::{check_payload, of_kinds};
 use super::readiness;
 use super::reads::stand;
+use super::seat::OwnSeat;
 use super::survey::Claims;
 use crate::driver::chain::Chain;
 use crate::driver::intake::{DemandReport, SignatureCheck, TransactionHandler};
@@ -134,8 +134,8 @@ pub(in crate::driver) struct Reader<T, K> {
     pub(in crate::driver) shown: BTreeMap<PeerName, (Epoch, Instant)>,
     /// The members' addresses.
     pub(in crate::driver) contacts: Contacts,
-    /// This node's validator keys.
-    pub(in crate::driver) keys: OwnKeys,
+    /// This node's keys, and whether it could vote with them.
+    pub(in crate::driver) seat: OwnSeat,
     /// What this node says before a change of the rules.
     pub(in crate::driver) outlook: Outlook,
     /// The members that were caught in a lie.
@@ -196,10 +196,10 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
             NetworkEvent::Request { from, subject: Subject::Readiness, data, reply } => {
                 self.answer(from, reply, readiness::answer(&data, &self.now, &self.epochs, &self.kept));
             }
-            NetworkEvent::Request { from, subject: Subject::Membership, data, reply } => {
+            NetworkEvent::Request { from, subject: Subject::Membership | Subject::Seats, data, reply } => {
                 let (genesis, name) = (self.now.current().committee().genesis(), self.network.name());
                 let answer =
-                    membership::answer(&data, &self.keys, (genesis, name), &self.epochs, &self.outlook);
+                    membership::answer(&data, &self.seat, (genesis, name), &self.epochs, &self.outlook);
                 self.answer(from, reply, answer);
             }
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {

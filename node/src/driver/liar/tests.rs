@@ -15,7 +15,9 @@ use synod_types::{B256, BlockHash, Epoch, Position, SecretKey, Slot, UnixMillis}
 
 use super::*;
 use crate::driver::committee::fixture::{Four, genesis};
-use crate::driver::committee::vote_journal::{VoteJournal, begin_member};
+use crate::driver::committee::keys::OwnKeys;
+use crate::driver::committee::seat::commands::{begin_seat, prepare_rejoin};
+use crate::driver::committee::seat::{Opened, OwnSeat};
 
 /// How many blocks each honest member must have.
 const GOAL: usize = 25;
@@ -307,18 +309,25 @@ fn a_censor_leaves_out_one_sender() {
 
 /// Whether an ordinary start, or one that lies, may vote with the memory that it finds.
 fn votes(folder: &std::path::Path, incarnation: u32) -> bool {
+    start(folder, incarnation).signer.is_some()
+}
+
+fn start(folder: &std::path::Path, incarnation: u32) -> Opened {
     let mut record = Four::new(1).committee.record().clone();
-    record.members[1].incarnation = incarnation;
+    (record.epoch.0, record.members[1].incarnation) = (incarnation.into(), incarnation);
     let committee = Committee::new(B256::repeat_byte(1), record).unwrap();
-    let key = SecretKey::from_seed(&[2; 32]);
-    VoteJournal::open(folder, false, &committee, Some(&key)).unwrap().signer.is_some()
+    OwnSeat::new(folder.to_owned(), false, OwnKeys::of(SecretKey::from_seed(&[2; 32])))
+        .enter(&committee)
+        .unwrap()
 }
 
 #[test]
 fn gen_3_a_member_that_has_lied_votes_only_after_it_rejoined() {
     let folder = tempfile::tempdir().unwrap();
     let node = folder.path();
-    begin_member(node, 0).unwrap();
+    let first = Four::new(1).committee.record().clone();
+    crate::identity::write_plain(&node.join(crate::identity::VALIDATOR_KEY_FILE), &[2; 32]).unwrap();
+    begin_seat(node, &first.members[1].key).unwrap();
     assert!(votes(node, 0) && !has_lied(node) && !is_lying(node));
     let lies = void_votes(node).unwrap();
     assert!(votes(&lies, 0), "it lies with its own vote");
@@ -326,13 +335,12 @@ fn gen_3_a_member_that_has_lied_votes_only_after_it_rejoined() {
     assert_eq!(void_votes(node).unwrap(), lies);
     assert!(votes(&lies, 0), "another attack goes on with the same memory");
 
-    let running =
-        VoteJournal::open(&lies, false, &Four::new(1).committee, Some(&SecretKey::from_seed(&[2; 32])));
+    let running = start(&lies, 0);
     assert!(is_lying(node));
     drop(running);
     assert!(!is_lying(node));
 
-    begin_member(node, 1).unwrap();
+    prepare_rejoin(node, &first.members[1], first.epoch).unwrap();
     assert!(votes(node, 1) && !votes(&lies, 1), "the committee has readmitted it");
     void_votes(node).unwrap();
     assert!(votes(&lies, 1) && !votes(node, 1));

@@ -2,7 +2,7 @@
 //!
 //! A member must never vote as an honest one with the journal of its lies. So before it says anything false, `votes/`
 //! moves to `lies/`. An ordinary start finds no journal, and follows without a vote until the member rejoins
-//! ([`crate::driver::committee::vote_journal`], GEN-3).
+//! ([`crate::driver::committee::seat`], GEN-3).
 
 use std::fs::{self, File};
 use std::io;

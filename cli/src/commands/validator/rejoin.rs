@@ -1,0 +1,87 @@
+//! `synod validator rejoin`: a new journal for a member that lost its own, and the change that announces it.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use synod_node::driver::{RejoinError, is_lying, prepare_rejoin};
+use synod_node::identity::NEXT_VALIDATOR_KEY_FILE;
+
+use super::ChangeOptions;
+use super::change::{self, Standing};
+use crate::context::Context;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::output::shown;
+
+/// Readmit a member that lost its votes
+///
+/// A member without its votes/ does not know what it voted for, so it follows the chain and may not vote. So does a
+/// member of a test network after `synod testnet attack`. This command creates a new votes/ in its folder, as the
+/// member's next incarnation, and asks the committee to accept its votes from the next epoch on.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod validator rejoin node3\n  synod validator rejoin acme --folder /srv/synod --out change.json"
+)]
+pub(crate) struct Rejoin {
+    /// The member's name; 3 is short for node3
+    pub(super) name: String,
+    /// The folder of its node, for the new votes/ [default on a test network: the local node with its name]
+    #[arg(long, value_name = "FOLDER")]
+    folder: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) options: ChangeOptions,
+}
+
+impl Rejoin {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        // A member that lags could report an old incarnation. The next one might then have voted already, and the new
+        // `votes/` would not contain those votes.
+        let standing = Standing::ask_quorum(context)?;
+        let at = standing.find(&self.name)?;
+        let mut members = standing.record.members.clone();
+        let member = &mut members[at];
+        let folder = match self.folder {
+            Some(folder) => folder,
+            None => change::folder_of_node(context, &member.name)
+                .map_err(|failure| failure.hint("give the node's folder with --folder"))?,
+        };
+        if is_lying(&folder) {
+            let message = format!("{} still lies to the others, so it cannot rejoin", member.name);
+            return Err(Failure::new(Exit::Refused, "still_lies", message).hint(format!(
+                "end its attack first: synod testnet stop {name} && synod testnet start {name}",
+                name = member.name
+            )));
+        }
+        member.incarnation = prepare_rejoin(&folder, member, standing.record.epoch)
+            .map_err(|error| refusal(error, &shown(&member.name), &folder))?;
+        let what = format!("readmit {} as incarnation {}", member.name, member.incarnation);
+        let change = standing.change(members)?;
+        self.options.pursue(context, standing, change, &what)
+    }
+}
+
+fn refusal(error: RejoinError, name: &str, folder: &Path) -> Failure {
+    let no_key = || {
+        let message =
+            format!("the validator.key in {} is missing, or is not the key of {name}", folder.display());
+        Failure::new(Exit::Refused, "other_key", message)
+    };
+    match error {
+        RejoinError::HasMemory => Failure::new(
+            Exit::Refused,
+            "has_memory",
+            format!("{name} still has its votes and takes part, so it cannot rejoin"),
+        )
+        .hint("if its folder is a restored copy, stop the node, delete votes/, and run the command again"),
+        RejoinError::NoKey(Some(found)) => no_key().hint(format!(
+            "that key is in {}: move it to {}, and run the command again",
+            found.display(),
+            folder.join(NEXT_VALIDATOR_KEY_FILE).display()
+        )),
+        RejoinError::NoKey(None) => no_key().hint(format!(
+            "check --folder, or restore the member's newest validator.key; if that is lost, `synod validator replace \
+             {name}` gives the member a new one"
+        )),
+        RejoinError::Folder(error) => Failure::failed("damaged", format!("{}: {error}", folder.display()))
+            .hint("if its votes/ is damaged, move it away and run the command again"),
+    }
+}

@@ -1,0 +1,95 @@
+//! The folder `votes/` as a whole: its notes, and how it is made and put aside.
+//!
+//! The notes are files beside the journal, so that a command can write one while the node runs, and older releases still
+//! read the journal.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::path::Path;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use synod_types::Address;
+
+use super::before_write;
+use super::rule::{MadeFor, Notes};
+use crate::driver::committee::vote_journal::{Owner, Stored, VOTES};
+use crate::driver::liar;
+use crate::driver::start::NodeError;
+use crate::driver::storage::disk::rename_durably;
+use crate::files::{self, FileError};
+use crate::rpc::types::NoVote;
+
+/// Where a journal goes that must never be used again.
+pub(super) const OUTDATED: &str = "votes.outdated";
+/// A new journal, until it is whole.
+const DRAFT: &str = "votes.new";
+pub(super) const SEAT_NOTE: &str = "seat.json";
+pub(super) const NEXT_NOTE: &str = "next.json";
+const NOTE_LIMIT: usize = 1024;
+
+/// The notes in a node's `votes/`, or why it has no journal that could count.
+pub(super) fn read_notes(folder: &Path) -> Result<Notes, NoVote> {
+    let votes = folder.join(VOTES);
+    if liar::has_lied(folder) {
+        return Err(NoVote::Lied);
+    }
+    if !votes.is_dir() {
+        return Err(if folder.join(OUTDATED).is_dir() { NoVote::Outdated } else { NoVote::Missing });
+    }
+    Ok(Notes { made_for: read(&votes.join(SEAT_NOTE))?, next: read(&votes.join(NEXT_NOTE)).unwrap_or(None) })
+}
+
+pub(super) fn note_seat(folder: &Path, made_for: MadeFor) -> Result<(), NodeError> {
+    write(&folder.join(VOTES).join(SEAT_NOTE), &made_for)
+}
+
+pub(super) fn note_next(folder: &Path, key: Address) -> Result<(), NodeError> {
+    write(&folder.join(VOTES).join(NEXT_NOTE), &key)
+}
+
+/// Makes an empty journal, and puts an earlier one aside. The node sees it whole, or not at all.
+pub(super) fn make(folder: &Path, made_for: MadeFor) -> Result<(), NodeError> {
+    let (draft, votes) = (folder.join(DRAFT), folder.join(VOTES));
+    if draft.exists() {
+        fs::remove_dir_all(&draft).map_err(failed(&draft))?;
+    }
+    Stored::open(&draft, true)?.begin(Owner { incarnation: made_for.seat.incarnation, epoch: None })?;
+    write(&draft.join(SEAT_NOTE), &made_for)?;
+    if votes.exists() {
+        put_aside(folder)?;
+    }
+    before_write()?;
+    rename_durably(&draft, &votes)
+}
+
+/// Makes sure that this member never votes with its journal again.
+pub(super) fn put_aside(folder: &Path) -> Result<(), NodeError> {
+    let mut aside = folder.join(OUTDATED);
+    for number in 2u64.. {
+        if !aside.exists() {
+            break;
+        }
+        aside = folder.join(format!("{OUTDATED}.{number}"));
+    }
+    before_write()?;
+    rename_durably(&folder.join(VOTES), &aside)
+}
+
+fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, NoVote> {
+    match files::read_text(path, NOTE_LIMIT) {
+        Ok(text) => serde_json::from_str(&text).map(Some).map_err(|_| NoVote::Missing),
+        Err(FileError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => Ok(None),
+        Err(_) => Err(NoVote::Missing),
+    }
+}
+
+fn write(path: &Path, note: &impl Serialize) -> Result<(), NodeError> {
+    let text = serde_json::to_string(note).expect("a note always serializes") + "\n";
+    before_write()?;
+    synod_files::write::replace(path, text.as_bytes()).map_err(failed(path))
+}
+
+fn failed(path: &Path) -> impl Fn(std::io::Error) -> NodeError {
+    move |error| NodeError::Folder { path: path.to_owned(), problem: error.to_string() }
+}

@@ -1,0 +1,291 @@
+//! This node's seat in the committee: a key and an incarnation, and the journal that lets it sign for them (GEN-3).
+//!
+//! - `rule`: whether the node may sign. The start, each new epoch, readiness, the commands and the doctor all go by it.
+//! - `files`: the notes in `votes/`. `commands`: what operators' commands do to a folder.
+//! - `inquiry`: asks peers for this member's signatures.
+//! - `model`: a seeded operator who makes backups, restores them, and changes keys, on this code.
+
+pub(in crate::driver) mod commands;
+mod files;
+pub(super) mod inquiry;
+#[cfg(test)]
+mod model;
+mod rule;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use serde::{Deserialize, Serialize};
+use synod_consensus_core::agreement::Record;
+use synod_consensus_core::committee::{Certificate, Committee, Signer};
+use synod_types::address::address_of;
+use synod_types::{Address, B256, Epoch, Height, SecretKey};
+
+use self::rule::{Facts, MadeFor, Memory, Seat};
+use super::keys::OwnKeys;
+use super::vote_journal::{Owner, Stored, VOTES, VoteJournal};
+use crate::driver::start::NodeError;
+use crate::rpc::types::NoVote;
+
+/// The seat. Clones share it.
+#[derive(Clone, Default)]
+pub(in crate::driver) struct OwnSeat(Arc<Inner>);
+
+#[derive(Default)]
+struct Inner {
+    /// The folder with `votes/`.
+    folder: PathBuf,
+    sync: bool,
+    keys: OwnKeys,
+    /// It stays locked while an epoch begins.
+    state: Mutex<State>,
+    no_vote: Mutex<Option<NoVote>>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The journal, as the present epoch's beginning left it.
+    memory: Option<Memory>,
+    /// The note, if any, of a journal that could not be read then.
+    unusable: Option<Option<MadeFor>>,
+    /// The journal's owner before the start wrote to it. It is kept until the inquiry ends: nothing is signed before.
+    at_start: Option<Owner>,
+    /// The present epoch, if the node votes in it.
+    seated: Option<Epoch>,
+    is_inquiring: bool,
+    /// As in [`Facts`].
+    height: Option<Height>,
+    shown: BTreeMap<Address, (Epoch, Height)>,
+}
+
+/// The journal with which a node begins an epoch.
+pub(in crate::driver) struct Opened {
+    pub(in crate::driver) journal: VoteJournal,
+    /// The promises of this epoch.
+    pub(in crate::driver) records: Vec<Record>,
+    /// Signs this node's votes, if it may vote.
+    pub(in crate::driver) signer: Option<Signer>,
+    /// The journal's owner until now, if the node votes.
+    pub(in crate::driver) found: Option<Owner>,
+}
+
+/// Whether a node would vote with one of its keys in the next epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Offer {
+    /// It has no journal for the key.
+    None,
+    /// It has a journal whose incarnation an older release does not tell.
+    Unknown,
+    /// It would, if the committee gives the key this incarnation.
+    Incarnation(u32),
+}
+
+impl OwnSeat {
+    pub(in crate::driver) fn new(folder: PathBuf, sync: bool, keys: OwnKeys) -> Self {
+        Self(Arc::new(Inner { folder, sync, keys, ..Inner::default() }))
+    }
+
+    /// Opens this node's promises in the committee's epoch, or a follower's journal. The last one must be closed. If only
+    /// the next key is a member's, it becomes the present one. After a crash in here, the next start does the same again.
+    ///
+    /// # Errors
+    /// The disk failed, or a member's journal is damaged.
+    pub(in crate::driver) fn enter(&self, committee: &Committee) -> Result<Opened, NodeError> {
+        let Inner { folder, sync, keys, .. } = &*self.0;
+        let (key, mut state) = (keys.member_key(committee.record()), lock(&self.0.state));
+        let signer = key.clone().and_then(|key| Signer::new(committee, key));
+        let opened = self.open_votes(&mut state, committee, signer)?;
+        key.map_or(Ok(()), |key| keys.make_present(&key))?;
+        state.seated = opened.is_ok().then(|| committee.epoch());
+        *lock(&self.0.no_vote) = opened.as_ref().err().copied();
+        opened.or_else(|reason| {
+            tracing::warn!("{reason}: this node follows the committee and does not vote");
+            let journal = VoteJournal::of_follower(folder, *sync, committee.epoch())?;
+            Ok(Opened { journal, records: Vec::new(), signer: None, found: None })
+        })
+    }
+
+    /// Begins the inquiry, after the start has entered its epoch. `found` is from [`Opened`], and `height` as in [`Facts`].
+    pub(super) fn begin_inquiry(&self, found: Option<Owner>, height: Option<Height>) {
+        let mut state = lock(&self.0.state);
+        (state.at_start, state.height, state.is_inquiring) = (found, height, true);
+    }
+
+    /// Enough peers have answered, or their time is up. The node may sign from now on.
+    pub(super) fn end_inquiry(&self) {
+        let mut state = lock(&self.0.state);
+        (state.at_start, state.is_inquiring) = (None, false);
+    }
+
+    /// Judges a peer's certificates, and puts the journal aside if they prove it outdated. Returns whether the node has
+    /// lost its vote by that, and must start again. `tip` must be read after they arrived.
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub(super) fn hear(&self, shown: &[Certificate], genesis: B256, tip: Height) -> Result<bool, NodeError> {
+        let Some(facts) = self.facts(&lock(&self.0.state)) else { return Ok(false) };
+        let place = |one: &Certificate| (one.statement.position.epoch, one.statement.height);
+        let matters = |one: &&Certificate| facts.is_beyond(place(one).0, place(one).1, Some(Epoch(0)));
+        let latest = |key: &SecretKey| {
+            let own = shown.iter().filter(matters).filter(|one| one.is_signed_by(&key.public(), genesis));
+            Some((address_of(&key.public()), own.map(place).max()?))
+        };
+        let own: Vec<_> = self.0.keys.all().iter().filter_map(latest).collect();
+
+        let mut state = lock(&self.0.state);
+        state.height = state.height.map(|held| held.max(tip));
+        for (key, place) in own {
+            state.shown.entry(key).and_modify(|known| *known = place.max(*known)).or_insert(place);
+        }
+        if !self.facts(&state).is_some_and(|facts| facts.is_outdated(state.seated))
+            || is_mutant("gen-3-no-inquiry")
+        {
+            return Ok(false);
+        }
+        self.put_aside(&mut state)?;
+        Ok(state.seated.is_some())
+    }
+
+    /// The present key and the next one, and whether the node would vote with each in an epoch that has not begun.
+    pub(super) fn offers(&self) -> Vec<(SecretKey, Offer)> {
+        let state = lock(&self.0.state);
+        let facts = self.facts(&state);
+        let offer = |key: &SecretKey| match &facts {
+            Some(facts) => facts
+                .offer(address_of(&key.public()), Epoch(u64::MAX))
+                .map_or(Offer::None, Offer::Incarnation),
+            None if state.unusable.is_none() && commands::has_votes(&self.0.folder) => Offer::Unknown,
+            None => Offer::None,
+        };
+        self.0.keys.all().iter().map(|key| (key.clone(), offer(key))).collect()
+    }
+
+    /// Whether the node has a member's key and a journal.
+    pub(super) fn might_vote(&self, committee: &Committee) -> bool {
+        self.0.keys.member_key(committee.record()).is_some() && commands::has_votes(&self.0.folder)
+    }
+
+    /// Why the node does not vote in the present epoch.
+    pub(super) fn no_vote(&self) -> Option<NoVote> {
+        *lock(&self.0.no_vote)
+    }
+
+    /// The member's own journal, or the reason why it does not count.
+    fn open_votes(
+        &self,
+        state: &mut State,
+        committee: &Committee,
+        signer: Option<Signer>,
+    ) -> Result<Result<Opened, NoVote>, NodeError> {
+        let Some(signer) = signer else {
+            // The journal is read all the same, since the node may be added. A follower bears a damaged one.
+            let _ = self.read_votes(state);
+            return Ok(Err(NoVote::NoMember));
+        };
+        let (seat, epoch) =
+            (Seat::of(&committee.record().members[usize::from(signer.index().0)]), committee.epoch());
+        if is_mutant("gen-3-key-creates-memory") && self.0.keys.addresses()[1] == Some(seat.key) {
+            files::make(&self.0.folder, MadeFor { seat, first_epoch: epoch })?;
+        }
+        let (stored, facts) = match self.read_votes(state)? {
+            Ok(read) => read,
+            Err(reason) => return Ok(Err(reason)),
+        };
+        // Only a node that is stopping begins an epoch before its inquiry has ended.
+        let in_time = if state.is_inquiring { Err(NoVote::Behind) } else { Ok(()) };
+        match facts.may_sign(seat, epoch).and(in_time) {
+            Ok(()) => {}
+            Err(NoVote::Outdated) => return self.put_aside(state).map(|()| Err(NoVote::Outdated)),
+            Err(NoVote::OtherKey) => {
+                return self.keep_for_old_key(state, &facts).map(|()| Err(NoVote::OtherKey));
+            }
+            Err(reason) => return Ok(Err(reason)),
+        }
+
+        let Memory { owner: found, mut notes } = facts.memory;
+        let owner = Owner { incarnation: seat.incarnation, epoch: Some(epoch) };
+        if facts.journal_key() != Some(seat.key) && notes.next != Some(seat.key) {
+            // Once the journal names this epoch, nothing else shows that it is older than the key's first vote.
+            files::note_next(&self.0.folder, seat.key)?;
+        }
+        let (journal, records) = if found.epoch == owner.epoch {
+            stored.resume(owner)
+        } else {
+            state.height = Some(committee.record().base);
+            (stored.begin(owner)?, Vec::new())
+        };
+        if notes.made_for.is_none_or(|made| made.seat != seat) {
+            files::note_seat(&self.0.folder, *notes.made_for.insert(MadeFor { seat, first_epoch: epoch }))?;
+        }
+        state.memory = Some(Memory { owner, notes });
+        Ok(Ok(Opened { journal, records, signer: Some(signer), found: Some(found) }))
+    }
+
+    fn read_votes(&self, state: &mut State) -> Result<Result<(Stored, Facts), NoVote>, NodeError> {
+        (state.memory, state.unusable) = (None, None);
+        let notes = match files::read_notes(&self.0.folder) {
+            Ok(notes) => notes,
+            Err(reason) => return Ok(Err(reason)),
+        };
+        state.unusable = Some(notes.made_for);
+        let stored = Stored::open(&self.0.folder.join(VOTES), self.0.sync)?;
+        let Some(owner) = stored.owner() else { return Ok(Err(NoVote::Missing)) };
+        (state.memory, state.unusable) = (Some(Memory { owner, notes }), None);
+        Ok(Ok((stored, self.facts_of(state, Memory::new(owner, notes)))))
+    }
+
+    /// A journal without a note belongs to the key in `validator.key`. So it gets one before the next key moves there.
+    fn keep_for_old_key(&self, state: &mut State, facts: &Facts) -> Result<(), NodeError> {
+        let Memory { owner, mut notes } = facts.memory;
+        if notes.made_for.is_some() || owner.epoch.is_none() {
+            return Ok(());
+        }
+        let seat = Seat { key: facts.present.unwrap_or_default(), incarnation: owner.incarnation };
+        let made_for = *notes.made_for.insert(MadeFor { seat, first_epoch: facts.memory.earliest() });
+        state.memory = Some(Memory { owner, notes });
+        files::note_seat(&self.0.folder, made_for)
+    }
+
+    fn put_aside(&self, state: &mut State) -> Result<(), NodeError> {
+        tracing::error!(
+            "THIS FOLDER IS AN OLDER COPY: this member has signed a block that the folder never had"
+        );
+        state.memory = None;
+        files::put_aside(&self.0.folder)
+    }
+
+    /// The facts at this moment. Commands may have changed the folder, so the notes are read again; the journal is not.
+    fn facts(&self, state: &State) -> Option<Facts> {
+        let notes = files::read_notes(&self.0.folder).ok()?;
+        let owner = match state.memory {
+            Some(known) if known.notes.made_for == notes.made_for => state.at_start.unwrap_or(known.owner),
+            _ if state.unusable == Some(notes.made_for) => return None,
+            _ => Owner { incarnation: notes.made_for?.seat.incarnation, epoch: None },
+        };
+        Some(self.facts_of(state, Memory::new(owner, notes)))
+    }
+
+    fn facts_of(&self, state: &State, memory: Memory) -> Facts {
+        let [present, next] = self.0.keys.addresses();
+        Facts { present, next, memory, height: state.height, shown: state.shown.clone() }
+    }
+}
+
+fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Whether the model runs with this deliberate bug.
+fn is_mutant(name: &str) -> bool {
+    cfg!(test) && synod_types::mutant::active(name)
+}
+
+/// Stands before each write to keys and journals. The model kills a node or a command here.
+pub(super) fn before_write() -> Result<(), NodeError> {
+    #[cfg(test)]
+    model::may_write()?;
+    Ok(())
+}

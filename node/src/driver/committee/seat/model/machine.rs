@@ -1,0 +1,218 @@
+//! The member's machine: a real folder, and the calls that a node and the commands make on it.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use synod_consensus_core::agreement::Record;
+use synod_consensus_core::committee::{
+    Attestation, Attested, Certificate, Committee, Member, Signatures, Signer,
+};
+use synod_consensus_core::{Frame, Journal, pbft};
+use synod_types::{BlockHash, Epoch, Height, Position, PublicKey, SecretKey, Slot};
+use tempfile::TempDir;
+
+use super::{GENESIS, may_write};
+use crate::driver::committee::keys::OwnKeys;
+use crate::driver::committee::seat::commands::{RejoinError, begin_seat, note_next_key, prepare_rejoin};
+use crate::driver::committee::seat::{Offer, Opened, OwnSeat};
+use crate::driver::committee::vote_journal::VOTES;
+use crate::driver::ordering::RecordJournal;
+use crate::driver::start::NodeError;
+use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, VALIDATOR_KEY_FILE};
+use crate::rpc::types::{NoVote, Remedy};
+
+pub(crate) struct Machine {
+    folder: TempDir,
+    /// The epoch and the height of the block log.
+    reached: (Epoch, Height),
+    node: Option<Node>,
+    keys_made: u8,
+}
+
+struct Node {
+    seat: OwnSeat,
+    opened: Opened,
+}
+
+pub(super) struct Backup {
+    files: BTreeMap<PathBuf, Vec<u8>>,
+    reached: (Epoch, Height),
+}
+
+/// How much of a backup an operator restores.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Restore {
+    All,
+    WithoutVotes,
+    Keys,
+    /// The keys replace those of a folder that `synod init` has just made.
+    KeysIntoNewFolder,
+}
+
+/// One member's signature for a block.
+pub(crate) fn attestation(committee: &Committee, signer: &Signer, height: Height) -> Certificate {
+    let position = Position { epoch: committee.epoch(), slot: Slot(height.0 - committee.record().base.0) };
+    let statement = Attested { position, height, block_hash: BlockHash::default() };
+    let signature = Attestation::new(committee, signer, statement).signature;
+    Certificate { statement, signatures: Signatures::new(&[(signer.index(), signature)].into()) }
+}
+
+/// A folder in memory where the system has one: the model syncs thousands of times.
+fn empty_folder() -> TempDir {
+    tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
+}
+
+impl Machine {
+    pub(crate) fn new() -> Self {
+        let mut machine =
+            Self { folder: empty_folder(), reached: (Epoch(0), Height(0)), node: None, keys_made: 0 };
+        machine.init();
+        machine
+    }
+
+    pub(crate) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    fn new_key(&mut self) -> ([u8; 32], PublicKey) {
+        self.keys_made += 1;
+        let seed = [self.keys_made; 32];
+        (seed, SecretKey::from_seed(&seed).public())
+    }
+
+    fn init(&mut self) {
+        let (seed, key) = self.new_key();
+        begin_seat(self.folder(), &key).unwrap();
+        identity::write_plain(&self.folder().join(VALIDATOR_KEY_FILE), &seed).unwrap();
+    }
+
+    fn keys(&self) -> OwnKeys {
+        OwnKeys::open(self.folder().to_owned(), true, None).unwrap()
+    }
+
+    pub(crate) fn key(&self) -> Option<PublicKey> {
+        self.keys().all().first().map(SecretKey::public)
+    }
+
+    pub(super) fn reached(&self) -> (Epoch, Height) {
+        self.reached
+    }
+
+    pub(super) fn runs(&self) -> bool {
+        self.node.is_some()
+    }
+
+    pub(crate) fn stop(&mut self) {
+        self.node = None;
+    }
+
+    pub(super) fn back_up(&self) -> Backup {
+        let entries =
+            ["", VOTES].into_iter().flat_map(|name| fs::read_dir(self.folder().join(name))).flatten();
+        let paths = entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_file());
+        let read =
+            |path: PathBuf| (path.strip_prefix(self.folder()).unwrap().to_owned(), fs::read(path).unwrap());
+        Backup { files: paths.map(read).collect(), reached: self.reached }
+    }
+
+    pub(super) fn restore(&mut self, backup: &Backup, how: Restore) {
+        (self.node, self.folder) = (None, empty_folder());
+        let has_blocks = matches!(how, Restore::All | Restore::WithoutVotes);
+        self.reached = if has_blocks { backup.reached } else { (Epoch(0), Height(0)) };
+        if how == Restore::KeysIntoNewFolder {
+            self.init();
+        }
+        for (name, bytes) in
+            backup.files.iter().filter(|(name, _)| how == Restore::All || !name.starts_with(VOTES))
+        {
+            let path = self.folder().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            synod_files::write::write_private(&path, bytes, synod_files::write::Existing::Replace).unwrap();
+        }
+    }
+
+    pub(crate) fn lose_votes(&mut self) {
+        self.stop();
+        let _ = fs::remove_dir_all(self.folder().join(VOTES));
+    }
+
+    /// How many promises the node remembers, if it votes.
+    pub(crate) fn remembered(&self) -> Option<usize> {
+        let opened = &self.node.as_ref()?.opened;
+        opened.signer.as_ref().map(|_| opened.records.len())
+    }
+
+    /// Takes the block at `height`. A node that votes makes a promise, and attests the block.
+    pub(crate) fn vote(&mut self, committee: &Committee, height: Height) -> Option<Certificate> {
+        self.reached.1 = height;
+        let Opened { journal, records, signer, .. } = &mut self.node.as_mut()?.opened;
+        let attestation = attestation(committee, signer.as_ref()?, height);
+        records.push(Record::Pbft(pbft::Record::Stable(attestation.clone())));
+        let (number, restates) = (journal.durable_through().next(), height.0.is_multiple_of(3));
+        let written = records[if restates { 0 } else { records.len() - 1 }..].to_vec();
+        journal.write(&Frame { number, records: written, restates }).unwrap();
+        Some(attestation)
+    }
+
+    /// `synod validator key --next`.
+    pub(crate) fn next_key(&mut self) -> Result<PublicKey, NodeError> {
+        if let Some(key) = identity::open_next_validator(self.folder(), true, None)? {
+            return Ok(key.public());
+        }
+        let (seed, key) = self.new_key();
+        note_next_key(self.folder(), &key)?;
+        may_write()?;
+        identity::write_plain(&self.folder().join(NEXT_VALIDATOR_KEY_FILE), &seed)?;
+        self.node.iter().for_each(|node| node.seat.0.keys.read_next());
+        Ok(key)
+    }
+
+    /// `synod validator rejoin`. `None` if the command refuses.
+    pub(crate) fn rejoin(&self, member: &Member, epoch: Epoch) -> Result<Option<u32>, NodeError> {
+        match prepare_rejoin(self.folder(), member, epoch) {
+            Err(RejoinError::Folder(error)) => Err(error),
+            prepared => Ok(prepared.ok()),
+        }
+    }
+
+    pub(crate) fn start(&mut self, committee: &Committee, shown: &[Certificate]) -> Result<(), NodeError> {
+        self.stop();
+        let seat = OwnSeat::new(self.folder().to_owned(), false, self.keys());
+        let opened = seat.enter(committee)?;
+        seat.begin_inquiry(opened.found, opened.found.map(|_| self.reached.1));
+        self.node = Some(Node { seat: seat.clone(), opened });
+        self.hear(committee, shown).map(|()| seat.end_inquiry())
+    }
+
+    pub(crate) fn hear(&mut self, committee: &Committee, shown: &[Certificate]) -> Result<(), NodeError> {
+        let node = self.node.take().unwrap();
+        let starts_again = node.seat.hear(shown, GENESIS, self.reached.1)?;
+        self.node = Some(node);
+        if starts_again { self.start(committee, shown) } else { Ok(()) }
+    }
+
+    /// The running node gets the last block of its epoch, and begins the next one.
+    pub(crate) fn enter(&mut self, committee: &Committee) -> Result<(), NodeError> {
+        let seat = self.node.take().unwrap().seat;
+        self.reached = (committee.epoch(), committee.record().base);
+        self.node = Some(Node { opened: seat.enter(committee)?, seat });
+        Ok(())
+    }
+
+    /// The incarnation with which the node says that it is ready.
+    pub(crate) fn offer(&self, key: &PublicKey) -> Option<u32> {
+        self.node.as_ref()?.seat.offers().into_iter().find_map(|(own, offer)| match offer {
+            Offer::Incarnation(incarnation) if own.public() == *key => Some(incarnation),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn no_vote(&self) -> Option<NoVote> {
+        self.node.as_ref().unwrap().seat.no_vote()
+    }
+
+    pub(super) fn advice(&self) -> Option<Remedy> {
+        self.no_vote().map(NoVote::remedy)
+    }
+}

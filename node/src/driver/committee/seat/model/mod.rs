@@ -1,0 +1,332 @@
+//! A seeded operator of one member, on the node's real code for keys, journals and changes, without threads or network.
+//!
+//! The operator makes backups, restores them, loses the journal, changes keys, leaves and returns. Any step may be killed
+//! between two writes. Peers replay every attestation that the member ever signed. The model checks that:
+//!
+//! 1. a node that signs in an epoch remembers every promise that the member has made in it;
+//! 2. a node that was ready for a change votes after it;
+//! 3. no replay and no kill silences a member whose journal is intact;
+//! 4. the doctor's advice brings the vote back.
+//!
+//! The exceptions of `docs/recovery.md` are left out: every promise is attested, `votes/` is never restored alone, and peers
+//! are away only while the journal is no restored one.
+#![allow(clippy::unwrap_used)]
+
+mod machine;
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+
+use synod_consensus_core::Random;
+use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, FaultModel, Member};
+use synod_types::committee::{CommitteeChange, SignedChange};
+use synod_types::{B256, Epoch, Height, PublicKey, SecretKey};
+
+use self::machine::{Backup, Restore};
+pub(super) use self::machine::{Machine, attestation};
+use crate::driver::start::NodeError;
+use crate::rpc::types::Remedy;
+
+pub(super) const GENESIS: B256 = B256::repeat_byte(1);
+const NAME: &str = "ours";
+const STEPS: usize = 40;
+
+thread_local! {
+    /// How many more writes succeed before the kill.
+    static WRITES_LEFT: Cell<u64> = const { Cell::new(u64::MAX) };
+}
+
+pub(super) fn may_write() -> Result<(), NodeError> {
+    let left = WRITES_LEFT.get().checked_sub(1).ok_or_else(|| NodeError::Memory("killed".to_owned()))?;
+    WRITES_LEFT.set(left);
+    Ok(())
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Step {
+    Start,
+    Stop,
+    /// The node follows to the tip, and votes in each epoch on its way.
+    Vote,
+    BackUp,
+    Restore(Restore),
+    LoseVotes,
+    NextKey,
+    Replace,
+    /// The command writes its change to a file.
+    Rejoin,
+    Submit,
+    Remove,
+    Add,
+    /// A change that does not concern this member.
+    OtherChange,
+    Doctor,
+}
+
+/// What an operator does in one go.
+const TASKS: &[&[Step]] = {
+    use Step::*;
+    &[
+        &[Start],
+        &[Stop],
+        &[Vote],
+        &[Start, Vote],
+        &[BackUp],
+        &[Restore(self::Restore::All), Start, Vote],
+        &[Restore(self::Restore::All)],
+        &[Restore(self::Restore::WithoutVotes), Start],
+        &[Restore(self::Restore::Keys)],
+        &[Restore(self::Restore::KeysIntoNewFolder), Start],
+        &[LoseVotes, Start],
+        &[NextKey],
+        &[NextKey, BackUp, Replace, Vote],
+        &[Replace],
+        &[Rejoin],
+        &[Rejoin, BackUp, Submit, Vote],
+        &[Submit],
+        &[Remove],
+        &[Add, Vote],
+        &[OtherChange],
+        &[Doctor],
+    ]
+};
+
+enum Failed {
+    Node(NodeError),
+    Violation(String),
+}
+
+impl From<NodeError> for Failed {
+    fn from(error: NodeError) -> Self {
+        Self::Node(error)
+    }
+}
+
+fn demand(holds: bool, otherwise: &str) -> Result<(), Failed> {
+    if holds { Ok(()) } else { Err(Failed::Violation(otherwise.to_owned())) }
+}
+
+struct World {
+    random: Random,
+    machine: Machine,
+    backups: Vec<Backup>,
+    /// The committee of each epoch. Two other members are a quorum, and always there.
+    epochs: Vec<Committee>,
+    tip: Height,
+    /// How many promises the member has made in each epoch.
+    promises: BTreeMap<Epoch, usize>,
+    attestations: Vec<Certificate>,
+    next_key: Option<PublicKey>,
+    /// A change that waits in a file.
+    file: Option<CommitteeChange>,
+    /// Whether `votes/` may be an older copy.
+    is_restored: bool,
+    /// The epoch in which the node must vote: it was ready for it or has voted in it, and has lost nothing since.
+    owed: Option<Epoch>,
+}
+
+pub(super) fn others() -> [SecretKey; 2] {
+    [254, 255].map(|seed| SecretKey::from_seed(&[seed; 32]))
+}
+
+/// The other two members, and ours.
+pub(super) fn members(ours: Option<(PublicKey, u32)>) -> Vec<Member> {
+    let others = others().into_iter().zip(["a", "b"]).map(|(key, name)| Member::new(name, key.public()));
+    others.chain(ours.map(|(key, incarnation)| Member { name: NAME.to_owned(), key, incarnation })).collect()
+}
+
+pub(super) fn committee(epoch: u64, members: Vec<Member>) -> Committee {
+    let (ordering, model) = ("paxos".to_owned(), FaultModel::Crash);
+    Committee::new(GENESIS, EpochRecord { epoch: Epoch(epoch), ordering, model, base: Height(0), members })
+        .unwrap()
+}
+
+impl World {
+    fn new(seed: u64) -> Self {
+        let machine = Machine::new();
+        Self {
+            random: Random::new(seed),
+            epochs: vec![committee(0, members(Some((machine.key().unwrap(), 0))))],
+            machine,
+            backups: Vec::new(),
+            tip: Height(0),
+            promises: BTreeMap::new(),
+            attestations: Vec::new(),
+            next_key: None,
+            file: None,
+            is_restored: false,
+            owed: Some(Epoch(0)),
+        }
+    }
+
+    fn record(&self) -> &EpochRecord {
+        self.epochs.last().unwrap().record()
+    }
+
+    fn ours(&self) -> Option<Member> {
+        self.record().members.get(2).cloned()
+    }
+
+    fn take(&mut self, step: Step) -> Result<(), Failed> {
+        let ours = self.ours();
+        match step {
+            Step::Start => return self.start(),
+            Step::Stop => self.machine.stop(),
+            Step::Vote => return self.follow(),
+            Step::BackUp => self.backups.push(self.machine.back_up()),
+            Step::Restore(how) => {
+                let newest = &self.backups[self.backups.len().saturating_sub(2)..];
+                let Some(backup) = self.random.pick(newest) else { return Ok(()) };
+                (self.is_restored, self.owed) = (how == Restore::All, None);
+                WRITES_LEFT.set(u64::MAX);
+                self.machine.restore(backup, how);
+            }
+            Step::LoseVotes => {
+                (self.is_restored, self.owed) = (false, None);
+                self.machine.lose_votes();
+            }
+            Step::NextKey => self.next_key = Some(self.machine.next_key()?),
+            Step::Replace => {
+                let key = self.next_key.take().filter(|key| ours.is_some_and(|ours| ours.key != *key));
+                key.into_iter().for_each(|key| self.seat(key));
+            }
+            Step::Rejoin => {
+                let Some(ours) = ours else { return Ok(()) };
+                let Some(incarnation) = self.machine.rejoin(&ours, self.record().epoch)? else {
+                    return Ok(());
+                };
+                self.file = Some(self.change(Some((ours.key, incarnation))));
+            }
+            Step::Submit => self.file.take().into_iter().for_each(|change| self.submit(change)),
+            Step::Remove => self.submit(self.change(None)),
+            Step::Add => {
+                self.machine.key().filter(|_| ours.is_none()).into_iter().for_each(|key| self.seat(key))
+            }
+            Step::OtherChange => self.submit(self.change(ours.map(|ours| (ours.key, ours.incarnation)))),
+            Step::Doctor => return self.ask_doctor(),
+        }
+        Ok(())
+    }
+
+    fn change(&self, ours: Option<(PublicKey, u32)>) -> CommitteeChange {
+        CommitteeChange { epoch: self.record().epoch, ordering: "paxos".to_owned(), members: members(ours) }
+    }
+
+    /// `add` and `replace` give a key the incarnation that its node reports.
+    fn seat(&mut self, key: PublicKey) {
+        self.submit(self.change(Some((key, self.machine.offer(&key).unwrap_or(0)))));
+    }
+
+    fn submit(&mut self, change: CommitteeChange) {
+        let mut signed = SignedChange::new(change);
+        assert!(others().iter().all(|key| signed.approve(self.record(), GENESIS, key)));
+        // A change that was written in an earlier epoch is void.
+        let Ok(next) = signed.apply(self.record(), GENESIS, Height(self.tip.0 + 1)) else { return };
+        let is_ready = self.machine.reached().0 == self.record().epoch
+            && next
+                .members
+                .get(2)
+                .is_some_and(|ours| self.machine.offer(&ours.key) == Some(ours.incarnation));
+        (self.tip, self.owed) = (next.base, is_ready.then_some(next.epoch));
+        self.epochs.push(Committee::new(GENESIS, next).unwrap());
+    }
+
+    fn start(&mut self) -> Result<(), Failed> {
+        let are_away = !self.is_restored && self.random.below(3) == 0;
+        let shown = if are_away { &[][..] } else { &self.attestations };
+        self.machine.start(&self.epochs[self.machine.reached().0.0 as usize], shown)?;
+        self.check()
+    }
+
+    fn follow(&mut self) -> Result<(), Failed> {
+        if !self.machine.runs() {
+            return Ok(());
+        }
+        while let Some(next) = self.epochs.get(self.machine.reached().0.0 as usize + 1) {
+            self.machine.enter(next)?;
+            self.check()?;
+        }
+        self.tip.0 += 1;
+        let committee = self.epochs.last().unwrap();
+        if let Some(attestation) = self.machine.vote(committee, self.tip) {
+            *self.promises.entry(committee.epoch()).or_default() += 1;
+            self.attestations.push(attestation);
+            self.owed = Some(committee.epoch());
+        }
+        // A peer connects, and replays them all.
+        self.machine.hear(committee, &self.attestations)?;
+        self.check()
+    }
+
+    fn check(&self) -> Result<(), Failed> {
+        let epoch = self.machine.reached().0;
+        match self.machine.remembered() {
+            Some(remembered) => demand(
+                remembered == self.promises.get(&epoch).copied().unwrap_or(0),
+                "the node votes, and has forgotten promises: the chain can fork",
+            ),
+            None => demand(self.owed != Some(epoch), "the node was ready or intact, and does not vote"),
+        }
+    }
+
+    fn ask_doctor(&mut self) -> Result<(), Failed> {
+        self.start()?;
+        self.follow()?;
+        self.take(Step::Add)?;
+        // A member that has lost its key and its journal gets two pieces of advice.
+        for _ in 0..2 {
+            self.follow()?;
+            let advice: &[Step] = match self.machine.advice() {
+                Some(Remedy::Replace) => &[Step::NextKey, Step::Replace],
+                Some(Remedy::Rejoin) => &[Step::Rejoin, Step::Submit],
+                Some(Remedy::Wait) | None => &[],
+            };
+            advice.iter().try_for_each(|step| self.take(*step))?;
+        }
+        self.follow()?;
+        demand(self.machine.remembered().is_some(), "the doctor's advice did not bring the vote back")
+    }
+}
+
+/// Runs one seed. The error has the violation, and the steps that led to it.
+fn run(seed: u64) -> Result<(), String> {
+    let (mut world, mut story) = (World::new(seed), Vec::new());
+    let tasks = std::iter::repeat_with(|| *world.random.pick(TASKS).unwrap());
+    let steps: Vec<Step> = tasks.flatten().copied().take(STEPS).chain([Step::Doctor]).collect();
+    for step in steps {
+        let is_killed = step != Step::Doctor && world.random.below(4) == 0;
+        WRITES_LEFT.set(if is_killed { world.random.below(5) } else { u64::MAX });
+        let outcome = world.take(step);
+        let writes_left = WRITES_LEFT.replace(u64::MAX);
+        story.push(format!("{step:?}"));
+        let problem = match outcome {
+            Ok(()) => continue,
+            Err(Failed::Node(_)) if writes_left == 0 => {
+                story.push("(killed)".to_owned());
+                continue;
+            }
+            Err(Failed::Node(error)) => error.to_string(),
+            Err(Failed::Violation(violation)) => violation,
+        };
+        let replay = format!("SYNOD_OPERATOR_SEED={seed} cargo test -p synod-node --lib no_operator");
+        return Err(format!("{problem}\nafter: {}\nreplay: {replay}", story.join(" ")));
+    }
+    Ok(())
+}
+
+#[test]
+fn gen_3_no_operator_makes_a_member_vote_without_its_memory() {
+    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
+    let all = 0..number("SYNOD_OPERATOR_SEEDS").unwrap_or(16);
+    for seed in number("SYNOD_OPERATOR_SEED").map_or(all, |seed| seed..seed + 1) {
+        run(seed).unwrap_or_else(|failure| panic!("{failure}"));
+    }
+}
+
+#[test]
+fn gen_3_the_model_kills_each_mutant() {
+    for mutant in ["gen-3-key-creates-memory", "gen-3-any-key", "gen-3-any-epoch", "gen-3-no-inquiry"] {
+        let is_found = synod_types::mutant::with(mutant, || (0..200).any(|seed| run(seed).is_err()));
+        assert!(is_found, "{mutant} survives");
+    }
+}

@@ -1,0 +1,144 @@
+//! What the model leaves out: folders of 0.3.0, forged signatures, lost blocks, late answers and damage.
+#![allow(clippy::unwrap_used, deprecated)]
+
+use std::fs;
+
+use synod_consensus_core::committee::{Committee, Signer};
+use synod_types::{Epoch, Height, PublicKey};
+
+use super::commands::{MemberMemory, RejoinError, begin_member, member_memory, prepare_rejoin};
+use super::files::{NEXT_NOTE, OUTDATED, SEAT_NOTE};
+use super::model::{Machine, attestation, committee, members, others};
+use super::{NoVote, VOTES};
+use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE};
+
+fn with(key: PublicKey, incarnation: u32, epoch: u64) -> Committee {
+    committee(epoch, members(Some((key, incarnation))))
+}
+
+/// A member that has voted for block 10 in epoch 2.
+fn member() -> (Machine, PublicKey) {
+    let mut machine = Machine::new();
+    let key = machine.key().unwrap();
+    machine.start(&with(key, 0, 2), &[]).unwrap();
+    machine.vote(&with(key, 0, 2), Height(10)).unwrap();
+    (machine, key)
+}
+
+fn signed(machine: &Machine, epoch: u64, height: u64) -> super::Certificate {
+    let key = identity::open_validator(machine.folder(), true, None).unwrap().unwrap();
+    let committee = with(key.public(), 0, epoch);
+    attestation(&committee, &Signer::new(&committee, key).unwrap(), Height(height))
+}
+
+fn as_of_release_3(machine: &mut Machine) {
+    machine.stop();
+    for note in [SEAT_NOTE, NEXT_NOTE] {
+        let _ = fs::remove_file(machine.folder().join(VOTES).join(note));
+    }
+}
+
+#[test]
+fn gen_3_an_own_signature_beyond_the_folder_ends_the_vote_even_if_it_arrives_late() {
+    for (epoch, height) in [(2, 11), (3, 1)] {
+        let (mut machine, key) = member();
+        machine.hear(&with(key, 0, 2), &[signed(&machine, epoch, height)]).unwrap();
+        assert_eq!(machine.no_vote(), Some(NoVote::Outdated));
+        assert_eq!(member_memory(machine.folder()).unwrap(), MemberMemory::Missing);
+    }
+}
+
+#[test]
+fn gen_3_a_liar_that_replays_or_forges_signatures_silences_nobody() {
+    let (mut machine, key) = member();
+    let (mut raised, mut moved, later) = (signed(&machine, 2, 10), signed(&machine, 1, 11), with(key, 0, 3));
+    raised.statement.height = Height(11);
+    moved.statement.position.epoch = Epoch(3);
+    let foreign = attestation(&later, &Signer::new(&later, others()[0].clone()).unwrap(), Height(11));
+    let shown = [signed(&machine, 2, 10), signed(&machine, 1, 11), foreign, raised, moved];
+    machine.start(&with(key, 0, 2), &shown).unwrap();
+    assert_eq!(machine.remembered(), Some(1));
+}
+
+#[test]
+fn a_member_that_lost_only_its_blocks_votes_again_in_the_epoch_of_its_promises() {
+    let (mut machine, key) = member();
+    machine.start(&with(key, 0, 1), &[signed(&machine, 2, 11)]).unwrap();
+    assert_eq!(machine.no_vote(), Some(NoVote::Behind));
+    machine.enter(&with(key, 0, 2)).unwrap();
+    assert_eq!(machine.remembered(), Some(1));
+    machine.enter(&with(key, 0, 3)).unwrap();
+    assert_eq!(machine.remembered(), Some(0), "promises end with their epoch");
+}
+
+#[test]
+fn a_next_key_of_release_3_works_only_beside_a_journal_from_before_its_first_epoch() {
+    for (first_epoch, remembered) in [(3, Some(0)), (2, None)] {
+        let (mut machine, _) = member();
+        let next = machine.next_key().unwrap();
+        as_of_release_3(&mut machine);
+        for _restart in 0..2 {
+            machine.start(&with(next, 0, first_epoch), &[]).unwrap();
+            assert_eq!((machine.key(), machine.remembered()), (Some(next), remembered));
+        }
+    }
+}
+
+#[test]
+fn gen_3_a_journal_that_release_3_made_for_a_rejoin_serves_no_earlier_seat() {
+    let (mut machine, key) = member();
+    let next = machine.next_key().unwrap();
+    machine.lose_votes();
+    begin_member(machine.folder(), 1).unwrap();
+    machine.start(&with(key, 1, 3), &[]).unwrap();
+    assert_eq!(machine.no_vote(), Some(NoVote::OtherKey));
+    machine.enter(&with(next, 0, 4)).unwrap();
+    assert_eq!(machine.no_vote(), Some(NoVote::OtherIncarnation));
+    machine.enter(&with(next, 1, 5)).unwrap();
+    assert_eq!(machine.remembered(), Some(0));
+}
+
+#[test]
+fn gen_3_answers_are_judged_again_when_the_epoch_of_a_rejoin_begins() {
+    for (signed_in, no_vote) in [(2, None), (3, Some(NoVote::Outdated))] {
+        let (mut machine, key) = member();
+        machine.stop();
+        begin_member(machine.folder(), 1).unwrap();
+        machine.start(&with(key, 0, 2), &[signed(&machine, signed_in, 12)]).unwrap();
+        machine.enter(&with(key, 1, 3)).unwrap();
+        assert_eq!(machine.no_vote(), no_vote);
+    }
+}
+
+#[test]
+fn rejoin_finds_the_key_that_release_3_put_aside() {
+    let (mut machine, _) = member();
+    let next = machine.next_key().unwrap();
+    machine.stop();
+    let (folder, hidden) = (machine.folder(), machine.folder().join(OUTDATED).join(NEXT_VALIDATOR_KEY_FILE));
+    fs::rename(folder.join(VOTES), folder.join(OUTDATED)).unwrap();
+    fs::rename(folder.join(NEXT_VALIDATOR_KEY_FILE), &hidden).unwrap();
+    let refused = prepare_rejoin(folder, &members(Some((next, 0)))[2], Epoch(3));
+    assert!(matches!(refused, Err(RejoinError::NoKey(Some(found))) if found == hidden));
+    assert!(!folder.join(VOTES).exists());
+}
+
+#[test]
+fn gen_3_a_note_without_its_journal_and_a_damaged_note_give_no_vote_until_a_rejoin() {
+    for is_note_whole in [true, false] {
+        let (mut machine, key) = member();
+        let path = machine.folder().join(VOTES).join(SEAT_NOTE);
+        let mut note = fs::read(&path).unwrap();
+        if is_note_whole {
+            machine.lose_votes();
+            fs::create_dir(path.parent().unwrap()).unwrap();
+        } else {
+            note.truncate(20);
+        }
+        fs::write(&path, note).unwrap();
+        machine.start(&with(key, 0, 2), &[]).unwrap();
+        assert_eq!((machine.no_vote(), machine.offer(&key)), (Some(NoVote::Missing), None));
+        assert_eq!(machine.rejoin(&members(Some((key, 0)))[2], Epoch(2)).unwrap(), Some(1));
+        assert_eq!(machine.offer(&key), Some(1));
+    }
+}
