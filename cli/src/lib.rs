@@ -15,6 +15,7 @@ mod home;
 mod output;
 mod progress;
 mod reader;
+mod review;
 mod rules;
 mod suggest;
 mod table;

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
 use synod_api::types::{ErrorCode, TransactionStatus, TransactionStatusView};
+use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
 use synod_types::{Height, TransactionId};
 
 use super::obstacle::{Advice, Obstacle};
@@ -272,7 +273,7 @@ impl Delivery<'_> {
                 self.output.note(format_args!("submitted an earlier payment again: {}", record.id));
                 Ok(Fate::Pending)
             }
-            Err(CallError::Refused(refusal)) if is_over(refusal.code) => {
+            Err(CallError::Refused(refusal)) if self.is_over(record, refusal.code)? => {
                 if let Some(base) = self.doubt(record, refusal.code)? {
                     return Ok(Fate::Doubtful(base));
                 }
@@ -294,7 +295,7 @@ impl Delivery<'_> {
         progress.say("the node no longer knows it; submitting again");
         match self.node.submit(&record.raw) {
             Err(CallError::Interrupted) => Err(self.interrupted(record.id)),
-            Err(CallError::Refused(refusal)) if is_over(refusal.code) => {
+            Err(CallError::Refused(refusal)) if self.is_over(record, refusal.code)? => {
                 if let Some(base) = self.doubt(record, refusal.code)? {
                     return Err(outcome_unknown(record.id, base));
                 }
@@ -318,11 +319,27 @@ impl Delivery<'_> {
         if let Some(base) = self.doubt(record, refusal.code)? {
             return Err(outcome_unknown(record.id, base));
         }
-        if is_over(refusal.code) {
+        if self.is_over(record, refusal.code)? {
             self.outbox.remove([record])?;
             return Err(refused(refusal));
         }
         Err(stuck(record, &refused(refusal)))
+    }
+
+    /// Whether this refusal means that the transaction can have no effect any more. A change of the committee has none
+    /// after its epoch, and an account that is not listed could not even cancel it.
+    fn is_over(&self, record: &Record, refusal: ErrorCode) -> Outcome<bool> {
+        if matches!(refusal, ErrorCode::NonceTooLow | ErrorCode::Expired) {
+            return Ok(true);
+        }
+        let is_change = is_ledgers(refusal) && record.transaction.to == Some(COMMITTEE_ADDRESS);
+        match is_change.then(|| SignedChange::from_bytes(&record.transaction.data)) {
+            Some(Ok(signed)) => {
+                let view = self.node.validators().settle()?;
+                Ok(signed.change.epoch.0 < view.epoch.saturating_add(view.ends.into()))
+            }
+            _ => Ok(false),
+        }
     }
 
     /// The height up to which the node has pruned its blocks, if one of them may hold the refused transaction. The
@@ -332,7 +349,9 @@ impl Delivery<'_> {
         // A pool checks the last height before the nonce, so it calls a payment expired even if that was made.
         let is_nonce_used = match refusal {
             ErrorCode::NonceTooLow => true,
-            ErrorCode::Expired => self.node.account(transaction.sender).settle()?.nonce > transaction.nonce,
+            _ if refusal == ErrorCode::Expired || transaction.to == Some(COMMITTEE_ADDRESS) => {
+                self.node.account(transaction.sender).settle()?.nonce > transaction.nonce
+            }
             _ => false,
         };
         let base = if is_nonce_used { self.node.status().settle()?.base_height } else { Height(0) };
@@ -390,11 +409,6 @@ impl Delivery<'_> {
         .hint(self.rerun.advice(id))
         .details(serde_json::json!({"id": id.to_string()}))
     }
-}
-
-/// Whether this refusal means that no block can include the transaction any more.
-fn is_over(code: ErrorCode) -> bool {
-    matches!(code, ErrorCode::NonceTooLow | ErrorCode::Expired)
 }
 
 fn say_depth(progress: &Progress, view: &TransactionStatusView, settled_depth: u64) {

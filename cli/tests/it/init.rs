@@ -275,6 +275,11 @@ fn a_consortium_is_made_orders_goes_on_without_one_and_takes_another_in() {
     let dial = [&dial[..], &["--bootstrap", &bonn]].concat();
     let fifth = home.run(&[&line[..], &dial].concat()).json();
     running.push(start(4));
+    assert!(
+        std::fs::read_to_string(home.folder().join("fifth/node.toml"))
+            .unwrap()
+            .contains("heartbeat = \"30s\"")
+    );
     fact(4, "votes", "false");
     let key = fifth["nodes"][0]["validator_key"].as_str().unwrap();
     let approve = ["--member", "net/oslo", "--member", "net/rome", "--member", "bonn"];
@@ -289,6 +294,90 @@ fn a_consortium_is_made_orders_goes_on_without_one_and_takes_another_in() {
     pay(4);
     for node in running {
         assert_eq!(node.end(), 0);
+    }
+}
+
+/// Init code of a proxy that passes each call on to `token`, with storage of its own in which `owner` has 1000 units.
+fn proxy_of(token: &str, owner: &str) -> String {
+    // CALLDATACOPY, DELEGATECALL, RETURNDATACOPY, RETURN.
+    let code = format!("365f5f375f5f365f73{}5af43d5f5f3e3d5ff3", &token[2..]);
+    // SSTORE to the owner's entry of the mapping in slot 3, then return the code that follows.
+    let store = format!("73{}5f5260036020526103e860405f2055", &owner[2..]);
+    format!("0x{store}60{:02x}8060{:02x}5f395ff3{code}", code.len() / 2, store.len() / 2 + 9)
+}
+
+#[test]
+fn a_new_network_takes_over_tokens_a_proxy_nonces_rules_and_lists() {
+    let (home, (old, _)) = (Home::new(), support::net::Net::up(&["--ordering", "zab", "--fork", "cancun"]));
+    let before = |line: &str| old.json(&line.split('|').collect::<Vec<_>>());
+    let after = |line: &str| home.run(&line.split('|').chain(["--json"]).collect::<Vec<_>>());
+    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    let alice = text(&after("wallet|new|alice").json()["address"]);
+    let artifact = concat!(env!("CARGO_MANIFEST_DIR"), "/../vm/contracts/out/Token.json");
+    let token =
+        text(&before(&format!("contract|deploy|{artifact}|--args|Gold|GLD|100|--from|dev0"))["contract"]);
+    let proxy = text(
+        &before(&format!("contract|deploy|{}|--from|dev0|--name|proxy", proxy_of(&token, &alice)))["contract"],
+    );
+    before(&format!("contract|send|token|transfer|{alice}|1000|--from|dev0"));
+    let payer = before(&format!("wallet|send|--from|dev0|--to|{alice}|5"))["from"].clone();
+    before(&format!("validator|allow|account|{alice}"));
+    before("validator|allow|node|2");
+    before("validator|set|senders=listed|closed=true|base_fee_floor=3gwei");
+    let summary = |rpc: &str| {
+        let ask = |method, parameters| support::ask(rpc, method, parameters).unwrap();
+        let (rules, account) = (ask("synod_rules", json!([])), ask("synod_account", json!([payer])));
+        let mut rules: synod_api::types::RulesView = serde_json::from_value(rules).unwrap();
+        let lists = (rules.nodes.remove(0).peer_id, rules.accounts.remove(0).address);
+        (
+            rules.settings.each(),
+            lists,
+            rules.supply,
+            account["nonce"].as_u64().unwrap(),
+            text(&account["balance"]),
+        )
+    };
+    let expected = summary(&old.rpc(0));
+    before("testnet|down");
+    let file = home.folder().join("state.json");
+    let written = before(&format!("validator|state|0|--out|{}", file.display()));
+
+    let first = support::ports();
+    let at = |offset: u16| format!("127.0.0.1:{}", first + offset);
+    let init = format!("init|net|--node|n0={}|--node|n1={}|--node|n2={}", at(0), at(1), at(2));
+    let edited =
+        std::fs::read_to_string(&file).unwrap().replace("\"5000000000000000000\"", "\"6000000000000000000\"");
+    std::fs::write(home.folder().join("edited.json"), edited).unwrap();
+    for (flags, code) in [
+        (format!("--state|state.json|--chain-id|{}", written["chain_id"]), "same_chain_id"),
+        ("--alloc-file|state.json|--mintable".to_owned(), "rules_of_state"),
+        ("--state|edited.json".to_owned(), "bad_state"),
+    ] {
+        assert_eq!(after(&format!("{init}|{flags}")).error_code(2), code);
+    }
+    let made = after(&format!("{init}|--state|state.json")).json();
+    let warnings = made["warnings"].to_string();
+    assert!(
+        made["ordering"] == "zab" && warnings.contains("heights begin") && warnings.contains("is public"),
+        "{made}"
+    );
+    after(&format!(
+        "init|late|--genesis|net/genesis.json|--bootstrap|{}",
+        text(&made["nodes"][0]["address"])
+    ))
+    .json();
+
+    let _nodes =
+        [0, 1, 2].map(|node| start_member(&home, &format!("net/n{node}"), &at(10 + node), first + 20 + node));
+    let rpc = format!("http://{}", at(10));
+    until(&home, &["chain", "status", "--json", "--rpc", &rpc], |status| status["ready"] == true);
+    assert_eq!(summary(&rpc), expected);
+    for (name, address) in [("gold", &token), ("proxy", &proxy)] {
+        after(&format!("contract|add|{name}|{address}|{artifact}|--rpc|{rpc}")).json();
+        after(&format!("contract|send|{name}|transfer|{}|1|--from|alice|--yes|--rpc|{rpc}", text(&payer)))
+            .json();
+        let left = after(&format!("contract|call|{name}|balanceOf|alice|--rpc|{rpc}")).json();
+        assert!(left.to_string().contains("\"999\""), "{left}");
     }
 }
 

@@ -9,6 +9,7 @@ mod audit;
 mod bench;
 mod books;
 mod bpcon;
+mod changes;
 mod committee;
 mod consortium;
 mod contacts;

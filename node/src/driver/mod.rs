@@ -64,6 +64,8 @@ pub use inspect::{
     BalancesError, CertifiedBalances, Damage, FolderCheck, StoredChain, StoredChainError, certified_balances,
     check_folder,
 };
+#[doc(hidden)]
+pub use inspect::{CertifiedState, certified_state};
 pub use liar::{has_lied, is_lying, void_votes};
 pub use ordering::RecordJournal;
 pub use start::{Node, NodeError, Starting};

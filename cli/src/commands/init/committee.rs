@@ -24,7 +24,7 @@ use crate::wallet::names::{Name, NameError};
 pub(super) struct CommitteeOptions {
     /// The protocol that orders the transactions [default: pow]
     #[arg(long, value_name = "ORDERING", value_parser = orderings())]
-    ordering: Option<Ordering>,
+    pub(super) ordering: Option<Ordering>,
     /// Under a committee: one more member, with the key that `synod validator key` printed there; may be given again
     #[arg(long = "member", value_name = "NAME=KEY")]
     members: Vec<NamedKey>,

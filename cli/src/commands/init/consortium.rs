@@ -11,7 +11,7 @@ use crate::output::count;
 use crate::rules::{parse_node_name, parse_peer, setting};
 
 /// The flags.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, PartialEq, Args)]
 #[command(next_help_heading = "A new network's rules (`synod validator set` changes them later)")]
 #[group(id = "rules", multiple = true)]
 pub(super) struct RuleOptions {

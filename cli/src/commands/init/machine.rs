@@ -12,7 +12,7 @@ use crate::choice::forks;
 use crate::failure::{Failure, Outcome};
 
 /// The flags.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, PartialEq, Args)]
 #[command(next_help_heading = "A new network's contracts")]
 #[group(id = "machine", multiple = true)]
 pub(super) struct MachineOptions {

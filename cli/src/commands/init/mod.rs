@@ -9,7 +9,7 @@
 //!
 //! - [`committee`]: the ordering, and the first members. [`network`]: the rest of a genesis. [`allocation`]: its
 //!   money, also from an [`ethereum_genesis`]. [`machine`]: its rules for contracts. [`consortium`]: its other
-//!   rules.
+//!   rules. [`state`]: all of these from a network that has ended.
 //! - [`nodes`]: folders and configurations. [`keys`]: the sealed keys in them.
 
 mod allocation;
@@ -20,6 +20,7 @@ pub(crate) mod keys;
 mod machine;
 mod network;
 mod nodes;
+pub(crate) mod state;
 mod table;
 
 use std::fmt;
@@ -40,11 +41,13 @@ use self::consortium::RuleOptions;
 use self::machine::MachineOptions;
 use self::network::{NetworkOptions, refuse_mining};
 use self::nodes::{NodeAddress, Nodes};
+use self::state::StateFile;
 use super::settings::SettingsOptions;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::output::{count, shown};
+use crate::review::Review;
 use crate::wallet::draft::Wei;
 use crate::wallet::password::PasswordSource;
 
@@ -65,6 +68,9 @@ pub(crate) struct Init {
     /// Join the network of this genesis document instead of making a new one
     #[arg(long, value_name = "FILE", conflicts_with_all = ["network", "machine", "rules", "committee", "nodes"])]
     genesis: Option<PathBuf>,
+    /// Take over the accounts, contracts, rules and lists that `synod validator state` wrote
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["genesis", "alloc_file"])]
+    state: Option<PathBuf>,
     /// Make a folder for a node with this name and this address for others; may be given again
     #[arg(long = "node", id = "nodes", value_name = "NAME=IP:PORT", conflicts_with_all = ["name", "p2p_listen", "address"])]
     nodes: Vec<NodeAddress>,
@@ -135,8 +141,10 @@ impl Init {
     ///
     /// # Errors
     /// When options are wrong or files exist already; then nothing has been written. Or when the disk fails.
-    pub(crate) fn run(self, context: &Context) -> Outcome<()> {
+    pub(crate) fn run(mut self, context: &Context) -> Outcome<()> {
         let created = self.genesis.is_none();
+        let (state, mut warnings) = (self.state()?, Vec::new());
+        let is_own_money = created && state.is_none();
         let joined = self.genesis.as_deref().map(joined_genesis).transpose()?;
         let ordering = joined.as_ref().map_or_else(|| self.committee.ordering(), |genesis| genesis.ordering);
         if ordering.has_committee() {
@@ -150,21 +158,35 @@ impl Init {
                 let miners = nodes.count().saturating_mul(self.settings.mine.unwrap_or(1).max(1));
                 let members = self.committee.members(nodes.voters())?;
                 let (mut genesis, measured) = self.network.build(context, ordering, members, miners)?;
-                self.machine.apply(&mut genesis)?;
-                self.rules.apply(context, &mut genesis)?;
+                if let Some(state) = state {
+                    warnings = state.apply(&mut genesis)?;
+                } else {
+                    self.machine.apply(&mut genesis)?;
+                    self.rules.apply(context, &mut genesis)?;
+                }
                 (genesis, measured)
             }
         };
         let target = check(&genesis)?;
+        match public_money(&genesis) {
+            Some(problem) if is_own_money => return Err(Failure::usage("genesis", problem)),
+            // Anybody can pay such an account, and that must not block a recovery.
+            problem => warnings.extend(problem),
+        }
+        if created && ordering.has_committee() {
+            let for_money = "make the network again with --alloc ACCOUNT=AMOUNT, or with --free";
+            warnings.extend(Review::of_genesis(&genesis).warnings(for_money));
+        }
         let settings = self.settings.resolve(context, false)?;
-        let nodes = nodes.configure(settings, &genesis, created)?;
+        let nodes = nodes.configure(settings, &genesis)?;
         nodes.demand_free()?;
         let whose = nodes.whose();
         let password =
             nodes.need_password().then(|| self.password.choose(whose, &context.output)).transpose()?;
         let progress = context.output.progress("sealing keys");
-        let (made, mut warnings) = nodes.write(&genesis, password.as_ref())?;
+        let (made, of_nodes) = nodes.write(&genesis, password.as_ref())?;
         drop(progress);
+        warnings.splice(0..0, of_nodes);
         warnings.extend(self.machine.warning());
         warnings.extend(created.then(|| consortium::warnings(&genesis)).into_iter().flatten());
         for warning in &warnings {
@@ -194,6 +216,22 @@ impl Init {
         });
         Ok(())
     }
+
+    /// Reads the state to take over, from --state or --alloc-file. Its ordering becomes the default.
+    fn state(&mut self) -> Outcome<Option<StateFile>> {
+        let path =
+            self.state.take().or_else(|| self.network.alloc_file.take_if(|path| StateFile::is_at(path)));
+        let Some(path) = path else { return Ok(None) };
+        if self.machine != MachineOptions::default() || self.rules != RuleOptions::default() {
+            let message =
+                format!("{} brings its own rules and lists, so no flag can set them", path.display());
+            return Err(Failure::usage("rules_of_state", message)
+                .hint("leave those flags out; `synod validator set` and `allow` change the rules once the network runs"));
+        }
+        let file = StateFile::read(&path)?;
+        self.committee.ordering.get_or_insert(file.state.ordering);
+        Ok(Some(file))
+    }
 }
 
 impl Committee {
@@ -221,15 +259,16 @@ fn joined_genesis(path: &Path) -> Outcome<Genesis> {
 fn check(genesis: &Genesis) -> Outcome<Target> {
     let refused = |problem: String| Failure::usage("genesis", problem);
     genesis.check().map_err(|error| refused(error.to_string()))?;
-    if let Some(address) = genesis.alloc.keys().find(|address| synod_testnet::accounts::is_public(address)) {
-        let address = synod_types::address::format_address(address);
-        return Err(refused(format!(
-            "alloc: the key of {address} is public, so anybody could take its money"
-        )));
-    }
     let block = synod_ledger::execution::genesis_block(genesis);
     let rules = Rules::new(&genesis.pow, &block.header).map_err(|error| refused(error.to_string()))?;
     Ok(rules.asert.anchor_target)
+}
+
+/// Names an account with money whose key everybody knows.
+fn public_money(genesis: &Genesis) -> Option<String> {
+    let address = genesis.alloc.keys().find(|address| synod_testnet::accounts::is_public(address))?;
+    let address = synod_types::address::format_address(address);
+    Some(format!("alloc: the key of {address} is public, so anybody could take its money"))
 }
 
 impl fmt::Display for Made {
@@ -258,7 +297,7 @@ impl fmt::Display for Made {
         }
         let (supply, accounts) = (format_syn(self.supply.0), self.accounts);
         match accounts {
-            0 if self.consortium.mintable => {
+            0 if self.consortium.mintable && self.consortium.free => {
                 writeln!(formatter, "  money    none until the committee mints some")?;
             }
             0 if self.consortium.free => writeln!(formatter, "  money    none, and none is needed")?,

@@ -44,7 +44,7 @@ pub(super) struct NetworkOptions {
     alloc: Vec<String>,
     /// The same from a file, one account per line; a table with the columns to and amount; or the accounts and contracts of a geth or Besu genesis
     #[arg(long, value_name = "FILE")]
-    alloc_file: Option<PathBuf>,
+    pub(super) alloc_file: Option<PathBuf>,
     /// The decimal mark of that table, if its amounts do not show it
     #[arg(long, value_enum, ignore_case = true, value_name = "MARK", requires = "alloc_file")]
     decimal: Option<crate::table::Mark>,

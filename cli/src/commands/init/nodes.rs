@@ -164,12 +164,7 @@ impl Nodes {
     ///
     /// # Errors
     /// When settings contradict each other.
-    pub(super) fn configure(
-        self,
-        settings: Settings,
-        genesis: &Genesis,
-        is_new: bool,
-    ) -> Outcome<Configured> {
+    pub(super) fn configure(self, settings: Settings, genesis: &Genesis) -> Outcome<Configured> {
         let mut nodes: Vec<(Planned, Config, NodeKeys)> = Vec::with_capacity(self.planned.len());
         for (node, keys) in self.planned.into_iter().zip(self.keys) {
             if nodes.iter().any(|(other, ..)| {
@@ -181,12 +176,8 @@ impl Nodes {
                 ));
             }
             let mut config = Config::default();
-            // A node whose key is in the genesis belongs to the new network, too.
-            let is_founder =
-                is_new || genesis.members.iter().any(|member| Some(member.key) == keys.validator);
             // Earlier releases can join a network of the fork Cancun, and they refuse this setting.
-            if is_founder && genesis.ordering.has_committee() && genesis.fork != synod_types::ForkName::Cancun
-            {
+            if genesis.ordering.has_committee() && genesis.fork != synod_types::ForkName::Cancun {
                 config.committee.heartbeat = synod_node::config::CommitteeConfig::NEW_HEARTBEAT;
             }
             config.rpc.listen.set_port(config.rpc.listen.port().saturating_add(node.neighbours));

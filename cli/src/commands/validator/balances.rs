@@ -5,7 +5,7 @@
 
 use std::fmt;
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
@@ -24,7 +24,7 @@ use crate::output::count;
 use crate::wallet::draft::Wei;
 
 /// The hint for a folder without certified balances.
-const FOLDER: &str =
+pub(super) const FOLDER: &str =
     "give the folder of a stopped member or follower; `synod testnet stop NODE` stops a local one";
 
 /// Write the last final balances to a file, to start a new network with them
@@ -33,8 +33,8 @@ const FOLDER: &str =
 /// of a stopped member or follower; if there are several, the one with the highest final block. The balances are
 /// checked from the genesis on.
 ///
-/// The new network takes over balances only. Contracts and their storage are lost: deploy them again. The money of
-/// contracts is left out and listed, unless --contracts-to names an account that gets it.
+/// The new network takes over balances only. Contracts, tokens, nonces, rules and lists are lost; `synod validator
+/// state` keeps them. The money of contracts is left out and listed, unless --contracts-to names an account that gets it.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod validator balances /srv/synod --out balances.txt\n  synod init acme2 --ordering pbft --alloc-file balances.txt --node paris=203.0.113.5:30300 …"
@@ -79,11 +79,7 @@ struct Held {
 
 impl Balances {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let folder = match self.folder.is_dir() {
-            true => self.folder.clone(),
-            false => folder_of_node(context, &self.folder.display().to_string())
-                .map_err(|failure| failure.hint(FOLDER))?,
-        };
+        let folder = stopped_folder(context, &self.folder)?;
         let progress = context.output.progress("reading blocks");
         let found = certified_balances(&folder)
             .map_err(|error| Failure::failed("no_balances", error.to_string()).hint(FOLDER))?;
@@ -113,6 +109,14 @@ impl Balances {
         });
         Ok(())
     }
+}
+
+/// The given folder, or that of the local node with this name.
+pub(super) fn stopped_folder(context: &Context, given: &Path) -> Outcome<PathBuf> {
+    if given.is_dir() {
+        return Ok(given.to_owned());
+    }
+    folder_of_node(context, &given.display().to_string()).map_err(|failure| failure.hint(FOLDER))
 }
 
 /// Accounts with their balances.
@@ -174,7 +178,15 @@ impl fmt::Display for Written {
         for Held { address, balance } in &self.contracts {
             writeln!(formatter, "  left out   {} SYN of contract {address}", format_syn(balance.0))?;
         }
-        writeln!(formatter, "  left out   all contracts and their storage: deploy them again")?;
+        writeln!(formatter, "  left out   all contracts and their storage, so all tokens; the nonces")?;
+        writeln!(
+            formatter,
+            "  left out   the rules and the lists: without flags, the new network is open to every node and sender"
+        )?;
+        writeln!(
+            formatter,
+            "  instead    `synod validator state FOLDER --out state.json` keeps all of these"
+        )?;
         write!(
             formatter,
             "  next       synod init NAME --ordering {} --alloc-file {file} --node NAME=ADDRESS:PORT …",

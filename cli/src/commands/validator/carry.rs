@@ -11,10 +11,12 @@ use synod_types::committee::{
     COMMITTEE_ADDRESS, CommitteeChange, EpochRecord, FaultModel, Member, SignedChange, fault_model,
 };
 use synod_types::genesis::Ordering;
+use synod_types::rules::Amendment;
 use synod_types::{Bytes, Epoch, U256};
 
 use super::amend::consequences::Amended;
 use super::change::Standing;
+use super::fate::unless_pending;
 use crate::client::Settle;
 use crate::commands::chain::peers::members_that_stay_apart;
 use crate::commands::wallet::intent::{Intent, SendOptions};
@@ -79,8 +81,9 @@ impl CarryOptions {
             let purpose =
                 record.purpose.clone().filter(|purpose| Some(&purpose.request) == self.request.as_ref())?;
             let signed = SignedChange::from_bytes(&record.transaction.data).ok()?;
-            // A later change may have undone this one.
-            (standing.record.epoch.0 <= signed.change.epoch.0.saturating_add(1))
+            // A later change may have undone this one. None undoes a mint.
+            let mints = signed.change.amendments().iter().any(|one| matches!(one, Amendment::Mint(..)));
+            (mints || standing.record.epoch.0 <= signed.change.epoch.0.saturating_add(1))
                 .then_some((signed, purpose.action))
         };
         let Some(sent) = payment.resume(from, |record| read(record).is_some())? else { return Ok(false) };
@@ -125,7 +128,9 @@ impl CarryOptions {
             question: &question,
             options: &self.send,
         };
-        let sent = payment.make(&intent, || Ok(gas_of(&data)))?;
+        let sent = payment
+            .make(&intent, || Ok(gas_of(&data)))
+            .map_err(|failure| explained(context, signed, failure))?;
         self.finish(&payment, standing, sent, signed, what)
     }
 
@@ -155,16 +160,21 @@ impl CarryOptions {
         what: &str,
     ) -> Outcome<()> {
         let (context, approvals) = (payment.context, signed.approvals.len());
-        let (view, paid) = payment.watch(&mut sent)?;
+        let (view, paid) = payment.watch(&mut sent).map_err(|failure| explained(context, signed, failure))?;
         let paid = paid.titled("the change".to_owned());
         if let Some(receipt) = view.receipt.as_ref().filter(|receipt| !receipt.succeeded) {
             payment.outbox.mark(&sent.slot, true)?;
-            let reason = Reason::of_ledger(&receipt.output);
-            return Err(Failure::new(
-                Exit::Refused,
-                "transaction_failed",
-                format!("the committee did not change: {reason}; the transaction's fee was still paid"),
-            ));
+            let fee = "the transaction's fee was still paid";
+            let failed = |message| Failure::new(Exit::Refused, "transaction_failed", message);
+            return Err(match unless_pending(&Standing::ask(context)?, &signed.change)? {
+                Some(fate) => failed(format!("{fate}; {fee}"))
+                    .hint(fate.next_step().unwrap_or_default())
+                    .details(fate.to_json()["error"]["details"].take()),
+                None => failed(format!(
+                    "the committee did not change: {}; {fee}",
+                    Reason::of_ledger(&receipt.output)
+                )),
+            });
         }
         let begun = self.wait(context, standing, signed.change.epoch)?;
         let changed = Changed {
@@ -215,6 +225,15 @@ impl CarryOptions {
             std::thread::sleep(Duration::from_millis(50));
         }
     }
+}
+
+/// Replaces the refusal of a change that has lost a race by what became of it.
+fn explained(context: &Context, signed: &SignedChange, failure: Failure) -> Failure {
+    if failure.exit() != Exit::Refused {
+        return failure;
+    }
+    let fate = Standing::ask(context).and_then(|standing| unless_pending(&standing, &signed.change));
+    fate.ok().flatten().unwrap_or(failure)
 }
 
 /// Whether a change gives a vote to a member that has none now.

@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_node::files;
 use synod_types::codec;
-use synod_types::committee::{CHANGE_LIMIT, Member, SignedChange};
+use synod_types::committee::{CHANGE_LIMIT, CommitteeChange, Member, SignedChange};
 use synod_types::hash::sha256;
 
 use super::amend::consequences::Amended;
@@ -46,6 +46,7 @@ pub(crate) struct Submit {
 struct Written {
     file: PathBuf,
     what: String,
+    state: &'static str,
     epoch: u64,
     members: Vec<String>,
     approvals: usize,
@@ -57,6 +58,11 @@ impl Sign {
         let standing = Standing::ask(context)?;
         let mut signed = read(&self.file, &standing)?;
         let what = difference(&standing, &signed)?;
+        // Only `submit` refuses: until then, members may still start or be updated.
+        match ready::check(context, &standing, &signed.change, Force::default(), false) {
+            Err(failure) if failure.exit() != Exit::Interrupted => context.output.warning(failure),
+            checked => checked?,
+        }
         self.approvers.approve(context, &standing, &mut signed, &what)?;
         write(context, &self.file, &standing, &signed, &what)
     }
@@ -127,9 +133,37 @@ fn read(path: &Path, standing: &Standing) -> Outcome<SignedChange> {
         return Err(Failure::new(Exit::Refused, "bad_change", message)
             .hint("update synod; if the file was edited, make it again"));
     }
+    super::fate::unless_pending(standing, &signed.change)?.map_or(Ok(()), Err)?;
     signed.change.follow(&standing.record, standing.record.base).map_err(|error| refused(&error))?;
     signed.check_approvals(&standing.record, standing.genesis()).map_err(|error| refused(&error))?;
     Ok(signed)
+}
+
+/// The change to write to `path`. If the file has it already, its approvals stay.
+///
+/// # Errors
+/// When something would be lost: a signed change whose epoch has not ended, or a file that is no change, such as a key.
+pub(super) fn in_place_of(
+    path: &Path,
+    standing: &Standing,
+    change: CommitteeChange,
+) -> Outcome<SignedChange> {
+    if !std::fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() > 0) {
+        return Ok(SignedChange::new(change));
+    }
+    let holds = match parse(path) {
+        Ok(old) if old.approvals.is_empty() || old.change.epoch < standing.record.epoch => {
+            return Ok(SignedChange::new(change));
+        }
+        Ok(old) if old.check_approvals(&standing.record, standing.genesis()).is_err() => {
+            "a change that was signed for another network, or a later epoch".to_owned()
+        }
+        Ok(old) if old.change == change => return Ok(old),
+        Ok(old) => format!("a signed change that is still pending ({})", difference(standing, &old)?),
+        Err(_) => "something other than a change".to_owned(),
+    };
+    Err(Failure::failed("exists", format!("{} holds {holds}", path.display()))
+        .hint("choose another file with --out; --overwrite replaces this one, and its content is lost"))
 }
 
 /// Writes the change to a file, and prints how many approvals are missing.
@@ -146,6 +180,7 @@ pub(super) fn write(
     context.output.result(&Written {
         file: path.to_owned(),
         what: what.to_owned(),
+        state: "pending",
         epoch: signed.change.epoch.0,
         members: signed.change.members.iter().map(|member| member.name.clone()).collect(),
         approvals: signed.approvals.len(),
@@ -160,6 +195,7 @@ impl fmt::Display for Written {
         writeln!(formatter, "✓ {file}: {}", self.what)?;
         let members: Vec<_> = self.members.iter().map(|name| quoted(name)).collect();
         writeln!(formatter, "  members    {}", members.join(", "))?;
+        writeln!(formatter, "  state      pending; void if another change ends epoch {} first", self.epoch)?;
         write!(formatter, "  approvals  {} of {} needed\n  next       ", self.approvals, self.quorum)?;
         if self.approvals < self.quorum {
             write!(formatter, "another member runs: synod validator sign {file} --member FOLDER")

@@ -11,19 +11,21 @@
 //! - [`order`]: another ordering. [`replace`]: another key. [`ready`]: whether the members are ready for a change.
 //! - [`rejoin`]: a new journal for a member that lost its own.
 //! - [`amend`]: other rules, the lists of nodes and accounts, and new money.
-//! - [`mod@file`]: the file with a change.
-//! - [`balances`]: saves the balances for a new network when this one can never decide again.
+//! - [`mod@file`]: the file with a change. [`fate`]: whether a change is pending, made or void.
+//! - [`state`], [`balances`]: save the state, or its money, for a new network when this one can never decide again.
 
 mod amend;
 mod balances;
 mod carry;
 mod change;
+mod fate;
 mod file;
 mod key;
 mod order;
 mod ready;
 mod rejoin;
 mod replace;
+mod state;
 
 use std::path::PathBuf;
 
@@ -59,6 +61,7 @@ pub(crate) enum Validator {
     Sign(file::Sign),
     Submit(file::Submit),
     Key(key::Key),
+    State(state::State),
     Balances(balances::Balances),
 }
 
@@ -96,6 +99,9 @@ pub(crate) struct ChangeOptions {
     /// Write the change and its approvals to a file for others to sign, and submit nothing
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+    /// Replace that file even if it holds a signed change that is still pending, or something else
+    #[arg(long, requires = "out")]
+    overwrite: bool,
     #[command(flatten)]
     approvers: Approvers,
     #[command(flatten)]
@@ -134,6 +140,7 @@ impl Validator {
             Self::Sign(command) => command.run(context),
             Self::Submit(command) => command.run(context),
             Self::Key(command) => command.run(context),
+            Self::State(command) => command.run(context),
             Self::Balances(command) => command.run(context),
         }
     }
@@ -196,8 +203,11 @@ impl ChangeOptions {
     ) -> Outcome<()> {
         // A file is submitted later, and checked then. Only another ordering is refused at once.
         let is_binding = self.out.is_none() || change::ordering_of(&change) != standing.record.ordering;
-        ready::check(context, &standing, &change, self.force, is_binding)?;
-        let mut signed = SignedChange::new(change);
+        let mut signed = match &self.out {
+            Some(path) if !self.overwrite => file::in_place_of(path, &standing, change)?,
+            _ => SignedChange::new(change),
+        };
+        ready::check(context, &standing, &signed.change, self.force, is_binding)?;
         self.approvers.approve(context, &standing, &mut signed, what)?;
         match &self.out {
             Some(path) => file::write(context, path, &standing, &signed, what),

@@ -16,7 +16,7 @@ use synod_types::committee::{CommitteeChange, EpochRecord, FaultModel, Member, Q
 use synod_types::genesis::Ordering;
 use synod_types::{Height, PublicKey};
 
-use super::amend::consequences::Amended;
+use super::amend::consequences::{Amended, review};
 use super::change::{Standing, folder_of_node, ordering_of};
 use crate::client::{CallError, Settle};
 use crate::context::Context;
@@ -31,7 +31,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Whether to go on against advice.
-#[derive(Debug, Clone, Copy, Args)]
+#[derive(Debug, Clone, Copy, Default, Args)]
 pub(super) struct Force {
     /// Go on even if too few members are there to decide afterwards, or one was caught in a lie
     #[arg(long)]
@@ -51,6 +51,7 @@ pub(super) fn check(
     is_binding: bool,
 ) -> Outcome<()> {
     let amended = Amended::by(standing, change)?;
+    review(standing, change, amended.as_ref())?.iter().for_each(|warning| context.output.warning(warning));
     let change = &CommitteeChange { ordering: ordering_of(change), ..change.clone() };
     let model = Ordering::from_name(&change.ordering).and_then(fault_model).unwrap_or(FaultModel::Byzantine);
     let (present, until) = (&standing.record, Instant::now() + PATIENCE);

@@ -191,9 +191,9 @@ impl<'a> Members<'a> {
                 "quorum_lost",
                 true,
                 sentence,
-                "begin a new network with the last final balances: `synod validator balances FOLDER --out \
-                 balances.txt` on a member that still has its blocks, then `synod init NEW --alloc-file \
-                 balances.txt …`; or restore the votes/ folders, if the disks still have them",
+                "begin a new network with the last final state: `synod validator state FOLDER --out state.json` on a \
+                 stopped member that still has its blocks, then `synod init NEW --state state.json …` (`synod \
+                 validator balances` takes the money alone); or use the votes/ folders of the old disks, never of a backup",
             )
         })
     }

@@ -19,6 +19,7 @@ use crate::driver::committee::proof::Proof;
 use crate::driver::committee::{inherited, open_certificates};
 use crate::driver::start::{NodeError, open_stores};
 use crate::driver::stop::Stop;
+use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::history::BLOCKS;
 use crate::driver::storage::open::open_log;
 use crate::home::{Home, HomeError};
@@ -74,39 +75,14 @@ pub enum BalancesError {
 /// # Errors
 /// [`BalancesError`].
 pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesError> {
-    let home = Home::open(folder)?;
-    let genesis = home.genesis().clone();
-    if !genesis.ordering.has_committee() {
-        return Err(BalancesError::NotCertified);
-    }
-    let config = Config::read(&folder.join("node.toml")).map_err(NodeError::from)?;
+    read_decided(folder, balances)
+}
 
-    let OpenedBlocks::Whole(log, _) = open_log(&config, &genesis, BLOCKS, &mut |_| {})? else {
-        return Err(BalancesError::Damaged);
-    };
-    let stores = open_stores(&config, &genesis, log, &Stop::new())?;
-    let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &[]));
-
-    let (certificates, _) = open_certificates(folder, true)?;
-    let ends = inherited(&chain, &stores.snapshots, &certificates)?;
-    let epochs = Epochs::new(Arc::clone(&chain), certificates.clone(), ends);
-
+fn balances(decided: Decided) -> Result<CertifiedBalances, BalancesError> {
+    let Decided { genesis, chain, ordering, signers, uncertified } = decided;
     let head = chain.reader().head();
     let (height, block_hash) = (head.height(), head.hash);
-    let (mut certified, mut signers, mut ordering) = (Height(0), 0, genesis.ordering.name().to_owned());
-    if let Some(certificate) = certificates.newest() {
-        let statement = certificate.statement;
-        let unproven = || BalancesError::Unproven(statement.height);
-        (certified, signers) = (statement.height, certificate.signatures.count());
-        let ends = epochs.successions(statement.position.epoch).ok_or_else(unproven)?;
-        ordering = ends.last().map_or(ordering, |end| end.next.ordering.clone());
-        let proof = Proof { ends, certificate, headers: Vec::new() };
-        if !(chain.is_best(certified, statement.block_hash)
-            && proof.proves(&genesis, certified, statement.block_hash))
-        {
-            return Err(unproven());
-        }
-    } else if height == Height(0) {
+    if height == Height(0) {
         return Err(BalancesError::OnlyGenesis);
     }
     let view = chain.reader().view_at(height).map_err(|_| BalancesError::Unproven(height))?;
@@ -124,6 +100,54 @@ pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesEr
             side.push((address, account.balance));
         }
     }
-    let uncertified = height.0.saturating_sub(certified.0);
     Ok(CertifiedBalances { genesis, ordering, height, block_hash, signers, uncertified, accounts, contracts })
+}
+
+/// A stopped node's chain, proven up to its last certificate. The other fields are as in [`CertifiedBalances`].
+pub(super) struct Decided {
+    pub(super) genesis: Genesis,
+    pub(super) chain: Arc<Chain<NodeDisk>>,
+    ordering: String,
+    signers: usize,
+    pub(super) uncertified: u64,
+}
+
+/// Opens and checks a node's folder, and keeps it locked while `read` runs.
+pub(super) fn read_decided<T>(
+    folder: &Path,
+    read: impl FnOnce(Decided) -> Result<T, BalancesError>,
+) -> Result<T, BalancesError> {
+    let home = Home::open(folder)?;
+    let genesis = home.genesis().clone();
+    if !genesis.ordering.has_committee() {
+        return Err(BalancesError::NotCertified);
+    }
+    let config = Config::read(&folder.join("node.toml")).map_err(NodeError::from)?;
+
+    let OpenedBlocks::Whole(log, _) = open_log(&config, &genesis, BLOCKS, &mut |_| {})? else {
+        return Err(BalancesError::Damaged);
+    };
+    let stores = open_stores(&config, &genesis, log, &Stop::new())?;
+    let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &[]));
+
+    let (certificates, _) = open_certificates(folder, true)?;
+    let ends = inherited(&chain, &stores.snapshots, &certificates)?;
+    let epochs = Epochs::new(Arc::clone(&chain), certificates.clone(), ends);
+
+    let (mut certified, mut signers, mut ordering) = (Height(0), 0, genesis.ordering.name().to_owned());
+    if let Some(certificate) = certificates.newest() {
+        let statement = certificate.statement;
+        let unproven = || BalancesError::Unproven(statement.height);
+        (certified, signers) = (statement.height, certificate.signatures.count());
+        let ends = epochs.successions(statement.position.epoch).ok_or_else(unproven)?;
+        ordering = ends.last().map_or(ordering, |end| end.next.ordering.clone());
+        let proof = Proof { ends, certificate, headers: Vec::new() };
+        if !(chain.is_best(certified, statement.block_hash)
+            && proof.proves(&genesis, certified, statement.block_hash))
+        {
+            return Err(unproven());
+        }
+    }
+    let uncertified = chain.reader().head().height().0.saturating_sub(certified.0);
+    read(Decided { genesis, chain, ordering, signers, uncertified })
 }

@@ -4,26 +4,50 @@
 use synod_api::types::{FollowerView, MemberAnswer, ReadinessView, ReadyMemberView, RulesView};
 use synod_ledger::execution::amend::Constitution;
 use synod_ledger::execution::lists::Register;
+use synod_types::Height;
 use synod_types::amount::format_syn;
-use synod_types::committee::CommitteeChange;
+use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange};
 use synod_types::rules::{Amendment, Role, RuleError, Setting, Who};
-use synod_types::{Height, U256};
 
 use crate::client::Settle;
 use crate::commands::validator::change::Standing;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shown};
+use crate::review::{Review, cost_of_change};
 use crate::wallet::names::Signer;
-
-/// The gas of the largest change.
-const CHANGE_BACK_GAS: u64 = 1_000_000;
 
 /// The rules before and after a change.
 pub(in crate::commands::validator) struct Amended {
     before: RulesView,
     after: Constitution,
     amendments: Vec<Amendment>,
+}
+
+/// The warnings about the rules and lists that any change would leave.
+pub(in crate::commands::validator) fn review(
+    standing: &Standing,
+    change: &CommitteeChange,
+    amended: Option<&Amended>,
+) -> Outcome<Vec<String>> {
+    let rules = match standing.rules(Some(COMMITTEE_ADDRESS)) {
+        Err(failure) if failure.code() == "old_release" => return Ok(Vec::new()),
+        rules => rules?,
+    };
+    let members = standing.session.node.validators().settle()?.members.into_iter();
+    let leaving = members.filter(|old| change.members.iter().all(|member| member.key != old.key));
+    let mut review = Review {
+        settings: rules.settings,
+        most_money: rules.supply,
+        nodes: rules.nodes.into_iter().map(|node| (node.name, node.peer_id)).collect(),
+        leaving: leaving.map(|member| (member.name, member.peer_id)).collect(),
+    };
+    if let Some(amended) = amended {
+        review.settings = amended.after.settings.clone();
+    }
+    let mut warnings = review.warnings("mint first, or keep the fees lower");
+    warnings.extend(amended.and_then(Amended::of_carrier));
+    Ok(warnings)
 }
 
 impl Amended {
@@ -159,6 +183,22 @@ impl Amended {
         })
     }
 
+    fn makes_changes_harder(&self) -> bool {
+        let (before, after) = (&self.before.settings, &self.after.settings);
+        let ends_ethereum = before.ethereum_transactions && !after.ethereum_transactions;
+        !after.free && (ends_ethereum || after.least_base_fee() > before.least_base_fee())
+    }
+
+    /// Tells the signers what [`Amended::demand_way_back`] will demand.
+    fn of_carrier(&self) -> Option<String> {
+        let (before, after) = (&self.before.settings, &self.after.settings);
+        let account = if after.ethereum_transactions { "an account" } else { "a native account" };
+        let needed = format_syn(cost_of_change(before) + cost_of_change(after));
+        self.makes_changes_harder().then(|| {
+            format!("only {account} with {needed} SYN may submit this, so that somebody can pay the fee of a change back")
+        })
+    }
+
     /// Refuses new fees, and the end of Ethereum's transactions, unless the account that carries this change could carry
     /// another one. Otherwise perhaps none could.
     pub(in crate::commands::validator) fn demand_way_back(
@@ -171,17 +211,14 @@ impl Amended {
             let message = format!("{problem}, so perhaps nobody could pay for a change back");
             Err(Failure::new(Exit::Refused, "no_way_back", message).hint(hint))
         };
-        let is_harder = after.least_base_fee() > before.least_base_fee()
-            || (before.ethereum_transactions && !after.ethereum_transactions);
-        if after.free || !is_harder {
+        if !self.makes_changes_harder() {
             return Ok(());
         }
         if !after.ethereum_transactions && payer.signs_as_ethereum() {
             let problem = "the paying account signs Ethereum's transactions, which the network would refuse";
             return refused(problem.to_owned(), "pay --from a native account");
         }
-        let needed =
-            U256::from(CHANGE_BACK_GAS) * U256::from(before.least_base_fee() + after.least_base_fee());
+        let needed = cost_of_change(before) + cost_of_change(after);
         let balance = standing.session.node.account(payer.account().address).settle()?.balance;
         if balance < needed {
             let problem = format!(

@@ -1,0 +1,115 @@
+//! Whether a change is pending, made or void.
+//!
+//! The ledger gives one reason for both of the last two: the change's epoch has ended. But a mint that was made must not be
+//! signed again. So the command reads the blocks that have ended epochs since.
+
+use serde_json::json;
+use synod_api::types::{BlockReference, BlockTransactions, BlockView};
+use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange, SignedChange};
+use synod_types::{Epoch, Height};
+
+use super::change::Standing;
+use crate::client::{Node, Settle};
+use crate::failure::{Exit, Failure, Outcome};
+
+/// What became of a change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fate {
+    /// Its epoch goes on.
+    Pending,
+    /// It took effect with this block.
+    Made(Height),
+    /// Another change ended its epoch with the block `at`. The same amendments may have been made by a later one.
+    Void { at: Height, repeated: Option<Height> },
+    /// Its epoch has ended, and the node no longer has that block.
+    Pruned,
+    /// The node is still in this earlier epoch.
+    Ahead(Epoch),
+}
+
+/// `None` while a change is pending. Otherwise the failure says what became of it, and what to do.
+///
+/// # Errors
+/// When the node does not answer.
+pub(super) fn unless_pending(standing: &Standing, change: &CommitteeChange) -> Outcome<Option<Failure>> {
+    let epoch = change.epoch;
+    let (state, height, message, hint) = match ask(standing, change)? {
+        Fate::Pending => return Ok(None),
+        Fate::Made(at) => (
+            "made",
+            Some(at),
+            format!("this change was made already, in block {at}"),
+            "nothing is left to do",
+        ),
+        Fate::Void { at, repeated: Some(later) } => (
+            "void",
+            Some(at),
+            format!("this change is void, but an equal one took effect in block {later}"),
+            "nothing is left to do, unless you want it twice",
+        ),
+        Fate::Void { at, repeated: None } => (
+            "void",
+            Some(at),
+            format!(
+                "this change is void, and had no effect: another one ended its epoch {epoch} in block {at}"
+            ),
+            "if it is still wanted, make it again with the command that first made it",
+        ),
+        Fate::Pruned => (
+            "unknown",
+            None,
+            format!(
+                "epoch {epoch} has ended, and this node no longer has the block that shows whether by this change"
+            ),
+            "before you make it again, ask a node that has all blocks with --rpc, or look at `synod chain rules`",
+        ),
+        Fate::Ahead(present) => (
+            "unknown",
+            None,
+            format!("this change ends epoch {epoch}, and the node is in epoch {present}"),
+            "the node is behind, or the file is of another network; `synod chain status` shows both",
+        ),
+    };
+    let failure = Failure::new(Exit::Refused, "bad_change", message).hint(hint);
+    Ok(Some(failure.details(json!({"state": state, "height": height}))))
+}
+
+fn ask(standing: &Standing, change: &CommitteeChange) -> Outcome<Fate> {
+    let (node, present) = (&standing.session.node, &standing.record);
+    if change.epoch >= present.epoch {
+        return Ok(if change.epoch == present.epoch { Fate::Pending } else { Fate::Ahead(present.epoch) });
+    }
+    let (pruned, mut at, mut repeated) = (node.status().settle()?.base_height, present.base, None);
+    while at > pruned {
+        let block = node.block(BlockReference::Height(at), true).settle()?;
+        let (position, Some(made)) = (block.commitment.position, made_in(node, &block)?) else { break };
+        if made == *change {
+            return Ok(Fate::Made(at));
+        }
+        if !change.amendments().is_empty() && made.amendments() == change.amendments() {
+            repeated = Some(at);
+        }
+        if position.epoch <= change.epoch {
+            return Ok(Fate::Void { at, repeated });
+        }
+        at = Height(at.0.saturating_sub(position.slot.0.max(1)));
+    }
+    Ok(Fate::Pruned)
+}
+
+/// The change that took effect with an epoch's last block.
+fn made_in(node: &Node, block: &BlockView) -> Outcome<Option<CommitteeChange>> {
+    let BlockTransactions::Full(transactions) = &block.transactions else { return Ok(None) };
+    for transaction in transactions.iter().filter(|one| one.to == Some(COMMITTEE_ADDRESS)) {
+        // A transaction with authorizations succeeds as a plain call, whatever its data.
+        let is_change = synod_types::Transaction::from_bytes(&transaction.raw)
+            .is_ok_and(|whole| whole.body().authorizations.is_empty());
+        if is_change
+            && let Ok(signed) = SignedChange::from_bytes(&transaction.data)
+            && node.transaction(transaction.id).settle()?.receipt.is_some_and(|receipt| receipt.succeeded)
+        {
+            return Ok(Some(signed.change));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,130 @@
+//! `synod validator state`: writes the whole last state and its rules to a file, for `synod init --state`.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use clap::Args;
+use serde::Serialize;
+use synod_files::write::{Existing, write_public};
+use synod_node::driver::certified_state;
+use synod_types::amount::format_syn;
+use synod_types::{B256, Height};
+
+use super::balances::{FOLDER, stopped_folder};
+use crate::commands::init::state::StateFile;
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+use crate::output::count;
+use crate::wallet::draft::Wei;
+
+/// Write the whole last state and its rules to a file, to start a new network with them
+///
+/// This is for a committee that can never decide again because most of its members lost their disks. Give the folder
+/// of a stopped member or follower; if there are several, the one with the highest final block. The state is checked
+/// from the genesis on.
+///
+/// The new network takes over balances, nonces, contracts with their storage, the rules, and the lists of nodes and
+/// accounts. It has another chain id, and its heights begin again.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Example:\n  synod validator state /srv/synod --out state.json\n  synod init acme2 --state state.json --node paris=203.0.113.5:30300 …"
+)]
+pub(crate) struct State {
+    /// The node's folder; on a local test network, its name is enough
+    folder: PathBuf,
+    /// The file for `synod init --state`
+    #[arg(long, value_name = "FILE")]
+    out: PathBuf,
+}
+
+/// The result.
+#[derive(Debug, Serialize)]
+struct Written {
+    file: PathBuf,
+    chain_id: u64,
+    height: Height,
+    block_hash: B256,
+    /// How many of the last blocks were decided, and have no certificate in this folder.
+    uncertified_blocks: u64,
+    ordering: String,
+    accounts: u64,
+    total: Wei,
+    contracts: u64,
+    slots: u64,
+    listed_nodes: u64,
+    listed_accounts: u64,
+    /// It is the same at all nodes that have stopped at this block.
+    checksum: B256,
+    warnings: Vec<String>,
+}
+
+impl State {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        if self.out.exists() {
+            let message = format!("{} exists already and will not be replaced", self.out.display());
+            return Err(Failure::failed("exists", message).hint("choose another file with --out"));
+        }
+        let folder = stopped_folder(context, &self.folder)?;
+        let progress = context.output.progress("reading the state");
+        let found = certified_state(&folder)
+            .map_err(|error| Failure::failed("no_state", error.to_string()).hint(FOLDER))?;
+        let (uncertified_blocks, file) = (found.uncertified, StateFile::new(found));
+        write_public(&self.out, file.text()?.as_bytes(), Existing::Keep)
+            .map_err(|error| Failure::file(&self.out, &error))?;
+        drop(progress);
+        let (state, warnings) = (&file.state, vec![file.warning()]);
+        warnings.iter().for_each(|warning| context.output.warning(warning));
+        context.output.result(&Written {
+            file: self.out,
+            chain_id: state.chain_id,
+            height: file.height,
+            block_hash: file.block_hash,
+            uncertified_blocks,
+            ordering: state.ordering.to_string(),
+            accounts: state.alloc.len() as u64,
+            total: Wei(state.supply()),
+            contracts: state.contracts.values().filter(|one| !one.code.is_empty()).count() as u64,
+            slots: state.contracts.values().map(|one| one.storage.len() as u64).sum(),
+            listed_nodes: state.consortium.nodes.len() as u64,
+            listed_accounts: state.consortium.accounts.len() as u64,
+            checksum: file.checksum,
+            warnings,
+        });
+        Ok(())
+    }
+}
+
+impl fmt::Display for Written {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let file = self.file.display();
+        writeln!(formatter, "✓ {file}: the state after block {} of network {}", self.height, self.chain_id)?;
+        if self.uncertified_blocks > 0 {
+            let blocks = count(self.uncertified_blocks, "block");
+            writeln!(
+                formatter,
+                "  decided    the node stopped before it stored the signatures for the last {blocks}"
+            )?;
+        }
+        writeln!(
+            formatter,
+            "  money      {} SYN in {}",
+            format_syn(self.total.0),
+            count(self.accounts, "account")
+        )?;
+        writeln!(
+            formatter,
+            "  code       {} with {}",
+            count(self.contracts, "contract"),
+            count(self.slots, "slot")
+        )?;
+        let (nodes, accounts) =
+            (count(self.listed_nodes, "listed node"), count(self.listed_accounts, "listed account"));
+        writeln!(formatter, "  rules      all, with {nodes} and {accounts}")?;
+        writeln!(formatter, "  checksum   {}", self.checksum)?;
+        write!(
+            formatter,
+            "  next       synod init NAME --ordering {} --state {file} --node NAME=ADDRESS:PORT …",
+            self.ordering
+        )
+    }
+}

@@ -1,0 +1,81 @@
+//! Real processes, and changes that travel as files: what became of one, and what its signers are told.
+
+use serde_json::Value;
+
+use crate::support::net::Net;
+use crate::support::{Ran, ran};
+
+/// Runs `synod validator`. Words that end in `.json` or `.key` are files in the home.
+fn validator(net: &Net, line: &str) -> Ran {
+    let place = |word: &str| match word.ends_with(".json") || word.ends_with(".key") {
+        true => net.0.path().join(word).display().to_string(),
+        false => word.to_owned(),
+    };
+    let words: Vec<String> = format!("validator {line}").split(' ').map(place).collect();
+    ran(net.synod(&words.iter().map(String::as_str).collect::<Vec<_>>()))
+}
+
+#[track_caller]
+fn done(net: &Net, line: &str) -> Value {
+    validator(net, &format!("{line} --json")).json()
+}
+
+#[test]
+fn a_change_is_pending_made_or_void_and_only_a_finished_one_is_replaced() {
+    let (net, _) = Net::up(&["--ordering", "zab", "--mintable"]);
+    assert_eq!(done(&net, "mint 5 --to dev5 --out made.json")["state"], "pending");
+    done(&net, "mint 6 --to dev5 --out void.json");
+    done(&net, "mint 7 --to dev5 --out repeated.json");
+    for kept in ["made.json", "testnet/node1/validator.key"] {
+        let before = std::fs::read(net.0.path().join(kept)).unwrap();
+        assert_eq!(validator(&net, &format!("mint 8 --to dev5 --json --out {kept}")).error_code(1), "exists");
+        assert_eq!(std::fs::read(net.0.path().join(kept)).unwrap(), before);
+    }
+    let one = net.0.path().join("testnet/node0").display().to_string();
+    assert_eq!(done(&net, &format!("mint 5 --to dev5 --out made.json --member {one}"))["approvals"], 3);
+    done(&net, "mint 9 --to dev5 --out void.json --overwrite");
+
+    done(&net, "submit made.json");
+    net.pay(0);
+    done(&net, "mint 7 --to dev5");
+    for (file, state, may_repeat) in
+        [("made", "made", false), ("void", "void", true), ("repeated", "void", false)]
+    {
+        for command in ["sign", "submit"] {
+            let error = validator(&net, &format!("{command} {file}.json --json")).error(3);
+            assert_eq!(error["details"]["state"], state, "{error}");
+            assert_eq!(error["hint"].as_str().unwrap().contains("make it again"), may_repeat, "{error}");
+        }
+        done(&net, &format!("mint 1 --to dev5 --out {file}.json"));
+    }
+}
+
+#[test]
+fn the_loser_of_a_race_learns_that_the_mint_was_made_and_carries_the_next_change() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--mintable"]);
+    done(&net, "set senders=listed");
+    let mint = "mint 5 --to dev9 --force --json --from";
+    ["1", "2"].iter().for_each(|node| drop(net.json(&["testnet", "stop", node])));
+    std::thread::scope(|scope| {
+        let race = |from| validator(&net, &format!("{mint} {from}"));
+        let racing = ["dev4", "dev5"].map(|from| scope.spawn(move || race(from)));
+        net.until("both to wait", || net.json(&["chain", "status"])["mempool"]["transactions"] == 2);
+        net.json(&["testnet", "up"]);
+        let mut ends = racing.map(|one| one.join().unwrap());
+        ends.sort_by_key(|end| end.code);
+        assert_eq!((ends[0].code, &ends[1].error(3)["details"]["state"]), (0, &"made".into()), "{ends:?}");
+    });
+    done(&net, "allow account dev7 --from dev4");
+    done(&net, "allow account dev8 --from dev5");
+}
+
+#[test]
+fn each_step_of_a_change_names_a_leaving_member_that_stays_listed() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--closed"]);
+    done(&net, "allow node 2");
+    for step in ["remove 2 --out change.json", "sign change.json", "submit change.json"] {
+        let said = validator(&net, step);
+        assert!(said.code == 0 && said.stderr.contains("synod validator deny node node2"), "{said:?}");
+    }
+    done(&net, "deny node node2");
+}

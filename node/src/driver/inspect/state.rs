@@ -1,0 +1,91 @@
+//! Reads the whole last state from a stopped node's folder, in the form of a genesis. It is checked as the
+//! [balances](super::balances) are.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use synod_ledger::execution::lists::{self, Register};
+use synod_ledger::state::{Record, RecordKey, StateRead, View};
+use synod_types::committee::COMMITTEE_ADDRESS;
+use synod_types::genesis::{Contract, Fees, Ordering};
+use synod_types::rules::{Consortium, Settings};
+use synod_types::{Address, BlockHash, Genesis, Height, U256};
+
+use super::balances::{BalancesError, Decided, read_decided};
+
+/// The last state that the committee decided.
+#[derive(Debug)]
+pub struct CertifiedState {
+    /// The state is that after this block.
+    pub height: Height,
+    /// Its hash.
+    pub block_hash: BlockHash,
+    /// How many of the last blocks were decided, and have no certificate here.
+    pub uncertified: u64,
+    /// The network's genesis, with that block's time, accounts, ordering, rules and lists.
+    pub state: Genesis,
+}
+
+/// Reads the certified state from a node's folder.
+///
+/// # Errors
+/// [`BalancesError`].
+pub fn certified_state(folder: &Path) -> Result<CertifiedState, BalancesError> {
+    read_decided(folder, |Decided { genesis, chain, uncertified, .. }| {
+        let (reader, head) = (chain.reader(), chain.reader().head());
+        let (alloc, contracts) = accounts(&head.view).ok_or(BalancesError::Unproven(head.height()))?;
+        let Settings { limits, free, fees, fork, ethereum_transactions, closed, senders, deployers } =
+            reader.rules_after(&head).settings();
+        let nodes = Register::of(&head.view).nodes.into_iter().map(|(name, (id, _))| (name, id)).collect();
+        let accounts =
+            lists::accounts(&head.view).map(|(address, listing)| (address, listing.role)).collect();
+        let ordering = reader.record_after(&head).and_then(|record| Ordering::from_name(&record.ordering));
+        let state = Genesis {
+            time: head.time(),
+            ordering: ordering.unwrap_or(genesis.ordering),
+            members: Vec::new(),
+            alloc,
+            contracts,
+            fees: Fees { initial_base_fee: fees.base_fee_floor, ..fees },
+            limits,
+            fork,
+            ethereum_transactions,
+            unprotected_transactions: genesis.unprotected_transactions && ethereum_transactions,
+            consortium: Consortium {
+                closed,
+                free,
+                senders,
+                deployers,
+                nodes,
+                accounts,
+                ..genesis.consortium
+            },
+            left_out: None,
+            ..genesis
+        };
+        Ok(CertifiedState { height: head.height(), block_hash: head.hash, uncertified, state })
+    })
+}
+
+/// The balances, and the accounts with code, storage or a nonce. `None` if code is missing.
+fn accounts(view: &View) -> Option<(BTreeMap<Address, U256>, BTreeMap<Address, Contract>)> {
+    let (entries, mut balances, mut contracts) =
+        (view.entries(), BTreeMap::new(), BTreeMap::<_, Contract>::new());
+    for (address, account) in entries.accounts {
+        balances.extend((!account.balance.is_zero()).then_some((address, account.balance)));
+        if account.nonce > 0 {
+            contracts.entry(address).or_default().nonce = account.nonce;
+        }
+        if let Some(hash) = account.code_hash {
+            contracts.entry(address).or_default().code = view.code(&hash)?;
+        }
+    }
+    for record in entries.records {
+        if let (RecordKey::Slot(address, slot), Record::Slot(value)) = record {
+            contracts.entry(address).or_default().storage.insert(slot, value.into());
+        }
+    }
+    // Its storage is the old committee, and the lists.
+    contracts.remove(&COMMITTEE_ADDRESS);
+    Some((balances, contracts))
+}
