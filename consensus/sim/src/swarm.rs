@@ -50,7 +50,7 @@ faults! {
     PowerCut = "power-cut",
     /// S-C3: a node stands still for a while.
     Pause = "pause",
-    /// S-C6: a slow disk.
+    /// S-C6: a slow disk. Under a committee and from seed 200 on, it also makes a member's ledger hang for a while.
     SlowDisk = "slow-disk",
     /// S-D3: a sync fails; the node must stop, and starts again.
     SyncError = "sync-error",

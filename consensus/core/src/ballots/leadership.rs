@@ -3,6 +3,9 @@
 //! A member that receives nothing from a leader first asks whether a quorum has lost the leader, too. So a
 //! member with a broken link cannot depose a working leader. After a failed ballot, a member waits for a
 //! random time before the next one. Timers affect only which member leads, never safety.
+//!
+//! A leader that owes progress for long counts as lost, whatever it sends (GEN-18). A leader whose ledger is stuck steps
+//! down (GEN-19). It lacks certified blocks, so it does not probe either.
 
 use std::collections::BTreeMap;
 
@@ -14,9 +17,6 @@ use super::{Ballot, ByBallots, Election};
 use crate::committee::{Common, Event, MemberIndex};
 use crate::effects::Context;
 use crate::time::Time;
-
-/// A member gives up a live leader if a transaction waits for this many timeouts without any progress.
-const PATIENCE: u64 = 8;
 
 /// A member's role. `V` is the type of the accepted values that promises report.
 #[derive(Debug, Clone)]
@@ -44,8 +44,6 @@ pub(crate) struct Leadership<V> {
     /// When the leader's last message arrived, or a ballot was promised.
     heard_at: Option<Time>,
     timers: Timers,
-    /// When a slot was last passed to the ledger, or executed.
-    progress_at: Time,
 }
 
 /// The protocol's task after a deadline.
@@ -69,7 +67,6 @@ impl<V> Leadership<V> {
             leader: None,
             heard_at: None,
             timers: Timers::new(now.plus_ms(wait)),
-            progress_at: now,
         }
     }
 
@@ -183,6 +180,7 @@ impl<V> Leadership<V> {
         }
         self.promised = ballot;
         self.leader = None;
+        common.progress.note_new_leader(cx.now());
         if !mutant!("mpx-1-ballot-reuse") {
             common.persist(P::promised(ballot), PROMISE_BYTES, cx);
         }
@@ -211,6 +209,7 @@ impl<V> Leadership<V> {
         if ballot > self.promised {
             self.promised = ballot;
             self.role = Role::Following;
+            common.progress.note_new_leader(cx.now());
             if !mutant!("mpx-2-forget-promised") {
                 common.persist(P::promised(ballot), PROMISE_BYTES, cx);
             }
@@ -258,11 +257,15 @@ impl<V> Leadership<V> {
             }
             self.promised = ballot;
         }
-        self.role = Role::Following;
-        self.heard_leader(common, cx);
         if self.leader != Some(ballot) {
+            common.progress.note_new_leader(cx.now());
             self.note_leader(ballot, cx);
         }
+        // The answers to a probe may take longer than the leader's next heartbeat.
+        if !matches!(self.role, Role::Probing { .. }) || !self.is_out_of_patience(common, cx.now()) {
+            self.role = Role::Following;
+        }
+        self.heard_leader(common, cx);
         true
     }
 
@@ -345,16 +348,13 @@ impl<V> Leadership<V> {
     }
 
     /// Notes that a slot was passed to the ledger, or executed.
-    pub(crate) fn made_progress(&mut self, now: Time) {
-        self.progress_at = now;
+    pub(crate) fn made_progress(&mut self) {
         self.timers.made_progress();
     }
 
-    /// When this member gives up a live leader that makes no progress although a transaction waits.
+    /// When this member gives up a live leader that makes no progress.
     fn patience_deadline(&self, common: &Common) -> Option<Time> {
-        let oldest = common.proposing.demand.oldest_since.filter(|_| !common.is_executing())?;
-        let patience_ms = self.timeout_ms(common).saturating_mul(PATIENCE);
-        Some(oldest.max(self.progress_at).plus_ms(patience_ms).plus_ms(common.execution_ms() / 2))
+        common.live_leader_deadline(self.timeout_ms(common))
     }
 
     fn is_out_of_patience(&self, common: &Common, now: Time) -> bool {
@@ -379,11 +379,7 @@ impl<V> Leadership<V> {
             return None;
         }
         match self.role {
-            Role::Following => {
-                // Probe only once per patience period. The next period begins here.
-                self.progress_at = self.progress_at.max(now);
-                self.probe(common, cx).map(Turn::Prepare)
-            }
+            Role::Following => self.probe(common, cx).map(Turn::Prepare),
             Role::Probing { .. } => None,
             Role::Preparing { .. } => {
                 self.attempt_failed(common, cx);
@@ -393,7 +389,7 @@ impl<V> Leadership<V> {
         }
     }
 
-    /// The leader's ballot. A leader that no quorum follows steps down.
+    /// The leader's ballot. A leader steps down if no quorum follows it, or if its ledger is stuck.
     pub(crate) fn still_leads<P: ByBallots>(
         &mut self,
         common: &Common,
@@ -403,7 +399,8 @@ impl<V> Leadership<V> {
         let (ballot, now) = (*ballot, cx.now());
         let patience_ms = common.limits().base_timeout_ms.saturating_mul(2);
         let following = followers.values().filter(|at| now.ms_since(**at) < patience_ms).count();
-        if following + 1 < common.quorum() && !mutant!("mpx-12-no-step-down") {
+        let is_alone = following + 1 < common.quorum() && !mutant!("mpx-12-no-step-down");
+        if is_alone || common.progress.is_stuck() {
             self.step_down(common, cx);
             return None;
         }

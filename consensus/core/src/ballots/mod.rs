@@ -210,7 +210,7 @@ pub(crate) trait ByBallots: Rules {
     fn deliver(&mut self, cx: &mut Context<'_, Self>) {
         let (leadership, common) = self.leadership();
         if common.deliver(cx) {
-            leadership.made_progress(cx.now());
+            leadership.made_progress();
         }
     }
 

@@ -21,8 +21,9 @@ impl Bpcon {
     /// Complains about the current ballot, or leaves it, if that is due.
     pub(super) fn weigh_complaints(&mut self, cx: &mut Cx<'_>) {
         loop {
+            self.common.progress.open_since = self.open_since();
             let (ballot, promises) = (self.ballot, &self.promises);
-            let deadline = self.common.view_deadline(&self.timers, self.is_active, self.open_since());
+            let deadline = self.common.view_deadline(&self.timers, self.is_active);
             let has_left = |member| promises.get(&member).is_some_and(|promise| promise.view() > ballot);
             match self.complaints.weigh(ballot, deadline, has_left, &self.common, cx.now()) {
                 Verdict::Stay => return,
@@ -190,7 +191,8 @@ impl Bpcon {
         let plan = plan(&new_ballot.view_changes);
         self.adopt_ballot(new_ballot, &plan);
         cx.tell(Event::LeaderChanged { view: self.ballot.0, leader: self.primary().0.into() });
-        self.timers.view_entered(cx.now());
+        self.timers.view_entered();
+        self.common.progress.note_new_leader(cx.now());
         self.common.repeats.begin_anew();
         if let Some(certificate) = plan.stable {
             self.adopt_certificate(certificate, cx);

@@ -164,7 +164,6 @@ impl Rules for Bpcon {
     }
 
     fn on_moved(&mut self, has_settled: bool, cx: &mut Cx<'_>) {
-        self.timers.made_progress(cx.now(), false);
         if self.common.executed.0 <= self.common.certified().0 + 1 {
             self.settled_at = cx.now();
         }
@@ -288,8 +287,7 @@ impl Bpcon {
         let half_ms = self.timers.timeout_ms(self.common.limits()) / 2;
         let is_uncertified = self.common.executed > self.common.certified();
         let uncertified = is_uncertified.then_some(self.settled_at);
-        let stalled = self.common.stalled_since(&self.timers, self.open_since());
-        let since = [uncertified, stalled].into_iter().flatten().min()?;
+        let since = [uncertified, self.common.owed_since()].into_iter().flatten().min()?;
         Some(since.plus_ms(half_ms)).filter(|_| !mutant!("bpx-7-trust-the-primary"))
     }
 }

@@ -4,7 +4,7 @@
 //! Each part has its own file: `proposing` (the pool, and this member's proposals), `bodies` (payloads,
 //! requested and served), `delivery` (decided slots for the ledger, and fetched blocks), `attestations`
 //! (certificates), `repeats` (retransmission), `pace` (the timeout), `flight` (the size of payloads), `watch` (the
-//! sender whose turn it is).
+//! sender whose turn it is), `progress` (what the leader owes, and a ledger that is stuck).
 //!
 //! In return, an ordering reports the decided slots, the pending messages, and the slot up to which nothing
 //! is needed.
@@ -18,6 +18,7 @@ use super::attestations::Attestations;
 use super::bodies::Bodies;
 use super::flight::Flight;
 use super::pace::Pace;
+use super::progress::Progress;
 use super::proposing::Proposing;
 use super::repeats::Repeats;
 use super::watch::Watch;
@@ -40,6 +41,7 @@ pub struct Common {
     pub(crate) pace: Pace,
     pub(crate) flight: Flight,
     pub(super) watch: Watch,
+    pub(crate) progress: Progress,
     /// The last slot whose block is durable.
     pub(crate) executed: Slot,
     /// The last slot that was passed to the ledger.
@@ -70,6 +72,7 @@ impl Common {
             pace: Pace::new(&config.limits),
             flight: Flight::new(&config.limits),
             watch: Watch::default(),
+            progress: Progress::new(now),
             bodies: Bodies::default(),
             attestations: Attestations { newest: history.certificate.clone(), ..Attestations::default() },
             collector: None,
@@ -92,7 +95,7 @@ impl Common {
     /// Brings the timeouts in this member's limits up to date.
     pub(super) fn keep_pace(&mut self, now: Time) {
         self.config.limits.base_timeout_ms = self.pace.timeout_ms(now);
-        self.config.limits.shortest_timeout_ms = self.pace.shortest_ms();
+        self.config.limits.shortest_timeout_ms = self.pace.shortest_ms(self.config.committee.len());
     }
 
     /// How long a payload that others have may still be on its way to this member. Asking for it earlier would make it
@@ -266,6 +269,10 @@ impl Common {
         }
         if self.ended_at.is_some_and(|end| self.executed >= end) {
             return Some("the next epoch".to_owned());
+        }
+        if self.progress.is_stuck() {
+            let slot = self.executed.0 + 1;
+            return Some(format!("the ledger to execute slot {slot}, long after the others: check the disk"));
         }
         if attempt.is_some() {
             return attempt;

@@ -89,6 +89,8 @@ impl Common {
         let is_next = slot.0 == self.executed.0 + 1 && position.epoch == self.config.committee.epoch();
         assert!(is_next, "the block log appends slots in order: {position} after slot {}", self.executed);
         self.watch_execution(cx.now());
+        self.progress.note_block();
+        self.repeats.note_fetch(true);
         self.proposing.block_at = cx.now();
         self.executed = slot;
         self.delivered = self.delivered.max(slot);
@@ -108,7 +110,9 @@ impl Common {
     ) {
         self.fetching = None;
         let slot = position.slot;
-        if position.epoch == self.config.committee.epoch() && slot > self.executed {
+        let has_block = position.epoch == self.config.committee.epoch() && slot > self.executed;
+        self.repeats.note_fetch(has_block || mutant!("gen-8-no-fetch-back-off"));
+        if has_block {
             (self.executed, self.delivered) = (slot, slot);
             (self.proposing.block_at, self.watch.moved_at) = (cx.now(), cx.now());
             self.repeats.begin_anew();
@@ -129,6 +133,7 @@ impl Common {
 
     fn fetch_later(&mut self, now: Time) {
         let wait_ms = (self.limits().base_timeout_ms / 4).saturating_add(self.transit_ms(now));
+        let wait_ms = wait_ms.max(self.repeats.fetch_back_off_ms(self.limits()));
         self.repeats.fetch_by(now.plus_ms(wait_ms));
     }
 

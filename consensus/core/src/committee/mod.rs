@@ -27,6 +27,7 @@ pub mod interface;
 pub mod members;
 pub mod pace;
 pub mod payload;
+pub(crate) mod progress;
 pub(crate) mod proposing;
 pub mod reads;
 pub(crate) mod repeats;

@@ -142,7 +142,10 @@ impl Pace {
     }
 
     /// The shortest timeout among the members. Until the first measurement, they may all have the usual one.
-    pub(crate) fn shortest_ms(&self) -> u64 {
+    pub(crate) fn shortest_ms(&self, members: usize) -> u64 {
+        if members == 1 && !mutant!("gen-17-never-alone") {
+            return self.floor_ms;
+        }
         let claims = self.surroundings.members.iter().map(|reach| reach.timeout_ms);
         let others = claims.min().unwrap_or(Limits::USUAL_TIMEOUT_MS);
         self.floor_ms.min(others.max(Limits::LEAST_TIMEOUT_MS))

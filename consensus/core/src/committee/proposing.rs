@@ -14,7 +14,7 @@ use alloy_primitives::B256;
 use synod_types::{Slot, mutant};
 
 use super::common::Common;
-use super::{CommitteeProtocol, Event, Job, Payload};
+use super::{CommitteeProtocol, Event, Job, MemberIndex, Payload};
 use crate::effects::{Context, Effect};
 use crate::time::Time;
 
@@ -155,6 +155,21 @@ impl Common {
         let last = self.proposing.block_at.max(self.proposing.proposed_at.unwrap_or_default());
         if self.proposing.is_due(last.plus_ms(idle_ms), cx.now()) && !mutant!("gen-17-no-heartbeat") {
             self.request(Job::Heartbeat, cx);
+        }
+    }
+
+    /// Makes the heartbeat that `proposer` owes, where every member may propose (GEN-18). Members wait for different
+    /// times, so that one block is made.
+    pub(crate) fn keep_time_for<P: CommitteeProtocol>(
+        &mut self,
+        proposer: MemberIndex,
+        next: Slot,
+        cx: &mut Context<'_, P>,
+    ) {
+        let Some((since, me)) = self.heartbeat_owed_since(proposer).zip(self.me()) else { return };
+        let wait_ms = self.limits().base_timeout_ms.saturating_mul(me.0.into());
+        if self.proposing.is_due(since.plus_ms(wait_ms), cx.now()) {
+            self.keep_time(next, cx);
         }
     }
 

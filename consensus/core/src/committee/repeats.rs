@@ -18,11 +18,13 @@ pub(crate) struct Repeats {
     pause_ms: u64,
     /// When certified blocks are fetched, if they have not arrived by then.
     fetch_at: Option<Time>,
+    /// How many fetches in a row have brought no block.
+    failed_fetches: u32,
 }
 
 impl Repeats {
     pub(crate) fn new(now: Time) -> Self {
-        Self { tick_at: now, pause_ms: 0, fetch_at: None }
+        Self { tick_at: now, pause_ms: 0, fetch_at: None, failed_fetches: 0 }
     }
 
     /// The nearest deadline.
@@ -68,6 +70,23 @@ impl Repeats {
         self.pause_ms = if is_pending { self.pause_ms.saturating_mul(2).clamp(1, cap_ms) } else { 0 };
         let wait_ms = if is_pending { self.pause_ms } else { limits.heartbeat_ms };
         self.tick_at = cx.now().plus_ms(jittered(wait_ms, cx.random()));
+    }
+
+    /// Notes whether a fetch, or ordering itself, has brought a block.
+    pub(crate) fn note_fetch(&mut self, has_block: bool) {
+        self.failed_fetches = if has_block { 0 } else { self.failed_fetches.saturating_add(1) };
+    }
+
+    /// The least pause before the next fetch. It doubles with each one that has failed.
+    pub(crate) fn fetch_back_off_ms(&self, limits: &Limits) -> u64 {
+        ((limits.pulse_ms() / 8) << self.failed_fetches.min(7)).min(limits.timeout_cap_ms / 4)
+    }
+
+    /// Ends that pause, because a member that has just connected may have the blocks.
+    pub(crate) fn fetch_again(&mut self, now: Time) {
+        if self.failed_fetches > 0 {
+            self.fetch_at = self.fetch_at.map(|at| at.min(now));
+        }
     }
 
     /// Sets the fetch deadline for certified blocks that are not executed here. They may still arrive by

@@ -141,6 +141,9 @@ pub trait Rules: Sized + Debug {
             Input::Message { from, message } => {
                 let (member, message) = (common.config.committee.member(from), message.into_inner());
                 if let Some(member) = member {
+                    if let Some(executed) = message.executed() {
+                        common.note_answer(member, executed, cx.now());
+                    }
                     self.hear(member, message, cx);
                 } else if let Some(certificate) = message.as_certified() {
                     // A certificate proves itself, so any node may send it.
@@ -148,6 +151,7 @@ pub trait Rules: Sized + Debug {
                 }
             }
             Input::Connected(peer) => {
+                common.repeats.fetch_again(cx.now());
                 self.say_again(Some(peer), cx);
                 self.on_link(peer, true, cx);
             }
@@ -282,6 +286,7 @@ impl<R: Rules> Protocol for R {
         }
         let common = self.common_mut();
         common.keep_pace(cx.now());
+        common.watch_ledger(cx.now());
         common.proposing.due = None;
         self.pursue(cx);
         let (is_pending, proposer) = (self.common().repeats.is_idle() && self.is_pending(), self.proposer());
@@ -297,7 +302,13 @@ impl<R: Rules> Protocol for R {
 
     fn wake_at(&self) -> Option<Time> {
         let common = self.common();
-        let all = [Some(common.repeats.next()), common.proposing.due, common.watch.due, self.deadline()];
+        let all = [
+            Some(common.repeats.next()),
+            common.proposing.due,
+            common.watch.due,
+            common.progress.stuck_at,
+            self.deadline(),
+        ];
         all.into_iter().flatten().min().filter(|_| common.halted().is_none())
     }
 

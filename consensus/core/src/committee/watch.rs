@@ -17,7 +17,7 @@ pub(crate) struct Watch {
     /// When a slot was last passed to the ledger, or executed.
     pub(super) moved_at: Time,
     /// Since when the ledger works on its present blocks.
-    busy_since: Time,
+    pub(super) busy_since: Time,
     /// How long it took for the last ones, in milliseconds.
     busy_ms: u64,
     /// No wait counts from before this time. Heavy blocks move it.
@@ -27,6 +27,13 @@ pub(crate) struct Watch {
     urged_at: Option<Time>,
     /// When the leader is urged next.
     pub(super) due: Option<Time>,
+}
+
+impl Watch {
+    /// The only proposer, if that is another member.
+    pub(super) fn leader(&self) -> Option<MemberIndex> {
+        self.leader.map(|(leader, _)| leader)
+    }
 }
 
 impl Common {

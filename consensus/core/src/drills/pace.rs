@@ -117,3 +117,21 @@ pub fn old_members_count_as_complaining() -> bool {
     stage.pass_ms(401);
     idle == "0" && stage.fact("view") == "1"
 }
+
+/// Fetches that bring nothing become rare, but a new connection is tried at once.
+pub fn failed_fetches_back_off() -> bool {
+    let mut stage = Stage::new(1);
+    stage.hear(2, Message::Certified(stage.certificate(1)));
+    let mut fetches = 0;
+    for _ in 0..300 {
+        stage.pass_ms(100);
+        if stage.jobs.pop().is_some() {
+            fetches += 1;
+            let (position, block_hash) = Default::default();
+            stage.step(Input::Done(Outcome::Installed { position, block_hash }));
+        }
+    }
+    stage.step(Input::Connected(MemberIndex(2).peer()));
+    stage.pass_ms(1);
+    (8..=12).contains(&fetches) && stage.jobs.len() == 1
+}

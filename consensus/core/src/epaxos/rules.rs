@@ -167,8 +167,9 @@ impl Rules for EPaxos {
         if self.may_propose() {
             let next = Slot(self.common.delivered.0 + 1 + self.own_open(Kind::Payload) as u64);
             self.common.ask_pool(next, cx);
-            if self.lowest(cx.now()) == self.common.me() {
-                self.common.keep_time(next, cx);
+            match self.lowest(cx.now()).filter(|lowest| Some(*lowest) != self.common.me()) {
+                None => self.common.keep_time(next, cx),
+                Some(lowest) => self.common.keep_time_for(lowest, next, cx),
             }
         }
     }

@@ -173,7 +173,7 @@ impl Rules for FastPaxos {
     }
 
     fn on_moved(&mut self, _: bool, cx: &mut Cx<'_>) {
-        self.leadership.made_progress(cx.now());
+        self.leadership.made_progress();
         self.on_settled(cx);
         self.deliver(cx);
     }
@@ -193,6 +193,10 @@ impl Rules for FastPaxos {
     }
 
     fn pursue(&mut self, cx: &mut Cx<'_>) {
+        let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
+        let mut votes = open.filter_map(|(_, state)| state.voted);
+        let is_open = votes.any(|vote| Some(vote.round.ballot) == self.leadership.leader());
+        self.common.progress.note_open(is_open, cx.now());
         self.tell_pickup(cx);
         let Some(slot) = self.place_to_propose() else { return };
         self.common.flight.is_one_at_a_time = self.is_open(slot);

@@ -158,7 +158,7 @@ impl Rules for Paxos {
     }
 
     fn on_moved(&mut self, has_settled: bool, cx: &mut Cx<'_>) {
-        self.leadership.made_progress(cx.now());
+        self.leadership.made_progress();
         if has_settled {
             self.on_settled(cx);
         }
@@ -174,6 +174,10 @@ impl Rules for Paxos {
     }
 
     fn pursue(&mut self, cx: &mut Cx<'_>) {
+        let open = self.slots.range(Slot(self.common.delivered.0 + 1)..);
+        let mut votes = open.filter_map(|(_, state)| state.heard);
+        let is_open = votes.any(|vote| Some(vote.ballot) == self.leadership.leader());
+        self.common.progress.note_open(is_open, cx.now());
         if self.may_propose().is_some() {
             self.common.ask_pool_as_leader(self.common.proposing.next, cx);
         }

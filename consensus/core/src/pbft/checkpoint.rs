@@ -17,7 +17,9 @@ impl Pbft {
             let delivered = self.slots.range(next..=self.common.delivered);
             let mut decisions = delivered.filter_map(|(_, state)| state.decision.as_ref());
             let is_committed = self.is_active && decisions.any(|known| known.choice.view == self.view);
-            self.timers.made_progress(cx.now(), is_committed);
+            if is_committed {
+                self.timers.committed();
+            }
         }
     }
 

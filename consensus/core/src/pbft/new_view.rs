@@ -63,7 +63,8 @@ impl Pbft {
         cx.tell(Event::LeaderChanged { view: new_view.view.0, leader: primary.0.into() });
         let plan = plan(&new_view.view_changes);
         self.adopt_view(new_view, &plan);
-        self.timers.view_entered(cx.now());
+        self.timers.view_entered();
+        self.common.progress.note_new_leader(cx.now());
         self.common.repeats.begin_anew();
         if let Some(certificate) = plan.stable {
             self.adopt_certificate(certificate, cx);

@@ -157,7 +157,6 @@ impl Rules for Pbft {
     }
 
     fn on_moved(&mut self, has_settled: bool, cx: &mut Cx<'_>) {
-        self.timers.made_progress(cx.now(), false);
         if has_settled {
             self.on_settled(cx);
         }

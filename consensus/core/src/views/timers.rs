@@ -18,10 +18,6 @@ const FUTURE_LIMIT_MS: u64 = 10_000;
 #[derive(Debug)]
 pub(crate) struct Timers {
     started: Time,
-    /// When the view began here.
-    view_began: Time,
-    /// When a slot was last passed to the ledger, or executed.
-    progress_at: Time,
     /// When the newest certificate arrived.
     certified_at: Time,
 
@@ -33,15 +29,7 @@ pub(crate) struct Timers {
 
 impl Timers {
     pub(crate) fn new(now: Time) -> Self {
-        Self {
-            started: now,
-            view_began: now,
-            progress_at: now,
-            certified_at: now,
-
-            failed: 0,
-            wanted_until: None,
-        }
+        Self { started: now, certified_at: now, failed: 0, wanted_until: None }
     }
 
     /// How long a view may go without progress (PBFT-20).
@@ -59,17 +47,13 @@ impl Timers {
         self.wanted_until.get_or_insert(until);
     }
 
-    pub(crate) fn view_entered(&mut self, now: Time) {
+    pub(crate) fn view_entered(&mut self) {
         self.wanted_until = None;
-        self.view_began = now;
-        self.progress_at = now;
     }
 
-    /// Notes that a slot was passed to the ledger, or executed. `is_committed`: it was committed in the
-    /// current view.
-    pub(crate) fn made_progress(&mut self, now: Time, is_committed: bool) {
-        self.progress_at = now;
-        if is_committed && !mutant!("pbft-20-no-reset") {
+    /// Notes that a slot was committed in the current view.
+    pub(crate) fn committed(&mut self) {
+        if !mutant!("pbft-20-no-reset") {
             self.failed = 0;
         }
     }
@@ -97,53 +81,32 @@ impl Payload {
 }
 
 impl Common {
-    /// When this member complains about the current view, or the one that a quorum wants. `open_since` is the time
-    /// since which the current view's first undecided proposal is known.
-    pub(crate) fn view_deadline(
-        &self,
-        timers: &Timers,
-        is_active: bool,
-        open_since: Option<Time>,
-    ) -> Option<Time> {
+    /// When this member complains about the current view, or the one that a quorum wants.
+    pub(crate) fn view_deadline(&self, timers: &Timers, is_active: bool) -> Option<Time> {
         let timeout_ms = timers.timeout_ms(&self.config.limits);
-        let progress = is_active.then(|| self.stalled_since(timers, open_since)).flatten();
-        let progress = progress.map(|at| at.plus_ms(timeout_ms).plus_ms(self.execution_ms() / 2));
+        let progress = self.progress_deadline(timeout_ms).filter(|_| is_active);
         let patience = self.patience_deadline(timers).filter(|_| is_active);
         let turn = self.end_of_turn(timers).filter(|_| is_active);
         let certificate = self.certificate_deadline(timers).filter(|_| is_active);
         [timers.wanted_until, progress, patience, turn, certificate].into_iter().flatten().min()
     }
 
-    /// Whether the view's timer may run: this member votes, has all certified blocks, and the epoch goes on.
-    fn may_give_up(&self) -> bool {
-        self.votes() && self.certified() <= self.executed && self.ended_at.is_none()
-    }
-
-    /// The time since which a transaction or a proposal waits without progress. The primary is silent, or its
-    /// instances do not finish. A proposal has a timeout of its own, because its transactions may have reached the
-    /// primary late.
-    pub(crate) fn stalled_since(&self, timers: &Timers, open_since: Option<Time>) -> Option<Time> {
-        let waiting = open_since.or(self.proposing.demand.oldest_since).filter(|_| !self.is_executing());
-        let waiting = waiting.or_else(|| mutant!("pbft-18-no-lull").then_some(timers.view_began));
-        let waiting = waiting.filter(|_| self.may_give_up())?;
-        Some(waiting.max(timers.progress_at).max(timers.view_began))
-    }
-
     /// When this member complains about a slow or censoring primary, whose blocks execute nothing of the first sender
     /// in line (PBFT-18). Full blocks are no excuse: the primary was told whose turn it is.
     fn patience_deadline(&self, timers: &Timers) -> Option<Time> {
         let patience_ms = timers.timeout_ms(&self.config.limits).saturating_mul(PATIENCE);
-        let due = self.turn_has_waited(patience_ms, timers.view_began);
-        due.filter(|_| self.may_give_up() && !mutant!("pbft-18-patient"))
+        let due = self.turn_has_waited(patience_ms, self.progress.leader_began());
+        due.filter(|_| self.may_blame_leader() && !mutant!("pbft-18-patient"))
     }
 
     /// When a transaction has waited for a whole turn in this view (PBFT-26). Nothing pauses this timer, so a primary
     /// that serves one transaction in each period of patience gains a bounded time.
     fn end_of_turn(&self, timers: &Timers) -> Option<Time> {
-        let oldest = self.proposing.demand.oldest_since.filter(|_| self.may_give_up())?;
+        let oldest = self.proposing.demand.oldest_since.filter(|_| self.may_blame_leader())?;
         let turn_ms =
             self.limits().turn_ms.max(timers.timeout_ms(self.limits()).saturating_mul(2 * PATIENCE));
-        Some(oldest.max(timers.view_began).plus_ms(turn_ms)).filter(|_| !mutant!("pbft-26-endless-turn"))
+        Some(oldest.max(self.progress.leader_began()).plus_ms(turn_ms))
+            .filter(|_| !mutant!("pbft-26-endless-turn"))
     }
 
     /// When this member gives up a view in which its executed blocks get no certificate (PBFT-24).
@@ -157,7 +120,7 @@ impl Common {
         let limits = &self.config.limits;
         // A member that is only faster than the others must not leave the view alone.
         let patience = timers.timeout_ms(limits).max(limits.base_timeout_ms.saturating_mul(PATIENCE));
-        let from = timers.view_began.max(timers.progress_at).max(timers.certified_at);
+        let from = self.progress_at().max(timers.certified_at);
         (is_owed && !self.is_executing()).then(|| from.plus_ms(patience))
     }
 }

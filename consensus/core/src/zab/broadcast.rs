@@ -152,6 +152,7 @@ impl Zab {
         leading.proposed_at = leading.proposed_at.split_off(&Slot(through.0 + 1));
         let is_new = !std::mem::replace(&mut leading.is_established, true);
         if let (Some(epoch), Some(me)) = (leading.epoch.filter(|_| is_new), me) {
+            self.given_up = None;
             cx.tell(Event::LeaderChanged { view: epoch.0, leader: me.0.into() });
         }
         self.commit(through, cx);
@@ -172,6 +173,8 @@ impl Zab {
         following.told = following.told.max(through);
         let is_new = !std::mem::replace(&mut following.is_active, true);
         if let Some(epoch) = following.epoch.filter(|_| is_new) {
+            self.common.progress.note_new_leader(cx.now());
+            self.given_up = None;
             cx.tell(Event::LeaderChanged { view: epoch.0, leader: following.leader.0.into() });
         }
     }
@@ -193,8 +196,11 @@ impl Zab {
         }
     }
 
-    /// Sends the leader's heartbeat, or steps down if no quorum follows it (ZAB-10).
+    /// Sends the leader's heartbeat, or steps down if no quorum follows it (ZAB-10) or its ledger is stuck (GEN-19).
     pub(super) fn beat(&mut self, cx: &mut Cx<'_>) {
+        if self.common.progress.is_stuck() {
+            return self.look(cx);
+        }
         let (me, now) = (self.common.me(), cx.now());
         let patience = self.timers.silence_ms(self.common.limits()).saturating_mul(2);
         let Role::Leading(leading) = &mut self.role else { return };

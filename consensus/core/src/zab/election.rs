@@ -8,10 +8,13 @@
 //! Followers take no part, so a member that merely does not hear its leader cannot depose it. Members that
 //! still look for a leader do not get the followers' votes. Instead, the announcement of the gathering member
 //! stands for the quorum that supported it.
+//!
+//! A follower leaves a leader that owes progress for long, and ignores its heartbeats until they show progress (GEN-18).
+//! The leader is replaced only if it loses its quorum in this way.
 
 use std::collections::BTreeMap;
 
-use synod_types::mutant;
+use synod_types::{Slot, mutant};
 
 use super::messages::{Message, Vote};
 use super::zxid::ZabEpoch;
@@ -66,6 +69,35 @@ impl Zab {
     pub(super) fn look(&mut self, cx: &mut Cx<'_>) {
         self.take_role(Role::Looking(Looking::since(cx.now())), cx);
         self.renew_vote(cx);
+    }
+
+    /// When this member leaves its established leader, unless that makes progress.
+    pub(super) fn patience_deadline(&self) -> Option<Time> {
+        let Role::Following(Following { is_active: true, is_synced: true, .. }) = self.role else {
+            return None;
+        };
+        self.common.live_leader_deadline(self.timers.silence_ms(self.common.limits()))
+    }
+
+    pub(super) fn give_up_stalled_leader(&mut self, cx: &mut Cx<'_>) {
+        if let Role::Following(Following { leader, epoch, .. }) = self.role
+            && self.patience_deadline().is_some_and(|at| at <= cx.now())
+        {
+            self.attempt_failed(cx);
+            self.given_up = epoch.map(|epoch| (epoch, leader));
+        }
+    }
+
+    /// Whether a heartbeat comes from the leader that this member has left, and the reason for leaving still holds.
+    pub(super) fn is_still_stalled(
+        &self,
+        from: MemberIndex,
+        epoch: ZabEpoch,
+        through: Option<Slot>,
+        now: Time,
+    ) -> bool {
+        let is_owed = self.common.owed_since().is_some_and(|at| at <= now);
+        self.given_up == Some((epoch, from)) && through <= Some(self.committed) && is_owed
     }
 
     /// Begins another election after a failed attempt.
@@ -134,7 +166,8 @@ impl Zab {
         let Some(me) = self.common.me().filter(|_| self.common.end_certificate().is_none()) else { return };
         let (now, quorum) = (cx.now(), self.common.quorum());
         // A member that lacks blocks which are no longer in its log must catch up before it can lead.
-        let may_lead = self.common.fetching.is_none() && self.lost_blocks().is_none();
+        let is_whole = self.common.fetching.is_none() && self.lost_blocks().is_none();
+        let may_lead = is_whole && (!self.common.progress.is_stuck() || mutant!("gen-19-stuck-stands"));
         // The state is that of the durable log (ZAB-2).
         let (state, accepted) = (may_lead.then(|| self.state()), self.accepted.0);
         let recent_ms = self.common.limits().base_timeout_ms.saturating_mul(2);

@@ -171,6 +171,8 @@ pub struct Zab {
     /// A newer certificate, whose slot is not committed here yet.
     unsettled: Option<Certificate>,
     timers: Timers,
+    /// The epoch and the leader that this member has left for making no progress, until a leader is established.
+    given_up: Option<(ZabEpoch, MemberIndex)>,
     /// Whether blocks beyond the log were fetched. Durable.
     is_beyond_log: bool,
 }

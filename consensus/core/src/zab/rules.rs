@@ -58,6 +58,7 @@ impl Rules for Zab {
             settled: None,
             unsettled: None,
             timers: Timers::new(cx.now()),
+            given_up: None,
             is_beyond_log: false,
         };
         for record in records {
@@ -107,6 +108,7 @@ impl Rules for Zab {
             Message::FollowerInfo { accepted, votes } => self.on_join(from, accepted, votes, cx),
             Message::NewEpoch { epoch } => self.on_new_epoch(from, epoch, cx),
             Message::Ping { through, .. } if is_shared => self.on_ping(through, cx),
+            Message::Ping { epoch, through } if self.is_still_stalled(from, epoch, through, cx.now()) => {}
             Message::Ping { epoch, through } => self.on_rival(from, epoch, through.is_some(), cx),
             Message::AskBody { digest } => self.common.serve_body(digest, from.peer(), cx),
             Message::Body(body) => drop(self.common.bodies.hold_wanted(body)),
@@ -166,6 +168,8 @@ impl Rules for Zab {
         }
         self.announce(cx);
         let last = self.log.last().slot;
+        self.common.progress.note_open(last > self.committed, cx.now());
+        self.give_up_stalled_leader(cx);
         if self.next_zxid().is_some() {
             self.common.ask_pool_as_leader(Slot(last.0 + 1), cx);
         } else if self.may_propose() && last <= self.common.delivered && !mutant!("zab-1-epoch-without-end") {
@@ -175,17 +179,17 @@ impl Rules for Zab {
     }
 
     fn proposer(&self) -> Option<MemberIndex> {
-        let Role::Following(following) = &self.role else { return None };
+        let Role::Following(following) = &self.role else { return self.given_up.map(|(_, leader)| leader) };
         following.is_active.then_some(following.leader)
     }
 
     fn deadline(&self) -> Option<Time> {
         let is_over = matches!(self.role, Role::Looking(_)) || self.common.end_certificate().is_some();
-        (!is_over).then_some(self.timers.due_at)
+        [self.timers.due_at].into_iter().chain(self.patience_deadline()).min().filter(|_| !is_over)
     }
 
     fn on_wake(&mut self, cx: &mut Cx<'_>) {
-        if self.deadline().is_some_and(|at| at <= cx.now()) {
+        if self.deadline().is_some() && self.timers.due_at <= cx.now() {
             match &self.role {
                 Role::Leading(leading) if leading.is_syncing => self.beat(cx),
                 _ => self.attempt_failed(cx),

@@ -11,6 +11,8 @@ use synod_consensus_core::committee::MemberIndex;
 const CHAOS_MS: (u64, u64) = (300, 3_000);
 /// How long a cut lasts.
 const CUT_MS: (u64, u64) = (500, 12_000);
+/// Ledgers hang from this seed on. The searches for mutants use lower ones, and hangs make them several times as long.
+pub(super) const FIRST_SEED_WITH_HANGS: u64 = 200;
 /// How long a primary is cut off, so that the others replace it.
 const ISOLATED_MS: u64 = 3_000;
 /// The longest message delay when the members do not know the bound: sixteen times a mean of at most 60 ms.
@@ -42,6 +44,12 @@ impl<C: Chain> World<C> {
                 let pause = self.random.between(50, 6_000);
                 self.processes[at].paused_until = now.plus_ms(pause);
                 self.count("pause");
+            }
+            Fault::SlowDisk if self.seed >= FIRST_SEED_WITH_HANGS => {
+                let hang_ms = self.random.between(500, 12_000);
+                self.processes[at].hangs_until = now.plus_ms(hang_ms);
+                self.trace.deed(now, at, |_| format!("has a ledger that hangs for {hang_ms} ms"));
+                self.count("ledger hangs");
             }
             Fault::Clock => self.draw_clock(at),
             Fault::Wipe => self.wipe(at),
@@ -261,6 +269,7 @@ impl<C: Chain> World<C> {
         for at in self.core.clone() {
             self.processes[at].clock_ms = self.random.between(0, 9_000) as i64 - 4_500;
             self.processes[at].paused_until = now;
+            self.processes[at].hangs_until = now;
             self.processes[at].sync_us = self.processes[at].sync_us.min(5_000);
             if self.processes[at].replica.is_none() {
                 self.start(at);

@@ -173,6 +173,9 @@ impl<C: Chain> World<C> {
         if state.paused_until > now {
             return self.scheduler.schedule(state.paused_until, Event::BlocksSynced { process, run });
         }
+        if state.hangs_until > now {
+            return self.scheduler.schedule(now.plus_ms(10), Event::BlocksSynced { process, run });
+        }
         self.trace.event(now, 4, at, 0);
         if self.sync_fails(at) {
             return;
@@ -408,7 +411,8 @@ impl<C: Chain> World<C> {
     /// Answers a request for a payload. A heartbeat has no room for transactions.
     pub(super) fn assemble(&mut self, at: usize, max_bytes: usize, max_transactions: usize) {
         // In a real node, the thread that executes blocks also makes payloads.
-        if self.execution_us > 0 && self.processes[at].syncing.is_some() {
+        let is_executing = self.execution_us > 0 && self.processes[at].syncing.is_some();
+        if is_executing || self.processes[at].hangs_until > self.scheduler.now() {
             let again = Event::Assemble {
                 process: at as u8,
                 run: self.processes[at].run,

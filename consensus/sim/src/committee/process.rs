@@ -43,6 +43,8 @@ pub(super) struct Process<N, P: Simulated> {
     pub(super) wake: Option<Time>,
     pub(super) paused_until: Time,
     pub(super) sync_us: u64,
+    /// Until then its ledger finishes no block and makes no payload. The rest of the process runs on.
+    pub(super) hangs_until: Time,
     /// The blocks that are appended but not yet durable.
     pub(super) written: VecDeque<(Position, BlockHash)>,
     pub(super) syncing: Option<usize>,
@@ -80,6 +82,7 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
             run: 0,
             wake: None,
             paused_until: Time(0),
+            hangs_until: Time(0),
             sync_us,
             written: VecDeque::new(),
             syncing: None,

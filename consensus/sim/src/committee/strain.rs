@@ -1,5 +1,6 @@
 //! Committees under strain, with the limits and timeouts of real nodes: far members, slow disks, heavy blocks, narrow
-//! links, and primaries that only seem to work. Nothing is random here, and each scene returns whether its rule holds.
+//! links, ledgers that hang, and primaries that only seem to work.
+//! Nothing is random here, and each scene returns whether its rule holds.
 
 use synod_types::codec;
 
@@ -125,6 +126,39 @@ impl<P: Simulated> Scene<P> {
         self.world.network.cut(other, one, is_cut);
     }
 
+    /// The leader, or the member that makes the heartbeats where there is none.
+    fn leader(&self) -> usize {
+        self.world.leader().map_or(0, |leader| leader.0.into())
+    }
+
+    /// Lets a member's ledger hang for the rest of the scene.
+    fn hang(&mut self, member: usize) {
+        self.world.processes[member].hangs_until = self.world.scheduler.now().plus_ms(10 * LONGEST_MS);
+        self.running.retain(|at| *at != member);
+    }
+
+    /// Lets the leader's ledger hang in the sync of its next block, and returns the leader.
+    fn hang_in_next_sync(&mut self) -> usize {
+        let leader = self.leader();
+        self.run_until(|scene| scene.world.processes[leader].syncing.is_some());
+        self.hang(leader);
+        leader
+    }
+
+    /// Cuts a member's power for good. The others are not told.
+    fn kill(&mut self, member: usize) {
+        self.world.processes[member].power_cut(&mut self.world.random);
+        self.running.retain(|at| *at != member);
+    }
+
+    /// How many blocks become final within this time.
+    fn blocks_within(&mut self, ms: u64) -> u64 {
+        let height = |scene: &Self| scene.world.processes[scene.running[0]].certified_height();
+        let before = height(self);
+        self.pass_ms(ms);
+        height(self) - before
+    }
+
     fn follower(&self) -> usize {
         self.world.leader().map_or(1, |leader| (usize::from(leader.0) + 1) % self.running.len())
     }
@@ -215,6 +249,66 @@ pub fn the_block_interval_is_capped<P: Simulated>() -> bool {
     waited_ms <= 300 && (9..=15).contains(&blocks) && scene.is_steady()
 }
 
+/// GEN-17: a lone member's interval is capped by its own timeout only.
+pub fn a_lone_member_keeps_its_interval<P: Simulated>() -> bool {
+    let limits = Limits { base_timeout_ms: 2_000, block_interval_ms: 1_000, ..Limits::default() };
+    let mut scene = Scene::<P>::new(1, 1, limits);
+    let mut pay = || {
+        let transfer = scene.submit(1, 0);
+        scene.wait_for(&[transfer])
+    };
+    pay() < 100 && (900..1_100).contains(&pay())
+}
+
+/// GEN-18: a leader that shows signs of life but gets no payload from its ledger is replaced, near and far.
+pub fn a_leader_that_proposes_nothing_is_replaced<P: Simulated>() -> bool {
+    [(1, 4_000), (150, 15_000)].into_iter().all(|(delay_ms, most_ms)| {
+        let mut scene = Scene::<P>::new(4, delay_ms, Limits::default());
+        scene.hang(scene.leader());
+        scene.pay_in_turn(3) < most_ms && scene.world.violation.is_none()
+    })
+}
+
+/// GEN-18: the heartbeat goes on when the leader of an idle chain dies, and when its ledger hangs.
+pub fn the_heartbeat_outlives_its_leader<P: Simulated>() -> bool {
+    [true, false].into_iter().all(|dies| {
+        let mut scene = Scene::<P>::new(4, 1, Limits { idle_block_ms: Some(3_000), ..Limits::default() });
+        if dies {
+            scene.kill(scene.leader());
+        } else {
+            scene.hang_in_next_sync();
+        }
+        (4..=6).contains(&scene.blocks_within(15_000)) && scene.world.violation.is_none()
+    })
+}
+
+/// GEN-18: a leader without a heartbeat stays, although all other members have one.
+pub fn a_leader_may_have_no_heartbeat<P: Simulated>() -> bool {
+    let mut scene = Scene::<P>::new(4, 1, Limits::default());
+    let leader = scene.leader();
+    scene.world.limits.idle_block_ms = Some(1_000);
+    for at in (0..4).filter(|at| *at != leader) {
+        scene.world.processes[at].power_cut(&mut scene.world.random);
+        scene.world.start(at);
+        scene.pass_ms(1_000);
+    }
+    scene.blocks_within(15_000) == 0 && scene.leader() == leader
+}
+
+/// GEN-19: a leader whose disk hangs in a sync makes way long before its followers' patience ends. Once the disk is
+/// free, it takes the place of another member in the quorum.
+pub fn a_leader_whose_disk_hangs_makes_way<P: Simulated>() -> bool {
+    let mut scene = Scene::<P>::new(4, 1, Limits::default());
+    scene.submit(2, 0);
+    let hung = scene.hang_in_next_sync();
+    let is_replaced =
+        scene.pay_in_turn(4) < 2_000 && (scene.world.leader().is_none() || scene.leader() != hung);
+    scene.world.processes[hung].hangs_until = scene.world.scheduler.now();
+    scene.kill(scene.running[0]);
+    scene.running.push(hung);
+    is_replaced && scene.pay_in_turn(3) < 4_000 && scene.world.violation.is_none()
+}
+
 /// PBFT-18: a primary that decides blocks which execute nothing is replaced after the members' patience.
 pub fn empty_blocks_are_no_progress<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::with_liar(Fault::Stuffing);
@@ -249,9 +343,7 @@ pub fn a_member_that_was_cut_off_stays<P: Simulated>() -> bool {
 /// FPX-13: with one of three members down, a payment takes a few message delays, and waits for no timer.
 pub fn without_a_fast_quorum_rounds_are_classic() -> bool {
     let mut scene = Scene::<FastPaxos>::new(3, 1, Limits::default());
-    let down = scene.follower();
-    scene.world.processes[down].power_cut(&mut scene.world.random);
-    scene.running.retain(|at| *at != down);
+    scene.kill(scene.follower());
     scene.pass_ms(2_000);
     scene.pay_in_turn(4) < 20
 }
@@ -296,10 +388,15 @@ mod tests {
         slow_disks_depose_nobody: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         heavy_blocks_depose_nobody: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         narrow_links_carry_each_payload_once: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
-        small_payloads_overlap: Pbft Bpcon Paxos;
+        small_payloads_overlap: Pbft Bpcon Paxos Zab;
         the_leader_is_urged: Pbft Bpcon Paxos Zab;
         an_idle_chain_has_its_heartbeat: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         the_block_interval_is_capped: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        a_lone_member_keeps_its_interval: Paxos FastPaxos Zab EPaxos;
+        a_leader_that_proposes_nothing_is_replaced: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        the_heartbeat_outlives_its_leader: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        a_leader_may_have_no_heartbeat: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
+        a_leader_whose_disk_hangs_makes_way: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         empty_blocks_are_no_progress: Pbft Bpcon;
         a_turn_ends: Bpcon;
         a_member_that_was_cut_off_stays: Pbft Bpcon;

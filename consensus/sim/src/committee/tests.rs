@@ -146,6 +146,16 @@ fn the_mutants_of_fast_paxos_die() {
     hunt_all(mutants, &runs, &run, seeds(60));
 }
 
+#[test]
+fn elected_leaders_keep_every_rule_while_ledgers_hang() {
+    for subject in [Subject::Paxos, Subject::FastPaxos, Subject::Zab] {
+        let only = Some(vec![Fault::SlowDisk]);
+        let report = run(&Options { only, ..Options::of(subject, super::chaos::FIRST_SEED_WITH_HANGS) });
+        assert!(report.violation.is_none(), "{:?}\n  {}", report.violation, report.command);
+        assert!(report.coverage.contains_key("ledger hangs"), "{}", report.command);
+    }
+}
+
 /// Fast Paxos: the same, with members that propose their own clients' transactions.
 #[test]
 fn a1_to_a15_hold_under_fast_paxos_over_some_seeds() {

@@ -125,4 +125,28 @@ pub const MUTANTS: &[Mutant] = &[
         "GEN-17",
         strain::the_block_interval_is_capped::<Paxos>
     ),
+    caught_by!(
+        "gen-17-never-alone",
+        "a lone member caps its interval for members that do not exist",
+        "GEN-17",
+        strain::a_lone_member_keeps_its_interval::<Paxos>
+    ),
+    caught_by!(
+        "gen-18-alive-is-enough",
+        "a leader that sends heartbeats need not make progress",
+        "GEN-18",
+        strain::a_leader_that_proposes_nothing_is_replaced::<Paxos>
+    ),
+    caught_by!(
+        "gen-19-stuck-leads-on",
+        "a leader whose ledger hangs keeps sending heartbeats",
+        "GEN-19",
+        strain::a_leader_whose_disk_hangs_makes_way::<Paxos>
+    ),
+    caught_by!(
+        "gen-19-heavy-is-stuck",
+        "a ledger counts as stuck while all members execute a heavy block",
+        "GEN-19",
+        strain::heavy_blocks_depose_nobody::<Paxos>
+    ),
 ];

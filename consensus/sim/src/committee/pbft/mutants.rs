@@ -290,4 +290,22 @@ pub const MUTANTS: &[Mutant] = &[
         "PBFT-26",
         strain::a_turn_ends::<Pbft>
     ),
+    caught_by!(
+        "gen-18-no-heartbeat-owed",
+        "the dead leader of an idle chain is not replaced",
+        "GEN-18",
+        strain::the_heartbeat_outlives_its_leader::<Pbft>
+    ),
+    caught_by!(
+        "gen-18-answers-ignored",
+        "an overdue heartbeat counts against a leader that answers",
+        "GEN-18",
+        strain::a_leader_may_have_no_heartbeat::<Pbft>
+    ),
+    caught_by!(
+        "gen-8-no-fetch-back-off",
+        "blocks that no peer sends are asked for ten times a second",
+        "GEN-8",
+        pace::failed_fetches_back_off
+    ),
 ];

@@ -1,7 +1,9 @@
 //! Deliberate bugs in Zab, in the parts that it shares with other committees, and in the replica around it.
 
-use crate::mutants::{Caught, Mutant, running};
+use crate::committee::strain;
+use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::zab as drills;
+use synod_consensus_core::zab::Zab;
 
 /// A deliberate bug that the drill of this name catches.
 macro_rules! drilled {
@@ -171,5 +173,17 @@ pub const MUTANTS: &[Mutant] = &[
         "slots after the epoch's last are executed",
         "MPX-10",
         slots_after_the_last_are_void
+    ),
+    caught_by!(
+        "gen-18-alive-is-enough",
+        "a leader that sends heartbeats need not make progress",
+        "GEN-18",
+        strain::a_leader_that_proposes_nothing_is_replaced::<Zab>
+    ),
+    caught_by!(
+        "gen-19-stuck-stands",
+        "a member whose ledger hangs stands for election",
+        "GEN-19",
+        strain::a_leader_whose_disk_hangs_makes_way::<Zab>
     ),
 ];
