@@ -126,7 +126,7 @@ pub(super) struct Inbox<P: Protocol> {
 
 impl<P: Protocol> Inbox<P> {
     /// The pool's newest report, if it was not read yet.
-    fn take_demand(&self) -> Option<Input<P>> {
+    pub(super) fn take_demand(&self) -> Option<Input<P>> {
         let newest = self.demand.lock().unwrap_or_else(PoisonError::into_inner).take();
         newest.map(|Demand { oldest_since, turn_since, bytes }| Input::Demand {
             oldest_since,

@@ -37,7 +37,7 @@ pub(in crate::driver) struct DemandReport {
 /// The last report, and what has changed since.
 #[derive(Debug, Default)]
 struct LastDemand {
-    /// Ordering heard that something waits, and has selected nothing since.
+    /// Ordering heard that something waits outside the payloads in flight, and has selected nothing since.
     waits: bool,
     /// Bytes that arrived after the report.
     unreported_bytes: usize,
@@ -141,7 +141,7 @@ impl DemandReport {
     fn report_locked(&self, last: &mut LastDemand) {
         let mut demand = self.measure();
         let (waits, now) = (*self.waits(), self.clock.wall());
-        *last = LastDemand { waits: demand.oldest_since.is_some(), ..LastDemand::default() };
+        *last = LastDemand { waits: demand.bytes > 0, ..LastDemand::default() };
         if waits.pickup != Pickup::AtOnce {
             let due = self.pool.lock().due(&self.pool.offers(), waits, now, COUNTED_BYTES);
             demand.bytes = due.bytes as u64;
@@ -169,5 +169,40 @@ impl DemandReport {
 
     fn waits(&self) -> MutexGuard<'_, Waits> {
         self.waits.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use synod_consensus_core::Input;
+    use synod_consensus_core::agreement::Agreement;
+    use synod_ledger::history::MemoryHistory;
+    use synod_ledger::{Ledger, Options};
+
+    use super::*;
+    use crate::driver::ordering::queues;
+    use crate::mempool::PoolLimits;
+    use crate::mempool::fixture::{Accounts, ROOM, Terms, verified};
+
+    #[test]
+    fn gen_15_a_payment_is_reported_at_once_while_the_one_before_is_in_flight() {
+        let (genesis, clock) = (synod_ledger::testing::genesis(), Clock::start());
+        let ledger =
+            Ledger::open(genesis.clone(), MemoryHistory::default(), Options::new([1; 32])).unwrap().0;
+        let ((inputs, inbox), (moved, _)) = (queues::<Agreement>(), crossbeam_channel::bounded(1));
+        let pool = Arc::new(SharedPool::new(&genesis, PoolLimits::default(), &ledger.head(), moved, clock));
+        let demand = DemandReport::new(Arc::clone(&pool), inputs.demand, clock).unwrap();
+        for sender in 1..=2 {
+            let payment = verified(&Terms { sender, max_fee: 1 << 40, ..Terms::default() });
+            pool.lock().insert(payment.clone(), Origin::Local, clock.wall(), &Accounts::rich()).unwrap();
+            demand.added(payment.transaction().encoded_length(), Origin::Local);
+            assert!(
+                matches!(inbox.take_demand(), Some(Input::Demand { bytes: 1.., .. })),
+                "payment {sender}"
+            );
+            pool.offered(payment.id().0, &demand.select_beyond_offers(ROOM, 0));
+            demand.report();
+        }
     }
 }
