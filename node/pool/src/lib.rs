@@ -5,6 +5,7 @@
 //!   least 10 % more, in both fee and tip.
 //! - Senders are served round robin, each by nonce. A sender whose transaction entered a block goes to the
 //!   end of the line. A higher fee does not bring an earlier turn. Only a committee's member can ask for one (`turns`).
+//!   If not all fit, every second block weights the turns by declared gas (`select`).
 //! - An account that delegates (EIP-7702) has one transaction in a block at a time. Its code can spend its money, so
 //!   nothing says that it can pay for a second one.
 //! - Fees decide which transactions stay when the pool is full. The cheapest last transaction of a queue

@@ -16,6 +16,8 @@ pub struct Offers {
     taken: HashMap<TransactionId, usize>,
     /// The sum of these sizes. It is needed whenever transactions arrive.
     bytes: usize,
+    /// How many payloads have begun so far.
+    pub(super) begun: u64,
 }
 
 impl Offers {
@@ -28,6 +30,7 @@ impl Offers {
         };
         let ids = transactions.into_iter().map(take).collect();
         self.offers.insert(digest, ids);
+        self.begun += 1;
     }
 
     /// A block contains this transaction, and the pool no longer does.

@@ -6,7 +6,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use synod_types::TransactionId;
+use synod_types::{TransactionId, VerifiedTransaction};
+
+use super::Pool;
 
 /// How many replacements are remembered.
 pub(super) const REMEMBERED: usize = 10_000;
@@ -39,6 +41,23 @@ impl Replaced {
         let first = *self.by.get(&id)?;
         let next = |last: &TransactionId| self.by.get(last).copied();
         std::iter::successors(Some(first), next).take(STEPS).last()
+    }
+}
+
+impl Pool {
+    /// Returns the pool log's last transaction for each sender and nonce, and notes the others as replaced.
+    ///
+    /// Their replacements were acknowledged, so no rule of admission may judge them again. A replaced transaction stays
+    /// out even if the one that replaced it has expired.
+    pub fn without_replaced(&mut self, logged: Vec<VerifiedTransaction>) -> Vec<VerifiedTransaction> {
+        let place = |one: &VerifiedTransaction| (one.sender(), one.body().nonce);
+        let last: BTreeMap<_, _> = logged.iter().map(|one| (place(one), one.id())).collect();
+        let (kept, replaced): (Vec<_>, Vec<_>) =
+            logged.into_iter().partition(|one| last[&place(one)] == one.id());
+        for old in &replaced {
+            self.replaced.note(old.id(), last[&place(old)]);
+        }
+        kept
     }
 }
 

@@ -153,6 +153,6 @@ impl Pool {
 }
 
 /// Whether a deliberate bug is on. Only this crate's own tests switch one on.
-fn is_mutant(id: &str) -> bool {
+pub(super) fn is_mutant(id: &str) -> bool {
     cfg!(test) && synod_types::mutant::active(id)
 }

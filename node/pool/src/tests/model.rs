@@ -182,6 +182,34 @@ impl Model {
 
     /// One transaction from each sender in turn, until no sender adds one.
     pub(super) fn select(&self, count: usize, gas: u64, base_fee: u128) -> Vec<TransactionId> {
+        let by_age = self.by_age(count, gas, base_fee);
+        let everything = self.by_age(usize::MAX, u64::MAX, base_fee);
+        if self.tip.height.0.is_multiple_of(2) || by_age == everything {
+            return by_age;
+        }
+        let mut weighed = Vec::new();
+        for (place, sender) in self.line.iter().enumerate() {
+            let mut sum = 0;
+            for held in self.of(*sender).iter().filter(|held| everything.contains(&held.transaction.id())) {
+                let declared = held.transaction.body().gas_limit.0;
+                sum += declared;
+                weighed.push((sum, place, declared, held.transaction.id()));
+            }
+        }
+        weighed.sort_unstable();
+        let (mut chosen, mut out, mut gas) = (Vec::new(), Vec::new(), gas);
+        for (_, place, declared, id) in weighed {
+            if chosen.len() < count && declared <= gas && !out.contains(&place) {
+                gas -= declared;
+                chosen.push(id);
+            } else {
+                out.push(place);
+            }
+        }
+        chosen
+    }
+
+    fn by_age(&self, count: usize, gas: u64, base_fee: u128) -> Vec<TransactionId> {
         let mut chosen = Vec::new();
         let mut gas = gas;
         let mut out: Vec<Address> = Vec::new();

@@ -3,7 +3,7 @@
 use synod_types::{Gas, UnixMillis, VerifiedTransaction, mutant};
 
 use crate::fixture::{Accounts, NOW, ROOM, TIP, Terms, pool, verified};
-use crate::{BlockRoom, Changed, NewTip, Origin, Pool, PoolLimits};
+use crate::{BlockRoom, Changed, NewTip, Offers, Origin, Pool, PoolLimits};
 
 /// Room for one transfer.
 const ONE: BlockRoom = BlockRoom { gas: Gas(21_000), ..ROOM };
@@ -19,6 +19,10 @@ fn at(ms: u64) -> UnixMillis {
 
 fn of(sender: u8, nonce: u64) -> Terms {
     Terms { sender, nonce, ..Terms::default() }
+}
+
+fn heavy(sender: u8, nonce: u64) -> Terms {
+    Terms { gas: 100_000, ..of(sender, nonce) }
 }
 
 impl Member {
@@ -41,6 +45,17 @@ impl Member {
         block.iter().for_each(|one| self.accounts.0.get_mut(&one.sender()).unwrap().nonce += 1);
         let (view, changed, reverted) = (&self.accounts, Changed::Unknown, Vec::new());
         self.pool.reset(NewTip { tip: TIP, view, changed, included: &included, reverted, now: at(ms) });
+    }
+
+    /// The next payloads, all in flight together. Each has gas for one [`heavy`] transaction.
+    fn propose(&self, offers: &mut Offers, payloads: usize) -> Vec<VerifiedTransaction> {
+        let room = BlockRoom { gas: Gas(heavy(1, 0).gas), ..ROOM };
+        let payload = |_| {
+            let selected = self.pool.select_beyond(offers, room, TIP.base_fee);
+            offers.begin(selected[0].id().0, selected.iter().map(|one| (one.id(), 0)));
+            selected
+        };
+        (0..payloads).flat_map(payload).collect()
     }
 
     /// Whether the leader's next block serves the sender that this member waits for, once it was urged.
@@ -115,5 +130,39 @@ fn gen_16_a_member_has_one_place_at_the_front_however_often_it_urges() {
     assert_eq!(
         leader.pool.select(ROOM, TIP.base_fee),
         [4, 3, 1, 2, 5].map(|sender| verified(&of(sender, 0)))
+    );
+}
+
+#[test]
+fn pbft_19_payments_pass_a_crowd_that_declares_whole_blocks_within_two_payloads() {
+    for earlier in 0..4 {
+        holds_unless("pbft-19-no-weight", || {
+            let (mut leader, mut offers) =
+                (Member::new((1..30).map(|sender| heavy(sender, 0))), Offers::default());
+            leader.propose(&mut offers, earlier);
+            (0..3).for_each(|nonce| leader.hear(&of(30, nonce), 100));
+            leader.propose(&mut offers, 2).contains(&verified(&of(30, 2)))
+        });
+    }
+}
+
+#[test]
+fn pbft_19_a_crowd_of_payments_does_not_starve_an_older_heavy_transaction() {
+    holds_unless("pbft-19-no-ageing", || {
+        let leader =
+            Member::new([heavy(1, 0), heavy(2, 0)].into_iter().chain((3..30).map(|sender| of(sender, 0))));
+        leader.propose(&mut Offers::default(), 3).contains(&verified(&heavy(2, 0)))
+    });
+}
+
+#[test]
+fn gen_16_an_urged_transaction_weighs_nothing_but_those_behind_it_do() {
+    let mut leader = Member::new([heavy(1, 0), of(2, 0), heavy(3, 0), heavy(3, 1), heavy(3, 2)]);
+    let mut offers = Offers::default();
+    leader.propose(&mut offers, 1);
+    leader.pool.urged(1, &verified(&heavy(3, 0)), NOW, &leader.accounts).unwrap();
+    assert_eq!(
+        leader.propose(&mut offers, 3),
+        [heavy(3, 0), heavy(3, 1), of(2, 0)].map(|terms| verified(&terms))
     );
 }

@@ -101,3 +101,16 @@ fn new_rules_remove_what_no_block_could_take_and_price_the_rest_again() {
     assert!(pool.has(stays.id()) && pool.select(ROOM, 0).is_empty(), "its sender has no money for the fee");
     assert_eq!(pool.insert(denied, Origin::Local, NOW, &Listed), Err(Rejection::MayNotSend(address(2))));
 }
+
+#[test]
+fn after_a_restart_all_replacements_stand_and_no_peer_undoes_them() {
+    let (mut pool, nobody) = (free_pool(PoolLimits::default()), Accounts::default());
+    let [old, new] = [0, 1]
+        .map(|data| (0..40).map(|nonce| verified(&Terms { nonce, data, ..gratis() })).collect::<Vec<_>>());
+    for kept in pool.without_replaced([old.clone(), new.clone()].concat()) {
+        pool.insert(kept, Origin::Local, NOW, &nobody).unwrap();
+    }
+    assert_eq!(pool.select(ROOM, 0), new);
+    let again = pool.insert(old[39].clone(), Origin::Network, NOW, &nobody);
+    assert_eq!(again, Err(Rejection::WasReplaced { by: new[39].id() }));
+}

@@ -130,7 +130,7 @@ impl Intake {
             intake: intake.clone(),
             _running: runs,
             log,
-            backlog: Backlog::new(Instant::now()),
+            backlogs: [Instant::now(); 2].map(Backlog::new),
             is_paced: has_committee,
             stop: stop.clone(),
         };

@@ -51,6 +51,13 @@ impl SignatureCheck {
         self.admit(self.verify(transactions), Origin::Local)
     }
 
+    /// Takes the pool log's transactions after a restart, without those that were replaced.
+    pub(super) fn take_logged(&self, transactions: Vec<Transaction>) -> Vec<Inserted> {
+        let logged = self.verify(transactions).into_iter().flatten().collect();
+        let kept = self.pool.lock().without_replaced(logged);
+        self.admit(kept.into_iter().map(Ok).collect(), Origin::Local)
+    }
+
     /// Takes a transaction that a member urges this leader with, without waiting. If the checking threads are busy, it
     /// is dropped, and the member sends it again.
     pub(super) fn take_urged(self: &Arc<Self>, from: PeerName, member: u8, bytes: &[u8]) {

@@ -19,12 +19,16 @@ use super::shared_pool::{Inserted, Refused};
 use crate::driver::stop::Stop;
 use crate::mempool::journal::{JournalError, PoolLog};
 use crate::mempool::verify::Busy;
-use crate::mempool::{Insertion, Waiting};
+use crate::mempool::{BlockRoom, Insertion, Waiting};
 
 /// How many submissions may wait for this thread. More are refused as busy.
 pub(super) const QUEUE: usize = 8_192;
 /// The most transactions in one entry of the queue for gossip.
 const OUTGOING_GROUP: usize = 128;
+/// A transaction is heavy if a block has gas for fewer than this many of it.
+const HEAVY_PER_BLOCK: u64 = 64;
+/// Up to this much gas is never heavy, however small the blocks are.
+const ORDINARY_GAS: u64 = 100_000;
 
 /// A client's transaction, and where the answer goes.
 pub(super) struct Submission {
@@ -62,7 +66,7 @@ impl Intake {
     /// Restores transactions from the pool log after a restart. The nonce check refuses those that the chain
     /// has by now.
     pub(in crate::driver) fn restore(&self, transactions: Vec<Transaction>) -> usize {
-        let inserted = self.signatures.take_local(transactions);
+        let inserted = self.signatures.take_logged(transactions);
         let restored = inserted.into_iter().flatten();
         let restored: Vec<Outgoing> = restored.map(|(one, _)| encoded(&one)).collect();
         self.gossip(&restored);
@@ -95,7 +99,9 @@ async fn answered(
 pub(super) struct Submissions {
     pub(super) intake: Intake,
     pub(super) log: PoolLog,
-    pub(super) backlog: Backlog<Submission>,
+    /// One for ordinary transactions, and one for heavy ones. Blocks take few of those, and the others pass them in
+    /// the pool, so they must not wait behind them here.
+    pub(super) backlogs: [Backlog<Submission>; 2],
     /// Whether the backlog is limited. On a mined chain long waits are normal, and fees decide what stays in the pool.
     pub(super) is_paced: bool,
     pub(super) stop: Stop,
@@ -122,7 +128,7 @@ impl Submissions {
             let pause = self.intake.demand.until_tick();
             let first = select! {
                 recv(submitted) -> one => one.ok(),
-                recv(if self.backlog.is_empty() { &idle } else { moves }) -> _ => {
+                recv(if self.backlogs.iter().all(Backlog::is_empty) { &idle } else { moves }) -> _ => {
                     self.note_tip();
                     None
                 }
@@ -139,14 +145,17 @@ impl Submissions {
                     self.note_tip();
                 }
                 self.hold(submitted.try_iter().take(QUEUE));
-                let group = self.backlog.release(now);
-                self.backlog.overdue(now).into_iter().for_each(refuse);
-                if !group.is_empty() {
-                    next_group = now + self.backlog.linger(now);
-                    self.take_group(group);
+                for lane in 0..self.backlogs.len() {
+                    let backlog = &mut self.backlogs[lane];
+                    let group = backlog.release(now);
+                    backlog.overdue(now).into_iter().for_each(refuse);
+                    if !group.is_empty() {
+                        next_group = now + backlog.linger(now);
+                        self.take_group(lane, group);
+                    }
                 }
                 self.intake.demand.tick();
-                if !self.backlog.has_more(Instant::now()) {
+                if !self.backlogs.iter().any(|backlog| backlog.has_more(Instant::now())) {
                     break;
                 }
             }
@@ -155,17 +164,21 @@ impl Submissions {
 
     fn note_tip(&mut self) {
         let pool = self.intake.pool.lock();
-        self.backlog.moved(|id| pool.has(id), Instant::now());
+        for backlog in &mut self.backlogs {
+            backlog.moved(|id| pool.has(id), Instant::now());
+        }
     }
 
     fn hold(&mut self, submissions: impl IntoIterator<Item = Submission>) {
         let now = Instant::now();
+        let heavy_gas = BlockRoom::within(&self.intake.pool.rules().limits).gas.0 / HEAVY_PER_BLOCK;
         for one in submissions {
-            self.backlog.hold(one.transaction.sender(), one, now).unwrap_or_else(refuse);
+            let lane = usize::from(one.transaction.body().gas_limit.0 > heavy_gas.max(ORDINARY_GAS));
+            self.backlogs[lane].hold(one.transaction.sender(), one, now).unwrap_or_else(refuse);
         }
     }
 
-    fn take_group(&mut self, group: Vec<(Client, Submission)>) {
+    fn take_group(&mut self, lane: usize, group: Vec<(Client, Submission)>) {
         let (transactions, replies): (Vec<_>, Vec<_>) =
             group.into_iter().map(|(client, one)| (one.transaction, (client, one.reply))).unzip();
         let inserted = self.intake.signatures.take_local(transactions);
@@ -174,7 +187,7 @@ impl Submissions {
         let fresh: Vec<Outgoing> = fresh.map(|(verified, _)| encoded(verified)).collect();
         // Gossip promises nothing, so it need not wait for the sync.
         self.intake.gossip(&fresh);
-        let answers = self.answers(replies.iter().map(|(client, _)| *client).zip(inserted));
+        let answers = self.answers(lane, replies.iter().map(|(client, _)| *client).zip(inserted));
         let fresh: Vec<Bytes> = fresh.into_iter().map(|(_, bytes)| bytes).collect();
         let kept = self.journal(&fresh).inspect_err(|error| self.stop.fail(error.to_string()));
         for ((_, reply), answer) in replies.into_iter().zip(answers) {
@@ -186,6 +199,7 @@ impl Submissions {
     /// The answers for clients. New transactions that wait only for their turn join the backlog.
     fn answers(
         &mut self,
+        lane: usize,
         group: impl Iterator<Item = (Client, Inserted)>,
     ) -> Vec<Result<Submitted, Refused>> {
         let (now, pool) = (Instant::now(), self.intake.pool.lock());
@@ -197,7 +211,7 @@ impl Submissions {
                 return Ok(Submitted { id, is_new: false, replaced: None, waiting });
             };
             if self.is_paced && waiting == Some(Waiting::Turn) {
-                self.backlog.entered(client, verified.sender(), id, now);
+                self.backlogs[lane].entered(client, verified.sender(), id, now);
             }
             Ok(Submitted { id, is_new: true, replaced, waiting })
         };
