@@ -15,13 +15,11 @@ use libp2p::swarm::{ConnectionId, DialError};
 use libp2p::{PeerId, Stream};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use tokio::sync::oneshot;
 
 /// How many learnt members are accepted. A committee has no more.
 const LEARNT: usize = 64;
-/// The pause before a peer is dialled again, after one side has not admitted the other.
-const REFUSED_PAUSE: Duration = Duration::from_secs(1);
 
 impl Driver {
     pub(super) fn on_connected(&mut self, peer_id: PeerId, id: ConnectionId, endpoint: &ConnectedPoint) {
@@ -114,7 +112,7 @@ impl Driver {
             End::Frame(error) if error.is_misbehaviour() => self.expel(name, "frame", error),
             End::NotAdmitted | End::Refused => {
                 self.metrics.refused("closed");
-                self.peers.postpone(&name, Instant::now() + REFUSED_PAUSE);
+                self.peers.refused(&name, Instant::now());
             }
             _ => {}
         }

@@ -21,7 +21,6 @@ use libp2p::gossipsub::{
     WhitelistSubscriptionFilter,
 };
 use prometheus_client::registry::Registry;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 use synod_types::hash::sha256;
 
@@ -133,10 +132,11 @@ fn scores(genesis: &B256, clocks: Clocks) -> PeerScoreParams {
         topics: Topic::ALL.map(|name| (name.topic(genesis).hash(), topic.clone())).into(),
         topic_score_cap: EARNED_CAP,
         app_specific_weight: 1.0,
-        ip_colocation_factor_weight: -5.0,
-        ip_colocation_factor_threshold: 8.0,
-        ip_colocation_factor_whitelist: [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)]
-            .into(),
+        // Members and configured peers may share an address, and libp2p cannot exempt single peers. Strangers need no
+        // penalty, because the gate admits only a few of them from one subnet.
+        ip_colocation_factor_weight: 0.0,
+        ip_colocation_factor_threshold: 1.0,
+        ip_colocation_factor_whitelist: Default::default(),
         // A slow machine breaks a promise now and then. Twenty broken promises within seconds are an attack.
         behaviour_penalty_weight: -1.0,
         behaviour_penalty_threshold: 10.0,

@@ -36,6 +36,9 @@ pub(super) struct Connection {
 
 /// How long a connection that goes is left open, without a session.
 const LINGERING: Duration = Duration::from_secs(1);
+/// The first and the longest pause before a peer is dialled again, after one side has not admitted the other. A node
+/// that has just been listed may wait for the longest one.
+const REFUSED_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
 
 /// A running session.
 pub(super) struct Running {
@@ -59,6 +62,8 @@ pub(super) struct Dialling {
     announced: Option<Place>,
     /// Attempts since the last good hello.
     failures: u32,
+    /// The pause after the last refusal since then.
+    refused_pause: Duration,
     /// When to dial. `None` while a dial is in flight or a connection is open.
     due: Option<Instant>,
     cap: Duration,
@@ -128,7 +133,16 @@ impl Peers {
     fn dialling(&self, name: PeerName, source: Source) -> Dialling {
         let courtesy = if self.local < name { Duration::ZERO } else { 2 * self.clocks.redial_first };
         let (due, cap) = (Some(Instant::now() + courtesy), self.redial_cap(&name));
-        Dialling { endpoints: Vec::new(), source, announced: None, failures: 0, due, cap, courtesy }
+        Dialling {
+            endpoints: Vec::new(),
+            source,
+            announced: None,
+            failures: 0,
+            refused_pause: Duration::ZERO,
+            due,
+            cap,
+            courtesy,
+        }
     }
 
     /// Dials these members from now on, and stops dialling learnt members that are not among them. Returns
@@ -286,10 +300,19 @@ impl Peers {
         }
     }
 
+    /// Records that one side has not admitted the other. The pause doubles each time.
+    pub(super) fn refused(&mut self, name: &PeerName, now: Instant) {
+        if let Some(dialling) = self.rows.get_mut(name).and_then(|peer| peer.dialling.as_mut()) {
+            let (first, longest) = REFUSED_PAUSES;
+            dialling.refused_pause = (2 * dialling.refused_pause).min(dialling.cap).clamp(first, longest);
+            dialling.due = Some(now + dialling.refused_pause);
+        }
+    }
+
     /// A valid hello resets the wait.
     pub(super) fn greeted(&mut self, name: &PeerName) {
         if let Some(dialling) = self.rows.get_mut(name).and_then(|peer| peer.dialling.as_mut()) {
-            dialling.failures = 0;
+            (dialling.failures, dialling.refused_pause) = (0, Duration::ZERO);
         }
     }
 
@@ -471,6 +494,20 @@ mod tests {
         assert!(waits[1] <= Clocks::of(true).redial_first);
         assert!(waits.iter().all(|wait| *wait <= cap));
         assert!(waits[11] >= cap / 4, "{waits:?}");
+    }
+
+    #[test]
+    fn a_peer_that_refuses_is_dialled_less_often_until_it_admits_this_node() {
+        let address = PeerAddress::new(LARGE, SocketAddr::from(([127, 0, 0, 1], 9)));
+        let (limits, now) = (NetworkLimits::default(), Instant::now());
+        let mut peers = Peers::new(SMALL, &[address], &[], Arc::default(), &limits, Clocks::of(false));
+        let pause = |peers: &mut Peers| {
+            peers.refused(&LARGE, now);
+            (peers.next_due().unwrap() - now).as_secs()
+        };
+        assert_eq!([(); 5].map(|()| pause(&mut peers)), [1, 2, 4, 5, 5]);
+        peers.greeted(&LARGE);
+        assert_eq!(pause(&mut peers), 1);
     }
 
     #[test]

@@ -531,3 +531,26 @@ async fn a_learnt_member_is_dialled_and_dialled_again() {
     let _again = launch(NetworkConfig { listen, ..configuration(2, Vec::new()) }).await;
     near.connected_to(1).await;
 }
+
+/// Only Linux has more than one loopback address.
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p2p_3_configured_peers_on_one_address_lose_no_points() {
+    let mut crowd = Vec::new();
+    for seed in 2..=12 {
+        let listen = vec![SocketAddr::from(([127, 0, 0, 2], 0))];
+        crowd.push(launch(NetworkConfig { listen, ..configuration(seed, Vec::new()) }).await);
+    }
+    let mut node =
+        launch(configuration(1, crowd.iter().flat_map(|it| it.network.addresses()).collect())).await;
+    node.connected_to(crowd.len()).await;
+    // One peer's demerit shows when the scores have been computed again.
+    node.network.demote(crowd[0].network.name(), Demerit::Invalid);
+    let (mut ticks, began) = (tokio::time::interval(Duration::from_millis(10)), Instant::now());
+    while node.network.peers().iter().all(|peer| peer.standing >= 0.0) {
+        assert!(began.elapsed() < BOUND);
+        ticks.tick().await;
+    }
+    let peers = node.network.peers();
+    assert!(peers.iter().all(|peer| peer.score >= peer.standing), "{peers:?}");
+}
