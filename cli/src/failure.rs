@@ -33,6 +33,8 @@ pub(crate) enum Exit {
     Verification = 6,
     /// The simulator found a broken rule.
     Violation = 7,
+    /// The node's chain differs from its committee's, so it must not be restarted.
+    Forked = 8,
     /// Ctrl-C.
     Interrupted = 130,
 }

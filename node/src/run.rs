@@ -37,6 +37,9 @@ pub enum RunError {
     /// The node had to stop.
     #[error("the node stopped: {0}")]
     Stopped(String),
+    /// The node's chain is not the one that its committee has certified. A restart does not help.
+    #[error("the node stopped: {0}")]
+    Forked(String),
 }
 
 /// Runs a node until SIGTERM, SIGINT, or a failure after which it must not continue. A second signal ends the
@@ -80,6 +83,7 @@ fn lives(config: &Config, password: Option<&Password>) -> Result<(), RunError> {
                 }
             }
             Reason::Failed(reason) => return Err(RunError::Stopped(reason)),
+            Reason::Forked(reason) => return Err(RunError::Forked(reason)),
             Reason::Again => {}
         }
     }
@@ -179,6 +183,7 @@ pub fn run_opaque(config: Config, log_file: &Path) -> Result<(), RunError> {
     logging::flush(LAST_LINES);
     match reason {
         Reason::Failed(reason) => Err(RunError::Stopped(reason)),
+        Reason::Forked(reason) => Err(RunError::Forked(reason)),
         Reason::Asked | Reason::Again => Ok(()),
     }
 }

@@ -26,6 +26,7 @@ use crate::wallet::password::PasswordSource;
 /// Run a node
 ///
 /// Runs until SIGINT or SIGTERM, then writes everything to disk and exits with 0; a second signal ends it at once.
+/// After a fork it exits with 8, and a restart does not help.
 /// Settings come from the file that `synod init` makes. Environment variables (SYNOD_RPC_LISTEN, SYNOD_P2P_LISTEN,
 /// SYNOD_WEB_LISTEN, SYNOD_LOG) override the file, and flags override both.
 #[derive(Debug, Args)]
@@ -147,6 +148,10 @@ fn failure(error: &RunError) -> Failure {
         }
         RunError::Config(_) | RunError::Logging(_) => return misconfigured(message),
         RunError::System(_) | RunError::Stopped(_) => return Failure::failed("node", message),
+        RunError::Forked(_) => {
+            return Failure::new(Exit::Forked, "forked", message)
+                .hint("a restart does not help: follow \"After a fork\" in docs/recovery.md");
+        }
         RunError::Start(start) => start,
     };
     match start {

@@ -2,13 +2,14 @@
 //! unusual, or it must end at once.
 
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use crate::support;
+use crate::support::net::Net;
 use crate::support::{Home, Ran};
 
 /// A mining node of a network of its own.
@@ -205,4 +206,49 @@ fn names_that_are_listed_may_call_the_rpc_and_others_are_told_of_the_setting() {
     assert!(answered.contains(" 200 ") && answered.contains("\"result\""), "{answered}");
     let refused = ask(&format!("node2:{port}"));
     assert!(refused.contains(" 403 ") && refused.contains("--rpc-host"), "{refused}");
+}
+
+/// Runs a stopped node of a test network in the foreground, until it ends by itself.
+fn run_in_foreground(net: &Net, node: usize, more: &[&str]) -> Ran {
+    let config = net.0.path().join(format!("testnet/node{node}/node.toml"));
+    let mut command = Command::new("timeout");
+    command.args(["60", env!("CARGO_BIN_EXE_synod"), "node", "--config"]).arg(config).args(more);
+    support::ran(command.env("SYNOD_HOME", net.0.path()).output().unwrap())
+}
+
+#[test]
+fn a_member_whose_rpc_port_is_taken_says_so_and_no_thread_panics() {
+    let (net, _) = Net::up(&["--no-sync"]);
+    net.json(&["testnet", "down"]);
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = taken.local_addr().unwrap().to_string();
+    // The end races with the threads that have started.
+    for _ in 0..10 {
+        let ran = run_in_foreground(&net, 0, &["--rpc-listen", &address]);
+        assert!(
+            ran.code == 1 && ran.stderr.contains(&address) && !ran.stderr.contains("panicked"),
+            "{ran:?}"
+        );
+    }
+}
+
+#[test]
+fn after_a_fork_a_node_exits_with_the_code_that_systemd_does_not_restart() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
+    let (member, copy) = (net.0.path().join("testnet/node0"), net.0.path().join("copy"));
+    net.json(&["testnet", "join"]);
+    net.json(&["testnet", "stop", "0"]);
+    assert!(Command::new("cp").arg("-a").args([&member, &copy]).status().unwrap().success());
+    net.json(&["testnet", "start", "0"]);
+    net.pay(1);
+    net.json(&["testnet", "down"]);
+
+    // The only member forgets that block, and certifies others.
+    std::fs::remove_dir_all(&member).unwrap();
+    std::fs::rename(&copy, &member).unwrap();
+    net.json(&["testnet", "start", "0"]);
+    net.json(&["testnet", "mine", "2"]);
+    let ran = run_in_foreground(&net, 1, &[]);
+    assert!(ran.code == 8 && ran.stderr.contains("After a fork"), "{ran:?}");
+    assert!(include_str!("../../release/synod.service").contains("\nRestartPreventExitStatus=8\n"));
 }

@@ -14,6 +14,8 @@ pub enum Reason {
     Failed(String),
     /// A snapshot was fetched: the node restarts from it, in the same process.
     Again,
+    /// This node's chain is not the one that its committee has certified. A restart does not help.
+    Forked(String),
 }
 
 /// A cheap handle to end the node. Every thread and task has one.
@@ -42,6 +44,12 @@ impl Stop {
     pub(super) fn fail(&self, reason: String) {
         tracing::error!(%reason, "the node stops");
         self.end(Reason::Failed(reason));
+    }
+
+    /// Stops the node because it disagrees with its committee.
+    pub(super) fn forked(&self, reason: String) {
+        tracing::error!(%reason, "the node stops");
+        self.end(Reason::Forked(reason));
     }
 
     /// Restarts the node in this process. It then uses only what is on disk, nothing from memory (GEN-12).

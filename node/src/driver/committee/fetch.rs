@@ -18,6 +18,7 @@ use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded, select};
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::Certificate;
+use synod_ledger::AppendError;
 use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::{SnapshotError, Snapshots};
 use synod_types::block::HEADER_LENGTH;
@@ -31,7 +32,7 @@ use super::execution::Task;
 use super::snapshot_sync::{Offer, Servers, fetch_snapshot};
 use crate::config::SyncConfig;
 use crate::driver::chain::Chain;
-use crate::driver::execution::Command;
+use crate::driver::execution::{Command, ExecutionError};
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
 use crate::driver::storage::past;
@@ -235,6 +236,8 @@ enum Ended {
     Pruned(Height),
     /// This node's chain is not the certified one, or its ledger refuses a certified block.
     Diverged(String),
+    /// The disk failed, or the blocks need a newer release.
+    Failed(String),
     /// The node is stopping.
     Stopping,
 }
@@ -257,10 +260,11 @@ where
     /// The system has no thread left.
     pub(super) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("fetch".to_owned()).spawn(move || {
+            let mut last_from = None;
             loop {
                 select! {
                     recv(self.goals) -> goal => match goal {
-                        Ok(goal) => self.pursue(&goal),
+                        Ok(goal) => self.pursue(&goal, &mut last_from),
                         Err(_) => return,
                     },
                     recv(self.stop.signal()) -> _ => return,
@@ -269,12 +273,16 @@ where
         })
     }
 
-    fn pursue(&self, goal: &Certificate) {
+    /// `last_from` is the height at which the last fetch began. Retries from there are not announced again.
+    fn pursue(&self, goal: &Certificate, last_from: &mut Option<Height>) {
         let (height, from) = (goal.statement.height, self.chain.reader().head().height());
         if self.is_far_behind(from, height) && self.begins_elsewhere(from, self.sync.snapshot_beyond) {
             return;
         }
-        tracing::info!(%from, to = %height, "fetching certified blocks");
+        let is_retry = last_from.replace(from) == Some(from);
+        if !is_retry {
+            tracing::info!(%from, to = %height, "fetching certified blocks");
+        }
         match self.fetch(goal) {
             Err(Ended::Pruned(kept)) if self.sync.full_history => tracing::error!(
                 %height, %kept, "sync.full_history asks for the whole chain, but no connected peer has it: \
@@ -287,9 +295,11 @@ where
                 }
             }
             Ok(()) => tracing::info!(%height, "fetched all certified blocks"),
+            Err(Ended::NobodyLeft) if is_retry => {}
             Err(Ended::NobodyLeft) => tracing::warn!(%height, "no peer sent all blocks up to the \
                                                                certificate"),
-            Err(Ended::Diverged(reason)) => return self.stop.fail(reason),
+            Err(Ended::Diverged(reason)) => return self.stop.forked(reason),
+            Err(Ended::Failed(reason)) => return self.stop.fail(reason),
             Err(Ended::Stopping) => return,
         }
         // The ledger's thread has ended only if the node is stopping.
@@ -456,7 +466,13 @@ fn install(blocks: Vec<Block>, commands: &Sender<Command<Task>>, stop: &Stop) ->
         recv(verdict) -> verdict => verdict.map_err(|_| Ended::Stopping)?,
         recv(stop.signal()) -> _ => return Err(Ended::Stopping),
     };
-    verdict.map_err(|error| Ended::Diverged(format!("this node's ledger refuses a certified block: {error}")))
+    verdict.map_err(|error| {
+        let reason = format!("this node's ledger refuses a certified block: {error}");
+        match error {
+            ExecutionError::Append(AppendError::Refused(_)) => Ended::Diverged(reason),
+            _ => Ended::Failed(reason),
+        }
+    })
 }
 
 /// A peer's answer, or `None` if there was none.

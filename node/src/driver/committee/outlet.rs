@@ -143,7 +143,7 @@ where
                     Ok(name) => format!("the evidence is in evidence/{name}"),
                     Err(error) => format!("the evidence could not be written to evidence/: {error}"),
                 };
-                self.stop.fail(format!("{reason}; {kept}"));
+                self.stop.forked(format!("{reason}; {kept}"));
             }
         }
     }

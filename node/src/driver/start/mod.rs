@@ -137,14 +137,14 @@ impl Node {
 
         let shared = Shared { chain, intake, network, peers: PeerTable::default(), clock, stop };
         let parts = Parts { config: &config, genesis, shared: &shared, stores, headers, events };
-        let (running, workers) = queues.start(parts, keys)?;
+        let (running, workers) = queues.start(parts, keys).inspect_err(|_| shared.stop.ask())?;
 
         let backend = Arc::new(startup.backend(&shared, running));
-        let servers = Servers::start(startup.opening(), Arc::clone(&backend), registry).await?;
+        let servers = Servers::start(startup.opening(), Arc::clone(&backend), registry).await;
         startup.spawn_background_tasks(&shared.network);
 
         let guard = guard_parts(&backend, workers, intake_workers);
-        startup.finish(shared.network, servers, guard)
+        startup.finish(shared.network, servers, guard).await
     }
 }
 
@@ -269,15 +269,30 @@ impl<'a> Startup<'a> {
         spawn_until_stop(self.stop.clone(), async move { network.probe_links().await });
     }
 
-    /// Starts the guard, which also watches the servers, and announces the node.
-    fn finish(self, network: Network, servers: Servers, mut guard: Guard) -> Result<Node, NodeError> {
-        guard.task("the RPC server", servers.rpc.accepting());
+    /// Starts the guard, which also watches the servers, and announces the node. If the servers have not started, it
+    /// stops the other parts.
+    async fn finish(
+        self,
+        network: Network,
+        servers: Result<Servers, NodeError>,
+        mut guard: Guard,
+    ) -> Result<Node, NodeError> {
         guard.task("the web server", self.web.accepting());
-        if let Some(getwork) = &servers.getwork {
-            guard.task("the server for miners", getwork.accepting());
+        if let Ok(servers) = &servers {
+            servers.guard(&mut guard);
         }
         let guard = guard.start(self.stop.clone()).map_err(NodeError::System)?;
-        self.home.write_pid()?;
+        let announced = servers.and_then(|servers| {
+            self.home.write_pid()?;
+            Ok(servers)
+        });
+        let servers = match announced {
+            Ok(servers) => servers,
+            Err(error) => {
+                node::abandon(&self.stop, &network, guard).await;
+                return Err(error);
+            }
+        };
         lean_genesis::release();
         tracing::info!(name = %self.config.name, rpc = %servers.rpc.address(), peer = %network.name(), "the node is up");
         Ok(Node { stop: self.stop, home: self.home, network, servers, web: self.web, guard })

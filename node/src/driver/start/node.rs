@@ -37,7 +37,7 @@ impl Node {
         tracing::info!(?reason, "stopping");
         let ending = self.end();
         let panicked = match &reason {
-            Reason::Failed(_) => tokio::time::timeout(FAILED_PATIENCE, ending).await.unwrap_or_else(|_| {
+            Reason::Failed(_) | Reason::Forked(_) => tokio::time::timeout(FAILED_PATIENCE, ending).await.unwrap_or_else(|_| {
                 tracing::error!(
                     "some parts did not stop after the failure: the process exits without waiting for them"
                 );
@@ -48,7 +48,9 @@ impl Node {
         tracing::info!("stopped");
         match panicked.into_iter().next() {
             // The thread may not have written everything, so this is no clean end.
-            Some(panicked) if !matches!(reason, Reason::Failed(_)) => Reason::Failed(panicked),
+            Some(panicked) if !matches!(reason, Reason::Failed(_) | Reason::Forked(_)) => {
+                Reason::Failed(panicked)
+            }
             _ => reason,
         }
     }
@@ -57,22 +59,34 @@ impl Node {
     async fn end(self) -> Vec<String> {
         self.servers.stop().await;
         self.web.stop().await;
-        self.network.shutdown().await;
-        let guard = self.guard;
-        let panicked = tokio::task::spawn_blocking(move || guard.join()).await;
-        let panicked = panicked.ok().and_then(Result::ok).unwrap_or_default();
-        for panicked in &panicked {
-            tracing::error!("{panicked}");
-        }
+        let panicked = end_parts(&self.network, self.guard).await;
         // With a full disk, the process goes on and waits. It could not write this file again.
         let goes_on = match self.stop.stopped().await {
             Reason::Again => true,
             Reason::Failed(_) => space::is_full(self.home.folder()),
-            Reason::Asked => false,
+            Reason::Asked | Reason::Forked(_) => false,
         };
         if !goes_on {
             self.home.remove_pid();
         }
         panicked
     }
+}
+
+/// Takes down the parts that a failed start has started. Their threads use the runtime, so they must end before it.
+pub(super) async fn abandon(stop: &Stop, network: &Network, guard: JoinHandle<Vec<String>>) {
+    stop.ask();
+    // The start's own error is the one to report.
+    let _ = tokio::time::timeout(FAILED_PATIENCE, end_parts(network, guard)).await;
+}
+
+/// Closes the network, waits for the threads, and returns which of them panicked.
+async fn end_parts(network: &Network, guard: JoinHandle<Vec<String>>) -> Vec<String> {
+    network.shutdown().await;
+    let panicked = tokio::task::spawn_blocking(move || guard.join()).await;
+    let panicked = panicked.ok().and_then(Result::ok).unwrap_or_default();
+    for panicked in &panicked {
+        tracing::error!("{panicked}");
+    }
+    panicked
 }

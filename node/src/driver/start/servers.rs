@@ -7,6 +7,7 @@ use prometheus_client::registry::Registry;
 use super::{NodeError, Opening, random};
 use crate::config::Config;
 use crate::driver::answers::{HealthFigures, MinersFigures, NodeBackend, NodeFigures};
+use crate::driver::guard::Guard;
 use crate::driver::storage::disk::NodeDisk;
 use crate::getwork::GetworkServer;
 use crate::rpc::{Backend, RpcServer};
@@ -36,6 +37,13 @@ impl Servers {
         opening.web.show(Arc::new(registry), readiness(backend));
         opening.web.connect_page(rpc.page());
         Ok(Self { rpc, getwork })
+    }
+
+    pub(super) fn guard(&self, guard: &mut Guard) {
+        guard.task("the RPC server", self.rpc.accepting());
+        if let Some(getwork) = &self.getwork {
+            guard.task("the server for miners", getwork.accepting());
+        }
     }
 
     pub(super) async fn stop(self) {
