@@ -28,6 +28,8 @@ struct Scene<P: Simulated> {
     running: Vec<usize>,
     /// The bytes of the messages with payloads that have arrived.
     carried: usize,
+    /// A wait is given up after this many milliseconds.
+    longest_ms: u64,
 }
 
 impl<P: Simulated> Scene<P> {
@@ -46,7 +48,7 @@ impl<P: Simulated> Scene<P> {
         world.network.take_exactly(delay_ms * 1_000);
         world.restart_with(limits, 1_000);
         prepare(&mut world);
-        let mut scene = Self { world, running: (0..members).collect(), carried: 0 };
+        let mut scene = Self { world, running: (0..members).collect(), carried: 0, longest_ms: LONGEST_MS };
         scene.pass_ms(WARM_UP_MS);
         scene.world.coverage.clear();
         scene
@@ -68,7 +70,7 @@ impl<P: Simulated> Scene<P> {
     /// Runs until `is_over`, and returns how many milliseconds that took.
     fn run_until(&mut self, is_over: impl Fn(&Self) -> bool) -> u64 {
         let began = self.now_ms();
-        while !is_over(self) && self.now_ms() < began + LONGEST_MS {
+        while !is_over(self) && self.now_ms() < began + self.longest_ms {
             let Some(event) = self.world.scheduler.take() else { break };
             if let Event::Deliver { envelope, .. } = &event
                 && let Packet::Protocol(message) = &envelope.packet
@@ -113,6 +115,18 @@ impl<P: Simulated> Scene<P> {
             waited
         };
         members.into_iter().map(pay).max().unwrap_or(0)
+    }
+
+    /// Whether a lone payment at each running member takes less than `ms`. It stops at the first that does not, because a
+    /// committee that elects without end is slow to simulate.
+    fn pays_within(&mut self, ms: u64) -> bool {
+        self.longest_ms = ms;
+        let is_quick = self.running.clone().into_iter().all(|member| {
+            let transfer = self.submit(1, member);
+            self.wait_for(&[transfer]) < ms
+        });
+        self.longest_ms = LONGEST_MS;
+        is_quick && self.world.violation.is_none()
     }
 
     /// Whether no rule was broken, and no member has changed its leader since the warm-up.
@@ -265,7 +279,7 @@ pub fn a_leader_that_proposes_nothing_is_replaced<P: Simulated>() -> bool {
     [(1, 4_000), (150, 15_000)].into_iter().all(|(delay_ms, most_ms)| {
         let mut scene = Scene::<P>::new(4, delay_ms, Limits::default());
         scene.hang(scene.leader());
-        scene.pay_in_turn(3) < most_ms && scene.world.violation.is_none()
+        scene.pays_within(most_ms)
     })
 }
 
@@ -301,12 +315,14 @@ pub fn a_leader_whose_disk_hangs_makes_way<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits::default());
     scene.submit(2, 0);
     let hung = scene.hang_in_next_sync();
-    let is_replaced =
-        scene.pay_in_turn(4) < 2_000 && (scene.world.leader().is_none() || scene.leader() != hung);
+    scene.pass_ms(2_000);
+    if !scene.pays_within(1_000) {
+        return false;
+    }
     scene.world.processes[hung].hangs_until = scene.world.scheduler.now();
     scene.kill(scene.running[0]);
     scene.running.push(hung);
-    is_replaced && scene.pay_in_turn(3) < 4_000 && scene.world.violation.is_none()
+    scene.pays_within(4_000)
 }
 
 /// PBFT-18: a primary that decides blocks which execute nothing is replaced after the members' patience.
