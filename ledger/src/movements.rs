@@ -72,7 +72,7 @@ pub struct Movement {
     pub place: MovementPlace,
     /// Its kind.
     pub kind: MovementKind,
-    /// The payer, if there is one.
+    /// The payer, if there is one. Payments by code that release 0.3.0 indexed lack their other side.
     pub from: Option<Address>,
     /// The receiver; `None` for money that a contract destroyed.
     pub to: Option<Address>,

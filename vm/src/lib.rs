@@ -60,5 +60,5 @@ pub use halt::Halt;
 pub use host::{Account, Host};
 pub use interpreter::create_address;
 pub use machine::Status;
-pub use transaction::{Blobs, Block, Burnt, Estimate, Execution, Refusal, Transaction, Vm};
+pub use transaction::{Blobs, Block, Burnt, Estimate, Execution, Refusal, Transaction, Transfer, Vm};
 pub use world::World;

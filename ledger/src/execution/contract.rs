@@ -166,14 +166,12 @@ pub(super) fn take_over<S: StateRead + ?Sized>(execution: &Execution, changes: &
         changes.add_code(*hash, code.clone());
     }
     for (address, change) in &execution.diff.accounts {
-        let [before, after] =
-            [change.before, change.after].map(|one| one.map_or(U256::ZERO, |one| one.balance));
-        changes.moved.extend((before != after).then_some((*address, before, after)));
         *changes.account(address) = change.after.map_or_else(Account::default, account);
         for (slot, (_, after)) in &change.storage {
             changes.set_slot(address, B256::from(*slot), *after);
         }
     }
+    changes.moved.clone_from(&execution.transfers);
     let system = changes.system();
     system.burnt = system.burnt.checked_add(execution.burnt.total()).expect(super::charge::MONEY_FITS);
 }

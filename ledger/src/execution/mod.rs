@@ -134,12 +134,12 @@ pub fn execute<S: StateRead + ?Sized>(
     let mut block = open_block(rules, parent, time, proposal.fee_recipient, &mut changes);
     let (height, base_fee) = (block.height(), block.base_fee());
     let (mut included, mut receipts, mut left_out) = (Vec::new(), Vec::new(), Vec::new());
-    let (mut payments, fees) = (Vec::new(), (base_fee, proposal.fee_recipient));
+    let mut payments = Vec::new();
     for transaction in proposal.transactions {
         match block.run(vm, &transaction, &mut changes) {
             Ok(receipt) => {
                 let (index, moved) = (receipts.len() as u32, std::mem::take(&mut changes.moved));
-                payments.extend(payments::within(index, (&transaction, &receipt), fees, moved));
+                payments.extend(payments::within(index, &transaction, moved));
                 payments.append(&mut block.minted);
                 receipts.push(receipt);
                 included.push(transaction);

@@ -221,6 +221,11 @@ const KINDS: [MovementKind; 7] = {
     [Contract, Tips, Reward, Genesis, Token, Nft, Minted]
 };
 
+/// Marks an address that is written out.
+const WRITTEN: u8 = 3;
+/// The same in the tables of release 0.3.0, which guessed the other side of a payment by code.
+const WRITTEN_EARLIER: u8 = 2;
+
 /// Each address is absent, the key's account, or written out.
 fn write_movement(account: &Address, movement: &Movement, out: &mut Vec<u8>) {
     out.extend(KINDS.iter().position(|kind| *kind == movement.kind).map(|kind| kind as u8));
@@ -228,7 +233,7 @@ fn write_movement(account: &Address, movement: &Movement, out: &mut Vec<u8>) {
         match address {
             None => out.push(0),
             Some(address) if address == *account => out.push(1),
-            Some(address) => out.extend([2].into_iter().chain(address.into_array())),
+            Some(address) => out.extend([WRITTEN].into_iter().chain(address.into_array())),
         }
     }
     put_number(out, movement.value);
@@ -246,6 +251,7 @@ pub(super) fn read_movement(key: &[u8], value: &[u8]) -> Option<Movement> {
     let mut address = || match input.byte()? {
         0 => Some(None),
         1 => Some(Some(account)),
+        WRITTEN_EARLIER if kind == MovementKind::Contract => input.take(20).map(|_| None),
         _ => Some(Some(input.array()?.into())),
     };
     let (from, to, token) = (address()?, address()?, address()?);

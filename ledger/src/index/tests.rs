@@ -222,3 +222,19 @@ fn sto_6_readers_see_whole_states_while_one_thread_writes() {
         }
     });
 }
+
+#[test]
+fn a_payer_that_an_earlier_release_guessed_is_left_out() {
+    use super::keys::{MONEY, place_bytes, read_movement};
+    use crate::compact::put_number;
+    let place = MovementPlace { height: Height(5), index: 0, part: 1 };
+    let key = [&[MONEY], account(1).as_slice(), &place_bytes(place)].concat();
+    let sides = |kind: u8, mark: u8| {
+        let mut value = [&[kind, mark], account(2).as_slice(), &[1, 0]].concat();
+        put_number(&mut value, U256::from(7));
+        read_movement(&key, &value).map(|one| (one.from, one.to, one.value.to::<u8>())).unwrap()
+    };
+    let (by_code, token) = (0, 4);
+    assert_eq!(sides(by_code, 2), (None, Some(account(1)), 7));
+    assert_eq!([sides(by_code, 3), sides(token, 2)], [(Some(account(2)), Some(account(1)), 7); 2]);
+}

@@ -90,8 +90,8 @@ pub struct DiffBuilder<'a, S: ?Sized> {
     records: BTreeMap<RecordKey, (Option<Record>, Option<Record>)>,
     system: (System, System),
     code: BTreeMap<B256, Bytes>,
-    /// The balances before and after the last transaction that ran code, where they differ.
-    pub(crate) moved: Vec<(Address, U256, U256)>,
+    /// The transfers of the last transaction that ran code.
+    pub(crate) moved: Vec<synod_vm::Transfer>,
 }
 
 impl<'a, S: StateRead + ?Sized> DiffBuilder<'a, S> {

@@ -4,6 +4,7 @@ use super::undo::Undo;
 use super::{AccountId, Entry, Journal};
 use crate::code::{Code, code_hash};
 use crate::host::Account;
+use crate::transaction::Transfer;
 use alloy_primitives::{Address, B256, KECCAK256_EMPTY, U256};
 use std::sync::Arc;
 
@@ -101,6 +102,8 @@ impl Journal<'_> {
         let left = self.account(from).balance.checked_sub(value).expect("the balance was checked");
         self.set_balance(from, left);
         self.credit(to, value);
+        let (from, to) = (self.address(from), Some(self.address(to)));
+        self.tables.transfers.push(Transfer { from, to, value });
     }
 
     /// Adds wei to a balance. An excess over 256 bits is burnt and counted. The supply of a chain is far
@@ -182,6 +185,10 @@ impl Journal<'_> {
         let balance = self.account(id).balance;
         self.tables.burnt = self.tables.burnt.saturating_add(balance);
         self.set_balance(id, U256::ZERO);
+        if !balance.is_zero() {
+            let from = self.address(id);
+            self.tables.transfers.push(Transfer { from, to: None, value: balance });
+        }
     }
 
     pub(super) fn entry(&self, id: AccountId) -> &Entry {

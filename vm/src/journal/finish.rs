@@ -4,6 +4,7 @@ use super::{AccountId, Entry, Journal, SlotId};
 use crate::diff::{AccountDiff, StateDiff};
 use crate::host::Account;
 use crate::tracer::{Accessed, AccessedAccount};
+use crate::transaction::Transfer;
 use alloy_primitives::{Address, Log, U256};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct Finished {
     pub(crate) diff: StateDiff,
     pub(crate) logs: Vec<Log>,
+    pub(crate) transfers: Vec<Transfer>,
     /// Wei burnt by self-destructs.
     pub(crate) burnt: U256,
 }
@@ -30,8 +32,8 @@ impl Journal<'_> {
             let slots = storage.remove(&id).unwrap_or_default();
             self.read_off(id, slots, &mut diff);
         }
-        let burnt = self.tables.burnt;
-        Finished { diff, logs: std::mem::take(&mut self.tables.logs), burnt }
+        let (burnt, transfers) = (self.tables.burnt, std::mem::take(&mut self.tables.transfers));
+        Finished { diff, logs: std::mem::take(&mut self.tables.logs), transfers, burnt }
     }
 
     /// All accounts and slots that the transaction has loaded, as they were before it. `warm` are the accounts that

@@ -17,6 +17,7 @@ pub(crate) use undo::Checkpoint;
 use crate::code::{Code, CodeCache};
 use crate::fork::Fork;
 use crate::host::{Account, Host};
+use crate::transaction::Transfer;
 use alloy_primitives::{Address, Log, U256};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,6 +51,7 @@ pub(crate) struct Tables {
     transient_index: BTreeMap<(AccountId, U256), u32>,
     undo: Vec<Undo>,
     logs: Vec<Log>,
+    transfers: Vec<Transfer>,
     refund: i64,
     /// Wei burnt by self-destructs so far. A revert restores this too.
     burnt: U256,
@@ -131,6 +133,7 @@ impl Tables {
     /// Clears the last transaction's data, including transient storage (EVM-11), and frees the memory that
     /// only a large one needed.
     fn reset(&mut self) {
+        self.transfers.clear();
         self.accounts.clear();
         self.account_index.clear();
         self.slots.clear();

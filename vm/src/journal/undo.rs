@@ -24,6 +24,7 @@ pub(super) enum Undo {
 pub(crate) struct Checkpoint {
     undo: usize,
     logs: usize,
+    transfers: usize,
     refund: i64,
     burnt: U256,
 }
@@ -35,6 +36,7 @@ impl Journal<'_> {
         Checkpoint {
             undo: tables.undo.len(),
             logs: tables.logs.len(),
+            transfers: tables.transfers.len(),
             refund: tables.refund,
             burnt: tables.burnt,
         }
@@ -50,6 +52,7 @@ impl Journal<'_> {
         if !synod_types::mutant!("evm-logs-not-reverted") {
             self.tables.logs.truncate(checkpoint.logs);
         }
+        self.tables.transfers.truncate(checkpoint.transfers);
         self.tables.refund = checkpoint.refund;
         self.tables.burnt = checkpoint.burnt;
     }

@@ -209,6 +209,7 @@ impl<T: Tracer> Run<'_, '_, '_, T> {
             output,
             created,
             logs: finished.logs,
+            transfers: finished.transfers,
             diff: finished.diff,
             burnt: Burnt {
                 base_fee: burnt_price * U256::from(gas_used),

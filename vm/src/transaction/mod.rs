@@ -109,12 +109,25 @@ pub struct Execution {
     pub created: Option<Address>,
     /// The logs, in order.
     pub logs: Vec<Log>,
+    /// The wei that changed hands, in order, from the transaction's own value on. Fees are not among them.
+    pub transfers: Vec<Transfer>,
     /// All changes to the state.
     pub diff: StateDiff,
     /// The burnt wei. The sum of all balances before equals the sum after, plus this.
     pub burnt: Burnt,
     /// The coinbase's tip, in wei.
     pub tip: U256,
+}
+
+/// Wei that a call, a creation or a self-destruct moved out of an account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Transfer {
+    /// The payer.
+    pub from: Address,
+    /// The receiver, which is another account; `None` if a self-destruct burnt the wei.
+    pub to: Option<Address>,
+    /// The amount; never 0.
+    pub value: U256,
 }
 
 /// Wei that a transaction burnt.
