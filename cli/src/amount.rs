@@ -81,7 +81,7 @@ pub(crate) fn scaled(whole: &str, fraction: &str, places: usize) -> Result<U256,
 }
 
 /// `amount` divided by 10^`places`, exactly and without trailing zeros: `12.5`.
-pub(crate) fn decimal(amount: U256, places: usize) -> String {
+pub(crate) fn decimal(amount: impl std::fmt::Display, places: usize) -> String {
     let digits = format!("{:0>width$}", amount.to_string(), width = places + 1);
     let (whole, fraction) = digits.split_at(digits.len() - places);
     format!("{whole}.{fraction}").trim_end_matches('0').trim_end_matches('.').to_owned()

@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use synod_api::types::StatusView;
-use synod_types::{B256, Genesis};
+use synod_types::{B256, Genesis, Height};
 
 use crate::client::access::Access;
 use crate::client::locate::{Located, endpoints, locate, locate_all};
 use crate::client::{CallError, Node, Settle};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::home::Home;
-use crate::output::Output;
+use crate::output::{Output, shown};
 use crate::wallet::keystore::Keystore;
 use crate::wallet::names::Names;
 use crate::wallet::network::{Network, Pin, Pinned};
@@ -261,6 +261,31 @@ impl Session {
     /// Whether a committee orders the transactions, so that settled blocks are final.
     pub(crate) fn network_has_committee(&self) -> bool {
         has_committee(&self.status)
+    }
+
+    /// A warning if the node is behind or cut off, so that its answers may lack payments.
+    pub(crate) fn lag(&self) -> Option<String> {
+        let status = &self.status;
+        let ahead = status.syncing.as_ref().map(|sync| sync.target_height).or_else(|| self.members_ahead());
+        let why = match ahead {
+            Some(height) => format!("others have block {height}"),
+            None if status.peers == 0 && status.configured_peers > 0 => "it reaches no other node".to_owned(),
+            None => shown(status.reason.as_ref()?).into_owned(),
+        };
+        Some(format!(
+            "this node may be behind, so payments after its block {} may be missing: {why}",
+            status.head.height
+        ))
+    }
+
+    /// A higher block that more members announce than may lie. While blocks arrive, some member is always ahead.
+    fn members_ahead(&self) -> Option<Height> {
+        let age = Duration::from_millis(self.status.clock.0.saturating_sub(self.status.head.time.0));
+        let view =
+            (self.network_has_committee() && age > PATIENCE).then(|| self.node.validators().ok())??;
+        let mut heights: Vec<Height> = view.members.iter().filter_map(|member| member.height).collect();
+        heights.sort_unstable();
+        heights.into_iter().nth_back(view.faults as usize).filter(|height| *height > self.status.head.height)
     }
 
     /// The network's genesis document.

@@ -23,17 +23,24 @@ pub(crate) fn period(text: &str) -> Result<Period, String> {
     let from_day = |text: &str, length| lasting(text.parse::<Date>().ok()?.into(), length);
     let period = match (text.len(), text.parse::<Timestamp>()) {
         _ if text.as_bytes().get(4) != Some(&b'-') => None,
-        (_, Ok(time)) => Some(time.as_millisecond()..time.as_millisecond() + 1_000),
+        (_, Ok(time)) => Some(time.as_millisecond()..time.as_millisecond() + millis_of_last_unit(text)),
         (7, _) => from_day(&format!("{text}-01"), 1.month()),
         (10, _) => from_day(text, 1.day()),
-        (length, _) => text
-            .parse()
-            .ok()
-            .and_then(|time| lasting(time, if length == 16 { 1.minute() } else { 1.second() })),
+        _ => text.parse().ok().and_then(|time| lasting(time, millis_of_last_unit(text).milliseconds())),
     };
     period.ok_or_else(|| {
         "write a day as 2026-03-31, a month as 2026-03, or a time as \"2026-03-31 14:30\", in UTC".to_owned()
     })
+}
+
+/// The length of the hour, the minute or the second with which a time ends, before its zone.
+fn millis_of_last_unit(text: &str) -> i64 {
+    let clock = text.bytes().skip("2026-03-31T".len()).filter(|byte| *byte != b':');
+    match clock.take_while(u8::is_ascii_digit).count() {
+        2 => 3_600_000,
+        4 => 60_000,
+        _ => 1_000,
+    }
 }
 
 /// A block's time in milliseconds, as periods count them.
@@ -67,6 +74,8 @@ mod tests {
             ("2026-12-31", "2026-12-31T00:00:00Z", "2027-01-01T00:00:00Z"),
             ("2026-03-31 14:30 UTC", "2026-03-31T14:30:00Z", "2026-03-31T14:31:00Z"),
             ("2026-03-31T14:30:05", "2026-03-31T14:30:05Z", "2026-03-31T14:30:06Z"),
+            ("2026-12-31T23:59+01:00", "2026-12-31T22:59:00Z", "2026-12-31T23:00:00Z"),
+            ("2026-12-31 23:59Z", "2026-12-31T23:59:00Z", "2027-01-01T00:00:00Z"),
             ("2026-03-31T00:30:00+02:00", "2026-03-30T22:30:00Z", "2026-03-30T22:30:01Z"),
         ] {
             let period = period(text).unwrap();

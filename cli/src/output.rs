@@ -159,6 +159,15 @@ pub(crate) fn quoted(name: &str) -> String {
     if is_one_word { name.to_owned() } else { in_quotes(name) }
 }
 
+/// A word as a shell needs it, for a command in a hint.
+pub(crate) fn shell_word(word: String) -> String {
+    let is_plain = |letter: char| letter.is_alphanumeric() || "/.:_-+@%,=~".contains(letter);
+    match word.chars().all(is_plain) {
+        true => word,
+        false => format!("'{}'", shown(&word).replace('\'', "'\\''")),
+    }
+}
+
 fn json_line(object: &impl Serialize) -> String {
     shown_json(&serde_json::to_string(object).expect("what we print always serializes")).into_owned()
 }

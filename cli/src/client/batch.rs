@@ -8,10 +8,12 @@ use synod_api::types::{
 };
 use synod_types::{Address, Bytes, TransactionId};
 
-use super::{CALL_TIMEOUT, CallError, Node};
+use super::{CALL_TIMEOUT, CallError, Node, TOO_LARGE};
 
 /// The most calls in one request. A node on another machine answers as many in a second.
 pub(crate) const BATCH: usize = 500;
+/// How many bytes [`Node::outputs`] keeps of each.
+const OUTPUT_LIMIT: usize = 1_024;
 
 impl Node {
     /// `synod_submit` for each transaction. The node checks them together, and syncs once.
@@ -44,7 +46,32 @@ impl Node {
         all(self.batch("synod_call", requests, |request| json!([request, at]))?)
     }
 
-    /// Halves the batches for a node whose limit is lower.
+    /// The first bytes that each call returns, on the state of its own block. `None` if it fails, or the node lacks that
+    /// state. A stranger's contract may return so much that the node answers only one call at a time.
+    pub(crate) fn outputs(
+        &self,
+        calls: &[(CallRequest, BlockReference)],
+    ) -> Result<Vec<Option<Bytes>>, CallError> {
+        let mut outputs = Vec::with_capacity(calls.len());
+        for group in calls.chunks(BATCH) {
+            for (call, answer) in group.iter().zip(self.batch("synod_call", group, |call| json!(call))?) {
+                let answer: Result<CallView, _> = match answer {
+                    Err(refusal) if refusal.code == ErrorCode::LimitExceeded => {
+                        self.call("synod_call", json!(call))
+                    }
+                    answer => answer.map_err(CallError::Refused),
+                };
+                let output = match answer {
+                    Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Pruned => None,
+                    answer => Some(answer?).filter(|view| view.succeeded).map(|view| view.output),
+                };
+                outputs.push(output.map(|all| all.iter().take(OUTPUT_LIMIT).collect()));
+            }
+        }
+        Ok(outputs)
+    }
+
+    /// Halves the batches for a node or a proxy whose limit is lower.
     fn batch<A, T: DeserializeOwned>(
         &self,
         method: &str,
@@ -58,6 +85,9 @@ impl Node {
                 Err(CallError::Refused(refusal))
                     if refusal.code == ErrorCode::LimitExceeded && now.len() > 1 =>
                 {
+                    size = now.len() / 2;
+                }
+                Err(CallError::Denied(failure)) if failure.code() == TOO_LARGE && now.len() > 1 => {
                     size = now.len() / 2;
                 }
                 answered => {

@@ -36,6 +36,8 @@ use crate::output::shown;
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a long poll may take: the server holds it for 30 s.
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
+/// The error code for a request that a proxy refuses for its size.
+const TOO_LARGE: &str = "request_too_large";
 /// How often a pause checks for Ctrl-C.
 const PAUSE_SLICE: Duration = Duration::from_millis(50);
 
@@ -55,7 +57,7 @@ pub(crate) enum CallError {
     Refused(Refusal),
     /// Nothing listens there, so nothing was sent.
     Unreachable(Failure),
-    /// The token or the certificate was not accepted, so nothing was done. Asking again does not help.
+    /// The token, the certificate or the request's size was not accepted, so nothing was done. Asking again does not help.
     Denied(Failure),
     /// The request may have been sent, but no valid answer came back.
     Silent(Failure),
@@ -285,6 +287,10 @@ impl Node {
             HttpError::Unauthorized => CallError::Denied(access::unauthorized(&self.url)),
             HttpError::Exposed => CallError::Denied(access::exposed(&self.url)),
             HttpError::Tls(error) => CallError::Denied(access::insecure(&self.url, &error)),
+            HttpError::TooLarge => CallError::Denied(
+                Failure::failed(TOO_LARGE, format!("the proxy at {} answers {error}", self.url))
+                    .hint("raise the proxy's limit on the size of requests, or ask another node with --rpc"),
+            ),
             HttpError::Answer(_) => CallError::Silent(self.stranger(&error.to_string())),
             HttpError::Broken(_) | HttpError::Timeout(_) | HttpError::Gateway(_) => {
                 CallError::Silent(failure)

@@ -14,7 +14,7 @@ use synod_node::files::{self, FileError, read_text};
 use super::compiler::{self, Code, Found};
 use super::library::{self, Library};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, shown};
+use crate::output::{count, shell_word, shown};
 use crate::suggest;
 use synod_types::Bytes;
 
@@ -189,14 +189,6 @@ fn list(names: &[String]) -> String {
 /// `FILE:NAME`, quoted for the shell if needed.
 fn word(path: &str, name: &str) -> String {
     shell_word(format!("{path}:{name}"))
-}
-
-fn shell_word(word: String) -> String {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "/.:_-+@%,=~".contains(letter);
-    match word.chars().all(is_plain) {
-        true => word,
-        false => format!("'{}'", shown(&word).replace('\'', "'\\''")),
-    }
 }
 
 /// The failure for a source file, with the command that compiles it.

@@ -5,23 +5,17 @@
 
 use std::collections::BTreeSet;
 
-use super::number::{Number, is_currency};
-use super::records::{Record, records};
+use super::assets::Standard;
+use super::number::Number;
+use super::records::{PAIRS, Record, records};
+use super::titles::{Role, Titles, units_in};
 use super::{Reader, is_address_like, quote};
-use crate::amount::is_coin_unit;
 use crate::failure::{Failure, Outcome};
-use crate::wallet::names::as_meant;
 
-/// Commas come last, because the cells of other files may contain them without quotes.
-const SEPARATORS: [u8; 3] = [b'\t', b';', b','];
+/// Commas come late, because the cells of other files may contain them without quotes.
+const SEPARATORS: [u8; 4] = [b'\t', b';', b',', PAIRS];
 /// How many rows are searched for the header, and examined for the separator and the recipients.
 const SAMPLE: usize = 100;
-/// The titles of the recipients' column, in the order of preference.
-const RECIPIENTS: [&str; 6] =
-    ["to", "address", "recipient", "to address", "recipient address", "wallet address"];
-const NOTES: [&str; 2] = ["note", "notes"];
-/// The titles of a column that gives each amount's unit.
-const UNITS: [&str; 4] = ["unit", "currency", "asset", "token"];
 const TOTALS: [&str; 9] =
     ["total", "totals", "subtotal", "sum", "summe", "gesamt", "gesamtsumme", "totale", "totaal"];
 const ADD_A_HEADER: &str =
@@ -31,20 +25,18 @@ const ADD_A_HEADER: &str =
 #[derive(Debug, Default)]
 pub(super) struct Layout {
     pub(super) separator: u8,
-    pub(super) has_header: bool,
+    pub(super) header: Option<Record>,
     /// The number of the first row that may be a payment.
     pub(super) first_row: usize,
-    /// The rows above that which look like payments.
-    misplaced: Vec<usize>,
     /// The cells of the header, or of the first payment.
     pub(super) width: usize,
     pub(super) to: usize,
     pub(super) amount: usize,
     pub(super) note: Option<usize>,
-    /// The column that gives each amount's unit.
-    pub(super) units: Option<usize>,
-    /// The unit in the title of the amounts, as in `Amount (gwei)`; or nothing.
-    pub(super) unit: String,
+    /// The role of each column, where it is known.
+    roles: Vec<Role>,
+    /// The units in the title of the amounts, as in `Amount (gwei)`.
+    pub(super) units: Vec<String>,
 }
 
 impl Layout {
@@ -55,29 +47,53 @@ impl Layout {
     pub(super) fn find(text: &str, reader: &Reader<'_>) -> Outcome<Self> {
         let samples = SEPARATORS
             .map(|separator| (separator, records(text, separator).take(SAMPLE).collect::<Vec<_>>()));
-        for (separator, sample) in &samples {
-            if let Some(header) = sample.iter().position(is_header) {
-                return Self::of_header(sample, header, reader)
-                    .map(|layout| Self { separator: *separator, ..layout });
-            }
-        }
         let payments = |sample: &[Record]| sample.iter().filter(|row| reader.is_payment(row.cells())).count();
-        let best = samples.iter().rev().max_by_key(|(_, sample)| payments(sample));
-        match best.filter(|(_, sample)| payments(sample) > 0) {
-            Some((separator, sample)) => Self::of_content(text, *separator, sample, reader),
-            None => Err(no_rows()),
+        let best = samples.iter().rev().max_by_key(|(_, sample)| payments(sample)).ok_or_else(no_rows)?;
+        // Any sentence can be split at a space, so that needs payments to speak for it.
+        let likely = samples.iter().filter(|(separator, _)| *separator != PAIRS || best.0 == PAIRS);
+        let headers = likely.flat_map(|(separator, sample)| {
+            let rows = sample.iter().enumerate().filter(|(_, row)| !has_address_and_number(row));
+            rows.filter_map(move |(at, row)| Some((Titles::of(row).rank()?, *separator, &sample[at..])))
+        });
+        match headers.min_by_key(|(rank, ..)| *rank) {
+            Some((_, separator, rows)) => Self::of_header(separator, &rows[0], &rows[1..], reader),
+            None => Self::of_content(text, best.0, &best.1, reader),
         }
     }
 
-    /// Whether a row is meant as a payment. Titles, comments and a repeated header are not.
-    pub(super) fn holds_a_payment(&self, row: &Record) -> bool {
-        if row.number < self.first_row {
-            return self.misplaced.contains(&row.number);
-        }
+    /// Whether a row is the header, or says the same.
+    pub(super) fn is_header(&self, row: &Record) -> bool {
+        !row.cell(self.to).starts_with("0x")
+            && self.header.as_ref().is_some_and(|header| Titles::of(header) == Titles::of(row))
+    }
+
+    /// Whether a row is a title or a comment. One with a recipient and a number never is, whatever separates them.
+    pub(super) fn is_remark(&self, row: &Record, reader: &Reader<'_>) -> bool {
         let first = row.cell(0);
-        let is_remark = (first.starts_with("# ") || first.starts_with("```")) && row.filled_width() == 1;
-        let is_header_again = row.cell(self.amount).starts_with(['a', 'A']) && is_header(row);
-        !is_remark && !is_header_again
+        let is_comment = (first.starts_with("# ") || first.starts_with("```")) && row.filled_width() == 1;
+        (is_comment || row.number < self.first_row)
+            && !has_address_and_number(row)
+            && !reader.is_payment(row.cells().flat_map(|cell| cell.split(SEPARATORS.map(char::from))))
+            && !reader.is_payment(first.splitn(2, ' '))
+    }
+
+    /// The cells of a row beside its recipient and its amount, with their columns and roles.
+    pub(super) fn others<'r>(&self, row: &'r Record) -> impl Iterator<Item = (usize, Role, &'r str)> {
+        let columns =
+            (0..row.width().max(self.roles.len())).filter(|column| ![self.to, self.amount].contains(column));
+        columns.map(|column| {
+            (column, self.roles.get(column).copied().unwrap_or(Role::Ignored), row.cell(column))
+        })
+    }
+
+    /// A column's title, if it has one.
+    pub(super) fn title(&self, column: usize) -> Option<&str> {
+        self.header.as_ref().map(|header| header.cell(column)).filter(|title| !title.is_empty())
+    }
+
+    /// `column "invoice"`, or `column 3`.
+    pub(super) fn name(&self, column: usize) -> String {
+        format!("column {}", self.title(column).map_or_else(|| (column + 1).to_string(), quote))
     }
 
     /// The amount that a row means if a comma without quotes has split it: `12,50` or `1,234.50`.
@@ -89,20 +105,10 @@ impl Layout {
         is_split.then(|| format!("{whole},{}", crate::output::briefly(next)))
     }
 
-    fn of_header(sample: &[Record], at: usize, reader: &Reader<'_>) -> Outcome<Self> {
-        let (above, header, below) = (&sample[..at], &sample[at], &sample[at + 1..]);
-        let titles: Vec<String> = header.cells().map(title).collect();
-        let titled = |names: &[&str]| -> Vec<usize> {
-            let columns =
-                |name: &&str| Vec::from_iter((0..titles.len()).filter(|column| titles[*column] == *name));
-            names.iter().flat_map(columns).collect()
-        };
-        let mut amounts = titled(&["amount"]);
-        if amounts.is_empty() {
-            amounts.extend((0..titles.len()).filter(|column| is_amount(&titles[*column])));
-        }
+    fn of_header(separator: u8, header: &Record, below: &[Record], reader: &Reader<'_>) -> Outcome<Self> {
+        let titles = Titles::of(header);
         // A table may have a person's name as `recipient`, or a street as `address`.
-        let mut recipients = titled(&RECIPIENTS);
+        let mut recipients = titles.recipients();
         let tests: [&dyn Fn(&str) -> bool; 2] = [&is_address_like, &|cell| reader.is_recipient(cell)];
         let holding = |test: &dyn Fn(&str) -> bool| {
             Vec::from_iter(
@@ -117,28 +123,37 @@ impl Layout {
                 _ => Err(several(header, &columns, content)
                     .hint("keep one of them, or give the others other titles")),
             };
-        let amount = only(amounts, "amounts")?;
+        let amount = only(titles.amounts(), "amounts")?;
+        let roles = Vec::from_iter((0..header.filled_width()).map(|column| titles.role(column)));
         Ok(Self {
-            has_header: true,
+            separator,
+            header: Some(header.clone()),
             first_row: header.number + 1,
-            misplaced: above
-                .iter()
-                .filter(|row| reader.is_payment(row.cells()))
-                .map(|row| row.number)
-                .collect(),
             width: header.width(),
             to: only(recipients, "recipients")?,
             amount,
-            note: titled(&NOTES).first().copied(),
-            units: titled(&UNITS).first().copied(),
-            unit: unit_in(header.cell(amount), reader),
-            ..Self::default()
+            note: roles.iter().position(|role| *role == Role::Note),
+            roles,
+            units: units_in(header.cell(amount), reader.units),
         })
     }
 
     fn of_content(text: &str, separator: u8, sample: &[Record], reader: &Reader<'_>) -> Outcome<Self> {
         let is_number = |cell: &str| Number::is_one(cell, reader.units);
         let first = sample.iter().find(|row| reader.is_payment(row.cells())).ok_or_else(no_rows)?;
+        if Standard::of(first.cell(0)).is_some() && is_address_like(first.cell(2)) {
+            // Safe's columns, without their header.
+            let (roles, first_row) = (vec![Role::Standard, Role::Contract], sample[0].number);
+            return Ok(Self {
+                separator,
+                first_row,
+                width: first.width(),
+                to: 2,
+                amount: 3,
+                roles,
+                ..Self::default()
+            });
+        }
         let columns = |test: &dyn Fn(&str) -> bool| {
             Vec::from_iter((0..first.width()).filter(|at| test(first.cell(*at))))
         };
@@ -150,8 +165,10 @@ impl Layout {
         let (mut numbers, mut texts) = (BTreeSet::new(), BTreeSet::new());
         for row in records(text, separator).skip_while(|row| row.number < first.number).take(reader.most_rows)
         {
-            for (column, cell) in
-                row.cells().enumerate().filter(|(column, cell)| *column != to && !cell.is_empty())
+            for (column, cell) in row
+                .cells()
+                .enumerate()
+                .filter(|(column, cell)| *column != to && reader.units.places(cell).is_none())
             {
                 if is_number(cell) { &mut numbers } else { &mut texts }.insert(column);
             }
@@ -161,22 +178,20 @@ impl Layout {
             }
         }
         let amount = numbers.first().copied().ok_or_else(no_rows)?;
-        let is_unit =
-            |cell: &str| is_currency(cell) || !cell.is_empty() && reader.units.places(cell).is_some();
-        let units = Some(amount + 1).filter(|column| is_unit(first.cell(*column)));
         let above = Vec::from_iter(sample.iter().take_while(|row| row.number < first.number));
         // A row with a mistyped recipient or amount is no title.
         let is_faulty = |row: &&&Record| is_number(row.cell(amount)) || is_address_like(row.cell(to));
         let first_row = above.iter().find(is_faulty).map_or(first.number, |row| row.number);
-        let titles = above.iter().rfind(|row| row.number < first_row);
+        let titles =
+            above.iter().rfind(|row| row.number < first_row && (separator != PAIRS || row.cell(0) != "#"));
         if let Some(row) = titles.filter(|row| !row.cell(to).is_empty() && !row.cell(amount).is_empty()) {
             let (to, amount) = (quote(row.cell(to)), quote(row.cell(amount)));
             let message =
                 format!("row {}: {to} and {amount} are neither a payment nor known titles", row.number);
             return Err(Failure::usage("bad_table", message).hint("call these columns to and amount"));
         }
-        let note = texts.into_iter().rfind(|column| *column != amount && Some(*column) != units);
-        Ok(Self { separator, first_row, width: first.width(), to, amount, note, units, ..Self::default() })
+        let note = texts.into_iter().rfind(|column| *column != amount);
+        Ok(Self { separator, first_row, width: first.width(), to, amount, note, ..Self::default() })
     }
 }
 
@@ -192,36 +207,13 @@ pub(super) fn no_rows() -> Failure {
         .hint("write a header with the titles to, amount and, if you like, note; and one payment in each row below it")
 }
 
-fn is_header(row: &Record) -> bool {
-    // With the wrong separator, a cell holds several titles.
-    let titles = row.cells().filter(|cell| !cell.contains(['\t', ';', ','])).map(title);
-    titles.clone().any(|title| is_amount(&title))
-        && titles.into_iter().any(|title| RECIPIENTS.contains(&title.as_str()))
-}
-
-fn is_amount(title: &str) -> bool {
-    title.split(' ').next() == Some("amount")
-}
-
-/// A cell's words in lower case.
-fn title(cell: &str) -> String {
-    words(&as_meant(cell).to_lowercase()).collect::<Vec<_>>().join(" ")
-}
-
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    let is_between = |character: char| character.is_whitespace() || "_-:.*/#\"()[]".contains(character);
-    text.split(is_between).filter(|word| !word.is_empty())
-}
-
-/// The unit in a title such as `Amount (gwei)` or `Amount in EUR`, known or foreign.
-fn unit_in(title: &str, reader: &Reader<'_>) -> String {
-    let is_in_capitals = !title.contains(char::is_lowercase);
-    let is_code =
-        |word: &str| !is_in_capitals && word.len() > 2 && word.bytes().all(|byte| byte.is_ascii_uppercase());
-    let is_unit = |word: &&str| {
-        reader.units.places(word).is_some() || is_coin_unit(word) || is_currency(word) || is_code(word)
-    };
-    words(title).skip(1).find(is_unit).unwrap_or_default().to_owned()
+fn has_address_and_number(row: &Record) -> bool {
+    let mut words =
+        row.cells().flat_map(|cell| cell.split(|character: char| !character.is_ascii_alphanumeric()));
+    // A mistyped address counts, too.
+    let is_address = |word: &str| word.bytes().filter(u8::is_ascii_hexdigit).count() > 30;
+    words.clone().any(is_address)
+        && words.any(|word| !is_address(word) && word.bytes().any(|byte| byte.is_ascii_digit()))
 }
 
 fn several(row: &Record, columns: &[usize], content: &str) -> Failure {

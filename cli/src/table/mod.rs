@@ -4,34 +4,44 @@
 //! payment is passed over, and a number that can be read in two ways is refused.
 //!
 //! - [`mod@records`]: the encoding, the separator, and the cells of each row.
-//! - [`layout`]: the header, and the columns of recipients, amounts and notes.
+//! - [`layout`]: the header, and the columns of recipients, amounts and notes. [`titles`]: their names.
+//! - [`assets`]: the asset and the unit of each row.
 //! - [`number`]: amounts with decimal commas, thousands and units.
 //! - [`faults`]: the problems, by row.
 //! - [`mod@write`]: tables for spreadsheets to open.
 
+mod assets;
 mod faults;
 mod layout;
 mod number;
+#[cfg(test)]
+mod property;
 mod records;
 #[cfg(test)]
 mod tests;
+mod titles;
 pub(crate) mod write;
 
 use std::cell::RefCell;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use synod_types::{Address, U256};
 
+use self::assets::Amount;
+pub(crate) use self::assets::Tokens;
 pub(crate) use self::faults::{Faults, ranges};
 use self::layout::{Layout, is_total};
 pub(crate) use self::number::Mark;
 use self::number::{Marks, Number, is_mangled_address};
 pub(crate) use self::records::read_text;
-use self::records::{Record, records};
+use self::records::{PAIRS, Record, records};
+use self::titles::Role;
 use crate::amount::Units;
 use crate::failure::{Failure, Outcome};
 use crate::output::{briefly, in_quotes};
 use crate::wallet::names::{address_in, as_meant};
+
+const ONE_FORM: &str = "write all rows with the same separator and the same columns";
 
 /// One payment of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,6 +50,8 @@ pub(crate) struct Row {
     pub(crate) number: usize,
     /// The recipient.
     pub(crate) to: Address,
+    /// The token's contract; `None` for the coin.
+    pub(crate) token: Option<Address>,
     /// The amount, in the smallest unit.
     pub(crate) amount: U256,
     /// The note; empty if there is none.
@@ -55,11 +67,14 @@ pub(crate) struct Table {
     pub(crate) faults: Faults,
     /// A warning about an amount that may be meant otherwise.
     pub(crate) doubt: Option<String>,
+    /// The columns and the rows of titles that were not read: `column "invoice"`, `rows 1-2`.
+    pub(crate) ignored: Vec<String>,
 }
 
 /// Reads tables.
 pub(crate) struct Reader<'a> {
     units: &'a Units,
+    tokens: Option<&'a Tokens<'a>>,
     decimal: Option<Mark>,
     most_rows: usize,
     resolve: &'a dyn Fn(&str) -> Outcome<Address>,
@@ -71,7 +86,7 @@ pub(crate) struct Reader<'a> {
 struct Candidate {
     number: usize,
     to: Option<Address>,
-    amount: Number,
+    amount: Amount,
     note: String,
 }
 
@@ -83,7 +98,12 @@ impl<'a> Reader<'a> {
         most_rows: usize,
         resolve: &'a dyn Fn(&str) -> Outcome<Address>,
     ) -> Self {
-        Self { units, decimal, most_rows, resolve, resolved: RefCell::default() }
+        Self { units, tokens: None, decimal, most_rows, resolve, resolved: RefCell::default() }
+    }
+
+    /// The same for rows that may be in tokens.
+    pub(crate) fn with(self, tokens: &'a Tokens<'a>) -> Self {
+        Self { tokens: Some(tokens), ..self }
     }
 
     /// Reads the text of a table.
@@ -92,25 +112,55 @@ impl<'a> Reader<'a> {
     /// When its columns are not clear, or it has no rows or too many.
     pub(crate) fn read(&self, text: &str) -> Outcome<Table> {
         let layout = Layout::find(text, self)?;
-        let rows = || records(text, layout.separator).filter(|record| layout.holds_a_payment(record));
-        if rows().nth(self.most_rows).is_some() {
-            let message = format!("it has more than {} rows", self.most_rows);
-            return Err(Failure::usage("too_many_rows", message).hint("split it into several files"));
-        }
         let mut table = Table::default();
-        let candidates: Vec<Candidate> =
-            rows().filter_map(|row| self.candidate(&layout, &row, &mut table)).collect();
+        let candidates = self.candidates(text, &layout, &mut table)?;
         if candidates.is_empty() && table.faults.is_empty() {
             return Err(layout::no_rows());
         }
-        let marks = Marks::of(self.decimal, candidates.iter().map(|row| (row.number, &row.amount)));
+        let marks = Marks::of(self.decimal, candidates.iter().map(|row| (row.number, &row.amount.number)));
+        let has_tokens = candidates.iter().any(|row| row.amount.token.is_some());
         for Candidate { number, to, amount, note } in candidates {
-            match amount.value(&marks) {
-                Ok(amount) => table.rows.extend(to.map(|to| Row { number, to, amount, note })),
+            let token = amount.token;
+            match amount.number.value(&marks) {
+                // An empty cell may mean "as above".
+                Ok(_) if has_tokens && !amount.is_stated => {
+                    let failure = Failure::usage("bad_row", "it names no asset, but other rows name a token");
+                    table.faults.add(number, failure.hint("write SYN, or the token, in each row"));
+                }
+                Ok(amount) => table.rows.extend(to.map(|to| Row { number, to, token, amount, note })),
                 Err(failure) => table.faults.add(number, failure),
             }
         }
         Ok(table)
+    }
+
+    /// Reads each row, and notes in `table` what is wrong or ignored.
+    fn candidates(&self, text: &str, layout: &Layout, table: &mut Table) -> Outcome<Vec<Candidate>> {
+        let (mut candidates, mut remarks, mut columns, mut rows) =
+            (Vec::new(), Vec::new(), BTreeSet::new(), 0);
+        for row in records(text, layout.separator).filter(|row| !layout.is_header(row)) {
+            if layout.is_remark(&row, self) {
+                self.check_remark(layout, &row)
+                    .unwrap_or_else(|failure| table.faults.add(row.number, failure));
+                remarks.push(row.number);
+                continue;
+            }
+            rows += 1;
+            if rows > self.most_rows {
+                let message = format!("it has more than {} rows", self.most_rows);
+                return Err(Failure::usage("too_many_rows", message).hint("split it into several files"));
+            }
+            let unread = layout.others(&row).filter(|(column, role, cell)| {
+                matches!(role, Role::Ignored | Role::Note)
+                    && layout.note != Some(*column)
+                    && self.units.places(cell).is_none()
+            });
+            columns.extend(unread.map(|(column, ..)| column));
+            candidates.extend(self.candidate(layout, &row, table));
+        }
+        table.ignored = columns.into_iter().map(|column| layout.name(column)).collect();
+        table.ignored.extend((!remarks.is_empty()).then(|| ranges(remarks)));
+        Ok(candidates)
     }
 
     fn candidate(&self, layout: &Layout, record: &Record, table: &mut Table) -> Option<Candidate> {
@@ -129,9 +179,14 @@ impl<'a> Reader<'a> {
         }
         let to =
             self.recipient(record.cell(layout.to)).map_err(|failure| table.faults.add(number, failure)).ok();
-        let units = [layout.unit.as_str(), layout.units.map_or("", |column| record.cell(column))];
-        let amount = Number::read(record.cell(layout.amount), &units, self.units);
-        let amount = amount.map_err(|failure| table.faults.add(number, failure)).ok()?;
+        let amount = self.amount(layout, record).map_err(|failure| table.faults.add(number, failure)).ok()?;
+        let cell = record.cell(layout.amount);
+        if table.doubt.is_none() && amount.number.may_be_rounded(cell) {
+            table.doubt = Some(format!(
+                "row {number} pays exactly {}, which a spreadsheet may have rounded",
+                quote(cell)
+            ));
+        }
         let note = layout.note.map_or("", |column| record.cell(column)).to_owned();
         Some(Candidate { number, to, amount, note })
     }
@@ -148,18 +203,26 @@ impl<'a> Reader<'a> {
             );
         }
         if record.number < layout.first_row {
-            return fault(
-                "bad_row",
-                "it looks like a payment, but is above the header",
-                "move the header up",
-            );
+            return match layout.header {
+                Some(_) => {
+                    fault("bad_row", "it looks like a payment, but is above the header", "move the header up")
+                }
+                None => fault(
+                    "bad_row",
+                    "it looks like a payment, but has another form than the rows below",
+                    ONE_FORM,
+                ),
+            };
+        }
+        if layout.separator == PAIRS && !is_one_number(record.cell(layout.amount)) {
+            return fault("bad_row", "it has more than a recipient and an amount", ONE_FORM);
         }
         let (filled, split) = (record.filled_width(), layout.split_amount(record));
         if let Some(joined) = split.filter(|_| record.width() > layout.width) {
             let message = format!("the comma in {joined} splits it into two cells");
             return fault("bad_amount", &message, "put an amount with a comma in quotes");
         }
-        if layout.has_header && filled > layout.width {
+        if layout.header.is_some() && filled > layout.width {
             let message = format!("it has {filled} cells, but the header has {}", layout.width);
             return fault("bad_row", &message, "put a cell that contains the separator in quotes");
         }
@@ -201,6 +264,12 @@ impl<'a> Reader<'a> {
         cells.clone().any(|cell| Number::is_one(cell, self.units))
             && cells.any(|cell| self.is_recipient(cell))
     }
+}
+
+/// Where spaces separate the cells, `12 500` may be two of them, and the comma in `,5` another separator.
+fn is_one_number(cell: &str) -> bool {
+    let numbers = cell.split_whitespace().filter(|word| word.starts_with(char::is_numeric));
+    numbers.count() <= 1 && !cell.starts_with(',')
 }
 
 fn is_address_like(cell: &str) -> bool {

@@ -1,4 +1,4 @@
-//! Reads amounts as spreadsheets write them: `12.5`, `12,50`, `1,234.50`, `1.234,50`, `1 234,50`, `12.5 SYN`.
+//! Reads amounts as spreadsheets write them: `12.5`, `12,50`, `1,234.50`, `1.234,50`, `1 234,50`, `12.5 SYN`, `7.5e-05`.
 //!
 //! Most numbers show which mark is the decimal one. `1.000` and `1,000` do not: they follow the table's other amounts,
 //! or `--decimal`. The separator of the cells tells nothing, because every spreadsheet lets its user choose it.
@@ -12,9 +12,54 @@ use crate::failure::{Failure, Outcome};
 use crate::wallet::names::as_meant;
 
 /// Well-known units that are not the coin's.
-const CURRENCIES: [&str; 16] = [
-    "aud", "btc", "cad", "chf", "cny", "dollars", "eth", "ether", "eur", "euro", "gbp", "inr", "jpy", "usd",
-    "usdc", "usdt",
+const CURRENCIES: &[&str] = &[
+    "aud",
+    "avax",
+    "bnb",
+    "brl",
+    "btc",
+    "busd",
+    "cad",
+    "cent",
+    "cents",
+    "chf",
+    "cny",
+    "czk",
+    "dai",
+    "dkk",
+    "dollar",
+    "dollars",
+    "eth",
+    "ether",
+    "eur",
+    "euro",
+    "euros",
+    "finney",
+    "gbp",
+    "hkd",
+    "inr",
+    "jpy",
+    "krw",
+    "kwei",
+    "matic",
+    "millions",
+    "mwei",
+    "mxn",
+    "nzd",
+    "pln",
+    "sats",
+    "satoshi",
+    "sek",
+    "sgd",
+    "steth",
+    "szabo",
+    "thousands",
+    "usd",
+    "usdc",
+    "usdt",
+    "wbtc",
+    "weth",
+    "xdai",
 ];
 /// Marks that only ever separate thousands.
 const SPACERS: [char; 3] = [' ', '\'', '_'];
@@ -37,6 +82,8 @@ pub(super) struct Number {
     text: String,
     /// The decimal places of its unit.
     places: usize,
+    /// By how many places its negative exponent moves the decimal mark.
+    shift: usize,
 }
 
 /// The decimal mark of a table.
@@ -55,7 +102,7 @@ struct Parts<'a> {
     number: &'a str,
     unit: &'a str,
     is_negative: bool,
-    has_exponent: bool,
+    exponent: Option<i32>,
 }
 
 impl Mark {
@@ -100,24 +147,28 @@ impl Number {
         if parts.is_negative {
             return Err(wrong("is negative"));
         }
-        if parts.has_exponent {
-            return Err(wrong("has an exponent, so the spreadsheet may have rounded it")
-                .hint("format the amounts as numbers with all their digits"));
-        }
+        let shift = match parts.exponent {
+            None => 0,
+            Some(small @ -99..0) => small.unsigned_abs() as usize,
+            Some(_) => {
+                return Err(wrong("has an exponent, so the spreadsheet may have rounded it")
+                    .hint("format the amounts as numbers with all their digits"));
+            }
+        };
         let mut places = None;
         for unit in stated.iter().chain([&parts.unit]).filter(|unit| !unit.is_empty()) {
             let own = units.places(unit).ok_or_else(|| {
                 let message =
                     format!("{} is in a foreign unit, {}, not in {}", quote(cell), quote(unit), units.main());
                 Failure::usage("foreign_unit", message)
-                    .hint("convert the amounts; a list in a token needs --token")
+                    .hint("convert the amounts, or remove the word if it is no unit; a list in a token needs --token")
             })?;
             if *places.get_or_insert(own) != own {
                 return Err(wrong("has another unit than its column"));
             }
         }
         let places = places.or_else(|| units.places("")).unwrap_or_default();
-        let number = Self { text: parts.number.to_owned(), places };
+        let number = Self { text: parts.number.to_owned(), places, shift };
         if number.readings() == [None, None] { Err(wrong("is not an amount")) } else { Ok(number) }
     }
 
@@ -141,10 +192,10 @@ impl Number {
                 return Err(ambiguous(text));
             }
             (Marks::Unknown, [by_point, by_comma]) => by_point.or(by_comma).unwrap_or_default(),
-            (Marks::Given(mark), _) => digits(text, *mark).ok_or_else(|| {
+            (Marks::Given(mark), _) => self.reading(*mark).ok_or_else(|| {
                 Failure::usage("bad_amount", format!("{text} does not fit --decimal {}", mark.name()))
             })?,
-            (Marks::Shown(mark, row), _) => digits(text, *mark).ok_or_else(|| {
+            (Marks::Shown(mark, row), _) => self.reading(*mark).ok_or_else(|| {
                 let (own, other) = (mark.other().name(), mark.name());
                 Failure::usage(
                     "bad_amount",
@@ -153,13 +204,32 @@ impl Number {
                 .hint("write all amounts in the same way")
             })?,
         };
-        scaled(&whole, fraction, self.places)
-            .map_err(|problem| Failure::usage("bad_amount", format!("{text} {problem}")))
+        let padded = "0".repeat(self.shift) + &whole;
+        let (whole, moved) = padded.split_at(whole.len());
+        scaled(whole, &[moved, fraction].concat(), self.places).map_err(|problem| {
+            let exponent = if self.shift > 0 { format!("e-{}", self.shift) } else { String::new() };
+            Failure::usage("bad_amount", format!("{text}{exponent} {problem}"))
+        })
+    }
+
+    /// Whether its `cell` is as a spreadsheet shows a small number: with a capital E, and at most six digits.
+    pub(super) fn may_be_rounded(&self, cell: &str) -> bool {
+        self.shift > 0 && cell.contains('E') && self.text.len() <= "1.23456".len()
+    }
+
+    /// The decimal places of its unit.
+    pub(super) fn places(&self) -> usize {
+        self.places
     }
 
     /// The digits before and after the decimal mark, if that is a point, and if it is a comma.
     fn readings(&self) -> [Option<(String, &str)>; 2] {
-        [Mark::Point, Mark::Comma].map(|mark| digits(&self.text, mark))
+        [Mark::Point, Mark::Comma].map(|mark| self.reading(mark))
+    }
+
+    /// A number with an exponent has no thousands.
+    fn reading(&self, mark: Mark) -> Option<(String, &str)> {
+        digits(&self.text, mark).filter(|_| self.shift == 0 || !self.text.contains(mark.other().sign()))
     }
 }
 
@@ -170,22 +240,18 @@ impl<'a> Parts<'a> {
         let (before, rest) = text.split_at(text.find(is_of_number)?);
         let end = rest.find(|character| !is_of_number(character) && !SPACERS.contains(&character));
         let (number, after) = rest.split_at(end.unwrap_or(rest.len()));
-        let has_exponent = exponent(after).is_some();
+        let (first, others) = after.split_once(' ').unwrap_or((after, ""));
+        let exponent = exponent(first);
+        let after = if exponent.is_some() { others } else { after };
         let is_sign = |character: char| "+-−() ".contains(character);
         let unit = match (before.trim_matches(is_sign), after.trim_matches(is_sign)) {
-            (unit, "") | ("", unit) => {
-                if has_exponent {
-                    ""
-                } else {
-                    unit
-                }
-            }
+            (unit, "") | ("", unit) => unit,
             _ => return None,
         };
         let is_negative = before.contains(['-', '−', '(']) || after.trim() == "-";
         let is_word =
             !unit.contains([' ', '/', ':']) && !unit.starts_with(|first: char| first.is_ascii_digit());
-        is_word.then_some(Self { number: number.trim_end(), unit, is_negative, has_exponent })
+        is_word.then_some(Self { number: number.trim_end(), unit, is_negative, exponent })
     }
 }
 

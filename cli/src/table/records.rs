@@ -7,6 +7,9 @@ use synod_files::read::{EncodingError, FileError, decode, read_bytes};
 
 use crate::failure::{Failure, Outcome};
 
+/// The separator of lines with two cells, as Disperse takes them: `ADDRESS 12.5` or `ADDRESS=12.5`.
+pub(super) const PAIRS: u8 = b'=';
+
 /// A row of a table.
 #[derive(Debug, Clone)]
 pub(super) struct Record {
@@ -58,9 +61,17 @@ pub(super) fn records(text: &str, separator: u8) -> impl Iterator<Item = Record>
         let start =
             cells.position().and_then(|position| usize::try_from(position.byte()).ok()).unwrap_or_default();
         number += 1 + text.as_bytes()[start..].iter().take_while(|byte| **byte == b'\n').count();
-        Record { number, cells }
+        Record { number, cells: if separator == PAIRS { pair(cells) } else { cells } }
     });
     numbered.filter(|record| record.cells().any(|cell| !cell.is_empty()))
+}
+
+/// Splits a line without an equals sign at its first space.
+fn pair(cells: StringRecord) -> StringRecord {
+    match cells.as_slice().trim().split_once(char::is_whitespace) {
+        Some((first, rest)) if cells.len() == 1 => StringRecord::from(vec![first, rest]),
+        _ => cells,
+    }
 }
 
 impl Record {

@@ -5,19 +5,33 @@
 use super::records::text_of;
 use super::*;
 use crate::amount::decimal;
+use crate::wallet::names::Account;
+use crate::wallet::token::Token;
 
 const A: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
 const B: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
+/// The token `gold`, or `@g`. It has the symbol GLD, and six decimals.
+pub(super) const GOLD: Address = Address::repeat_byte(0x60);
 
 /// The rows of a table in which `@a` and `@b` stand for addresses, and `bob` is the name of the second.
-fn read_with(text: &str, mark: Option<Mark>) -> Outcome<Vec<Row>> {
-    let text = text_of(text.replace("@a", A).replace("@b", B).as_bytes())?;
+pub(super) fn read_with(text: &str, mark: Option<Mark>) -> Outcome<Vec<Row>> {
+    let table = table(text, mark)?;
+    table.faults.demand_none("list.csv").map(|()| table.rows)
+}
+
+fn table(text: &str, mark: Option<Mark>) -> Outcome<Table> {
+    let text = text_of(text.replace("@a", A).replace("@b", B).replace("@g", &GOLD.to_string()).as_bytes())?;
     let resolve = |name: &str| match name {
         "bob" => Ok(B.parse().unwrap()),
         _ => Err(Failure::failed("unknown_name", format!("no account is called {name}"))),
     };
-    let table = Reader::new(&Units::of_coin(), mark, 5, &resolve).read(&text)?;
-    table.faults.demand_none("list.csv").map(|()| table.rows)
+    let contract = Account { name: "gold".parse().ok(), address: GOLD };
+    let known = [Token { contract, symbol: "GLD".to_owned(), decimals: 6, has_decimals: true }];
+    let find = |text: &str| match text == "gold" || text == GOLD.to_string() {
+        true => Ok(known[0].clone()),
+        false => Err(Failure::usage("not_a_token", "it is no token")),
+    };
+    Reader::new(&Units::of_coin(), mark, 5, &resolve).with(&Tokens::new(None, &known, &find)).read(&text)
 }
 
 fn amounts(text: &str, mark: Option<Mark>) -> Vec<String> {
@@ -38,6 +52,11 @@ fn every_way_to_save_a_table_gives_the_same_payments() {
         "to,Amount (gwei),\n@a,12500000000,\n@b,1234500000000,\n",
         "to,amount,unit\n@a,１２．５,syn\n@b,1234500000000,gwei\n",
         "```csv\nto,amount\n@a,12.5\nto,amount\n@b,1234.5\n```\n",
+        "@a 12.5\n@b = 1234.5 SYN\n",
+        "wallet value\n@a  12,5\nbob 1234,5\n",
+        "receiver,Net amount,Business unit\n@a,125e-01,HR\n@b,1234.5,IT\n",
+        "to,Amount due,value,wallet,name\n@a,12.5,1,@b,Dai\n@b,1234.5,2,@a,Gold\n",
+        "@a,12.5\n@b,1234500000000,gwei\n",
         "@a,12.5\n@b,1234.5\n",
         "Salaries 2026\n\n@a;12,5;1.3.2026;Invoice 12\nbob;1234,5;2.3.2026;total of March\n",
         "12,5\t@a\n1.234,5\t@b\n",
@@ -109,6 +128,18 @@ fn a_fault_is_named_with_its_row() {
         ("to,amount\n@a,3-4", "row 2: \"3-4\" is not an amount"),
         ("to,amount\n@a,1.5wei", "row 2: 1.5 has more than 0 decimal places"),
         ("to,amount\n@a,", "row 2: it has no amount"),
+        ("to,Amount (000)\n@a,7", "foreign unit, \"000\""),
+        ("to,tax amount\n@a,7", "foreign unit, \"tax\""),
+        ("All amounts in EUR\nto,amount\n@a,7", "row 1: this title may give the amounts the unit \"EUR\""),
+        ("to,amount,what\n@a,7,@g", "in column \"what\" may name another asset"),
+        ("to,amount,token\n@a,7,gold\n@b,8,", "row 3: it names no asset"),
+        ("to,amount,token,decimals\n@a,7,gold,18", "GLD does not have \"18\" decimals"),
+        ("nft,@g,@a,,7\nnative,,@b,1,", "row 1: it moves an NFT"),
+        ("erc20,,@a,7,", "the row names no token"),
+        ("native,@g,@a,7,", "\"native\" does not fit GLD"),
+        ("bob;3\n@a,1\n@b,2", "row 1: it looks like a payment"),
+        ("@a 12 500", "row 1: it has more than a recipient and an amount"),
+        ("@a,1.5e-18", "1.5e-18 has more than 18 decimal places"),
         ("to,amount\n", "no row has"),
         ("", "no row has"),
         (&"@a,1\n".repeat(6), "more than 5 rows"),
@@ -124,4 +155,17 @@ fn all_faults_are_named_at_once() {
     let faults = failure.to_json()["error"]["details"]["faults"].as_array().unwrap().clone();
     assert_eq!(faults.iter().map(|fault| fault["row"].as_u64().unwrap()).collect::<Vec<_>>(), [2, 2, 4]);
     assert_eq!(ranges([2, 2, 3, 4, 9]), "rows 2-4, 9");
+}
+
+#[test]
+fn a_file_of_safe_has_several_assets_and_ignored_parts_are_named() {
+    let rows = "erc20,@g,@a,1.5,\nnative,,@b,7.3671443180267e-05,\n";
+    for header in ["token_type,token_address,receiver,amount,id\n", ""] {
+        let read = read_with(&[header, rows].concat(), None).unwrap();
+        let read = Vec::from_iter(read.iter().map(|row| (row.token, row.amount.to::<u64>())));
+        assert_eq!(read, [(Some(GOLD), 1_500_000), (None, 73_671_443_180_267)]);
+    }
+    let table = table("March\nname,to,amount,note\nAnn,@a,1.25E-05,rent", None).unwrap();
+    assert_eq!(table.ignored, ["column \"name\"", "row 1"]);
+    assert!(table.doubt.unwrap().contains("may have rounded"));
 }

@@ -31,6 +31,14 @@ pub(crate) fn line<'a>(cells: impl IntoIterator<Item = Cell<'a>>, mark: Mark) ->
     cells.join(if mark == Mark::Point { "," } else { ";" }) + "\n"
 }
 
+/// A whole table as its file. Excel reads text beyond ASCII only after a byte order mark, which many scripts stumble over.
+pub(crate) fn file(mut lines: String) -> String {
+    if !lines.is_ascii() {
+        lines.insert(0, '\u{feff}');
+    }
+    lines
+}
+
 fn as_text(text: &str) -> String {
     let lines: Vec<_> = text.split('\n').map(|line| shown(&line.replace('\t', " ")).into_owned()).collect();
     let text = lines.join("\n");

@@ -1,7 +1,8 @@
 //! Locks an account, so that only one process at a time chooses its nonces: one lock file for each account and
-//! network.
+//! network. A [`Claim`] tells a command that still runs from one that has ended.
 
 use std::fs::{File, TryLockError};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -46,6 +47,45 @@ pub(crate) fn lock(
             }
         }
     }
+}
+
+/// The right to report a payment or a list. The system releases it when the process is killed.
+#[derive(Debug)]
+pub(crate) struct Claim {
+    _locked: File,
+    path: PathBuf,
+}
+
+impl Claim {
+    /// `None` while another command holds the claim of this name.
+    ///
+    /// # Errors
+    /// When its file cannot be created.
+    pub(crate) fn take(wallet: &Path, name: &str) -> Outcome<Option<Self>> {
+        let (file, path) = lock_file(wallet, name)?;
+        match file.try_lock() {
+            Err(TryLockError::WouldBlock) => Ok(None),
+            Err(TryLockError::Error(error)) => Err(Failure::file(&path, &error)),
+            // Its holder was still running when the file was opened, and has removed it since.
+            Ok(()) if file.metadata().is_ok_and(|file| file.nlink() == 0) => Ok(None),
+            Ok(()) => Ok(Some(Self { _locked: file, path })),
+        }
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        // A file that stays does no harm.
+        let _ = std::fs::remove_file(&self.path);
+    }
+}
+
+/// The failure of a command while an equal one is making `what`.
+pub(crate) fn in_progress(what: &str) -> Failure {
+    Failure::failed(
+        "payment_in_progress",
+        format!("another command is still making {what}, so this one sent nothing"),
+    )
 }
 
 /// Opens one of the wallet's lock files, and returns it with its path.

@@ -1,9 +1,12 @@
 //! The thing that a payment moves: the coin, or a token.
 
+use std::collections::BTreeMap;
+
 use synod_types::amount::format_syn;
 use synod_types::{Address, Bytes, U256};
 
-use super::token::Token;
+use super::list::journal::Transfer;
+use super::token::{Token, TokenAmount};
 use crate::amount::{Units, decimal};
 use crate::context::Session;
 use crate::failure::Outcome;
@@ -48,6 +51,58 @@ impl Asset {
     pub(crate) fn told(&self, amount: U256) -> String {
         self.token().map_or_else(|| format!("{} SYN", format_syn(amount)), |token| token.told(amount))
     }
+}
+
+/// The coin and some tokens, by their contracts.
+#[derive(Debug)]
+pub(crate) struct Assets(BTreeMap<Option<Address>, Asset>);
+
+/// A sum for each asset, by its contract. The coin comes first.
+pub(crate) type Sums = BTreeMap<Option<Address>, U256>;
+
+impl Assets {
+    pub(crate) fn new(tokens: impl IntoIterator<Item = Token>) -> Self {
+        let tokens = tokens.into_iter().map(|token| (Some(token.contract.address), Asset::Token(token)));
+        Self(tokens.chain([(None, Asset::Coin)]).collect())
+    }
+
+    /// One of them.
+    pub(crate) fn of(&self, token: Option<Address>) -> &Asset {
+        &self.0[&token]
+    }
+
+    /// `12.5 SYN and 3 GLD (gold)`.
+    pub(crate) fn told(&self, sums: &Sums) -> String {
+        let each = Vec::from_iter(sums.iter().map(|(token, sum)| self.of(*token).told(*sum)));
+        if each.is_empty() { "nothing".to_owned() } else { each.join(" and ") }
+    }
+
+    /// The same for programs.
+    pub(crate) fn totals(&self, sums: &Sums) -> Vec<Total> {
+        let total = |(token, sum): (&Option<Address>, &U256)| Total {
+            token: self.of(*token).token().map(|token| token.amount(*sum)),
+            amount: sum.to_string(),
+        };
+        sums.iter().map(total).collect()
+    }
+}
+
+/// The sum in one asset, for `--json`.
+#[derive(Debug, serde::Serialize)]
+pub(crate) struct Total {
+    /// `None` for the coin.
+    token: Option<TokenAmount>,
+    amount: String,
+}
+
+/// Adds up payments.
+pub(crate) fn sums(transfers: impl Iterator<Item = Transfer>) -> Sums {
+    let mut sums = Sums::new();
+    for Transfer { token, amount, .. } in transfers {
+        let sum = sums.entry(token).or_default();
+        *sum = sum.saturating_add(amount);
+    }
+    sums
 }
 
 /// The recipient, the value and the data of the transaction that pays `amount` of a token, or of the coin, to `to`.

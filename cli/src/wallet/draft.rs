@@ -55,6 +55,11 @@ pub(crate) struct Unsigned {
     pub(crate) valid_until: Option<Height>,
 }
 
+/// The failure for `--valid-until` with an Ethereum account.
+pub(crate) fn no_expiry() -> Failure {
+    Failure::usage("no_expiry", "transactions of Ethereum accounts cannot expire: leave out --valid-until")
+}
+
 impl Unsigned {
     /// The content of a signed transaction.
     pub(crate) fn of(transaction: &VerifiedTransaction) -> Self {
@@ -98,10 +103,7 @@ impl Unsigned {
                 };
                 Ok(Transaction::Native(native.sign(network.genesis_hash, key)))
             }
-            AccountKey::Ethereum(_) if valid_until.is_some() => Err(Failure::usage(
-                "no_expiry",
-                "transactions of Ethereum accounts cannot expire: leave out --valid-until",
-            )),
+            AccountKey::Ethereum(_) if valid_until.is_some() => Err(no_expiry()),
             AccountKey::Ethereum(key) => {
                 let (kind, chain_id) = (EthereumKind::DynamicFee, Some(chain_id));
                 let request = EthereumRequest {

@@ -6,13 +6,14 @@
 //!   [`terminal`]: secrets that are typed or pasted.
 //! - [`names`]: names that work in place of addresses. [`contacts`]: those of other people's addresses.
 //! - [`network`]: the chain that this wallet signs for, pinned at first use.
-//! - [`accounts`]: the lock that gives each account's nonces to one process at a time.
+//! - [`accounts`]: the lock that gives each account's nonces to one process at a time, and claims on payments.
 //! - [`outbox`]: every signed transaction, written to disk before it is submitted.
 //! - [`draft`], [`fees`]: a transaction before it is signed.
 //! - [`delivery`]: submitting and waiting, until the outcome is known or the time is up. [`obstacle`]: why a payment
 //!   is stuck. [`maturity`]: when mining rewards can be spent.
 //! - [`list`]: many payments at once, each exactly once.
 //! - [`token`], [`asset`]: ERC-20 tokens, and payments in them. [`pages`]: an account's history.
+//! - [`effect`]: what a transfer of a token moved. [`recipients`]: warnings about addresses where money gets lost.
 
 pub(crate) mod accounts;
 pub(crate) mod asset;
@@ -20,6 +21,7 @@ pub(crate) mod bip32;
 pub(crate) mod contacts;
 pub(crate) mod delivery;
 pub(crate) mod draft;
+pub(crate) mod effect;
 pub(crate) mod fees;
 pub(crate) mod keystore;
 pub(crate) mod labels;
@@ -32,6 +34,7 @@ pub(crate) mod obstacle;
 pub(crate) mod outbox;
 pub(crate) mod pages;
 pub(crate) mod password;
+pub(crate) mod recipients;
 pub(crate) mod secret;
 pub(crate) mod slip10;
 pub(crate) mod terminal;

@@ -168,7 +168,11 @@ impl Outbox {
         let mut records = Vec::new();
         for path in entries(&self.folder)? {
             if path.extension().is_some_and(|extension| extension == "json") {
-                records.push(self.read(&path)?);
+                match self.read(&path) {
+                    // Another command has found it settled meanwhile.
+                    Err(_) if path.symlink_metadata().is_err() => {}
+                    record => records.push(record?),
+                }
             }
         }
         records.sort_by_key(|record| (record.transaction.nonce, record.created_at));
@@ -266,7 +270,8 @@ impl Outbox {
     }
 }
 
-fn entries(folder: &Path) -> Outcome<Vec<PathBuf>> {
+/// The paths in a folder; none if it does not exist.
+pub(super) fn entries(folder: &Path) -> Outcome<Vec<PathBuf>> {
     let failed = |error: &std::io::Error| Failure::file(folder, error);
     match std::fs::read_dir(folder) {
         Ok(entries) => {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use alloy_dyn_abi::{DynSolType, DynSolValue};
 use serde::Serialize;
-use synod_api::types::{BlockReference, CallRequest, CallView, HistoryKind, HistoryKinds};
+use synod_api::types::{BlockReference, CallRequest, HistoryKind, HistoryKinds};
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, U256};
 
@@ -39,8 +39,10 @@ pub(crate) struct Token {
     pub(crate) contract: Account,
     /// The symbol that it claims; any text.
     pub(crate) symbol: String,
-    /// Its decimal places.
+    /// Its decimal places; 0 if it does not tell them.
     pub(crate) decimals: usize,
+    /// Whether it tells them, which ERC-20 does not demand.
+    pub(crate) has_decimals: bool,
 }
 
 /// An amount of a token, for `--json`.
@@ -62,7 +64,8 @@ impl Token {
     pub(crate) fn named(session: &Session, text: &str) -> Outcome<Self> {
         let contract = session.names.account(text).map_err(|failure| unknown(session, text, failure))?;
         let token = Self::ask(session, &[contract.address])?.pop().flatten().ok_or_else(|| {
-            let message = format!("{} is no ERC-20 token: it does not tell its decimals", contract.short());
+            let message =
+                format!("{} is no ERC-20 token: it tells neither decimals nor balances", contract.short());
             Failure::usage("not_a_token", message)
                 .hint("`synod wallet balance ACCOUNT` shows an account's tokens")
         })?;
@@ -85,16 +88,34 @@ impl Token {
     /// # Errors
     /// When the node does not answer.
     pub(crate) fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
-        let questions =
-            addresses.iter().flat_map(|to| [DECIMALS, SYMBOL].map(|data| question(*to, data.into())));
-        let answers = session.node.calls(&Vec::from_iter(questions), BlockReference::Latest).settle()?;
-        let token = |(address, [decimals, symbol]): (&Address, &[CallView; 2])| {
+        // ERC-721 has balances, too, but refuses to tell that of the zero address.
+        let three = |to: &Address| {
+            [question(*to, DECIMALS.into()), question(*to, SYMBOL.into()), balance_of(*to, Address::ZERO)]
+        };
+        let questions = addresses.iter().flat_map(three).map(|call| (call, BlockReference::Latest));
+        let answers = session.node.outputs(&Vec::from_iter(questions)).settle()?;
+        let token = |(address, [decimals, symbol, balance]): (&Address, &[Option<Bytes>; 3])| {
             let contract = Account { name: session.names.title(*address)?, address: *address };
-            let decimals = number(decimals).and_then(|places| usize::try_from(places).ok());
-            let decimals = decimals.filter(|places| *places <= MOST_DECIMALS);
-            Ok(decimals.map(|decimals| Self { contract, symbol: symbol_in(symbol), decimals }))
+            let places = decimals.as_ref().and_then(number).and_then(|places| usize::try_from(places).ok());
+            let places = places.filter(|places| *places <= MOST_DECIMALS);
+            let (decimals, has_decimals) = (places.unwrap_or_default(), places.is_some());
+            let symbol = symbol.as_ref().map(symbol_in).unwrap_or_default();
+            let is_token = has_decimals || balance.as_ref().and_then(number).is_some();
+            Ok(is_token.then_some(Self { contract, symbol, decimals, has_decimals }))
         };
         addresses.iter().zip(answers.as_chunks().0).map(token).collect()
+    }
+
+    /// The same for contracts that have moved tokens. The amounts of one that tells nothing are in the smallest unit.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub(crate) fn at(session: &Session, addresses: &[Address]) -> Outcome<Vec<Self>> {
+        let or_bare = |(address, token): (&Address, Option<Self>)| {
+            let contract = Account { name: session.names.title(*address)?, address: *address };
+            Ok(token.unwrap_or(Self { contract, symbol: String::new(), decimals: 0, has_decimals: false }))
+        };
+        addresses.iter().zip(Self::ask(session, addresses)?).map(or_bare).collect()
     }
 
     /// The call that moves `amount` of a token to `to`.
@@ -102,16 +123,17 @@ impl Token {
         [&TRANSFER, to.into_word().as_slice(), &amount.to_be_bytes::<32>()].concat().into()
     }
 
-    /// The amount in such a call; 0 for any other data, such as that of a cancellation.
-    pub(crate) fn transferred(data: &[u8]) -> U256 {
-        data.strip_prefix(&TRANSFER)
-            .and_then(|words| U256::try_from_be_slice(words.get(32..)?))
-            .unwrap_or_default()
+    /// The recipient and the amount, if `data` is such a call.
+    pub(crate) fn transfer_in(data: &[u8]) -> Option<(Address, U256)> {
+        let words = data.strip_prefix(&TRANSFER).filter(|words| words.len() == 64)?;
+        Some((Address::from_slice(&words[12..32]), U256::from_be_slice(&words[32..])))
     }
 
-    /// Whether the output of a transfer says that nothing was moved. Some tokens return `false` and do not revert.
-    pub(crate) fn has_refused(output: &[u8]) -> bool {
-        output == [0; 32]
+    /// A warning if amounts may be meant in another unit.
+    pub(crate) fn doubt(&self) -> Option<String> {
+        let name = self.contract.short();
+        (!self.has_decimals)
+            .then(|| format!("{name} does not tell its decimals, so amounts count in its smallest unit"))
     }
 
     /// The balance of `holder`, in the token's smallest unit.
@@ -173,9 +195,18 @@ pub(crate) fn balances(
     holder: Address,
     at: BlockReference,
 ) -> Outcome<Vec<Option<U256>>> {
-    let data = Bytes::from([&BALANCE_OF, holder.into_word().as_slice()].concat());
-    let questions: Vec<CallRequest> = tokens.iter().map(|token| question(*token, data.clone())).collect();
-    Ok(session.node.calls(&questions, at).settle()?.iter().map(number).collect())
+    let questions = Vec::from_iter(tokens.iter().map(|token| (balance_of(*token, holder), at)));
+    Ok(session.node.outputs(&questions).settle()?.iter().map(|output| number(output.as_ref()?)).collect())
+}
+
+/// The call that asks a token for the balance of `holder`.
+pub(crate) fn balance_of(token: Address, holder: Address) -> CallRequest {
+    question(token, [&BALANCE_OF, holder.into_word().as_slice()].concat().into())
+}
+
+/// The number that a call returns. Some proxies return more than its one word.
+pub(crate) fn number(output: &Bytes) -> Option<U256> {
+    output.get(..32).map(U256::from_be_slice)
 }
 
 /// The tokens that an account holds.
@@ -234,18 +265,11 @@ fn question(to: Address, data: Bytes) -> CallRequest {
     CallRequest { to: Some(to), data, gas_limit: Some(QUESTION_GAS), ..CallRequest::default() }
 }
 
-fn number(answer: &CallView) -> Option<U256> {
-    (answer.succeeded && answer.output.len() == 32).then(|| U256::from_be_slice(&answer.output))
-}
-
 /// A symbol is a string, or 32 bytes in early tokens.
-fn symbol_in(answer: &CallView) -> String {
-    match DynSolType::String.abi_decode(&answer.output) {
-        _ if !answer.succeeded => String::new(),
-        _ if answer.output.len() == 32 => {
-            String::from_utf8_lossy(&answer.output).trim_end_matches('\0').to_owned()
-        }
-        Ok(DynSolValue::String(symbol)) => symbol,
+fn symbol_in(output: &Bytes) -> String {
+    match (output.get(..32), DynSolType::String.abi_decode(output)) {
+        (Some(word), _) if word[0] != 0 => String::from_utf8_lossy(word).trim_end_matches('\0').to_owned(),
+        (_, Ok(DynSolValue::String(symbol))) => symbol,
         _ => String::new(),
     }
 }
@@ -284,7 +308,8 @@ mod tests {
     fn no_token_passes_for_the_coin_or_for_a_known_one() {
         let told = |name: &str, symbol: &str| {
             let contract = Account { name: name.parse().ok(), address: Address::repeat_byte(0x11) };
-            Token { contract, symbol: symbol.to_owned(), decimals: 2 }.told(U256::from(1250))
+            Token { contract, symbol: symbol.to_owned(), decimals: 2, has_decimals: true }
+                .told(U256::from(1250))
         };
         assert_eq!(told("gold", "GLD"), "12.5 GLD (gold)");
         for symbol in ["SYN", "Syn", "gwei", "SУN", "SYN ", "000", ""] {

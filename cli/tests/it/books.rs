@@ -15,20 +15,20 @@ use crate::support::{Home, ran};
 const SELLER: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
 const TOKEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../vm/contracts/out/Token.json");
 
-fn said(net: &Net, line: &[&str]) -> String {
+pub(crate) fn said(net: &Net, line: &[&str]) -> String {
     let ran = ran(net.synod(line));
     assert_eq!(ran.code, 0, "{line:?}: {ran:?}");
     ran.stdout + &ran.stderr
 }
 
-fn write(net: &Net, name: &str, text: &str) -> String {
+pub(crate) fn write(net: &Net, name: &str, text: &str) -> String {
     let path = net.0.path().join(name);
     std::fs::write(&path, text).unwrap();
     path.display().to_string()
 }
 
 /// The rows of a statement, by the titles of their columns.
-fn statement(net: &Net, line: &[&str]) -> Vec<std::collections::BTreeMap<String, String>> {
+pub(crate) fn statement(net: &Net, line: &[&str]) -> Vec<std::collections::BTreeMap<String, String>> {
     let ran = ran(net.synod(&[&["wallet", "history", "--csv"], line].concat()));
     assert_eq!(ran.code, 0, "{ran:?}");
     csv::Reader::from_reader(ran.stdout.as_bytes()).deserialize().map(Result::unwrap).collect()
@@ -111,11 +111,15 @@ fn tokens_are_paid_in_their_own_unit_and_statements_add_up() {
     let cells = ["name", "asset", "balance", "note"].map(|column| bonus[column].as_str());
     assert_eq!(cells, ["seller", "gold (GLD)", "984.999999999999999988", "'=bonus"]);
     let last = rows.last().unwrap();
-    assert_eq!(
-        statement(&net, &["dev0", "--since", &last["time"], "--until", &last["time"]]).last(),
-        Some(last)
-    );
-    assert_eq!(statement(&net, &["dev0", "--until", "2001-01"]).len(), 0);
+    let period = statement(&net, &["dev0", "--since", &last["time"], "--until", &last["time"]]);
+    assert_eq!(period.iter().rfind(|row| row["kind"] != "closing"), Some(last));
+    for (flag, date, balance) in [("--until", "2001-01", "0"), ("--since", "2999-01", "50")] {
+        let quiet = statement(&net, &["seller", flag, date]);
+        let coins = quiet.iter().filter(|row| row["asset"] == "SYN");
+        let cells =
+            Vec::from_iter(coins.map(|row| ["kind", "amount", "balance"].map(|column| row[column].as_str())));
+        assert_eq!(cells, [["opening", "0", balance], ["closing", "0", balance]]);
+    }
 
     let emptied = net.json(&["wallet", "send", "--from", "dev3", "--to", "seller", "all"]);
     assert_eq!((&emptied["left"], &held(&net, "dev3")["spendable"]), (&json!("0"), &json!("0")));

@@ -169,3 +169,69 @@ fn a_pruned_node_is_no_reason_to_pay_a_row_again() {
     assert!(ended.code == 5 && ended.stderr.contains("outcome_unknown"), "{ended:?}");
     assert_eq!(node.nonce_of(synod_testnet::accounts::dev_accounts()[0].1), 3);
 }
+
+#[test]
+fn a_new_run_pays_every_row_but_waits_for_equal_rows_of_another() {
+    let (node, home) = begin(&[1, 2]);
+    node.mines_at_once(false);
+    pay(&home, &["--run", "march", "--wait", "submitted"]).json();
+    write(&home, &[1, 3]);
+    let corrected = pay(&home, &["--run", "March", "--dry-run"]).json();
+    assert!(corrected["warnings"][0].as_str().unwrap().contains("may still pay"), "{corrected}");
+    let stopped = pay(&home, &["--run", "april", "--force"]).error(5);
+    assert!(stopped["hint"].as_str().unwrap().contains("`synod wallet runs march`"), "{stopped}");
+    assert_eq!(
+        home.run(&["wallet", "runs", "march", "--json"]).json()["runs"][0]["rows"][1]["result"],
+        "pending"
+    );
+    node.mine(100);
+    node.mines_at_once(true);
+    assert_eq!(pay(&home, &["--run", "april", "--dry-run"]).json()["equal_rows"], json!({"march": [2]}));
+    for expected in [[2, 0, 0], [0, 2, 0]] {
+        assert_eq!(counts(&pay(&home, &["--run", "april"]).json()), expected);
+    }
+
+    // A run that takes over the nonces of an abandoned one does not pay for both.
+    kill_after(&node, &home, 0, &["--run", "may"]);
+    assert_eq!(pay(&home, &["--run", "june"]).error_code(5), "run_pending");
+    pay(&home, &["--run", "june", "--force"]).json();
+    pay(&home, &["--run", "may"]).json();
+    assert_eq!(paid(&node), [1, 1, 1, 1, 2, 3, 3, 3]);
+}
+
+#[test]
+fn results_tell_skipped_rows_and_outlive_a_dry_run() {
+    let (node, home) = begin(&[1]);
+    pay(&home, &["--run", "märz"]).json();
+    write(&home, &[1, 2]);
+    let out = |more: &[&str]| {
+        pay(&home, &[&["--out", "out.csv"], more].concat()).json();
+        std::fs::read_to_string(home.folder().join("out.csv")).unwrap()
+    };
+    let record = out(&[]);
+    assert!(
+        record.starts_with('\u{feff}') && record.contains("1,skipped,") && record.contains("2,paid,"),
+        "{record}"
+    );
+    assert_eq!(out(&["--run", "april", "--dry-run"]), record);
+    assert!(out(&["--run", "april"]).starts_with("row,"));
+    kill_after(&node, &home, 1, &["--again"]);
+    assert!(pay(&home, &["--again"]).json()["warnings"].to_string().contains("only finishes"));
+}
+
+#[test]
+fn only_a_payment_whose_command_has_ended_is_resumed() {
+    let (node, home) = begin(&[]);
+    node.mines_at_once(false);
+    let send =
+        ["wallet", "send", "--from", "dev0", "--to", TO, "1", "--json", "--wait", "submitted", "--again"];
+    let mut first = home.start(&send[..8]);
+    node.wait_for_pool(1);
+    let [equal, again] = [home.run(&send[..10]), home.run(&send)];
+    first.kill().unwrap();
+    first.wait().unwrap();
+    assert_eq!(equal.error_code(1), "payment_in_progress");
+    assert_eq!(again.json()["resumed"], false);
+    assert_eq!(home.run(&send[..10]).json()["id"], equal.error(1)["details"]["id"]);
+    assert_eq!(paid(&node), [1, 1]);
+}

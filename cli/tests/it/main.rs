@@ -38,7 +38,9 @@ mod snapshots;
 #[path = "../support/mod.rs"]
 mod support;
 mod switch;
+mod tokens;
 mod tools;
+mod treasurer;
 mod verify;
 mod years;
 mod zab;

@@ -305,7 +305,11 @@ fn equal_payments_at_once_are_one_payment_until_it_is_reported() {
     let home = Home::beside(&node);
     let line = with(&SEND, &["--timeout", "1"]);
     let children: Vec<Child> = (0..3).map(|_| home.start(&line)).collect();
-    let id = |child: Child| id_of(&ran(child.wait_with_output().unwrap()).error(5)["details"]);
+    let id = |child: Child| {
+        // A command that starts late finds the first one ended, and times out itself.
+        let ended = ran(child.wait_with_output().unwrap());
+        id_of(&ended.error(if ended.stderr.contains("payment_in_progress") { 1 } else { 5 })["details"])
+    };
     let ids: Vec<String> = children.into_iter().map(id).collect();
     assert!(ids.iter().all(|id| *id == ids[0]), "{ids:?}");
     assert_eq!(node.payments(), [(0, PAID)]);

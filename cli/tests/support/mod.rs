@@ -6,10 +6,12 @@ pub mod browser;
 pub mod majority;
 pub mod net;
 pub mod node;
+pub mod proxy;
 pub mod socket;
 #[cfg(target_os = "linux")]
 pub mod terminal;
 pub mod tls;
+pub mod token;
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};

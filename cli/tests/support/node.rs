@@ -272,7 +272,7 @@ fn serve(mut stream: TcpStream, shared: &Shared) {
     let _ = stream.write_all(&[head.as_bytes(), body.as_bytes()].concat());
 }
 
-fn read_request(stream: &mut TcpStream) -> Option<Value> {
+pub fn read_request(stream: &mut TcpStream) -> Option<Value> {
     let mut bytes = Vec::new();
     let mut chunk = [0; 4096];
     loop {

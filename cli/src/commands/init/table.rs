@@ -26,9 +26,10 @@ pub(super) fn is_table(text: &str) -> bool {
             account != "sep" && account.chars().all(|letter| letter.is_alphanumeric() || letter == '-')
         })
     };
+    let is_pair = |line: &str| line.starts_with("0x") && line.contains(' ') && !line.contains('=');
     let mut lines = files::entries(text).peekable();
     !lines.peek().is_some_and(|(_, first)| is_assignment(first))
-        && lines.any(|(_, line)| line.contains(SEPARATORS))
+        && lines.any(|(_, line)| line.contains(SEPARATORS) || is_pair(&line))
 }
 
 /// Adds the rows of the table in `path` to `balances`.
@@ -45,7 +46,7 @@ pub(super) fn add(
     let (file, units) = (path.display().to_string(), Units::of_coin());
     let resolve = |name: &str| recipient(context, name, false);
     let table = Reader::new(&units, decimal, MOST_ROWS, &resolve).read(text);
-    let Table { rows, mut faults, doubt } = table.map_err(|failure| failure.at(&file))?;
+    let Table { rows, mut faults, doubt, ignored } = table.map_err(|failure| failure.at(&file))?;
     for row in rows {
         match balances.entry(row.to) {
             Entry::Vacant(place) => drop(place.insert(row.amount)),
@@ -56,5 +57,8 @@ pub(super) fn add(
         }
     }
     doubt.iter().for_each(|doubt| context.output.warning(doubt));
+    if !ignored.is_empty() {
+        context.output.note(format_args!("{file}: ignored {}", ignored.join(", ")));
+    }
     faults.demand_none(&file)
 }

@@ -44,6 +44,8 @@ pub(crate) struct Balance {
 struct Balances {
     accounts: Vec<Held>,
     height: u64,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -82,7 +84,8 @@ impl Balance {
             true => Some(BlockReference::Height(session.node.read_index().settle()?.height)),
             false => None,
         };
-        let mut balances = Balances { accounts: Vec::new(), height: session.status.head.height.0 };
+        let warnings = Vec::from_iter(at.is_none().then(|| session.lag()).flatten());
+        let mut balances = Balances { accounts: Vec::new(), height: session.status.head.height.0, warnings };
         // A token's contract is a stranger's code, and must not keep the balances from being shown.
         let warn =
             |failure: Failure| context.output.warning(format_args!("tokens may be missing: {failure}"));
@@ -100,6 +103,7 @@ impl Balance {
             balances.accounts.push(Held::new(account, &view, Maturity::ask(&session, &view)?, &tokens));
         }
         context.output.result(&balances);
+        balances.warnings.iter().for_each(|warning| context.output.warning(warning));
         Ok(())
     }
 }

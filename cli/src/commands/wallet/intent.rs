@@ -119,7 +119,8 @@ impl Payment<'_> {
     }
 
     fn take_over(&self, open: Open, fits: impl Fn(&Record) -> bool) -> Outcome<Option<Sent>> {
-        let found = open.unreported.into_iter().rfind(|earlier| fits(&earlier.record));
+        let found =
+            self.abandoned(open.unreported.into_iter().rev().filter(|earlier| fits(&earlier.record)))?;
         let Some(Unreported { slot, record, doubt }) = found else { return Ok(None) };
         let (id, when) = (record.id, ago(UnixMillis(record.created_at)));
         if let Some(base) = doubt {
@@ -135,6 +136,23 @@ impl Payment<'_> {
              one): {id}"
         ));
         Ok(Some(Sent { slot, resumed: true }))
+    }
+
+    /// Claims the first of some `equal` payments whose command has ended. It is an error if all their commands still run.
+    fn abandoned(&self, equal: impl Iterator<Item = Unreported>) -> Outcome<Option<Unreported>> {
+        let mut running = None;
+        for earlier in equal {
+            // Its command may have reported it and ended since the outbox was read.
+            let is_reported = |slot: &Slot| slot.nonce == earlier.slot.nonce && slot.reported() == Some(true);
+            if self.claim(&earlier.slot.records[0])? && !self.outbox.slots()?.iter().any(is_reported) {
+                return Ok(Some(earlier));
+            }
+            running.get_or_insert(earlier.record.id);
+        }
+        let Some(id) = running else { return Ok(None) };
+        Err(accounts::in_progress(&format!("the same payment, {id}"))
+            .hint(format!("`synod chain tx {id}` shows where it stands; for a second payment, add --again"))
+            .details(serde_json::json!({"id": id.to_string()})))
     }
 
     /// Signs an intent with at most `gas_limit` gas, and submits it.
@@ -172,6 +190,7 @@ impl Payment<'_> {
             self.show(intent, &transaction);
         }
         let record = self.record(transaction, &key, intent.purpose())?;
+        self.claim(&record)?;
         self.delivery().submit(&record)?;
         Ok(Sent { slot: Slot { nonce, records: vec![record] }, resumed: false })
     }

@@ -16,6 +16,7 @@ pub(crate) mod payment;
 mod remove;
 mod rename;
 mod replace;
+mod runs;
 mod send;
 mod sign;
 mod submit;
@@ -42,6 +43,7 @@ pub(crate) enum Wallet {
     Balance(balance::Balance),
     Send(send::Send),
     Pay(pay::Pay),
+    Runs(runs::Runs),
     Bump(replace::Bump),
     Cancel(replace::Cancel),
     Sign(sign::Sign),
@@ -69,6 +71,7 @@ impl Wallet {
             Self::Balance(command) => command.run(context),
             Self::Send(command) => command.run(context),
             Self::Pay(command) => command.run(context),
+            Self::Runs(command) => command.run(context),
             Self::Bump(command) => command.run(context),
             Self::Cancel(command) => command.run(context),
             Self::Sign(command) => command.run(context),

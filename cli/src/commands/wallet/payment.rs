@@ -1,5 +1,6 @@
 //! Shared by all paying commands: the flags for waiting, and the output.
 
+use std::cell::RefCell;
 use std::fmt;
 use std::time::Duration;
 
@@ -13,11 +14,15 @@ use synod_types::{Address, TransactionId, U256};
 
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
+use crate::wallet::accounts::Claim;
 use crate::wallet::delivery::{Delivery, Rerun, SAFE_DEPTH, Wait};
 use crate::wallet::draft::{Unsigned, Wei};
+use crate::wallet::effect::{self, Effect};
+use crate::wallet::list::journal::Transfer;
 use crate::wallet::names::{Signer, as_meant};
 use crate::wallet::outbox::{Outbox, Purpose, Record, Slot};
 use crate::wallet::password::PasswordSource;
+use crate::wallet::token::{Token, TokenAmount};
 
 /// The flags for waiting.
 #[derive(Debug, Clone, Args)]
@@ -37,6 +42,10 @@ pub(crate) struct Payment<'a> {
     pub(crate) outbox: Outbox,
     options: &'a WaitOptions,
     rerun: Rerun,
+    /// The claim on the transaction that this command reports.
+    claim: RefCell<Option<Claim>>,
+    /// The warnings so far, for `--json`.
+    warnings: RefCell<Vec<String>>,
 }
 
 /// A submitted transaction.
@@ -60,7 +69,15 @@ impl<'a> Payment<'a> {
         rerun: Rerun,
     ) -> Outcome<Self> {
         let outbox = Outbox::new(&context.wallet()?, &session.network, sender);
-        Ok(Self { context, session, outbox, options, rerun })
+        Ok(Self {
+            context,
+            session,
+            outbox,
+            options,
+            rerun,
+            claim: RefCell::default(),
+            warnings: RefCell::default(),
+        })
     }
 
     /// Delivers the outbox's transactions to the chain.
@@ -72,6 +89,23 @@ impl<'a> Payment<'a> {
             timeout: Duration::from_secs(self.options.timeout),
             rerun: self.rerun,
         }
+    }
+
+    /// Shows a warning, and keeps it for the result.
+    pub(super) fn warn(&self, warning: String) {
+        self.context.output.warning(&warning);
+        self.warnings.borrow_mut().push(warning);
+    }
+
+    /// Makes this command the one that reports the slot whose `first` record this is. False if a running command does.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub(super) fn claim(&self, first: &Record) -> Outcome<bool> {
+        let mut claim = self.claim.borrow_mut();
+        *claim = None;
+        *claim = Claim::take(&self.context.wallet()?, &first.id.to_string())?;
+        Ok(claim.is_some())
     }
 
     /// Signs a transaction and writes it to the outbox.
@@ -96,8 +130,65 @@ impl<'a> Payment<'a> {
     /// As [`Delivery::watch`], and when the transaction is in a block but failed.
     pub(super) fn finish(&self, mut sent: Sent) -> Outcome<TransactionId> {
         let (view, paid) = self.watch(&mut sent)?;
+        let transaction = &sent.slot.record(view.id).transaction;
+        if let Some((contract, (to, amount))) = transaction.to.zip(Token::transfer_in(&transaction.data))
+            && let Some(token) = Token::ask(self.session, &[contract])
+                .map_err(|failure| self.after(&sent, failure))?
+                .pop()
+                .flatten()
+        {
+            let transfer = Transfer { token: Some(contract), to, amount };
+            return self.report_transfer(&sent, &view, paid, &token, transfer).map(|()| view.id);
+        }
         self.report(&sent, &paid)?;
         verdict(&view).map(|()| view.id)
+    }
+
+    /// Prints what a transfer of a token moved.
+    fn report_transfer(
+        &self,
+        sent: &Sent,
+        view: &TransactionStatusView,
+        paid: Paid,
+        token: &Token,
+        transfer: Transfer,
+    ) -> Outcome<()> {
+        let included =
+            view.height.zip(view.receipt.as_ref()).map(|(height, receipt)| (transfer, height, receipt));
+        let judged =
+            effect::judge(&self.session.node, sent.slot.latest().transaction.sender, included.as_slice());
+        let effect = judged.map_err(|failure| self.after(sent, failure))?.pop();
+        let (succeeded, arrived) = match effect {
+            Some(Effect::Arrived(amount)) => (Some(true), Some(amount)),
+            Some(Effect::Nothing) => (Some(false), None),
+            Some(Effect::Unclear) | None => (None, None),
+        };
+        let recipient = format_address(&transfer.to);
+        let mut title =
+            format!("{} to {}", token.told(transfer.amount), self.session.names.account(&recipient)?.short());
+        if let Some(arrived) = arrived.filter(|arrived| *arrived != transfer.amount) {
+            title += &format!(", of which {} arrived", token.told(arrived));
+        }
+        let (paid, arrived) = (Paid { title, succeeded, ..paid }, arrived.map(|amount| amount.to_string()));
+        self.report(sent, &TokenPaid { paid, recipient, token: token.amount(transfer.amount), arrived })?;
+        verdict(view)?;
+        let failure = match effect {
+            Some(Effect::Nothing) => Failure::new(
+                Exit::Refused,
+                "transaction_failed",
+                "the transaction is in a block, but the token moved nothing; the fee was still paid",
+            ),
+            Some(Effect::Unclear) => Failure::new(
+                Exit::Indeterminate,
+                "outcome_unclear",
+                "the transaction succeeded, but it is unclear whether the tokens arrived",
+            ),
+            _ => return Ok(()),
+        };
+        Err(failure.hint(format!(
+            "`synod contract trace {}` shows what the token did; the same command would pay once more",
+            view.id
+        )))
     }
 
     /// Waits for a submitted slot. Returns the transaction's status, and its outcome for the user.
@@ -119,7 +210,7 @@ impl<'a> Payment<'a> {
         };
         let view = self.delivery().watch(&mut sent.slot, wait, settled_depth)?;
         let paid = Paid::new(self.session, sent.slot.record(view.id), &view, sent.resumed)?;
-        Ok((view, paid))
+        Ok((view, Paid { warnings: self.warnings.take(), ..paid }))
     }
 
     /// Prints the command's result. From then on, the same command makes a new payment.
@@ -127,14 +218,17 @@ impl<'a> Payment<'a> {
     /// # Errors
     /// When the result or the record cannot be written. Then the same command resumes this payment.
     pub(crate) fn report<T: Serialize + fmt::Display>(&self, sent: &Sent, result: &T) -> Outcome<()> {
-        let id = sent.slot.latest().id;
         let reported =
             self.context.output.result_and_stay(result).and_then(|()| self.outbox.mark(&sent.slot, true));
-        reported.map_err(|failure| {
-            failure
-                .hint(format!("the payment was sent; {}", self.rerun.advice(id)))
-                .details(serde_json::json!({"id": id.to_string()}))
-        })
+        reported.map_err(|failure| self.after(sent, failure))
+    }
+
+    /// Adds to a failure that the payment was sent before it.
+    fn after(&self, sent: &Sent, failure: Failure) -> Failure {
+        let id = sent.slot.latest().id;
+        failure
+            .hint(format!("the payment was sent; {}", self.rerun.advice(id)))
+            .details(serde_json::json!({"id": id.to_string()}))
     }
 }
 
@@ -185,12 +279,25 @@ pub(crate) struct Paid {
     block_hash: Option<String>,
     height: Option<u64>,
     depth: Option<u64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
     /// The payment as text: `12.5 SYN to alice`.
     #[serde(skip)]
     title: String,
     /// Whether a committee has certified the block, so that the payment is final.
     #[serde(skip)]
     is_certified: bool,
+}
+
+/// The outcome of a payment in a token.
+#[derive(Serialize)]
+struct TokenPaid {
+    #[serde(flatten)]
+    paid: Paid,
+    recipient: String,
+    token: TokenAmount,
+    /// What the recipient got, in the token's smallest unit.
+    arrived: Option<String>,
 }
 
 impl Paid {
@@ -219,6 +326,7 @@ impl Paid {
             block_hash: view.block_hash.map(|hash| hash.to_string()),
             height: view.height.map(|height| height.0),
             depth: view.depth,
+            warnings: Vec::new(),
             title: format!("{} SYN to {to_name}", format_syn(transaction.value)),
             is_certified: view.settled && session.network_has_committee(),
         })
@@ -227,11 +335,6 @@ impl Paid {
     /// The same outcome under another title.
     pub(crate) fn titled(self, title: String) -> Self {
         Self { title, ..self }
-    }
-
-    /// The same outcome as a failure, for a transaction that succeeded without paying.
-    pub(super) fn failed(self) -> Self {
-        Self { succeeded: Some(false), ..self }
     }
 }
 
@@ -268,7 +371,11 @@ impl fmt::Display for Paid {
         let title = &self.title;
         match (self.height, self.depth) {
             (Some(height), Some(depth)) => {
-                let mark = if self.succeeded == Some(false) { "✗ failed" } else { "✓" };
+                let mark = match self.succeeded {
+                    Some(true) => "✓",
+                    Some(false) => "✗ failed",
+                    None => "? unclear:",
+                };
                 let settled = self.status == "settled";
                 let depth = match self.is_certified {
                     true => "final".to_owned(),
@@ -292,6 +399,12 @@ impl fmt::Display for Paid {
             )?;
         }
         write!(formatter, "  id       {}", self.id)
+    }
+}
+
+impl fmt::Display for TokenPaid {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.paid.fmt(formatter)
     }
 }
 

@@ -141,6 +141,7 @@ impl Replacement {
         let purpose = earlier.purpose.clone().filter(|_| earlier.transaction.data == transaction.data);
         let record = payment.record(transaction, &key, purpose)?;
         payment.delivery().submit(&record)?;
+        payment.claim(&slot.records[0])?;
         drop(lock);
         let replacement = record.id;
         slot.records.push(record);

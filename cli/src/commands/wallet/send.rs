@@ -4,28 +4,30 @@ use std::fmt;
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::{AccountView, BlockReference, CallRequest, TransactionStatusView};
-use synod_types::address::format_address;
+use synod_api::types::{AccountView, BlockReference, TransactionStatusView};
 use synod_types::amount::{format_syn, parse_amount};
 use synod_types::{Bytes, U256};
 
 use super::intent::{Intent, SendOptions};
 use super::payment::{Paid, Payment, Sent, verdict};
-use super::trial::{payment_gas, token_gas};
+use super::trial::{payment_gas, request_for, token_gas, token_warning};
 use crate::amount::Units;
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::{Wei, both};
 use crate::wallet::fees::TRANSFER_GAS;
+use crate::wallet::list::journal::{Journal, Transfer};
 use crate::wallet::names::{Account, Signer};
 use crate::wallet::outbox::Record;
-use crate::wallet::token::{Token, TokenAmount};
+use crate::wallet::recipients::Recipients;
+use crate::wallet::token::Token;
 
 /// Send money
 ///
 /// Signs the payment on this machine, writes it to disk, submits it and waits. If an earlier command for the same
 /// payment timed out or was interrupted, this one resumes it instead of paying twice; --again makes a second payment.
+/// While that command still runs, this one sends nothing, and fails.
 ///
 /// A payment to a contract runs the contract's code. So it is tried out first, and if it would fail, the command
 /// stops with the contract's reason.
@@ -60,15 +62,6 @@ struct Sending<'a> {
     signer: Signer,
     from: Account,
     to: Account,
-}
-
-/// The outcome of a payment in a token.
-#[derive(Serialize)]
-struct TokenPaid {
-    #[serde(flatten)]
-    paid: Paid,
-    recipient: String,
-    token: TokenAmount,
 }
 
 /// The outcome of sending all.
@@ -155,19 +148,11 @@ impl Sending<'_> {
     fn tokens(&self, token: &Token, amount: Option<U256>) -> Outcome<()> {
         let request = format!("all of {} to {}", token.contract.address, self.to.address);
         let earlier = if amount.is_none() { self.resume(&request)? } else { None };
-        let mut sent = match earlier {
+        let sent = match earlier {
             Some(sent) => sent,
             None => self.transfer(token, amount, &request)?,
         };
-        let (mut view, paid) = self.payment.watch(&mut sent)?;
-        let amount = Token::transferred(&sent.slot.record(view.id).transaction.data);
-        let mut paid = paid.titled(format!("{} to {}", token.told(amount), self.to.short()));
-        if let Some(receipt) = view.receipt.as_mut().filter(|receipt| Token::has_refused(&receipt.output)) {
-            (receipt.succeeded, paid) = (false, paid.failed());
-        }
-        let recipient = format_address(&self.to.address);
-        self.payment.report(&sent, &TokenPaid { paid, recipient, token: token.amount(amount) })?;
-        verdict(&view)
+        self.payment.finish(sent).map(drop)
     }
 
     fn transfer(&self, token: &Token, asked: Option<U256>, request_for_all: &str) -> Outcome<Sent> {
@@ -189,9 +174,16 @@ impl Sending<'_> {
                     serde_json::json!({"balance": held.to_string(), "needed": amount.to_string()}),
                 ));
             }
-            let (from, to) = (Some(self.from.address), Some(token.contract.address));
-            let request = CallRequest { from, to, data: data.clone(), ..CallRequest::default() };
-            token_gas(&self.payment, request, &self.command.options.fees, self.command.force)
+            self.check_recipient(Some(token))?;
+            let transfer = Transfer { token: Some(token.contract.address), to: self.to.address, amount };
+            let (request, force) = (request_for(self.from.address, &transfer), self.command.force);
+            let gas = token_gas(&self.payment, request.clone(), &self.command.options.fees, force)?;
+            let warning = match self.payment.session.node.call_contract(&request).settle() {
+                Err(failure) if force && failure.code() == "limit_exceeded" => None,
+                trial => token_warning(token, &transfer, &trial?, force)?,
+            };
+            warning.into_iter().chain(token.doubt()).for_each(|warning| self.payment.warn(warning));
+            Ok(gas)
         })
     }
 
@@ -207,7 +199,22 @@ impl Sending<'_> {
         Intent { signer, to, value, data, action: None, request: None, question, options }
     }
 
+    fn check_recipient(&self, token: Option<&Token>) -> Outcome<()> {
+        let (session, from, to) = (self.payment.session, self.from.address, self.to.address);
+        if session.names.name_of(to)?.is_some() {
+            return Ok(());
+        }
+        // A damaged journal stops only lists.
+        let journal =
+            Journal::read(&self.payment.context.wallet()?, &session.network, from).unwrap_or_default();
+        let known = Recipients::ask(&session.node, from, &journal, &[to])?;
+        let warning = known.warning(token.map(|token| token.contract.address), to);
+        warning.into_iter().for_each(|warning| self.payment.warn(warning));
+        Ok(())
+    }
+
     fn gas(&self, amount: U256) -> Outcome<u64> {
+        self.check_recipient(None)?;
         let Send { options, force, .. } = self.command;
         payment_gas(&self.payment, self.from.address, &self.to, amount, &options.fees, *force)
     }
@@ -226,12 +233,6 @@ fn reasons(account: &AccountView, record: &Record, view: &TransactionStatusView)
     ];
     let told = |(amount, why): (U256, &str)| (!amount.is_zero()).then(|| format!("{} {why}", Wei(amount)));
     parts.into_iter().filter_map(told).collect()
-}
-
-impl fmt::Display for TokenPaid {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.paid.fmt(formatter)
-    }
 }
 
 impl fmt::Display for Emptied {

@@ -21,6 +21,7 @@ use crate::wallet::names::Names;
 use crate::wallet::network::{Network, Pin};
 use crate::wallet::outbox::Record;
 use crate::wallet::password::PasswordSource;
+use crate::wallet::recipients::Recipients;
 
 /// Sign a payment without a node
 ///
@@ -79,6 +80,10 @@ impl Sign {
         if let Some(path) = self.out.as_deref().filter(|path| path.exists()) {
             return Err(taken(path));
         }
+        Recipients::default()
+            .warning(None, to.address)
+            .into_iter()
+            .for_each(|warning| context.output.warning(warning));
         let key = open(context, &signer, &self.password)?;
         let transaction =
             draft::transaction(from.address, self.nonce, Some(to.address), self.amount, Bytes::new(), &fees);

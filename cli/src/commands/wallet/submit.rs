@@ -75,6 +75,7 @@ impl Submit {
         if !known {
             slot.records.push(record);
         }
+        payment.claim(&slot.records[0])?;
         Ok(slot)
     }
 }

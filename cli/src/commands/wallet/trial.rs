@@ -15,8 +15,11 @@ use crate::context::{Context, Session};
 use crate::contract::book::{Book, Directory};
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::wallet::asset;
 use crate::wallet::draft::Unsigned;
+use crate::wallet::effect::{Effect, foresee};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
+use crate::wallet::list::journal::Transfer;
 use crate::wallet::names::Account;
 use crate::wallet::network::Network;
 use crate::wallet::outbox::Record;
@@ -150,7 +153,7 @@ pub(super) fn payment_gas(
 /// The gas limit of a token's transfer.
 ///
 /// # Errors
-/// When it would fail or move nothing, unless `force` is set.
+/// When it would fail, unless `force` is set.
 pub(super) fn token_gas(
     payment: &Payment<'_>,
     request: CallRequest,
@@ -159,11 +162,38 @@ pub(super) fn token_gas(
 ) -> Outcome<u64> {
     let (context, session, book) = (payment.context, payment.session, payment.session.names.book());
     let abi = request.to.and_then(|token| book.at(token)?.abi.as_ref());
-    let gas = Trial { context, session, book, abi, force }.gas(request.clone(), fees)?;
-    if !force && Token::has_refused(&session.node.call_contract(&request).settle()?.output) {
-        return Err(would_fail(&Reason::halted("the token refuses the transfer"), false));
-    }
-    Ok(gas)
+    Trial { context, session, book, abi, force }.gas(request, fees)
+}
+
+/// The call that makes a payment of `from`.
+pub(super) fn request_for(from: Address, transfer: &Transfer) -> CallRequest {
+    let (to, value, data) = asset::call(transfer.token, transfer.to, transfer.amount);
+    CallRequest { from: Some(from), to: Some(to), value, data, ..CallRequest::default() }
+}
+
+/// The warning for a transfer that succeeds in its `trial`, but does not bring the recipient its amount.
+///
+/// # Errors
+/// When it would move nothing, unless `force` is set.
+pub(super) fn token_warning(
+    token: &Token,
+    transfer: &Transfer,
+    trial: &CallView,
+    force: bool,
+) -> Outcome<Option<String>> {
+    Ok(match foresee(transfer, trial) {
+        _ if !trial.succeeded => None,
+        Effect::Arrived(amount) if amount == transfer.amount => None,
+        Effect::Arrived(amount) => {
+            Some(format!("in a trial, {} arrive of {}", token.told(amount), token.told(transfer.amount)))
+        }
+        Effect::Nothing if !force => {
+            return Err(would_fail(&Reason::halted("the token refuses the transfer, or ignores it"), false));
+        }
+        Effect::Nothing | Effect::Unclear => {
+            Some(format!("in a trial, {} reports no transfer to the recipient", token.contract.short()))
+        }
+    })
 }
 
 /// Tries out a transaction that was signed elsewhere, unless the node already knows it.

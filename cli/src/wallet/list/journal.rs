@@ -6,8 +6,10 @@
 //!
 //! Each line is one event, and is synced before anything depends on it. A crash can only cut the last line short, and
 //! that line is dropped. Any other damage stops the wallet, because it could not tell which rows are paid.
+//!
+//! Release 0.3.0 reads the same file. It passes over unknown fields, but not over unknown kinds of event.
 
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -16,11 +18,16 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use synod_api::types::text;
 use synod_types::address::format_address;
-use synod_types::{Address, Height, TransactionId, U256};
+use synod_types::{Address, Height, TransactionId, U256, UnixMillis};
 
 use crate::failure::{Failure, Outcome};
 use crate::home::private_folder;
+use crate::wallet::effect::Effect;
 use crate::wallet::network::Network;
+use crate::wallet::outbox::entries;
+
+/// The run of all payments that release 0.3.0 made.
+const BEFORE_RUNS: &str = "before-runs";
 
 /// A payment, as lists are compared by it. Notes and the order of rows do not count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -50,8 +57,23 @@ pub(crate) struct Attempt {
     #[serde(with = "text")]
     pub(crate) max_tip: u128,
     /// Whether `--again` has asked for the payment once more since.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_repeated: bool,
+    #[serde(default)]
+    pub(crate) origin: Origin,
+}
+
+/// Where a payment comes from.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Origin {
+    /// The name of its run.
+    pub(crate) run: String,
+    /// A digest of its file's name and rows.
+    pub(crate) list: String,
+    /// Its row there.
+    pub(crate) row: Option<usize>,
+    /// When its command began.
+    pub(crate) time: Option<UnixMillis>,
 }
 
 /// The transaction that took a nonce. It need not be one of the attempts.
@@ -63,8 +85,16 @@ pub(crate) struct Taken {
     pub(crate) height: Height,
     #[serde(with = "text")]
     pub(crate) fee: U256,
+    /// Whether the transaction did. Release 0.3.0 also wrote `false` when a token returned that.
     pub(crate) succeeded: bool,
-    pub(crate) settled: bool,
+    /// Whether release 0.3.0 must leave the outcome as it is. Ask [`Taken::is_settled`] for the block.
+    pub(super) settled: bool,
+    /// Whether the block is not settled after all: 0.3.0 would read this receipt as a failure, and pay again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) provisional: bool,
+    /// What a transfer of a token moved. Release 0.3.0 did not judge that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) effect: Option<Effect>,
 }
 
 /// A line of the journal.
@@ -94,6 +124,10 @@ pub(crate) enum Standing {
     Paid(Taken),
     /// It is in a block, and failed there.
     Failed(Taken),
+    /// Its transaction succeeded, and the token moved nothing. It is not tried again.
+    Unmoved(Taken),
+    /// Its transaction succeeded, and nothing shows whether the tokens arrived. It is not tried again.
+    Unclear(Taken),
     /// Its nonce is used in a block that the node has pruned.
     Unknown,
 }
@@ -104,7 +138,7 @@ pub(crate) struct Slot {
     /// In the order of signing.
     pub(crate) attempts: Vec<Attempt>,
     pub(crate) taken: Option<Taken>,
-    /// Whether this run's node cannot tell the outcome. Another node may, so it is not stored.
+    /// Whether this command's node cannot tell the outcome. Another node may, so it is not stored.
     pub(super) is_unknown: bool,
 }
 
@@ -122,6 +156,15 @@ impl Journal {
     /// The folder with the journals of all accounts on `network`.
     pub(crate) fn folder(wallet: &Path, network: &Network) -> PathBuf {
         wallet.join("lists").join(network.short())
+    }
+
+    /// The accounts that have a journal on `network`.
+    ///
+    /// # Errors
+    /// When the folder cannot be read.
+    pub(crate) fn senders(wallet: &Path, network: &Network) -> Outcome<Vec<Address>> {
+        let sender = |path: &PathBuf| path.file_name()?.to_str()?.strip_suffix(".jsonl")?.parse().ok();
+        Ok(entries(&Self::folder(wallet, network))?.iter().filter_map(sender).collect())
     }
 
     /// Reads the journal of `sender`. Further events are not stored.
@@ -162,21 +205,27 @@ impl Journal {
         self.slots.get(&nonce)
     }
 
-    /// The nonces of each payment that is made, or may still be, and that was not asked for again.
-    pub(crate) fn bound(&self) -> HashMap<Transfer, VecDeque<u64>> {
-        let mut bound: HashMap<Transfer, VecDeque<u64>> = HashMap::new();
-        for (nonce, slot) in &self.slots {
-            for attempt in slot.attempts.iter().filter(|attempt| !attempt.is_repeated) {
-                if !matches!(
-                    slot.standing(&attempt.transfer),
-                    Standing::Due | Standing::Failed(Taken { settled: true, .. })
-                ) {
-                    let nonces = bound.entry(attempt.transfer).or_default();
-                    nonces.extend((nonces.back() != Some(nonce)).then_some(*nonce));
-                }
-            }
-        }
-        bound
+    /// The newest attempt at each payment of each nonce, by nonce. So a transaction counts for one run only.
+    pub(crate) fn payments(&self) -> impl DoubleEndedIterator<Item = &Attempt> {
+        self.slots.values().flat_map(|slot| {
+            let is_newest =
+                |one: &&Attempt| slot.attempt(&one.transfer).is_some_and(|newest| std::ptr::eq(newest, *one));
+            slot.attempts.iter().filter(is_newest)
+        })
+    }
+
+    /// Those of them that are made, or may still be.
+    pub(crate) fn bound(&self) -> impl DoubleEndedIterator<Item = &Attempt> {
+        self.payments().filter(|attempt| match self.standing_of(attempt) {
+            Standing::Due => false,
+            Standing::Failed(_) => self.slots[&attempt.nonce].is_open(),
+            _ => true,
+        })
+    }
+
+    /// Where the payment of an attempt stands.
+    pub(crate) fn standing_of(&self, attempt: &Attempt) -> Standing {
+        self.standing(attempt.nonce, &attempt.transfer)
     }
 
     /// The notes, by transaction.
@@ -211,7 +260,7 @@ impl Journal {
         self.write(Event::Finished(transfers))
     }
 
-    /// Notes that this run's node cannot tell which transaction took a nonce.
+    /// Notes that this command's node cannot tell which transaction took a nonce.
     pub(super) fn give_up(&mut self, nonce: u64) {
         self.slots.entry(nonce).or_default().is_unknown = true;
     }
@@ -261,7 +310,7 @@ impl Journal {
         match event {
             Event::Signed(attempts) => {
                 for attempt in attempts {
-                    self.slots.entry(attempt.nonce).or_default().attempts.push(attempt);
+                    self.slots.entry(attempt.nonce).or_default().add(attempt);
                 }
             }
             Event::Taken(all) => {
@@ -298,14 +347,73 @@ impl Slot {
         self.attempts.iter().find(|attempt| attempt.id == id)
     }
 
+    /// Whether the outcome may still change, or is a token's failure by the word of release 0.3.0.
+    pub(super) fn is_open(&self) -> bool {
+        let Some(taken) = self.taken.filter(Taken::is_settled) else { return true };
+        !taken.succeeded
+            && taken.effect.is_none()
+            && self.own(taken.id).is_some_and(|own| own.transfer.token.is_some())
+    }
+
+    /// A payment stays in its run when release 0.3.0 signs it again.
+    fn add(&mut self, mut attempt: Attempt) {
+        if attempt.origin.run.is_empty() {
+            attempt.origin = match self.attempt(&attempt.transfer).filter(|earlier| !earlier.is_repeated) {
+                Some(earlier) => earlier.origin.clone(),
+                None => Origin { run: BEFORE_RUNS.to_owned(), ..Origin::default() },
+            };
+        }
+        self.attempts.push(attempt);
+    }
+
     fn standing(&self, transfer: &Transfer) -> Standing {
         let is_this = |taken: &Taken| self.own(taken.id).is_some_and(|attempt| attempt.transfer == *transfer);
         match self.taken {
             _ if self.is_unknown => Standing::Unknown,
-            Some(taken) if is_this(&taken) && taken.succeeded => Standing::Paid(taken),
+            Some(taken) if is_this(&taken) && taken.succeeded => match taken.effect {
+                None | Some(Effect::Arrived(_)) => Standing::Paid(taken),
+                Some(Effect::Nothing) => Standing::Unmoved(taken),
+                Some(Effect::Unclear) => Standing::Unclear(taken),
+            },
             Some(taken) if is_this(&taken) => Standing::Failed(taken),
-            Some(taken) if taken.settled => Standing::Due,
+            Some(taken) if taken.is_settled() => Standing::Due,
             _ => Standing::Pending,
+        }
+    }
+}
+
+impl Taken {
+    /// Whether its block is settled.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.settled && !self.provisional
+    }
+
+    /// What the recipient of a token got.
+    pub(crate) fn arrived(self) -> Option<U256> {
+        if let Some(Effect::Arrived(amount)) = self.effect { Some(amount) } else { None }
+    }
+}
+
+impl Standing {
+    /// Its transaction, if a block holds that.
+    pub(crate) fn taken(self) -> Option<Taken> {
+        match self {
+            Self::Paid(taken) | Self::Failed(taken) | Self::Unmoved(taken) | Self::Unclear(taken) => {
+                Some(taken)
+            }
+            Self::Due | Self::Pending | Self::Unknown => None,
+        }
+    }
+
+    /// Its name in the results.
+    pub(crate) fn word(self) -> &'static str {
+        match self {
+            Self::Due => "unpaid",
+            Self::Pending => "pending",
+            Self::Paid(_) => "paid",
+            Self::Failed(_) | Self::Unmoved(_) => "failed",
+            Self::Unclear(_) => "unclear",
+            Self::Unknown => "unknown",
         }
     }
 }
@@ -342,6 +450,7 @@ mod tests {
             max_fee: 2,
             max_tip: 1,
             is_repeated: false,
+            origin: Origin::default(),
         }])
     }
 
@@ -358,7 +467,7 @@ mod tests {
             std::fs::write(&journal.path, &whole[..length]).unwrap();
             open().unwrap().write(signed(2)).unwrap();
             let expected = if length == whole.len() - 1 { vec![0, 1, 2] } else { vec![0, 2] };
-            assert_eq!(open().unwrap().bound()[&RENT], expected, "{length}");
+            assert_eq!(Vec::from_iter(open().unwrap().bound().map(|one| one.nonce)), expected, "{length}");
         }
         std::fs::write(&journal.path, &whole[1..]).unwrap();
         assert_eq!(open().unwrap_err().code(), "journal_damaged");

@@ -6,19 +6,15 @@
 //!
 //! - [`journal`]: the file of these bindings and their outcomes.
 //! - [`outcomes`]: asks the node which transaction took a nonce.
-//! - [`run`]: signs, submits and waits.
+//! - [`runs`]: the run of a command, and the earlier payments that count for its rows.
+//! - [`sending`]: signs, submits and waits.
 
 pub(crate) mod journal;
-mod outcomes;
-pub(crate) mod run;
+pub(crate) mod outcomes;
+pub(crate) mod runs;
+pub(crate) mod sending;
 
-use std::collections::{HashMap, VecDeque};
-
-use synod_api::types::AccountView;
-
-use self::journal::{Journal, Standing, Transfer};
-use crate::client::Node;
-use crate::failure::Outcome;
+use self::journal::{Attempt, Journal, Origin, Standing, Transfer};
 
 /// One payment of a list.
 #[derive(Debug, Clone)]
@@ -44,29 +40,11 @@ pub(crate) struct List {
     pub(crate) entries: Vec<Entry>,
     /// The journal.
     pub(crate) journal: Journal,
+    /// The origin of the payments that this command signs, but for their rows.
+    pub(crate) origin: Origin,
 }
 
 impl List {
-    /// Brings the journal up to date with `account`, and gives each entry the earlier payment that it stands for. With
-    /// `again`, earlier payments do not count; returns how many entries are repeated because of that.
-    ///
-    /// # Errors
-    /// When the node does not answer, or the disk fails.
-    pub(crate) fn recognise(&mut self, node: &Node, account: &AccountView, again: bool) -> Outcome<usize> {
-        let mut bound = self.journal.bound();
-        let listed = self.entries.iter().filter_map(|entry| bound.remove(&entry.transfer));
-        outcomes::update(node, &mut self.journal, account, &Vec::from_iter(listed.flatten()))?;
-        self.claim(self.journal.bound());
-        if !again {
-            return Ok(0);
-        }
-        let earlier = self.entries.iter().filter(|entry| entry.nonce.is_some()).count();
-        let mut bound = self.journal.bound();
-        bound.retain(|transfer, _| self.journal.is_repeating(transfer));
-        self.claim(bound);
-        Ok(earlier - self.entries.iter().filter(|entry| entry.nonce.is_some()).count())
-    }
-
     /// Where an entry stands.
     pub(crate) fn standing(&self, entry: &Entry) -> Standing {
         entry.nonce.map_or(Standing::Due, |nonce| self.journal.standing(nonce, &entry.transfer))
@@ -77,12 +55,18 @@ impl List {
         self.entries.iter().map(|entry| entry.transfer).collect()
     }
 
-    /// Of equal entries, the first gets the first nonce, the second the second, and so on.
-    fn claim(&mut self, mut bound: HashMap<Transfer, VecDeque<u64>>) {
-        for entry in &mut self.entries {
-            entry.nonce = bound.get_mut(&entry.transfer).and_then(VecDeque::pop_front);
-            let standing = entry.nonce.map(|nonce| self.journal.standing(nonce, &entry.transfer));
-            entry.is_skipped = matches!(standing, Some(Standing::Paid(_) | Standing::Unknown));
-        }
+    /// The newest transaction that was signed for an entry.
+    pub(crate) fn attempt(&self, entry: &Entry) -> Option<&Attempt> {
+        self.journal.slot(entry.nonce?)?.attempt(&entry.transfer)
+    }
+
+    /// The run whose payment stands for an entry, unless it is this command's.
+    pub(crate) fn other_run(&self, entry: &Entry) -> Option<&str> {
+        self.attempt(entry).map(|attempt| attempt.origin.run.as_str()).filter(|run| *run != self.origin.run)
+    }
+
+    /// The entries whose standing fits.
+    pub(crate) fn that_are(&self, fits: impl Fn(Standing) -> bool) -> Vec<&Entry> {
+        self.entries.iter().filter(|entry| fits(self.standing(entry))).collect()
     }
 }

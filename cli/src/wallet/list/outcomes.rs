@@ -4,7 +4,7 @@
 //! payment under another id, or the block may be pruned. So the transaction that took it is looked up in the account's
 //! history. If it is not there, the payment is never signed for another nonce.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
 use synod_api::types::{AccountView, HistoryItem, HistoryKinds, TransactionStatusView};
 use synod_types::{Address, Height, TransactionId};
@@ -13,8 +13,8 @@ use super::journal::{Attempt, Event, Journal, Slot, Taken};
 use crate::client::{Node, Settle};
 use crate::failure::Outcome;
 use crate::wallet::asset;
+use crate::wallet::effect;
 use crate::wallet::pages::{PAGE, Pages};
-use crate::wallet::token::Token;
 
 /// How many items of the history are looked at in one step. The transaction is mostly among the newest.
 const SEARCH_STEP: u32 = 200;
@@ -22,14 +22,14 @@ const SEARCH_STEP: u32 = 200;
 const GROUP: usize = 5_000;
 
 /// Writes the outcomes of `nonces` to the journal, as far as `account` says that blocks have used them.
-pub(super) fn update(
+pub(crate) fn update(
     node: &Node,
     journal: &mut Journal,
     account: &AccountView,
     nonces: &[u64],
 ) -> Outcome<()> {
     let slots = nonces.iter().filter_map(|nonce| Some((*nonce, journal.slot(*nonce)?)));
-    let open = slots.filter(|(_, slot)| !slot.is_unknown && slot.taken.is_none_or(|taken| !taken.settled));
+    let open = slots.filter(|(_, slot)| !slot.is_unknown && slot.is_open());
     let (used, unused): (Vec<_>, Vec<_>) = open.partition(|(nonce, _)| *nonce < account.nonce);
     let freed = unused.iter().filter(|(_, slot)| slot.taken.is_some()).map(|(nonce, _)| *nonce).collect();
     let used: Vec<u64> = used.into_iter().map(|(nonce, _)| nonce).collect();
@@ -39,7 +39,13 @@ pub(super) fn update(
     for group in Vec::from_iter(missing.clone()).chunks(GROUP) {
         let ids: BTreeSet<TransactionId> =
             group.iter().filter_map(|nonce| journal.slot(*nonce)).flat_map(ids).collect();
-        record(journal, &node.transactions(&Vec::from_iter(ids)).settle()?, &mut missing)?;
+        record(
+            node,
+            journal,
+            account.address,
+            &node.transactions(&Vec::from_iter(ids)).settle()?,
+            &mut missing,
+        )?;
     }
     if missing.is_empty() {
         return Ok(());
@@ -74,7 +80,9 @@ fn skim(node: &Node, journal: &mut Journal, sender: Address, missing: &mut BTree
         budget = budget.saturating_sub(limit.into());
         for HistoryItem { id, height, fee, succeeded, .. } in page.items {
             let Some((id, nonce)) = id.and_then(|id| nonces.remove_entry(&id)) else { continue };
-            let taken = Taken { nonce, id, height, fee, succeeded, settled: height <= settled_height };
+            let settled = height <= settled_height;
+            let taken =
+                Taken { nonce, id, height, fee, succeeded, settled, provisional: false, effect: None };
             missing.remove(&nonce);
             outcomes.extend(
                 Some(taken).filter(|_| journal.slot(nonce).is_some_and(|slot| slot.taken != Some(taken))),
@@ -97,7 +105,7 @@ fn search(node: &Node, journal: &mut Journal, sender: Address, missing: &mut BTr
     {
         let ids = page.items.iter().filter(|item| item.sender == Some(sender)).filter_map(|item| item.id);
         let views = node.transactions(&Vec::from_iter(ids)).settle()?;
-        record(journal, &views, missing)?;
+        record(node, journal, sender, &views, missing)?;
         if views.iter().filter_map(|view| view.transaction.as_ref()).any(|one| one.nonce < lowest) {
             break;
         }
@@ -107,11 +115,13 @@ fn search(node: &Node, journal: &mut Journal, sender: Address, missing: &mut BTr
 
 /// Writes the outcomes of those `missing` nonces that the included ones of `views` have used.
 fn record(
+    node: &Node,
     journal: &mut Journal,
+    sender: Address,
     views: &[TransactionStatusView],
     missing: &mut BTreeSet<u64>,
 ) -> Outcome<()> {
-    let (mut adopted, mut outcomes) = (Vec::new(), BTreeMap::new());
+    let (mut adopted, mut outcomes, mut in_tokens) = (Vec::new(), Vec::new(), Vec::new());
     for view in views {
         let (Some(transaction), Some(receipt), Some(height)) =
             (&view.transaction, &view.receipt, view.height)
@@ -124,17 +134,23 @@ fn record(
             let (to, value, data) = asset::call(transfer.token, transfer.to, transfer.amount);
             (transaction.to, transaction.value, &transaction.data) == (Some(to), value, &data)
         });
-        if let Some(same) = same.filter(|same| !same.is_repeated && slot.own(id).is_none()) {
+        if let Some(same) = same.filter(|_| slot.own(id).is_none()) {
             adopted.push(Attempt { id, ..same.clone() });
         }
-        let has_refused =
-            same.is_some_and(|same| same.transfer.token.is_some()) && Token::has_refused(&receipt.output);
-        let succeeded = receipt.succeeded && !has_refused;
-        let taken = Taken { nonce, id, height, fee: receipt.fee, succeeded, settled: view.settled };
-        outcomes.extend((slot.taken != Some(taken)).then_some((nonce, taken)));
+        let transfer = same.map(|same| same.transfer).filter(|transfer| transfer.token.is_some());
+        in_tokens.extend(transfer.map(|transfer| (outcomes.len(), (transfer, height, receipt))));
+        let (fee, succeeded) = (receipt.fee, receipt.succeeded);
+        let provisional = !view.settled && transfer.is_some() && succeeded && receipt.output[..] == [0; 32];
+        let settled = view.settled || provisional;
+        outcomes.push(Taken { nonce, id, height, fee, succeeded, settled, provisional, effect: None });
     }
+    let (places, in_tokens): (Vec<usize>, Vec<_>) = in_tokens.into_iter().unzip();
+    for (place, effect) in places.into_iter().zip(effect::judge(node, sender, &in_tokens)?) {
+        outcomes[place].effect = Some(effect);
+    }
+    outcomes.retain(|taken| journal.slot(taken.nonce).is_some_and(|slot| slot.taken != Some(*taken)));
     journal.write(Event::Signed(adopted))?;
-    journal.write(Event::Taken(outcomes.into_values().collect()))
+    journal.write(Event::Taken(outcomes))
 }
 
 /// A payment that was seen in a block that is pruned now stays paid. The outcome of the others is unknown.
@@ -144,7 +160,7 @@ fn accept_pruning(journal: &mut Journal, missing: &BTreeSet<u64>, base: Height) 
         let seen =
             journal.slot(*nonce).and_then(|slot| slot.taken.filter(|taken| slot.own(taken.id).is_some()));
         match seen.filter(|taken| taken.succeeded && taken.height <= base) {
-            Some(taken) => settled.push(Taken { settled: true, ..taken }),
+            Some(taken) => settled.push(Taken { settled: true, provisional: false, ..taken }),
             None => journal.give_up(*nonce),
         }
     }

@@ -20,7 +20,11 @@ const IDLE: Duration = Duration::from_secs(10);
 /// [`HttpError`].
 pub fn post(url: &Url, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
     let mut socket = Socket::connect(url, patience)?;
-    socket.write(&[post_head(url, "1.0", body).as_bytes(), body])?;
+    if let Err(broken) = socket.write(&[post_head(url, "1.0", body).as_bytes(), body]) {
+        // A proxy may refuse a request by its head, and close the connection while the body is written.
+        let answer = read_until(&mut socket, patience, is_whole).and_then(body_of);
+        return Err(answer.err().filter(|error| matches!(error, HttpError::TooLarge)).unwrap_or(broken));
+    }
     body_of(read_until(&mut socket, patience, is_whole)?)
 }
 
@@ -142,6 +146,9 @@ fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
     }
     check_status(status)?;
     let body = answer.split_off(start);
+    if status == "413" && !String::from_utf8_lossy(&body).contains("\"jsonrpc\"") {
+        return Err(HttpError::TooLarge);
+    }
     // JSON-RPC errors may come with any status, so the status only counts when the body is not JSON.
     if status != "200" && !body.starts_with(b"{") {
         let text = String::from_utf8_lossy(&body);
@@ -244,6 +251,7 @@ pub(super) mod tests {
         assert!(matches!(body("HTTP/1.0 403 No\r\n\r\nforbidden host"), Err(HttpError::Answer(_))));
         assert!(matches!(body("HTTP/1.1 401 No\r\n\r\n{}"), Err(HttpError::Unauthorized)));
         assert!(matches!(body("HTTP/1.1 502 Bad Gateway\r\n\r\n<html>"), Err(HttpError::Gateway(_))));
+        assert!(matches!(body("HTTP/1.1 413 No\r\n\r\n{\"message\":1}"), Err(HttpError::TooLarge)));
         assert!(matches!(body("SSH-2.0-OpenSSH\r\n\r\n"), Err(HttpError::Answer(_))));
         let huge = "HTTP/1.0 200 OK\r\nContent-Length: 99999999999\r\n\r\n";
         assert!(matches!(is_whole(huge.as_bytes()), Err(HttpError::Answer(_))));

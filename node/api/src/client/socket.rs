@@ -30,6 +30,9 @@ pub enum HttpError {
     /// A proxy got no answer from its node; the request may have been sent.
     #[error("its proxy cannot reach it (HTTP {0})")]
     Gateway(String),
+    /// A proxy refused the request for its size, so the node did not get it.
+    #[error("HTTP 413: the request is too large")]
+    TooLarge,
     /// The connection broke; the request may have been sent.
     #[error("the connection broke: {0}")]
     Broken(io::Error),

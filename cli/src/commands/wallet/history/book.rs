@@ -20,6 +20,8 @@ pub(super) struct Book<'a> {
     labels: Labels,
     notes: HashMap<TransactionId, String>,
     tokens: BTreeMap<Address, Token>,
+    /// The transactions of others that moved 0 of a token from or to the account.
+    pub(super) unasked: BTreeSet<TransactionId>,
 }
 
 impl<'a> Book<'a> {
@@ -35,19 +37,39 @@ impl<'a> Book<'a> {
             labels: Labels::read(&wallet)?,
             notes: journal.into_notes(),
             tokens: BTreeMap::new(),
+            unasked: BTreeSet::new(),
         })
     }
 
-    /// Asks the tokens of these items for their symbols and decimals.
+    /// Asks the tokens in a page of the history for their symbols and decimals, and finds its unasked transfers.
     pub(super) fn learn_tokens(&mut self, items: &[HistoryItem]) -> Outcome<()> {
         let new = items.iter().filter_map(|item| item.token).filter(|token| !self.tokens.contains_key(token));
         let new = Vec::from_iter(new.collect::<BTreeSet<_>>());
-        for (address, token) in new.iter().zip(Token::ask(self.session, &new)?) {
-            // Without decimals, its amounts are shown in the smallest unit.
-            let bare = Token { contract: self.account(*address)?, symbol: String::new(), decimals: 0 };
-            self.tokens.insert(*address, token.unwrap_or(bare));
+        Token::at(self.session, &new)?.into_iter().for_each(|token| self.add_token(token));
+        let own = items.iter().filter(|item| item.kind == HistoryKind::Transaction && self.is_out(item));
+        let signed: BTreeSet<_> = own.filter_map(|item| item.id).collect();
+        let empty: BTreeSet<_> =
+            items.iter().filter(|item| is_empty(item)).filter_map(|item| item.id).collect();
+        self.unasked.extend(empty.difference(&signed));
+        // The transaction of the last transfer may be on the next page.
+        if let Some(id) = items.last().and_then(|item| item.id).filter(|id| self.unasked.contains(id))
+            && self
+                .session
+                .node
+                .transaction(id)
+                .settle()?
+                .transaction
+                .is_some_and(|one| one.sender == self.of.address)
+        {
+            self.unasked.remove(&id);
         }
         Ok(())
+    }
+
+    /// The mark of a transfer of nothing that a stranger caused, often to plant an address that looks like a known one.
+    pub(super) fn mark(&self, item: &HistoryItem) -> Option<&'static str> {
+        let is_unasked = is_empty(item) && self.unasked.contains(&item.id?);
+        is_unasked.then_some("a stranger caused this transfer of nothing: do not copy its address")
     }
 
     /// Adds a token that is in no item.
@@ -55,9 +77,9 @@ impl<'a> Book<'a> {
         self.tokens.entry(token.contract.address).or_insert(token);
     }
 
-    /// The token that an item moves, after [`Book::learn_tokens`].
-    pub(super) fn token(&self, item: &HistoryItem) -> Option<&Token> {
-        self.tokens.get(&item.token?)
+    /// The token of an item, after [`Book::learn_tokens`].
+    pub(super) fn token(&self, address: Option<Address>) -> Option<&Token> {
+        self.tokens.get(&address?)
     }
 
     pub(super) fn account(&self, address: Address) -> Outcome<Account> {
@@ -88,4 +110,8 @@ impl<'a> Book<'a> {
             _ => Ok(item.to),
         }
     }
+}
+
+fn is_empty(item: &HistoryItem) -> bool {
+    item.kind == HistoryKind::Token && item.value.is_zero()
 }

@@ -31,7 +31,7 @@ fn waiting(book: &Book<'_>, entry: &PoolEntry) -> Outcome<String> {
 
 fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
     let signed = |number: &str| signed(book, item.sender, item.to, item.value, number);
-    let amount = match book.token(item) {
+    let amount = match book.token(item.token) {
         Some(token) if item.kind == HistoryKind::Nft => {
             format!("{} of {}", signed(&format!("#{}", item.value)), token.contract.short())
         }
@@ -42,6 +42,7 @@ fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
     let side = match item.kind {
         HistoryKind::Reward => "mining reward".to_owned(),
         HistoryKind::Minted => "minted by the committee".to_owned(),
+        HistoryKind::Contract if other.is_none() => "inside a transaction".to_owned(),
         HistoryKind::Tips => "tips".to_owned(),
         HistoryKind::Genesis => "from the genesis".to_owned(),
         HistoryKind::Opening => "opening balance".to_owned(),
@@ -62,6 +63,7 @@ fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
         Some(format!("{} UTC  {amount}  {side}", date::brief(item.time))),
         Some(book.note(item)).filter(|note| !note.is_empty()).map(|note| in_quotes(&briefly(note))),
         (is_out && !item.fee.is_zero()).then(|| format!("fee {} SYN", format_syn(item.fee))),
+        book.mark(item).map(|mark| format!("({mark})")),
         (!item.succeeded).then(|| "FAILED".to_owned()),
         Some(format!("block {}, {depth}", item.height)),
         item.id.map(|id| id.to_string()),

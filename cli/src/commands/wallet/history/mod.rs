@@ -1,8 +1,11 @@
 //! `synod wallet history`: lists the changes of an account's balance and tokens, as [`lines`] for people or as a
-//! [`statement`] for spreadsheets. [`book`] has the names and notes for both.
+//! [`statement`] for spreadsheets. [`book`] has the names and notes for both. A statement takes its [`blocks`] from
+//! its period, and its [`rows`] from the history and the balances.
 
+mod blocks;
 mod book;
 mod lines;
+mod rows;
 mod statement;
 
 use std::fmt;
@@ -29,7 +32,7 @@ const OF_AN_EARLIER_RELEASE: &str = "this node is of an earlier release, so the 
 /// List the payments from and to an account, newest first; or write its statement
 ///
 /// Also lists payments by contracts, mining rewards, tips, and tokens. With --csv it writes the whole history for a
-/// spreadsheet: oldest first, with the balance after each row. Times are in UTC.
+/// spreadsheet: oldest first, with the balance after each row, and a period's opening and closing balance. Times are in UTC.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod wallet history alice\n  synod wallet history alice --limit 100 --json\n  synod wallet history alice --csv --since 2026-01-01 --until 2026-03-31 > quarter.csv"
@@ -68,6 +71,10 @@ struct AccountHistory {
     token_items: Vec<HistoryItem>,
     /// False if the node lists only transactions.
     all_kinds: bool,
+    /// The transactions of others that moved 0 of a token from or to the account.
+    unasked: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
     #[serde(skip)]
     lines: Vec<String>,
     #[serde(skip)]
@@ -82,6 +89,8 @@ impl History {
         }
         let session = context.session()?;
         let mut book = Book::open(context, &session, session.names.account(&self.account)?)?;
+        let warnings = Vec::from_iter(session.lag());
+        warnings.iter().for_each(|warning| context.output.warning(warning));
         if self.csv {
             return statement::write(context, &mut book, &period, self.decimal.unwrap_or(Mark::Point));
         }
@@ -101,6 +110,8 @@ impl History {
             page,
             token_items,
             all_kinds,
+            unasked: book.unasked.iter().map(ToString::to_string).collect(),
+            warnings,
             lines,
             has_period,
         });

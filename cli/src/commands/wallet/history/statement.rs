@@ -1,18 +1,20 @@
 //! An account's statement: its whole history as a table, oldest first, with the balance after each row.
 //!
-//! The history comes newest first, so the balances are counted back from the account's present ones. The coins must
-//! then end at zero, or the statement is refused. A token's contract may change balances without a transfer, so the
-//! rest of a token becomes an opening row, and its balances are left empty if they cannot be true.
+//! The history comes newest first, so the coins are counted back from the account's present ones. They must then end at
+//! zero, or the statement is refused. The balances of tokens come from their contracts ([`rows`]).
 
 use std::collections::BTreeMap;
 
+use alloy_primitives::aliases::I512;
 use synod_api::types::{BlockReference, HistoryItem, HistoryKind, HistoryKinds};
 use synod_types::address::format_address;
-use synod_types::amount::format_syn;
-use synod_types::{Address, Height, U256};
+use synod_types::amount::{SYN_DECIMALS, format_syn};
+use synod_types::{Address, Height, U256, UnixMillis};
 
 use super::OF_AN_EARLIER_RELEASE;
+use super::blocks::Blocks;
 use super::book::Book;
+use super::rows::{self, Cause, Row, Span, narrow, wide};
 use crate::amount::decimal;
 use crate::client::Settle;
 use crate::context::Context;
@@ -20,31 +22,27 @@ use crate::date::{self, Period};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{briefly, count};
 use crate::table::Mark;
-use crate::table::write::{Cell, line};
+use crate::table::write::{Cell, file, line};
 use crate::wallet::pages::{PAGE, Pages};
-use crate::wallet::token::{self, Token};
+use crate::wallet::token::Token;
 
 const HEADER: [&str; 11] =
     ["time", "block", "id", "kind", "address", "name", "asset", "amount", "fee", "balance", "note"];
 /// How often the history is read. A reorganisation meanwhile spoils the sum.
 const ATTEMPTS: usize = 2;
-/// How many rows are printed at once.
-const CHUNK: usize = 1_000;
-
-/// Balances, as they were before the items that were counted so far. `None` is a balance that cannot be true.
-struct Balances {
-    holder: Address,
-    coins: Option<U256>,
-    tokens: BTreeMap<Address, Option<U256>>,
-}
 
 /// A history that was read to its end.
-struct Counted {
-    /// The items of the period, newest first, each with its asset's balance after it.
-    rows: Vec<(HistoryItem, Option<U256>)>,
-    rest: Balances,
+struct Counted<'a> {
+    blocks: Blocks<'a>,
+    span: Span,
+    /// The items of the period, oldest first.
+    rows: Vec<Row>,
+    /// The tokens up to the period's end, each with the block of its first transfer.
+    tokens: BTreeMap<Address, u64>,
+    /// The coins before the whole history, and before the period.
+    rest: I512,
+    opening: I512,
     immature: U256,
-    base: Height,
     is_whole: bool,
 }
 
@@ -62,104 +60,104 @@ pub(super) fn write(context: &Context, book: &mut Book<'_>, period: &Period, mar
     if !counted.adds_up() {
         return Err(counted.refusal());
     }
-    context.output.text(&line(HEADER.map(Cell::Own), mark));
-    for chunk in counted.rows.rchunks(CHUNK) {
-        let rows = chunk.iter().rev().map(|(item, balance)| {
-            let is_true =
-                item.token.is_none_or(|token| counted.rest.tokens.get(&token).is_some_and(Option::is_some));
-            row(book, item, balance.filter(|_| is_true), counted.base, mark)
-        });
-        context.output.text(&rows.collect::<Outcome<String>>()?);
+    let mut text = line(HEADER.map(Cell::Own), mark);
+    for row in counted.all_rows(book)? {
+        let is_end = matches!(row.cause, Cause::Opening | Cause::Closing);
+        if !is_end || *period != (i64::MIN..i64::MAX) {
+            text += &written(book, &row, counted.time(book, &row, period)?, counted.span.base, mark)?;
+        }
     }
+    context.output.text(&file(text));
     counted.remarks().for_each(|remark| context.output.warning(remark));
     Ok(())
 }
 
-fn read(context: &Context, book: &mut Book<'_>, period: &Period) -> Outcome<Counted> {
+fn read<'a>(context: &Context, book: &mut Book<'a>, period: &Period) -> Outcome<Counted<'a>> {
     let (session, holder) = (book.session, book.of.address);
     let progress = context.output.progress("reading the history");
     let mut pages = Pages::new(&session.node, holder, HistoryKinds::All, None);
     let mut next = pages.next(PAGE).settle()?;
-    let (height, mut base) = next.as_ref().map(|page| (page.height, page.base_height)).unwrap_or_default();
-    let at = BlockReference::Height(height);
-    let account = session.node.account_at(holder, at).settle()?;
-    let coins = account.balance.checked_add(account.immature);
-    let mut rest = Balances { holder, coins, tokens: BTreeMap::new() };
-    if pages.is_whole() {
-        let known = Token::known(session)?;
-        rest.add_tokens(book, known.iter().map(|token| token.contract.address).collect(), at)?;
-        known.into_iter().for_each(|token| book.add_token(token));
-    }
-    let (mut rows, mut oldest, mut time, mut seen) = (Vec::new(), None, i64::MAX, 0);
+    let (tip, base) = next.as_ref().map(|page| (page.height, page.base_height)).unwrap_or_default();
+    let account = session.node.account_at(holder, BlockReference::Height(tip)).settle()?;
+    let mut blocks = Blocks::new(session, base, tip);
+    let (start, end) = (blocks.first_from(period.start)?, blocks.first_from(period.end)?);
+    let mut rest = wide(account.balance) + wide(account.immature);
+    let (mut rows, mut tokens, mut opening, mut seen) = (Vec::new(), BTreeMap::new(), rest, 0);
     while let Some(page) = next {
         book.learn_tokens(&page.items)?;
-        rest.add_tokens(book, page.items.iter().filter_map(|item| item.token).collect(), at)?;
-        (base, seen) = (base.max(page.base_height), seen + page.items.len() as u64);
-        oldest = page.items.last().cloned().or(oldest);
+        (blocks.base, seen) = (blocks.base.max(page.base_height.0), seen + page.items.len() as u64);
         for item in page.items {
-            let balance = rest.count_back(&item);
-            // A mined block's time may be before its parent's. The period must still be one piece of the history.
-            time = time.min(date::millis(item.time));
-            rows.extend(period.contains(&time).then_some((item, balance)));
+            let Height(height) = item.height;
+            let is_kept = (start..end).contains(&height) || height <= blocks.base;
+            if is_kept {
+                blocks.learn(&item);
+            }
+            let mut row = Row::of(item, holder);
+            match row.token {
+                Some(token) => tokens.extend((height < end).then_some((token, height))),
+                None => (row.balance, rest) = (narrow(rest), rest + wide(row.fee) - row.amount),
+            }
+            if height >= start {
+                opening = rest;
+            }
+            rows.extend(is_kept.then_some(row));
         }
         progress.say(format!("reading the history: {}", count(seen, "item")));
         next = pages.next(PAGE).settle()?;
     }
-    if let Some(oldest) = oldest.filter(|_| period.contains(&time)) {
-        // The coins' opening balance stays the first row.
-        let first = rows.pop_if(|(item, _)| matches!(item.kind, HistoryKind::Opening | HistoryKind::Genesis));
-        rows.extend(rest.openings(&oldest).chain(first));
-    }
-    Ok(Counted { rows, rest, immature: account.immature, base, is_whole: pages.is_whole() })
+    let heights = blocks.or_base(start, period.start)?..blocks.or_base(end, period.end)?;
+    rows.retain(|row| row.height.is_some_and(|height| heights.contains(&height)));
+    rows.reverse();
+    let (span, immature) = (Span { heights, base: blocks.base }, account.immature);
+    Ok(Counted { blocks, span, rows, tokens, rest, opening, immature, is_whole: pages.is_whole() })
 }
 
-impl Balances {
-    /// Asks for the balances in those tokens that are new.
-    fn add_tokens(&mut self, book: &Book<'_>, mut tokens: Vec<Address>, at: BlockReference) -> Outcome<()> {
-        tokens.sort_unstable();
-        tokens.dedup();
-        tokens.retain(|token| !self.tokens.contains_key(token));
-        let balances = token::balances(book.session, &tokens, self.holder, at)?;
-        self.tokens.extend(tokens.into_iter().zip(balances));
-        Ok(())
-    }
-
-    /// Returns the balance of the item's asset after it, and undoes the item.
-    fn count_back(&mut self, item: &HistoryItem) -> Option<U256> {
-        let (gained, lost) = change(item, self.holder);
-        let balance = match item.token {
-            Some(token) => self.tokens.entry(token).or_default(),
-            None => &mut self.coins,
-        };
-        let before = balance.and_then(|after| after.checked_add(lost)?.checked_sub(gained));
-        std::mem::replace(balance, before)
-    }
-
-    /// A row for each token that the account held before the `oldest` item.
-    fn openings(&self, oldest: &HistoryItem) -> impl Iterator<Item = (HistoryItem, Option<U256>)> {
-        let held = self
-            .tokens
-            .iter()
-            .filter_map(|(token, rest)| Some((*token, rest.filter(|rest| !rest.is_zero())?)));
-        held.map(move |(token, value)| {
-            let (kind, token, to) = (HistoryKind::Opening, Some(token), Some(self.holder));
-            let (id, sender, fee, succeeded) = (None, None, U256::ZERO, true);
-            (
-                HistoryItem { kind, token, id, sender, to, value, fee, succeeded, ..oldest.clone() },
-                Some(value),
-            )
-        })
-    }
-}
-
-impl Counted {
+impl Counted<'_> {
     fn adds_up(&self) -> bool {
-        self.rest.coins == Some(U256::ZERO)
+        self.rest.is_zero()
+    }
+
+    /// The items, the tokens' differences, and each asset's opening and closing balance, in order.
+    fn all_rows(&mut self, book: &mut Book<'_>) -> Outcome<Vec<Row>> {
+        let (mut items, [first, last]) = (std::mem::take(&mut self.rows), self.span.ends());
+        let opening = first.map_or(self.span.before_base(), |_| narrow(self.opening));
+        let closing = items.iter().rfind(|row| row.token.is_none()).map_or(opening, |row| row.balance);
+        let mut rows = vec![
+            Row::stating(Cause::Opening, first, None, opening),
+            Row::stating(Cause::Closing, last, None, closing),
+        ];
+        for token in if self.is_whole { Token::known(book.session)? } else { Vec::new() } {
+            self.tokens.entry(token.contract.address).or_insert(u64::MAX);
+            book.add_token(token);
+        }
+        let mut transfers: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        items.iter_mut().for_each(|row| transfers.entry(row.token).or_default().push(row));
+        for (token, first) in &self.tokens {
+            let transfers = transfers.remove(&Some(*token)).unwrap_or_default();
+            rows.extend(rows::of_token(book, &self.span, (*token, *first), transfers)?);
+        }
+        rows.append(&mut items);
+        rows.sort_by_key(Row::place);
+        Ok(rows)
+    }
+
+    /// A period opens and closes at its own ends. One without an end, or that is not over yet, closes with the tip.
+    fn time(&mut self, book: &Book<'_>, row: &Row, period: &Period) -> Outcome<UnixMillis> {
+        let is_over =
+            self.span.heights.end <= self.blocks.tip || period.end <= date::millis(book.session.status.clock);
+        let millis = match &row.cause {
+            Cause::Item(item) => return Ok(item.time),
+            Cause::Opening if period.start > i64::MIN => period.start,
+            Cause::Closing if is_over => period.end - 1,
+            _ => date::millis(self.blocks.time(row.height.unwrap_or(self.span.base))?)
+                .clamp(period.start, period.end - 1),
+        };
+        Ok(UnixMillis(u64::try_from(millis).unwrap_or_default()))
     }
 
     fn refusal(&self) -> Failure {
         let gap =
-            self.rest.coins.map(|gap| format!(": {} SYN are missing", format_syn(gap))).unwrap_or_default();
+            narrow(self.rest).map(|gap| format!(": {} SYN are missing", format_syn(gap))).unwrap_or_default();
         let message =
             format!("the node's history does not add up to the balance{gap}, so there is no statement");
         Failure::new(Exit::Verification, "history_incomplete", message).hint(match self.is_whole {
@@ -169,9 +167,9 @@ impl Counted {
     }
 
     fn remarks(&self) -> impl Iterator<Item = String> {
-        let (base, immature) = (self.base, format_syn(self.immature));
+        let (base, immature) = (self.span.base, format_syn(self.immature));
         let remarks = [
-            (base > Height(0)).then(|| {
+            (base > 0).then(|| {
                 format!("this node has pruned the blocks up to {base}, so the history begins there, with an opening balance")
             }),
             (!self.immature.is_zero()).then(|| format!("the present balance includes {immature} SYN of immature rewards")),
@@ -181,56 +179,39 @@ impl Counted {
     }
 }
 
-/// The amounts that `holder` gained and lost of the item's asset. Lost coins include the fee.
-fn change(item: &HistoryItem, holder: Address) -> (U256, U256) {
-    let moved = match item.kind {
-        HistoryKind::Token => item.value,
-        HistoryKind::Nft => U256::from(1),
-        _ => return item.gained_and_lost(holder),
-    };
-    let if_holder = |side: Option<Address>| if side == Some(holder) { moved } else { U256::ZERO };
-    (if_holder(item.to), if_holder(item.sender))
-}
-
-fn row(
-    book: &Book<'_>,
-    item: &HistoryItem,
-    balance: Option<U256>,
-    base: Height,
-    mark: Mark,
-) -> Outcome<String> {
-    let token = book.token(item);
-    let number = |amount: U256| match token {
-        Some(_) if item.kind == HistoryKind::Nft => amount.to_string(),
-        Some(token) => decimal(amount, token.decimals),
-        None => format_syn(amount),
-    };
-    let fee = if token.is_none() && book.is_out(item) { item.fee } else { U256::ZERO };
-    let (gained, lost) = change(item, book.of.address);
-    let lost = lost.saturating_sub(fee);
-    let amount = if lost > gained { format!("-{}", number(lost - gained)) } else { number(gained - lost) };
-    let other = book.other(item)?;
+fn written(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mark) -> Outcome<String> {
+    let item = if let Cause::Item(item) = &row.cause { Some(&**item) } else { None };
+    let (token, nft) =
+        (book.token(row.token), item.filter(|item| item.kind == HistoryKind::Nft).map(|item| item.value));
+    let places = if nft.is_some() { 0 } else { token.map_or(SYN_DECIMALS, |token| token.decimals) };
+    let sign = if row.amount.is_negative() { "-" } else { "" };
+    let other = item.map(|item| book.other(item)).transpose()?.flatten();
     let name = other.map(|other| book.account(other)).transpose()?.and_then(|other| other.name);
     let name = name.as_ref().map(AsRef::as_ref).or(other.and_then(|other| book.label(other)));
-    let note = match item.kind {
-        HistoryKind::Opening if base > Height(0) => {
-            format!("opening balance: the node has pruned the blocks up to {base}")
+    let (kind, note) = match &row.cause {
+        Cause::Opening => ("opening", "the balance at the start of the period"),
+        Cause::Closing => ("closing", "the balance at the end of the period"),
+        Cause::Item(item) if item.kind != HistoryKind::Opening => {
+            (kind(item), book.mark(item).unwrap_or(book.note(item)))
         }
-        HistoryKind::Opening => "opening balance: the token's transfers do not explain it".to_owned(),
-        _ => book.note(item).to_owned(),
+        Cause::Difference if row.height != Some(base) => {
+            ("adjustment", "a change up to this block that no transfer explains")
+        }
+        _ if base == 0 => ("opening", "opening balance: the token's transfers do not explain it"),
+        _ => ("opening", &*format!("opening balance: the node has pruned the blocks up to {base}")),
     };
     let cells = [
-        Cell::Own(&date::exact(item.time)),
-        Cell::Number(&item.height.to_string()),
-        Cell::Own(&item.id.map(|id| id.to_string()).unwrap_or_default()),
-        Cell::Own(kind(item)),
+        Cell::Own(&date::exact(time)),
+        Cell::Number(&row.height.unwrap_or_default().to_string()),
+        Cell::Own(&item.and_then(|item| item.id).map(|id| id.to_string()).unwrap_or_default()),
+        Cell::Own(kind),
         Cell::Own(&other.as_ref().map(format_address).unwrap_or_default()),
         Cell::Text(name.unwrap_or_default()),
-        Cell::Text(&asset(item, token)),
-        Cell::Number(&amount),
-        Cell::Number(&format_syn(fee)),
-        Cell::Number(&balance.map(number).unwrap_or_default()),
-        Cell::Text(&note),
+        Cell::Text(&asset(token, nft)),
+        Cell::Number(&format!("{sign}{}", decimal(row.amount.unsigned_abs(), places))),
+        Cell::Number(&format_syn(row.fee)),
+        Cell::Number(&row.balance.map(|balance| decimal(balance, places)).unwrap_or_default()),
+        Cell::Text(note),
     ];
     Ok(line(cells, mark))
 }
@@ -251,11 +232,11 @@ fn kind(item: &HistoryItem) -> &'static str {
 }
 
 /// `SYN`, `gold (GLD)`, `0x… (GLD)` or `cats #7`. A token's own words never come first.
-fn asset(item: &HistoryItem, token: Option<&Token>) -> String {
-    match token {
-        None => "SYN".to_owned(),
-        Some(token) if item.kind == HistoryKind::Nft => format!("{} #{}", token.contract.short(), item.value),
-        Some(token) if token.symbol.is_empty() => format!("{} (token)", token.contract.short()),
-        Some(token) => format!("{} ({})", token.contract.short(), briefly(&token.symbol)),
+fn asset(token: Option<&Token>, nft: Option<U256>) -> String {
+    let Some(Token { contract, symbol, .. }) = token else { return "SYN".to_owned() };
+    match nft {
+        Some(number) => format!("{} #{number}", contract.short()),
+        None if symbol.is_empty() => format!("{} (token)", contract.short()),
+        None => format!("{} ({})", contract.short(), briefly(symbol)),
     }
 }

@@ -1,8 +1,10 @@
 //! `synod wallet pay`: pays each row of a table.
 //!
-//! The steps, in order: read the table; lock the account; find the rows that were paid before; try the others out
-//! ([`trials`]); show one [`summary`] and ask; open the key; pay; write the [`results`]; report.
+//! The steps, in order: read the table; lock the account; compare the rows with [`earlier`] payments; try them out
+//! ([`trials`]); show one [`summary`] and ask; open the key; pay; write the file of [`out`]; report the [`results`].
 
+mod earlier;
+mod out;
 mod results;
 mod summary;
 mod trials;
@@ -11,23 +13,30 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use clap::Args;
+use synod_node::keyfile::AccountKey;
+use synod_types::Address;
+use synod_types::hash::sha256;
 
-use self::results::{Results, ResultsFile};
+use self::out::ResultsFile;
+use self::results::Results;
 use self::summary::Summary;
 use super::intent::{SendOptions, demand_funds};
 use super::payment::{Payment, open};
 use crate::client::{Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::table::{self, Mark, Reader, Row, Table};
-use crate::wallet::accounts;
-use crate::wallet::asset::Asset;
+use crate::output::{count, in_quotes};
+use crate::table::{self, Mark, Reader, Row, Table, Tokens};
+use crate::wallet::accounts::{self, Claim};
+use crate::wallet::asset::{Asset, Assets};
 use crate::wallet::delivery::Wait;
 use crate::wallet::fees::{Fees, TRANSFER_GAS};
-use crate::wallet::list::journal::{Journal, Standing, Transfer};
-use crate::wallet::list::run::{Run, Terms};
+use crate::wallet::list::journal::{Journal, Origin, Standing, Transfer};
+use crate::wallet::list::runs::{self, Scope};
+use crate::wallet::list::sending::{Sending, Terms};
 use crate::wallet::list::{Entry, List};
 use crate::wallet::names::Signer;
+use crate::wallet::token::Token;
 
 /// The most rows of a list.
 const MOST_ROWS: usize = 1_000_000;
@@ -39,12 +48,13 @@ const FILE_LIMIT: usize = 512 * 1024 * 1024;
 /// Reads a CSV file with the columns to, amount and, if you like, note, as spreadsheets save it. Checks all rows, shows
 /// a summary, and asks once. Notes stay in this wallet, for the statement.
 ///
-/// The wallet remembers each payment of a list. After an interruption, or an edit of the file, the same command skips
-/// the rows that are paid. Only --again repeats them, as for next month's salaries.
+/// Each row is paid once in the run that --run names. After an interruption, or an edit of the file, the same command
+/// pays only the rest. A new name, as for next month's salaries, pays every row. Without --run, rows that any earlier
+/// list has paid are skipped.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod wallet pay salaries.csv --from alice --dry-run\n  synod wallet pay salaries.csv --from alice --out paid.csv\n  synod wallet pay bonus.csv --from alice --token gold",
-    mut_arg("again", |again| again.help("Also pay the rows that an earlier list has paid"))
+    after_help = "Examples:\n  synod wallet pay salaries.csv --from alice --run 2026-04 --dry-run\n  synod wallet pay salaries.csv --from alice --run 2026-04 --out paid.csv\n  synod wallet pay bonus.csv --from alice --run bonus-2026 --token gold",
+    mut_arg("again", |again| again.help("Pay all rows once more, or finish an earlier --again; --run is safer"))
 )]
 pub(crate) struct Pay {
     /// The table
@@ -52,6 +62,9 @@ pub(crate) struct Pay {
     /// The account that pays: the name or the address of a key in this wallet
     #[arg(long, value_name = "ACCOUNT")]
     from: String,
+    /// Pay each row once in the run of this name, such as 2026-04
+    #[arg(long, value_name = "NAME", value_parser = runs::parse_name, conflicts_with = "again")]
+    run: Option<String>,
     /// Pay in this ERC-20 token, in its own unit: a contract's name or address
     #[arg(long, value_name = "TOKEN")]
     token: Option<String>,
@@ -64,7 +77,7 @@ pub(crate) struct Pay {
     /// Write each row with its transaction and its result to this CSV file
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Also pay contracts that refuse the money in a trial on the present state
+    /// Also pay contracts that refuse the money in a trial on the present state, and rows that another run has abandoned
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -76,7 +89,9 @@ struct Paying<'a> {
     command: &'a Pay,
     payment: Payment<'a>,
     signer: Signer,
-    asset: Asset,
+    assets: Assets,
+    /// The asset of all rows; the coin if they have several.
+    main: Option<Address>,
     /// The prices of gas. They hold for the whole list, so that the summary's highest fee is true.
     fees: Fees,
     /// The base fee now.
@@ -91,58 +106,104 @@ impl Pay {
         let session = context.session()?;
         let signer = session.names.signer(&self.from)?;
         let asset = Asset::named(&session, self.token.as_deref())?;
-        let table = self.read(context, &session, &asset, &text)?;
+        let (table, assets) = self.read(context, &session, &asset, &text)?;
+        let first = table.rows.first().and_then(|row| row.token);
+        let main = first.filter(|_| table.rows.iter().all(|row| row.token == first));
         let seen = session.node.fees().settle()?;
         let fees = self.options.fees.decide(Some(&seen), TRANSFER_GAS)?;
         let payment = self.options.payment(context, &session, signer.account().address)?;
-        Paying { command: &self, payment, signer, asset, fees, base_fee: seen.next_base_fee, out }.run(table)
+        Paying { command: &self, payment, signer, assets, main, fees, base_fee: seen.next_base_fee, out }
+            .run(table)
     }
 
-    fn read(&self, context: &Context, session: &Session, asset: &Asset, text: &str) -> Outcome<Table> {
+    fn read(
+        &self,
+        context: &Context,
+        session: &Session,
+        asset: &Asset,
+        text: &str,
+    ) -> Outcome<(Table, Assets)> {
         let _progress = context.output.progress("reading the rows");
         let (units, resolve) = (asset.units(), |name: &str| Ok(session.names.account(name)?.address));
-        let table = Reader::new(&units, self.decimal, MOST_ROWS, &resolve).read(text);
-        table.map_err(|failure| failure.at(&self.file.display().to_string()))
+        let find = |text: &str| Token::named(session, text);
+        // A token's contract is a stranger's code, and must not stop a list in another asset.
+        let known = Token::known(session).unwrap_or_default();
+        let tokens = Tokens::new(asset.token(), &known, &find);
+        let table = Reader::new(&units, self.decimal, MOST_ROWS, &resolve).with(&tokens).read(text);
+        let table = table.map_err(|failure| failure.at(&self.file.display().to_string()))?;
+        Ok((table, Assets::new(tokens.into_found().into_iter().chain(asset.token().cloned()))))
+    }
+
+    fn scope(&self) -> Scope<'_> {
+        let unnamed = if self.options.again { Scope::Again } else { Scope::All };
+        self.run.as_deref().map_or(unnamed, Scope::Run)
     }
 }
 
 impl Paying<'_> {
-    fn run(&self, Table { rows, mut faults, doubt }: Table) -> Outcome<()> {
+    fn run(&self, Table { rows, mut faults, doubt, ignored }: Table) -> Outcome<()> {
         let (context, session, command) = (self.payment.context, self.payment.session, self.command);
         let (wallet, from) = (context.wallet()?, self.signer.account());
+        let entries: Vec<Entry> = rows.into_iter().map(|row| self.entry(row)).collect();
+        let time = Some(session.status.clock).filter(|time| time.0 > 0);
+        let origin = Origin { list: runs::digest(&command.file, &entries), time, ..Origin::default() };
         let is_real = !command.dry_run && faults.is_empty();
+        let _claim = is_real.then(|| self.claim(&origin.list)).transpose()?;
         let lock = || accounts::lock(&wallet, &session.network, from.address, &session.node, &context.output);
         let _lock = is_real.then(lock).transpose()?;
         let journal =
             if is_real { Journal::open } else { Journal::read }(&wallet, &session.network, from.address)?;
-        let mut list = List { entries: rows.into_iter().map(|row| self.entry(row)).collect(), journal };
+        let mut list = List { entries, journal, origin };
 
         let progress = context.output.progress("checking the rows");
         let account = session.node.account(from.address).settle()?;
-        let repeated = list.recognise(&session.node, &account, command.options.again)?;
+        let repeated = list.recognise(&session.node, &account, command.scope(), &command.file)?;
+        let mut summary = Summary::new(self, &list, &account, repeated, ignored)?;
+        summary.warnings.extend(doubt.into_iter().chain(self.doubts(&list, &account)?));
         drop(progress);
-        let mut summary = Summary::new(self, &list, &account, repeated, doubt)?;
         // Without enough money every trial fails, and the summary has the better message.
         if summary.shortfall().is_none() {
-            self.try_out(&mut list, &mut faults)?;
+            summary.warnings.extend(self.try_out(&mut list, &mut faults)?);
         }
         faults.demand_none(&command.file.display().to_string())?;
+        self.demand_no_pending_twin(&list, &account)?;
+        self.demand_admission(&list, &account)?;
         summary.add_fees(&list, &account);
-        self.write_results(&list)?;
+        let kept = self.out.as_ref().map(|out| out.write_preview(self, &list)).transpose()?.flatten();
         if command.dry_run {
+            summary.warnings.extend(kept);
             return summary.print(&list);
         }
         summary.show(&list)?;
         summary.shortfall().map_or(Ok(()), Err)?;
         demand_funds(session, &from, summary.coins_needed(), &account)?;
-        let paid = if self.has_work(&list) { self.pay(&mut list, &summary) } else { Ok(()) };
-        let written = self.write_results(&list);
+        let key = self.has_work(&list).then(|| self.approve(&summary)).transpose()?;
+        let paid = key.map_or(Ok(()), |key| self.pay(&mut list, &key));
+        let written = self.out.as_ref().map_or(Ok(()), |out| out.write(self, &list));
         paid.and(written)?;
-        self.report(&mut list, repeated)
+        self.report(&mut list, &summary)
     }
 
-    fn entry(&self, Row { number, to, amount, note }: Row) -> Entry {
-        let transfer = Transfer { token: self.asset.token().map(|token| token.contract.address), to, amount };
+    /// Stops if a running command pays the same run, or without a name, the list with the same `digest`.
+    fn claim(&self, digest: &str) -> Outcome<Option<Claim>> {
+        let (command, network) = (self.command, self.payment.session.network.genesis_hash);
+        let (run, from) =
+            (command.run.as_deref().unwrap_or(digest).to_lowercase(), self.signer.account().address);
+        let name = sha256(&[network.as_slice(), from.as_slice(), run.as_bytes()]).to_string();
+        let claim = Claim::take(&self.payment.context.wallet()?, &name)?;
+        if claim.is_some() || command.options.again {
+            return Ok(claim);
+        }
+        let what = command
+            .run
+            .as_ref()
+            .map_or_else(|| command.file.display().to_string(), |run| format!("run {}", in_quotes(run)));
+        Err(accounts::in_progress(&format!("the payments of {what}"))
+            .hint("wait for it; `synod wallet runs` shows how far it is"))
+    }
+
+    fn entry(&self, Row { number, to, token, amount, note }: Row) -> Entry {
+        let transfer = Transfer { token, to, amount };
         Entry { row: number, transfer, note, gas: self.fees.gas_limit.0, nonce: None, is_skipped: false }
     }
 
@@ -152,15 +213,19 @@ impl Paying<'_> {
             self.command.options.waiting.wait == Wait::Final || self.payment.session.network_has_committee();
         list.entries.iter().any(|entry| match list.standing(entry) {
             Standing::Due | Standing::Pending => true,
-            Standing::Paid(taken) | Standing::Failed(taken) => needs_settling && !taken.settled,
-            Standing::Unknown => false,
+            standing => needs_settling && standing.taken().is_some_and(|taken| !taken.is_settled()),
         })
     }
 
-    fn pay(&self, list: &mut List, summary: &Summary<'_>) -> Outcome<()> {
+    /// Asks for consent, and opens the key.
+    fn approve(&self, summary: &Summary<'_>) -> Outcome<AccountKey> {
         let (context, session, options) = (self.payment.context, self.payment.session, &self.command.options);
         context.confirm(&summary.question(), session.network.testnet || options.is_confirmed(context))?;
-        let key = open(context, &self.signer, &options.password)?;
+        open(context, &self.signer, &options.password)
+    }
+
+    fn pay(&self, list: &mut List, key: &AccountKey) -> Outcome<()> {
+        let (context, session, options) = (self.payment.context, self.payment.session, &self.command.options);
         interrupt::arm();
         self.payment.delivery().reconcile()?;
         if options.again {
@@ -170,7 +235,7 @@ impl Paying<'_> {
         let terms = Terms {
             session,
             sender: self.signer.account().address,
-            key: &key,
+            key,
             fees: self.fees,
             raise_below: if has_fee_flag { self.fees.max_fee } else { self.base_fee },
             reserved: self.payment.outbox.slots()?.iter().map(|slot| slot.nonce).collect::<BTreeSet<_>>(),
@@ -178,19 +243,15 @@ impl Paying<'_> {
             timeout: std::time::Duration::from_secs(options.waiting.timeout),
         };
         let progress = context.output.progress("paying");
-        Run::new(terms, list).finish(&progress).map_err(|failure| unfinished(failure, list))
+        Sending::new(terms, list).finish(&progress).map_err(|failure| unfinished(failure, list))
     }
 
-    fn write_results(&self, list: &List) -> Outcome<()> {
-        self.out.as_ref().map_or(Ok(()), |out| out.write(self, list))
-    }
-
-    fn report(&self, list: &mut List, repeated: usize) -> Outcome<()> {
-        let results = Results::new(self, list, repeated);
+    fn report(&self, list: &mut List, summary: &Summary<'_>) -> Outcome<()> {
+        let results = Results::new(self, list, summary);
         self.payment.context.output.result_and_stay(&results)?;
-        let verdict = results.verdict();
+        let verdict = results::verdict(list);
         // After a failure the user runs the same command again, and its --again must not begin anew.
-        if verdict.is_ok() || !self.command.options.again {
+        if self.command.scope() == Scope::All || self.command.options.again && verdict.is_ok() {
             list.journal.finish(list.transfers())?;
         }
         verdict
@@ -199,12 +260,16 @@ impl Paying<'_> {
 
 /// Adds to a failure in the middle of a list how far it has come, and how to go on.
 fn unfinished(failure: Failure, list: &List) -> Failure {
-    let paid = list.entries.iter().filter(|entry| matches!(list.standing(entry), Standing::Paid(_))).count();
+    let paid = list.that_are(|standing| matches!(standing, Standing::Paid(_))).len();
+    let pending = match list.that_are(|standing| standing == Standing::Pending).len() {
+        0 => String::new(),
+        rows => format!(", and {} on the way may still be paid", count(rows as u64, "row")),
+    };
     let go_on = "run the same command again to go on (no row is paid twice)";
     let hint = match failure.next_step() {
         Some(step) if failure.exit() != Exit::Failed => format!("{step}; then {go_on}"),
         Some(step) => step.to_owned(),
         None => go_on.to_owned(),
     };
-    failure.at(&format!("{paid} of {} rows are paid", list.entries.len())).hint(hint)
+    failure.at(&format!("{paid} of {} rows are paid{pending}", list.entries.len())).hint(hint)
 }

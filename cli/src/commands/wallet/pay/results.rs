@@ -1,77 +1,94 @@
-//! The results of a list: for people, for `--json`, and as the table of `--out`.
+//! The results of a list, for people and for `--json`.
 
 use std::fmt;
-use std::io::Read;
-use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use synod_files::write::{Existing, write_private};
-use synod_types::U256;
 use synod_types::address::format_address;
 
 use super::Paying;
+use super::earlier::{Skipped, numbers};
+use super::summary::Summary;
 use crate::commands::wallet::payment::finality_words;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
-use crate::table::write::{Cell, line};
-use crate::table::{Mark, ranges};
+use crate::table::ranges;
+use crate::wallet::asset::{Total, sums};
 use crate::wallet::draft::Wei;
-use crate::wallet::list::journal::Standing;
+use crate::wallet::list::journal::{Standing, Taken, Transfer};
 use crate::wallet::list::{Entry, List};
 use crate::wallet::token::TokenAmount;
 
-const HEADER: &str = "row,to,name,amount,note,result,transaction,block,fee\n";
-
 /// A row with its result.
 #[derive(Debug, Serialize)]
-pub(super) struct Line<'a> {
+struct Line<'a> {
     row: usize,
     to: String,
     name: Option<String>,
+    /// The token's address; `None` for the coin.
+    token: Option<String>,
     /// In the smallest unit.
     amount: String,
+    /// What the recipient of a token got.
+    arrived: Option<String>,
     note: &'a str,
-    /// `unpaid`, `pending`, `paid`, `failed` or `unknown`.
+    /// `unpaid`, `pending`, `paid`, `failed`, `unclear` or `unknown`.
     result: &'static str,
     /// Whether an earlier command has dealt with it.
     skipped: bool,
+    /// The run of its payment.
+    run: &'a str,
     id: Option<String>,
     height: Option<u64>,
     fee: Option<Wei>,
 }
 
-/// The result of the command.
+/// What a dry run and a real one both report.
 #[derive(Serialize)]
-pub(super) struct Results<'a> {
+pub(super) struct Overview<'a> {
     from: String,
+    run: &'a str,
     /// The sum of all rows in the token, if they are in one.
     token: Option<TokenAmount>,
     rows: Vec<Line<'a>>,
-    /// The sum of all rows.
+    /// The sum of all rows; with several assets, of those in the coin.
     total: String,
-    /// How many rows this command paid, skipped, and paid once more because of `--again`.
-    paid: usize,
-    skipped: usize,
+    totals: Vec<Total>,
+    /// How many rows `--again` pays once more.
     again: usize,
-    /// The fees of the rows that it did not skip.
-    fee: Wei,
-    #[serde(skip)]
-    headline: String,
+    ignored: &'a [String],
+    warnings: &'a [String],
 }
 
-/// The file that `--out` names.
-pub(super) struct ResultsFile(PathBuf);
+/// The result of the command.
+#[derive(Serialize)]
+pub(super) struct Results<'a> {
+    #[serde(flatten)]
+    overview: Overview<'a>,
+    /// How many rows this command paid, and skipped.
+    paid: usize,
+    skipped: usize,
+    /// The fees of the rows that it did not skip.
+    fee: Wei,
+    pay_skipped: Option<Remedy>,
+    #[serde(skip)]
+    headline: String,
+    #[serde(skip)]
+    arrivals: Option<String>,
+    #[serde(skip)]
+    skipped_lines: Vec<String>,
+}
+
+/// The command that pays only the rows which earlier payments stood for.
+#[derive(Serialize)]
+struct Remedy {
+    command: String,
+    rows: Vec<usize>,
+}
 
 impl<'a> Line<'a> {
-    pub(super) fn new(paying: &Paying<'_>, list: &'a List, entry: &'a Entry) -> Self {
-        let (result, taken) = match list.standing(entry) {
-            Standing::Due => ("unpaid", None),
-            Standing::Pending => ("pending", None),
-            Standing::Paid(taken) => ("paid", Some(taken)),
-            Standing::Failed(taken) => ("failed", Some(taken)),
-            Standing::Unknown => ("unknown", None),
-        };
-        let attempt = entry.nonce.and_then(|nonce| list.journal.slot(nonce)?.attempt(&entry.transfer));
+    fn new(paying: &Paying<'_>, list: &'a List, entry: &'a Entry) -> Self {
+        let (standing, attempt) = (list.standing(entry), list.attempt(entry));
+        let taken = standing.taken();
         let name = paying.payment.session.names.title(entry.transfer.to).ok().flatten();
         Self {
             row: entry.row,
@@ -79,7 +96,10 @@ impl<'a> Line<'a> {
             name: name.map(|name| name.to_string()),
             amount: entry.transfer.amount.to_string(),
             note: &entry.note,
-            result,
+            result: standing.word(),
+            token: entry.transfer.token.as_ref().map(format_address),
+            arrived: taken.and_then(Taken::arrived).map(|amount| amount.to_string()),
+            run: &attempt.map_or(&list.origin, |attempt| &attempt.origin).run,
             skipped: entry.is_skipped,
             id: taken.map(|taken| taken.id).or(attempt.map(|attempt| attempt.id)).map(|id| id.to_string()),
             height: taken.map(|taken| taken.height.0),
@@ -88,60 +108,112 @@ impl<'a> Line<'a> {
     }
 }
 
-impl<'a> Results<'a> {
-    pub(super) fn new(paying: &Paying<'_>, list: &'a List, again: usize) -> Self {
-        let rows: Vec<Line<'a>> = list.entries.iter().map(|entry| Line::new(paying, list, entry)).collect();
-        let is_sent = |entry: &&Entry| matches!(list.standing(entry), Standing::Paid(_) | Standing::Pending);
-        let sent: Vec<&Entry> =
-            list.entries.iter().filter(|entry| !entry.is_skipped).filter(is_sent).collect();
-        let total =
-            list.entries.iter().fold(U256::ZERO, |sum, entry| sum.saturating_add(entry.transfer.amount));
-        let own = || rows.iter().filter(|line| !line.skipped);
+impl<'a> Overview<'a> {
+    pub(super) fn new(paying: &Paying<'_>, list: &'a List, summary: &'a Summary<'_>) -> Self {
+        let all = sums(list.entries.iter().map(|entry| entry.transfer));
+        let total = all.get(&paying.main).copied().unwrap_or_default();
+        let shown = list.entries.iter().filter(|_| paying.payment.context.output.is_json());
         Self {
             from: format_address(&paying.signer.account().address),
-            token: paying.asset.token().map(|token| token.amount(total)),
+            run: &list.origin.run,
+            token: paying.assets.of(paying.main).token().map(|token| token.amount(total)),
+            rows: shown.map(|entry| Line::new(paying, list, entry)).collect(),
             total: total.to_string(),
-            paid: own().filter(|line| line.result == "paid").count(),
-            skipped: rows.len() - own().count(),
-            again,
-            fee: Wei(own().filter_map(|line| line.fee).map(|Wei(fee)| fee).sum()),
-            headline: headline(paying, list, &sent),
-            rows,
+            totals: paying.assets.totals(&all),
+            again: summary.repeated,
+            ignored: &summary.ignored,
+            warnings: &summary.warnings,
         }
     }
+}
 
-    /// The error for rows that failed, or whose outcome is unknown.
-    pub(super) fn verdict(&self) -> Outcome<()> {
-        let rows = |result| {
-            Vec::from_iter(self.rows.iter().filter(|line| line.result == result).map(|line| line.row))
-        };
-        let (failed, unknown) = (rows("failed"), rows("unknown"));
-        let details = serde_json::json!({"failed": failed, "unknown": unknown});
-        if !unknown.is_empty() {
-            let message =
-                format!("{} may have been paid, in blocks that this node has pruned", ranges(unknown));
-            return Err(Failure::new(Exit::Indeterminate, "outcome_unknown", message)
-                .hint("run the same command with --rpc and a node that has all blocks")
-                .details(details));
+impl<'a> Results<'a> {
+    pub(super) fn new(paying: &Paying<'_>, list: &'a List, summary: &'a Summary<'_>) -> Self {
+        let mut sent = list.that_are(|standing| matches!(standing, Standing::Paid(_) | Standing::Pending));
+        sent.retain(|entry| !entry.is_skipped);
+        let own = || list.entries.iter().filter(|entry| !entry.is_skipped).map(|entry| list.standing(entry));
+        let Skipped { lines, remedy } = paying.skipped(list);
+        Self {
+            overview: Overview::new(paying, list, summary),
+            paid: own().filter(|standing| matches!(standing, Standing::Paid(_))).count(),
+            skipped: list.entries.len() - own().count(),
+            fee: Wei(own().filter_map(Standing::taken).map(|taken| taken.fee).sum()),
+            pay_skipped: remedy.map(|(command, rows)| Remedy { command, rows }),
+            headline: headline(paying, list, &sent),
+            arrivals: arrivals(paying, list),
+            skipped_lines: lines,
         }
-        let Some(first) = self.rows.iter().find(|line| line.result == "failed") else { return Ok(()) };
-        let message = format!("{} failed in a block; the fee was still paid", ranges(failed));
-        let id = first.id.as_deref().unwrap_or_default();
-        Err(Failure::new(Exit::Refused, "transaction_failed", message)
-            .hint(format!(
-                "`synod contract trace {id}` shows why; the same command tries only the failed rows again"
-            ))
-            .details(details))
     }
+}
+
+/// The error for rows that failed, or whose outcome is not known. It names all, and has the code of the first kind.
+pub(super) fn verdict(list: &List) -> Outcome<()> {
+    const BY_HAND: &str = "no transaction that succeeded is sent again: if such a row is still owed, pay it from another file, with a new name after --run";
+    let unknown = list.that_are(|standing| standing == Standing::Unknown);
+    let unclear = list.that_are(|standing| matches!(standing, Standing::Unclear(_)));
+    let unmoved = list.that_are(|standing| matches!(standing, Standing::Unmoved(_)));
+    let failed = list.that_are(|standing| matches!(standing, Standing::Failed(_)));
+    let unpaid = list.that_are(|standing| standing == Standing::Due);
+    let traced = |entry: &Entry, next: &str| {
+        let id = list.standing(entry).taken().map(|taken| taken.id.to_string()).unwrap_or_default();
+        format!("`synod contract trace {id}` shows why; {next}")
+    };
+    let (exit, code, hint) = match [&unknown, &unclear, &unmoved, &failed].map(|rows| rows.first()) {
+        [Some(_), ..] => (
+            Exit::Indeterminate,
+            "outcome_unknown",
+            "run the same command with --rpc and a node that has all blocks".to_owned(),
+        ),
+        [_, Some(first), ..] => (Exit::Indeterminate, "outcome_unclear", traced(first, BY_HAND)),
+        [_, _, Some(first), None] => (Exit::Refused, "transaction_failed", traced(first, BY_HAND)),
+        [.., Some(first)] => (
+            Exit::Refused,
+            "transaction_failed",
+            traced(first, "the same command tries only the failed rows again"),
+        ),
+        _ => return Ok(()),
+    };
+    let parts = [
+        (unknown, "may have been paid, in blocks that this node has pruned"),
+        (
+            unclear,
+            "may have been paid: the transaction succeeded, but it is unclear whether the tokens arrived",
+        ),
+        (unmoved, "moved no tokens, although the transaction succeeded"),
+        (failed, "failed in a block; the fee was still paid"),
+        (unpaid, "stayed unsent, for the same command to pay"),
+    ];
+    let parts = parts
+        .iter()
+        .filter(|(rows, _)| !rows.is_empty())
+        .map(|(rows, what)| format!("{} {what}", numbers(rows)));
+    let rows = |word| {
+        Vec::from_iter(list.that_are(|standing| standing.word() == word).iter().map(|entry| entry.row))
+    };
+    let details =
+        serde_json::json!({"failed": rows("failed"), "unknown": rows("unknown"), "unclear": rows("unclear")});
+    Err(Failure::new(exit, code, Vec::from_iter(parts).join("; ")).hint(hint).details(details))
+}
+
+/// `9 GLD of 10 GLD, in row 2`, for the rows whose recipients got another amount.
+fn arrivals(paying: &Paying<'_>, list: &List) -> Option<String> {
+    let differing = list.entries.iter().filter_map(|entry| {
+        let amount = list.standing(entry).taken()?.arrived()?;
+        (amount != entry.transfer.amount).then_some((entry, Transfer { amount, ..entry.transfer }))
+    });
+    let (entries, arrived): (Vec<&Entry>, Vec<Transfer>) = differing.unzip();
+    let [arrived, sent] = [sums(arrived.into_iter()), sums(entries.iter().map(|entry| entry.transfer))]
+        .map(|sums| paying.assets.told(&sums));
+    (!entries.is_empty()).then(|| format!("{arrived} of {sent}, in {}", numbers(&entries)))
 }
 
 /// `12.5 SYN in 3 rows, in blocks 4 to 5, final`.
 fn headline(paying: &Paying<'_>, list: &List, sent: &[&Entry]) -> String {
-    let amount = sent.iter().fold(U256::ZERO, |sum, entry| sum.saturating_add(entry.transfer.amount));
+    let amount = paying.assets.told(&sums(sent.iter().map(|entry| entry.transfer)));
     let taken =
         |entry: &&Entry| if let Standing::Paid(taken) = list.standing(entry) { Some(taken) } else { None };
     let Some(all) = sent.iter().map(taken).collect::<Option<Vec<_>>>() else {
-        return format!("✓ {} in {}, submitted", paying.asset.told(amount), count(sent.len() as u64, "row"));
+        return format!("✓ {amount} in {}, submitted", count(sent.len() as u64, "row"));
     };
     let (Some(first), Some(last)) =
         (all.iter().min_by_key(|one| one.height), all.iter().max_by_key(|one| one.height))
@@ -154,8 +226,8 @@ fn headline(paying: &Paying<'_>, list: &List, sent: &[&Entry]) -> String {
     };
     let session = paying.payment.session;
     let depth = session.node.transaction(last.id).ok().and_then(|view| view.depth).unwrap_or(1);
-    let finality = finality_words(depth, last.settled, session.network_has_committee());
-    format!("✓ {} in {}, in {blocks}, {finality}", paying.asset.told(amount), count(sent.len() as u64, "row"))
+    let finality = finality_words(depth, last.is_settled(), session.network_has_committee());
+    format!("✓ {amount} in {}, in {blocks}, {finality}", count(sent.len() as u64, "row"))
 }
 
 impl fmt::Display for Results<'_> {
@@ -164,60 +236,20 @@ impl fmt::Display for Results<'_> {
         if !self.fee.0.is_zero() {
             writeln!(formatter, "  fee      {}", self.fee)?;
         }
-        if self.again > 0 {
-            writeln!(formatter, "  again    {}, paid once more", count(self.again as u64, "row"))?;
+        if self.overview.again > 0 {
+            writeln!(formatter, "  again    {}, paid once more", count(self.overview.again as u64, "row"))?;
         }
-        match self.rows.iter().filter(|line| line.skipped && line.result == "paid").count() {
-            0 => Ok(()),
-            rows => writeln!(
-                formatter,
-                "  skipped  {}, paid before; only --again repeats them",
-                count(rows as u64, "row")
-            ),
+        if let Some(arrivals) = &self.arrivals {
+            writeln!(formatter, "  arrived  {arrivals}")?;
         }
-    }
-}
-
-impl ResultsFile {
-    /// Checks the path. A command that goes on replaces its earlier results, but never any other file.
-    pub(super) fn at(path: &Path, input: &Path) -> Outcome<Self> {
-        let Ok(existing) = path.canonicalize() else { return Ok(Self(path.to_owned())) };
-        let mut start = Vec::new();
-        let mut read = || std::fs::File::open(&existing)?.take(HEADER.len() as u64).read_to_end(&mut start);
-        let is_results =
-            existing.is_file() && read().is_ok() && (start.is_empty() || start == HEADER.as_bytes());
-        if is_results && input.canonicalize().ok().as_ref() != Some(&existing) {
-            return Ok(Self(existing));
+        for line in &self.skipped_lines {
+            writeln!(formatter, "  skipped  {line}")?;
         }
-        Err(Failure::failed(
-            "file",
-            format!("{} exists, and --out replaces only its own results", path.display()),
+        let Some(Remedy { command, rows }) = &self.pay_skipped else { return Ok(()) };
+        writeln!(
+            formatter,
+            "if that money is owed once more, this pays only {}:\n  {command}",
+            ranges(rows.iter().copied())
         )
-        .hint("choose another file with --out"))
-    }
-
-    /// Writes every row as it stands.
-    pub(super) fn write(&self, paying: &Paying<'_>, list: &List) -> Outcome<()> {
-        let mut text = HEADER.to_owned();
-        for entry in &list.entries {
-            let Line { row, to, name, note, result, id, height, fee, .. } = Line::new(paying, list, entry);
-            let (row, amount) = (row.to_string(), paying.asset.number(entry.transfer.amount));
-            let height = height.map(|height| height.to_string()).unwrap_or_default();
-            let fee = fee.map(|Wei(fee)| synod_types::amount::format_syn(fee)).unwrap_or_default();
-            let cells = [
-                Cell::Number(&row),
-                Cell::Own(&to),
-                Cell::Text(name.as_deref().unwrap_or_default()),
-                Cell::Number(&amount),
-                Cell::Text(note),
-                Cell::Own(result),
-                Cell::Own(id.as_deref().unwrap_or_default()),
-                Cell::Number(&height),
-                Cell::Number(&fee),
-            ];
-            text += &line(cells, Mark::Point);
-        }
-        write_private(&self.0, text.as_bytes(), Existing::Replace)
-            .map_err(|error| Failure::file(&self.0, &error))
     }
 }

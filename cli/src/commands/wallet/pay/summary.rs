@@ -1,6 +1,6 @@
 //! The summary that the user sees before a list is paid.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::fmt::{self, Write};
 
 use serde::Serialize;
@@ -10,51 +10,61 @@ use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 
 use super::Paying;
-use super::results::Line;
+use super::earlier::{equal_payments, runs_of};
+use super::results::Overview;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{briefly, count};
+use crate::output::{briefly, count, quoted};
 use crate::table::ranges;
+use crate::wallet::asset::{Sums, sums};
 use crate::wallet::draft::Wei;
 use crate::wallet::list::journal::Standing;
 use crate::wallet::list::{Entry, List};
 use crate::wallet::names::Account;
-use crate::wallet::token::TokenAmount;
 
 /// How many rows of each kind are shown one by one.
 const SHOWN: usize = 20;
+/// The kinds of row, with their titles.
+const SECTIONS: [(&str, Fits); 6] = [
+    ("paid before, and skipped", |standing| matches!(standing, Standing::Paid(_))),
+    ("perhaps paid before, and skipped", |standing| {
+        matches!(standing, Standing::Unknown | Standing::Unclear(_))
+    }),
+    ("sent before without moving tokens, and skipped", |standing| matches!(standing, Standing::Unmoved(_))),
+    ("failed before, and skipped until that is settled", |standing| matches!(standing, Standing::Failed(_))),
+    ("begun before, and now finished", |standing| standing == Standing::Pending),
+    ("to pay", |standing| standing == Standing::Due),
+];
+
+type Fits = fn(Standing) -> bool;
 
 /// The figures of a list.
 pub(super) struct Summary<'a> {
     paying: &'a Paying<'a>,
-    /// The rows that are not paid yet, and their sum.
-    due: (usize, U256),
-    /// The sum that the account must hold, and what it holds, of the list's asset.
-    needed: U256,
-    held: U256,
-    /// The account's coins, which pay the fees.
-    coins: U256,
+    /// The rows that are not paid yet, and their sums.
+    due: (usize, Sums),
+    /// The sums that the account must hold, and what it holds. Its coins also pay the fees.
+    needed: Sums,
+    held: Sums,
     highest_fee: U256,
     /// How many rows `--again` pays once more.
-    repeated: usize,
-    warnings: Vec<String>,
+    pub(super) repeated: usize,
+    /// The parts of the file that were not read.
+    pub(super) ignored: Vec<String>,
+    pub(super) warnings: Vec<String>,
 }
 
 /// The result of `--dry-run`.
 #[derive(Serialize)]
 struct Preview<'a> {
-    from: String,
-    /// The sum of all rows in the token, if they are in one.
-    token: Option<TokenAmount>,
-    rows: Vec<Line<'a>>,
-    /// The sum of all rows, and of those that are not paid yet.
-    total: String,
+    #[serde(flatten)]
+    overview: Overview<'a>,
+    /// The part of `total` that is not paid yet.
     due: String,
     highest_fee: Wei,
     /// The rows that have the same recipient and amount as an earlier row.
     repeated_rows: Vec<usize>,
-    /// How many rows `--again` pays once more.
-    again: usize,
-    warnings: &'a [String],
+    /// The rows to pay that other runs have paid, too, by the last run that did.
+    equal_rows: BTreeMap<&'a str, Vec<usize>>,
     #[serde(skip)]
     text: String,
 }
@@ -66,28 +76,27 @@ impl<'a> Summary<'a> {
         list: &List,
         account: &AccountView,
         repeated: usize,
-        doubt: Option<String>,
+        ignored: Vec<String>,
     ) -> Outcome<Self> {
-        let held = match paying.asset.token() {
-            Some(token) => token.balance(
-                paying.payment.session,
-                account.address,
-                BlockReference::Height(account.height),
-            )?,
-            None => account.balance,
-        };
+        let (needed, mut held) = (sum(unspent(list, account)), Sums::from([(None, account.balance)]));
+        for token in needed.keys().filter_map(|asset| paying.assets.of(*asset).token()) {
+            let at = BlockReference::Height(account.height);
+            held.insert(
+                Some(token.contract.address),
+                token.balance(paying.payment.session, account.address, at)?,
+            );
+        }
         let due = || list.entries.iter().filter(|entry| is_due(list, entry));
-        let warnings = doubt.into_iter().chain(changed_amounts(list)).collect();
-        let (needed, coins) = (sum(unspent(list, account)), account.balance);
+        let due = (due().count(), sum(due()));
         Ok(Self {
             paying,
-            due: (due().count(), sum(due())),
+            due,
             needed,
             held,
-            coins,
             highest_fee: U256::ZERO,
             repeated,
-            warnings,
+            ignored,
+            warnings: Vec::new(),
         })
     }
 
@@ -95,37 +104,40 @@ impl<'a> Summary<'a> {
     pub(super) fn add_fees(&mut self, list: &List, account: &AccountView) {
         let gas: U256 = unspent(list, account).map(|entry| U256::from(entry.gas)).sum();
         self.highest_fee = gas.saturating_mul(U256::from(self.paying.fees.max_fee));
+        if self.due.0 > 0 && self.paying.fees.max_fee < self.paying.base_fee {
+            self.warnings
+                .push("--max-fee is below the base fee, so the rows wait until that falls".to_owned());
+        }
+        let (free, needed) = (account.balance.saturating_sub(account.pending_out), self.coins_needed());
+        if free < needed
+            && needed <= account.balance
+            && unspent(list, account).all(|entry| entry.nonce.is_none())
+        {
+            self.warnings
+                .push(format!("after the account's waiting payments, it may lack {}", Wei(needed - free)));
+        }
     }
 
     /// The coins that the list may cost, with the fees.
     pub(super) fn coins_needed(&self) -> U256 {
-        self.highest_fee.saturating_add(if self.paying.asset.token().is_none() {
-            self.needed
-        } else {
-            U256::ZERO
-        })
+        self.highest_fee.saturating_add(self.needed.get(&None).copied().unwrap_or_default())
     }
 
-    /// The failure for an account that holds less than the rows' sum.
+    /// The failure for an account that holds less of an asset than the rows' sum.
     pub(super) fn shortfall(&self) -> Option<Failure> {
-        let (asset, name) = (&self.paying.asset, self.paying.signer.account().short());
-        (self.needed > self.held).then(|| {
-            let message = format!(
-                "{name} has {}, but the rows need {}",
-                asset.told(self.held),
-                asset.told(self.needed)
-            );
-            Failure::new(Exit::Refused, "insufficient_funds", message).details(
-                serde_json::json!({"balance": self.held.to_string(), "needed": self.needed.to_string()}),
-            )
-        })
+        let (token, needed) = self.needed.iter().find(|(token, needed)| **needed > self.held[*token])?;
+        let (asset, held, name) =
+            (self.paying.assets.of(*token), self.held[token], self.paying.signer.account().short());
+        let message = format!("{name} has {}, but the rows need {}", asset.told(held), asset.told(*needed));
+        let details = serde_json::json!({"balance": held.to_string(), "needed": needed.to_string()});
+        Some(Failure::new(Exit::Refused, "insufficient_funds", message).details(details))
     }
 
     /// The question to confirm.
     pub(super) fn question(&self) -> String {
         let again =
             if self.repeated > 0 { format!(", {} of them once more", self.repeated) } else { String::new() };
-        format!("Pay {} in {}{again}?", self.paying.asset.told(self.due.1), count(self.due.0 as u64, "row"))
+        format!("Pay {} in {}{again}?", self.paying.assets.told(&self.due.1), count(self.due.0 as u64, "row"))
     }
 
     /// Shows the summary beside the command's result.
@@ -138,49 +150,46 @@ impl<'a> Summary<'a> {
 
     /// Prints the summary as the command's result.
     pub(super) fn print(mut self, list: &List) -> Outcome<()> {
-        let lacking = self.coins_needed().saturating_sub(self.coins);
+        let lacking = self.coins_needed().saturating_sub(self.held[&None]);
         let for_fees = || format!("with the fees, the account lacks {} SYN", format_syn(lacking));
         let shortfall = self.shortfall().map(|failure| failure.to_string());
-        self.warnings.extend(shortfall.or_else(|| (!lacking.is_zero()).then(for_fees)));
-        let (paying, total) = (self.paying, sum(list.entries.iter()));
-        let output = &paying.payment.context.output;
-        let lines =
-            list.entries.iter().filter(|_| output.is_json()).map(|entry| Line::new(paying, list, entry));
+        let shortfall = shortfall.or_else(|| (!lacking.is_zero()).then(for_fees));
+        let next = if shortfall.is_some() {
+            "the account cannot pay this yet"
+        } else {
+            "run the command without --dry-run to pay"
+        };
+        self.warnings.extend(shortfall);
+        let output = &self.paying.payment.context.output;
         output.result(&Preview {
-            from: format_address(&paying.signer.account().address),
-            token: paying.asset.token().map(|token| token.amount(total)),
-            rows: lines.collect(),
-            total: total.to_string(),
-            due: self.due.1.to_string(),
+            overview: Overview::new(self.paying, list, &self),
+            due: self.due.1.get(&self.paying.main).copied().unwrap_or_default().to_string(),
             highest_fee: Wei(self.highest_fee),
             repeated_rows: equal_rows(list).into_iter().map(|(row, _)| row).collect(),
-            again: self.repeated,
-            warnings: &self.warnings,
-            text: self.text(list)? + "nothing was paid; run the command without --dry-run to pay",
+            equal_rows: equal_payments(list),
+            text: format!("{}nothing was paid; {next}", self.text(list)?),
         });
         self.warnings.iter().for_each(|warning| output.warning(warning));
         Ok(())
     }
 
     fn text(&self, list: &List) -> Outcome<String> {
-        let Paying { asset, signer, fees, payment, .. } = self.paying;
-        let rows_that = |fits: fn(Standing) -> bool| {
-            Vec::from_iter(list.entries.iter().filter(|entry| fits(list.standing(entry))))
-        };
-        let mut text = self
-            .rows("paid before, and skipped", &rows_that(|standing| matches!(standing, Standing::Paid(_))))?;
-        text += &self
-            .rows("perhaps paid before, and skipped", &rows_that(|standing| standing == Standing::Unknown))?;
-        text += &self.rows(
-            "failed before, and skipped until that is settled",
-            &rows_that(|standing| matches!(standing, Standing::Failed(_))),
-        )?;
-        text += &self
-            .rows("begun before, and now finished", &rows_that(|standing| standing == Standing::Pending))?;
-        text += &self.rows("to pay", &rows_that(|standing| standing == Standing::Due))?;
+        let Paying { assets, signer, fees, payment, .. } = self.paying;
+        let mut text = String::new();
+        for (title, fits) in SECTIONS {
+            let entries = list.that_are(fits);
+            let has_runs = entries.iter().any(|entry| entry.nonce.is_some());
+            let runs = if has_runs { format!(" ({})", runs_of(list, &entries)) } else { String::new() };
+            text += &self.rows(&format!("{title}{runs}"), &entries)?;
+        }
         let mut line = |title: &str, value: String| text += &format!("  {title:<8} {value}\n");
+        let age = if list.run_named(&list.origin.run).is_some() { "begun before" } else { "new" };
+        line("run", format!("{}, {age}", quoted(&list.origin.run)));
         line("rows", format!("{} to pay, of {}", self.due.0, list.entries.len()));
-        line("total", asset.told(self.due.1));
+        let all = sum(list.entries.iter());
+        for asset in all.keys() {
+            line("total", assets.of(*asset).told(self.due.1.get(asset).copied().unwrap_or_default()));
+        }
         line(
             "fee",
             format!(
@@ -201,10 +210,23 @@ impl<'a> Summary<'a> {
         }
         if self.repeated > 0 {
             line("again", format!("{} paid before, and will be paid once more", were(self.repeated)));
-        } else if self.paying.command.options.again && self.due.0 < list.entries.len() {
-            line("again", "goes on with the last --again, which was not finished".to_owned());
         }
-        asset.token().into_iter().for_each(|token| line("token", token.contract.to_string()));
+        for (run, rows) in equal_payments(list) {
+            line(
+                "equal",
+                format!(
+                    "{}: the same payment as in run {}; paid in this run, too",
+                    ranges(rows),
+                    quoted(run)
+                ),
+            );
+        }
+        if !self.ignored.is_empty() {
+            line("ignored", self.ignored.join(", "));
+        }
+        for token in all.keys().filter_map(|asset| assets.of(*asset).token()) {
+            line("token", token.contract.to_string());
+        }
         line("from", signer.account().to_string());
         line("on", payment.session.network.title());
         Ok(text)
@@ -217,8 +239,10 @@ impl<'a> Summary<'a> {
             Ok::<_, Failure>(Account { name: names.title(entry.transfer.to)?, address: entry.transfer.to })
         };
         let (first, others) = entries.split_at(entries.len().min(SHOWN));
-        let amounts: Vec<String> =
-            first.iter().map(|entry| self.paying.asset.told(entry.transfer.amount)).collect();
+        let amounts: Vec<String> = first
+            .iter()
+            .map(|entry| self.paying.assets.of(entry.transfer.token).told(entry.transfer.amount))
+            .collect();
         let Some(width) = amounts.iter().map(String::len).max() else { return Ok(text) };
         let _ = writeln!(text, "{} {title}:", count(entries.len() as u64, "row"));
         for (entry, amount) in first.iter().zip(amounts) {
@@ -251,8 +275,8 @@ fn unspent<'a>(list: &'a List, account: &'a AccountView) -> impl Iterator<Item =
         .filter(|entry| is_due(list, entry) || entry.nonce.is_some_and(|nonce| nonce >= account.nonce))
 }
 
-fn sum<'a>(entries: impl Iterator<Item = &'a Entry>) -> U256 {
-    entries.fold(U256::ZERO, |sum, entry| sum.saturating_add(entry.transfer.amount))
+fn sum<'a>(entries: impl Iterator<Item = &'a Entry>) -> Sums {
+    sums(entries.map(|entry| entry.transfer))
 }
 
 fn were(rows: usize) -> String {
@@ -265,26 +289,6 @@ fn equal_rows(list: &List) -> Vec<(usize, usize)> {
     let pairs =
         list.entries.iter().map(|entry| (entry.row, *firsts.entry(entry.transfer).or_insert(entry.row)));
     pairs.filter(|(row, first)| row != first).collect()
-}
-
-/// A warning if an edit may have changed the amounts of rows that were paid: they are new payments.
-fn changed_amounts(list: &List) -> Option<String> {
-    list.entries.iter().find(|entry| entry.nonce.is_some())?;
-    let mut unlisted = list.journal.bound();
-    for entry in &list.entries {
-        unlisted.remove(&entry.transfer);
-    }
-    let recipients: HashSet<_> = unlisted.keys().map(|transfer| (transfer.token, transfer.to)).collect();
-    let is_changed = |entry: &&Entry| {
-        entry.nonce.is_none() && recipients.contains(&(entry.transfer.token, entry.transfer.to))
-    };
-    let rows: Vec<usize> = list.entries.iter().filter(is_changed).map(|entry| entry.row).collect();
-    (!rows.is_empty()).then(|| {
-        format!(
-            "{}: an earlier list paid the same recipient another amount; this one is paid in full, too",
-            ranges(rows)
-        )
-    })
 }
 
 impl fmt::Display for Preview<'_> {

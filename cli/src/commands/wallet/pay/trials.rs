@@ -1,32 +1,33 @@
-//! Tries out the rows that run a contract's code, and finds their gas limits.
+//! Finds what would stop a list: tries out the rows that run code, finds their gas limits, and checks the network's rules.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use synod_api::types::{BlockReference, CallRequest};
-use synod_types::{Address, ForkName};
+use synod_api::types::{AccountView, BlockReference, CallRequest, ErrorCode};
+use synod_node::mempool::Rejection;
+use synod_types::rules::Who;
+use synod_types::{Address, ForkName, Gas, Height};
 use synod_vm::fork::Fork;
 
 use super::Paying;
-use crate::client::Settle;
 use crate::client::batch::BATCH;
-use crate::commands::wallet::trial::{payment_gas, token_gas};
+use crate::client::{CallError, Settle, refused};
+use crate::commands::wallet::trial::{payment_gas, request_for, token_gas, token_warning};
 use crate::contract::book::Directory;
-use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::progress::bar;
-use crate::table::Faults;
-use crate::wallet::asset;
+use crate::table::{Faults, ranges};
+use crate::wallet::draft::no_expiry;
 use crate::wallet::list::{Entry, List};
 use crate::wallet::names::Account;
 use crate::wallet::token::Token;
 
 impl Paying<'_> {
-    /// Sets the gas limit of each entry, and adds a fault for each that would fail.
-    pub(super) fn try_out(&self, list: &mut List, faults: &mut Faults) -> Outcome<()> {
-        let mut due = Vec::new();
+    /// Sets the gas limit of each entry, and adds a fault for each that would fail. Returns warnings.
+    pub(super) fn try_out(&self, list: &mut List, faults: &mut Faults) -> Outcome<Vec<String>> {
+        let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for entry in &mut list.entries {
             let Some(nonce) = entry.nonce else {
-                due.push(entry);
+                due.entry(entry.transfer.token).or_default().push(entry);
                 continue;
             };
             // An earlier command has tried it out. A block may have made it since, and then a second trial could fail.
@@ -39,10 +40,53 @@ impl Paying<'_> {
                 .or(earlier.map(|attempt| attempt.gas))
                 .unwrap_or(entry.gas);
         }
-        match self.asset.token() {
-            Some(_) => self.try_transfers(&mut due, faults),
-            None => self.try_payments(&mut due, faults),
+        let mut warnings = Vec::new();
+        for (asset, mut due) in due {
+            match self.assets.of(asset).token() {
+                Some(token) => warnings
+                    .extend(self.try_transfers(token, &mut due, faults)?.into_iter().chain(token.doubt())),
+                None => self.try_payments(&mut due, faults)?,
+            }
         }
+        Ok(warnings)
+    }
+
+    /// Refuses what the node's pool would, before anything is signed.
+    pub(super) fn demand_admission(&self, list: &List, account: &AccountView) -> Outcome<()> {
+        let due = list.entries.iter().filter(|entry| entry.nonce.is_none());
+        let Some(limit) = due.map(|entry| Gas(entry.gas)).max() else { return Ok(()) };
+        if self.signer.signs_as_ethereum() && self.fees.valid_until.is_some() {
+            return Err(no_expiry());
+        }
+        let rules = match self.payment.session.node.rules(Some(account.address), None) {
+            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => return Ok(()),
+            rules => rules.settle()?,
+        };
+        let (settings, next) = (&rules.settings, Height(rules.height.0.saturating_add(1)));
+        if self.signer.signs_as_ethereum() && !settings.ethereum_transactions {
+            let message = "this network takes no transactions of Ethereum accounts";
+            return Err(
+                Failure::new(Exit::Refused, "not_permitted", message).hint("pay from a native account")
+            );
+        }
+        let (max_fee, floor, block) =
+            (self.fees.max_fee, settings.fees.base_fee_floor.into(), settings.limits.block_gas);
+        let rejections = [
+            (settings.senders != Who::All && rules.accounts.is_empty())
+                .then_some(Rejection::MayNotSend(account.address)),
+            (!settings.free && max_fee < floor).then_some(Rejection::FeeTooLow { max_fee, floor }),
+            self.fees
+                .valid_until
+                .filter(|last| *last < next)
+                .map(|valid_until| Rejection::Expired { valid_until, next }),
+            (limit > block).then_some(Rejection::GasTooHigh { limit, block }),
+            settings
+                .limits
+                .transaction_gas
+                .filter(|cap| limit > *cap)
+                .map(|cap| Rejection::GasAboveCap { limit, cap }),
+        ];
+        rejections.iter().flatten().next().map_or(Ok(()), |rejection| Err(refused(&rejection.into())))
     }
 
     fn try_payments(&self, due: &mut [&mut Entry], faults: &mut Faults) -> Outcome<()> {
@@ -83,39 +127,45 @@ impl Paying<'_> {
     }
 
     /// Tries each transfer of a token alone. All get the gas limit of the one that uses the most.
-    fn try_transfers(&self, due: &mut [&mut Entry], faults: &mut Faults) -> Outcome<()> {
-        let (session, from) = (self.payment.session, Some(self.signer.account().address));
+    fn try_transfers(
+        &self,
+        token: &Token,
+        due: &mut [&mut Entry],
+        faults: &mut Faults,
+    ) -> Outcome<Option<String>> {
+        let (session, from) = (self.payment.session, self.signer.account().address);
         let directory = Directory { names: &session.names, book: session.names.book() };
-        let request = |entry: &Entry| {
-            let (to, value, data) =
-                asset::call(entry.transfer.token, entry.transfer.to, entry.transfer.amount);
-            CallRequest { from, to: Some(to), value, data, ..CallRequest::default() }
-        };
+        let mut doubts = Vec::new();
         let (progress, mut costliest) = (self.payment.context.output.progress("trying the rows out"), None);
         for (done, group) in (0..).step_by(BATCH).zip(due.chunks(BATCH)) {
             progress.say(format!("trying out {}", bar(done, due.len() as u64, "row")));
-            let requests: Vec<CallRequest> = group.iter().map(|entry| request(entry)).collect();
+            let requests: Vec<CallRequest> =
+                group.iter().map(|entry| request_for(from, &entry.transfer)).collect();
             let views = session.node.calls(&requests, BlockReference::Latest).settle()?;
             for ((entry, request), view) in group.iter().zip(requests).zip(views) {
-                let reason = match view.succeeded {
-                    true => Token::has_refused(&view.output)
-                        .then(|| Reason::halted("the token refuses the transfer")),
-                    false => Some(directory.reason(&view.output, view.reason.as_deref(), request.to, None)),
+                let tried = if view.succeeded || self.command.force {
+                    token_warning(token, &entry.transfer, &view, self.command.force)
+                } else {
+                    let reason = directory.reason(&view.output, view.reason.as_deref(), request.to, None);
+                    Err(Failure::new(Exit::Refused, "would_fail", format!("this would fail: {reason}")))
                 };
-                if let Some(reason) = reason.filter(|_| !self.command.force) {
-                    faults.add(
-                        entry.row,
-                        Failure::new(Exit::Refused, "would_fail", format!("this would fail: {reason}")),
-                    );
-                } else if costliest.as_ref().is_none_or(|(most, _)| view.gas_used > *most) {
+                let Ok(doubt) = tried.map_err(|failure| faults.add(entry.row, failure)) else { continue };
+                doubts.extend(doubt.map(|doubt| (entry.row, doubt)));
+                if costliest.as_ref().is_none_or(|(most, _)| view.gas_used > *most) {
                     costliest = Some((view.gas_used, request));
                 }
             }
         }
         drop(progress);
-        let Some((_, request)) = costliest else { return Ok(()) };
+        let Some((_, request)) = costliest else { return Ok(None) };
         let gas = token_gas(&self.payment, request, &self.command.options.fees, self.command.force)?;
         due.iter_mut().for_each(|entry| entry.gas = gas);
-        Ok(())
+        Ok(doubts.split_first().map(|((row, doubt), others)| match others {
+            [] => format!("row {row}: {doubt}"),
+            _ => format!(
+                "row {row}: {doubt}; {} may not arrive in full, either",
+                ranges(others.iter().map(|(row, _)| *row))
+            ),
+        }))
     }
 }

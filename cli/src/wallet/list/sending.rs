@@ -10,7 +10,7 @@ use synod_api::types::{AccountView, ErrorCode, Refusal};
 use synod_node::keyfile::AccountKey;
 use synod_types::{Address, Bytes, Gas, Height, U256};
 
-use super::journal::{Attempt, Event, Standing, Transfer};
+use super::journal::{Attempt, Event, Origin, Standing, Transfer};
 use super::{List, outcomes};
 use crate::client::batch::BATCH;
 use crate::client::{Settle, is_passing, refused};
@@ -30,7 +30,7 @@ const WINDOW: u64 = 1_000;
 const LOOK_SOON: Duration = Duration::from_millis(20);
 const LOOK_LATER: Duration = Duration::from_millis(200);
 
-/// The settings of a run.
+/// The settings of a command.
 pub(crate) struct Terms<'a> {
     pub(crate) session: &'a Session,
     pub(crate) sender: Address,
@@ -47,7 +47,7 @@ pub(crate) struct Terms<'a> {
 }
 
 /// A list that is being paid.
-pub(crate) struct Run<'a> {
+pub(crate) struct Sending<'a> {
     terms: Terms<'a>,
     list: &'a mut List,
     /// The entries without a nonce.
@@ -62,12 +62,14 @@ pub(crate) struct Run<'a> {
     settled_height: Height,
     /// The node's last reason for not taking a transaction.
     refusal: Option<String>,
+    /// Whether a row of this command has an unclear outcome.
+    has_stopped: bool,
 }
 
-/// How far a run has come. Each figure only grows while things go well.
+/// How far a list has come. Each figure only grows while things go well.
 type Mileage = [u64; 3];
 
-impl<'a> Run<'a> {
+impl<'a> Sending<'a> {
     /// Prepares to pay the entries that are not paid yet.
     pub(crate) fn new(terms: Terms<'a>, list: &'a mut List) -> Self {
         let entries = || list.entries.iter().enumerate();
@@ -84,10 +86,12 @@ impl<'a> Run<'a> {
             height,
             settled_height,
             refusal: None,
+            has_stopped: false,
         }
     }
 
-    /// Pays until every entry has come as far as the user waits, has failed, or has an unknown outcome.
+    /// Pays until every entry has come as far as the user waits, has failed, or has an unknown outcome. After an
+    /// unclear outcome, no further row is signed.
     ///
     /// # Errors
     /// Exit 5 at the time-out, 130 at Ctrl-C, and the node's refusal of a transaction.
@@ -153,14 +157,19 @@ impl<'a> Run<'a> {
                     false
                 }
                 Standing::Pending => true,
-                Standing::Paid(taken) | Standing::Failed(taken) => !taken.settled,
-                Standing::Unknown => false,
+                standing => {
+                    self.has_stopped |= matches!(standing, Standing::Unclear(_)) && !entry.is_skipped;
+                    standing.taken().is_some_and(|taken| !taken.is_settled())
+                }
             }
         });
+        if self.has_stopped {
+            self.due.clear();
+        }
         Ok(())
     }
 
-    /// Replaces the transactions of an earlier run that offer too little, once.
+    /// Replaces the transactions of an earlier command that offer too little, once.
     fn raise(&mut self, account: &AccountView) -> Outcome<()> {
         let (below, offer) = (self.terms.raise_below, self.terms.fees);
         let raised = |(nonce, index): &(u64, usize)| {
@@ -198,10 +207,8 @@ impl<'a> Run<'a> {
         let signed = batch.iter().map(|(nonce, (index, fees))| self.sign(*nonce, *index, fees));
         let (mut attempts, raw): (Vec<Attempt>, Vec<Bytes>) = signed.collect::<Outcome<_>>()?;
         let journal = &mut self.list.journal;
-        attempts.retain(|new| {
-            let mut known = journal.slot(new.nonce).into_iter().flat_map(|slot| &slot.attempts);
-            !known.any(|old| old.id == new.id && !old.is_repeated)
-        });
+        attempts
+            .retain(|new| journal.slot(new.nonce).and_then(|slot| slot.attempt(&new.transfer)) != Some(new));
         journal.write(Event::Signed(attempts))?;
         for (nonce, index) in batch.iter().filter_map(|(nonce, (index, _))| Some((*nonce, (*index)?))) {
             self.due.pop_front_if(|first| *first == index);
@@ -217,7 +224,12 @@ impl<'a> Run<'a> {
 
     fn sign(&self, nonce: u64, index: Option<usize>, fees: &Fees) -> Outcome<(Attempt, Bytes)> {
         let Terms { session, sender, key, .. } = self.terms;
-        let (transfer, note, gas) = match index.map(|index| &self.list.entries[index]) {
+        let entry = index.map(|index| &self.list.entries[index]);
+        let (origin, is_repeated) = match entry.and_then(|entry| self.list.attempt(entry)) {
+            Some(earlier) => (earlier.origin.clone(), earlier.is_repeated),
+            None => (Origin { row: entry.map(|entry| entry.row), ..self.list.origin.clone() }, false),
+        };
+        let (transfer, note, gas) = match entry {
             Some(entry) => (entry.transfer, entry.note.clone(), entry.gas),
             None => (Transfer { token: None, to: sender, amount: U256::ZERO }, String::new(), TRANSFER_GAS),
         };
@@ -226,7 +238,7 @@ impl<'a> Run<'a> {
             .sign(&session.network, key)?;
         let (id, max_fee, max_tip) = (signed.id(session.network.genesis_hash), fees.max_fee, fees.max_tip);
         Ok((
-            Attempt { nonce, id, transfer, note, gas, max_fee, max_tip, is_repeated: false },
+            Attempt { nonce, id, transfer, note, gas, max_fee, max_tip, is_repeated, origin },
             signed.to_bytes().into(),
         ))
     }

@@ -1,0 +1,202 @@
+//! Compares a list with the account's earlier payments, and tells the user what that means for its rows.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use serde_json::json;
+use synod_api::types::AccountView;
+
+use super::Paying;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::output::{quoted, shell_word};
+use crate::table::ranges;
+use crate::wallet::list::journal::{Attempt, Standing};
+use crate::wallet::list::{Entry, List};
+use crate::wallet::recipients::Recipients;
+
+/// How many runs are named in one sentence.
+const NAMED_RUNS: usize = 3;
+
+/// The rows that a command did not pay, because earlier payments stand for them.
+#[derive(Default)]
+pub(super) struct Skipped {
+    /// Sentences about them.
+    pub(super) lines: Vec<String>,
+    /// The command that pays them once more, and its rows.
+    pub(super) remedy: Option<(String, Vec<usize>)>,
+}
+
+impl Paying<'_> {
+    /// Stops a new run while equal rows of another one are pending: its name may be mistyped.
+    pub(super) fn demand_no_pending_twin(&self, list: &List, account: &AccountView) -> Outcome<()> {
+        let Some(name) = self.command.run.as_ref().filter(|name| list.run_named(name).is_none()) else {
+            return Ok(());
+        };
+        let is_held = |attempt: &Attempt| attempt.nonce < account.pending_nonce;
+        let twins = twins(list, |attempt| {
+            list.journal.standing_of(attempt) == Standing::Pending
+                && (is_held(attempt) || !self.command.force)
+        });
+        let Some((_, first)) = twins.first() else { return Ok(()) };
+        let (run, rows) = (&first.origin.run, Vec::from_iter(twins.iter().map(|(row, _)| *row)));
+        let message = format!(
+            "{}: equal payments of {} are still pending, so the new run {} was not begun",
+            ranges(rows.clone()),
+            runs(twins.iter().map(|(_, twin)| *twin)),
+            quoted(name)
+        );
+        // With another file, the other run's name would pay this file's new rows in the wrong run.
+        let mut hint = match first.origin.list == list.origin.list {
+            true => format!("finish that run first: `{}`", this_command_with(run)),
+            false => format!(
+                "finish that run first, with its own file; `synod wallet runs {}` shows its rows",
+                shell_word(run.clone())
+            ),
+        };
+        if !twins.iter().any(|(_, twin)| is_held(twin)) {
+            hint += "; if you have given it up, add --force";
+        }
+        Err(Failure::new(Exit::Indeterminate, "run_pending", message)
+            .hint(hint)
+            .details(json!({"run": run, "rows": rows})))
+    }
+
+    /// The warnings about the rows' recipients, amounts and runs.
+    pub(super) fn doubts(&self, list: &List, account: &AccountView) -> Outcome<Vec<String>> {
+        let (session, due) = (self.payment.session, list.that_are(|standing| standing == Standing::Due));
+        let wanted = Vec::from_iter(due.iter().map(|entry| entry.transfer.to));
+        let known = Recipients::ask(&session.node, account.address, &list.journal, &wanted)?;
+        let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+        for Entry { row, transfer, .. } in &due {
+            if let Some(warning) = known.warning(transfer.token, transfer.to) {
+                rows.entry(warning).or_default().push(*row);
+            }
+        }
+        let mut warnings =
+            Vec::from_iter(rows.into_iter().map(|(warning, rows)| format!("{}: {warning}", ranges(rows))));
+        warnings.extend(changed_amounts(list, &due));
+        let begun = list.that_are(|standing| standing != Standing::Due);
+        if self.command.options.again && !begun.is_empty() {
+            warnings.push(format!(
+                "{}: this command only finishes {}, and makes no new payment for them; a new name after --run pays every row",
+                numbers(&begun), runs_of(list, &begun)
+            ));
+        }
+        warnings.extend(session.lag());
+        Ok(warnings)
+    }
+
+    /// Says which rows were not paid now, and how to pay only them.
+    pub(super) fn skipped(&self, list: &List) -> Skipped {
+        let is_made = |entry: &&Entry| matches!(list.standing(entry), Standing::Paid(_) | Standing::Pending);
+        let (others, mut own): (Vec<_>, Vec<_>) =
+            list.entries.iter().partition(|entry| list.other_run(entry).is_some());
+        own.retain(|entry| entry.is_skipped && is_made(entry));
+        let (before, finished): (Vec<&Entry>, Vec<_>) =
+            others.iter().copied().filter(is_made).partition(|entry| entry.is_skipped);
+        let mut skipped = Skipped::default();
+        for (entries, what) in [
+            (&own, "NOT paid now, but before, in"),
+            (&before, "NOT paid now: the same was paid in"),
+            (&finished, "NOT paid anew: the same was on its way in"),
+        ] {
+            skipped.lines.extend(
+                (!entries.is_empty())
+                    .then(|| format!("{} {what} {}", numbers(entries), runs_of(list, entries))),
+            );
+        }
+        let rows = |entries: &[&Entry]| entries.iter().map(|entry| entry.row).collect();
+        if self.command.run.is_none() && own.len() == list.entries.len() {
+            skipped.remedy = Some((this_command_with(&list.unused_name(&self.command.file)), rows(&own)));
+        } else if !others.is_empty() && others.iter().all(is_made) {
+            skipped.remedy = Some((this_command_with(&list.origin.run), rows(&others)));
+        }
+        skipped
+    }
+}
+
+/// The rows to pay that other runs have paid, too, by the last run that did.
+pub(super) fn equal_payments(list: &List) -> BTreeMap<&str, Vec<usize>> {
+    let mut rows: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    for (row, twin) in twins(list, |attempt| attempt.origin.run != list.origin.run) {
+        rows.entry(&twin.origin.run).or_default().push(row);
+    }
+    rows
+}
+
+/// `rows 2-5, 9`.
+pub(super) fn numbers(entries: &[&Entry]) -> String {
+    ranges(entries.iter().map(|entry| entry.row))
+}
+
+/// `run march`, or `runs april, march`.
+pub(super) fn runs_of(list: &List, entries: &[&Entry]) -> String {
+    runs(entries.iter().filter_map(|entry| list.attempt(entry)))
+}
+
+fn runs<'a>(attempts: impl Iterator<Item = &'a Attempt>) -> String {
+    let all: BTreeSet<&str> = attempts.map(|attempt| attempt.origin.run.as_str()).collect();
+    let named = Vec::from_iter(all.iter().copied().take(NAMED_RUNS).map(quoted)).join(", ");
+    match all.len() {
+        1 => format!("run {named}"),
+        0..=NAMED_RUNS => format!("runs {named}"),
+        _ => format!("runs {named} and others"),
+    }
+}
+
+/// Each row to pay, with the newest equal payment that `fits`.
+fn twins(list: &List, fits: impl Fn(&Attempt) -> bool) -> Vec<(usize, &Attempt)> {
+    let newest: HashMap<_, _> =
+        list.journal.bound().filter(|one| fits(one)).map(|one| (one.transfer, one)).collect();
+    let due = list.entries.iter().filter(|entry| entry.nonce.is_none());
+    due.filter_map(|entry| Some((entry.row, *newest.get(&entry.transfer)?))).collect()
+}
+
+/// A warning for rows that may be meant to correct an amount: they are new payments. A payment may have been corrected
+/// if no row stands for it, and it is pending, or in this run, or in the last run that paid its recipient.
+fn changed_amounts(list: &List, due: &[&Entry]) -> Option<String> {
+    let payee = |attempt: &Attempt| (attempt.transfer.token, attempt.transfer.to);
+    let claimed: HashSet<_> = list.entries.iter().map(|entry| (entry.transfer, entry.nonce)).collect();
+    let is_listed =
+        |one: &Attempt| [None, Some(one.nonce)].iter().any(|nonce| claimed.contains(&(one.transfer, *nonce)));
+    let last: HashMap<_, _> = list.journal.bound().map(|one| (payee(one), &one.origin.run)).collect();
+    let is_recent = |one: &Attempt| {
+        [last[&payee(one)], &list.origin.run].contains(&&one.origin.run)
+            || list.journal.standing_of(one) == Standing::Pending
+    };
+    let unlisted: HashMap<_, _> = list
+        .journal
+        .bound()
+        .filter(|one| !is_listed(one) && is_recent(one))
+        .map(|one| (payee(one), one))
+        .collect();
+    let changed = due
+        .iter()
+        .filter_map(|entry| Some((entry.row, *unlisted.get(&(entry.transfer.token, entry.transfer.to))?)));
+    let (rows, earlier): (Vec<usize>, Vec<&Attempt>) = changed.unzip();
+    let waits = earlier.iter().any(|one| list.journal.standing_of(one) == Standing::Pending);
+    (!rows.is_empty()).then(|| {
+        let (rows, runs, paid) = (ranges(rows), runs(earlier.into_iter()), if waits { "may still pay" } else { "paid" });
+        format!("{rows}: an earlier list {paid} the same recipient another amount, in {runs}; this one is paid in full, too")
+    })
+}
+
+/// The user's command for the run of another name. It leaves the file of `--out` alone, and shows no password.
+fn this_command_with(run: &str) -> String {
+    let mut typed = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
+    let (mut words, mut last) = (vec!["synod".to_owned()], Vec::new());
+    while let Some(word) = typed.next() {
+        match word.split('=').next().unwrap_or_default() {
+            "--" => last.extend([word].into_iter().chain(typed.by_ref())),
+            "--again" | "--dry-run" => {}
+            "--run" | "--out" if word.contains('=') => {}
+            "--run" | "--out" => drop(typed.next()),
+            _ if word.contains("://") && word.contains('@') => {
+                words.pop_if(|flag| flag == "--rpc");
+                words.extend(["--rpc", "URL"].map(str::to_owned));
+            }
+            _ => words.push(word),
+        }
+    }
+    words.extend(["--run", run].map(str::to_owned));
+    Vec::from_iter(words.into_iter().chain(last).map(shell_word)).join(" ")
+}

@@ -1,0 +1,87 @@
+//! The table that `--out` writes: each row with its result.
+
+use std::fs::File;
+use std::io::{BufRead, BufReader, Read};
+use std::path::{Path, PathBuf};
+
+use synod_files::write::{Existing, write_private};
+use synod_types::address::format_address;
+use synod_types::amount::format_syn;
+
+use super::Paying;
+use crate::failure::{Failure, Outcome};
+use crate::table::Mark;
+use crate::table::write::{Cell, file, line};
+use crate::wallet::list::journal::{Standing, Taken};
+use crate::wallet::list::{Entry, List};
+
+/// The titles of release 0.3.0, and those that follow them now.
+const FIRST_TITLES: &str = "row,to,name,amount,note,result,transaction,block,fee";
+const MORE_TITLES: &str = ",asset,arrived,run,skipped";
+/// The column of the transactions, from 0.
+const TRANSACTION: usize = 6;
+
+/// The file that `--out` names.
+pub(super) struct ResultsFile(PathBuf);
+
+impl ResultsFile {
+    /// Checks the path. A command that goes on replaces its earlier results, but never any other file.
+    pub(super) fn at(path: &Path, input: &Path) -> Outcome<Self> {
+        let Ok(existing) = path.canonicalize() else { return Ok(Self(path.to_owned())) };
+        let mut first = String::new();
+        let mut read = || BufReader::new(File::open(&existing)?.take(200)).read_line(&mut first);
+        let is_readable = existing.is_file() && read().is_ok();
+        let more = first.trim_start_matches('\u{feff}').trim_end_matches('\n').strip_prefix(FIRST_TITLES);
+        let is_results = is_readable && (first.is_empty() || matches!(more, Some("" | MORE_TITLES)));
+        if is_results && input.canonicalize().ok().as_ref() != Some(&existing) {
+            return Ok(Self(existing));
+        }
+        Err(Failure::failed(
+            "file",
+            format!("{} exists, and --out replaces only its own results", path.display()),
+        )
+        .hint("choose another file with --out"))
+    }
+
+    /// Writes the rows before any is paid. If the file records payments, it stays, and a warning is returned.
+    pub(super) fn write_preview(&self, paying: &Paying<'_>, list: &List) -> Outcome<Option<String>> {
+        let mut rows = csv::Reader::from_path(&self.0).into_iter().flat_map(csv::Reader::into_records);
+        if rows.all(|row| row.is_ok_and(|row| row.get(TRANSACTION) == Some(""))) {
+            return self.write(paying, list).map(|()| None);
+        }
+        Ok(Some(format!("{} records payments, so a dry run leaves it as it is", self.0.display())))
+    }
+
+    /// Writes every row as it stands.
+    pub(super) fn write(&self, paying: &Paying<'_>, list: &List) -> Outcome<()> {
+        let mut text = format!("{FIRST_TITLES}{MORE_TITLES}\n");
+        text.extend(list.entries.iter().map(|entry| row(paying, list, entry)));
+        write_private(&self.0, file(text).as_bytes(), Existing::Replace)
+            .map_err(|error| Failure::file(&self.0, &error))
+    }
+}
+
+fn row(paying: &Paying<'_>, list: &List, entry: &Entry) -> String {
+    let (standing, transfer, other_run) = (list.standing(entry), entry.transfer, list.other_run(entry));
+    let (asset, taken) = (paying.assets.of(transfer.token), standing.taken());
+    let name = paying.payment.session.names.title(transfer.to).ok().flatten();
+    let id = taken.map(|taken| taken.id).or(list.attempt(entry).map(|attempt| attempt.id));
+    // The file is the record of one run, however many commands that took.
+    let is_of_another = entry.is_skipped && other_run.is_some() && matches!(standing, Standing::Paid(_));
+    let cells = [
+        Cell::Number(&entry.row.to_string()),
+        Cell::Own(&format_address(&transfer.to)),
+        Cell::Text(name.as_ref().map_or("", AsRef::as_ref)),
+        Cell::Number(&asset.number(transfer.amount)),
+        Cell::Text(&entry.note),
+        Cell::Own(if is_of_another { "skipped" } else { standing.word() }),
+        Cell::Own(&id.map(|id| id.to_string()).unwrap_or_default()),
+        Cell::Number(&taken.map(|taken| taken.height.to_string()).unwrap_or_default()),
+        Cell::Number(&taken.map(|taken| format_syn(taken.fee)).unwrap_or_default()),
+        Cell::Own(&transfer.token.as_ref().map_or_else(|| "SYN".to_owned(), format_address)),
+        Cell::Number(&taken.and_then(Taken::arrived).map(|amount| asset.number(amount)).unwrap_or_default()),
+        Cell::Text(other_run.unwrap_or(&list.origin.run)),
+        Cell::Own(if entry.is_skipped { "yes" } else { "no" }),
+    ];
+    line(cells, Mark::Point)
+}

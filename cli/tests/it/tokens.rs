@@ -1,0 +1,121 @@
+//! Odd tokens, dangerous recipients and contracts that pay, on a real network: the wallet says what happened.
+
+use serde_json::Value;
+use synod_types::Address;
+use synod_vm::bench::assembler::assemble;
+
+use crate::books::{said, statement, write};
+use crate::support::net::Net;
+use crate::support::token::{IGNORES, KEEPS_A_FEE, MURKY, SAYS_FALSE, SILENT, balance, deploy};
+use crate::support::{Ran, ran};
+
+const ANN: Address = Address::repeat_byte(0x11);
+
+#[test]
+fn the_wallet_says_what_happened() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
+    no_transaction_that_succeeded_is_repeated(&net);
+    a_failure_by_the_word_of_an_earlier_release_is_read_again(&net);
+    dangerous_recipients_get_warnings(&net);
+    a_statement_names_the_real_payer(&net);
+
+    net.json(&["validator", "allow", "account", "dev0"]);
+    net.json(&["validator", "set", "senders=listed"]);
+    assert_eq!(pay(&net, "SYN", &["--dry-run"]).error_code(3), "not_permitted");
+    net.json(&["testnet", "stop", "1"]);
+    net.json(&["testnet", "stop", "2"]);
+    for line in [&["wallet", "balance", "dev5"][..], &["wallet", "history", "dev5", "--csv"]] {
+        net.until("a node that is cut off gets a warning", || said(&net, line).contains("may be behind"));
+    }
+}
+
+fn pay(net: &Net, asset: &str, more: &[&str]) -> Ran {
+    let list = write(net, "list.csv", &format!("to,amount,token\n{ANN},10,{asset}\n"));
+    ran(net.synod(&[&["wallet", "pay", &list, "--from", "dev5", "--json"], more].concat()))
+}
+
+fn no_transaction_that_succeeded_is_repeated(net: &Net) {
+    for (name, habit, code, result, arrived) in [
+        ("liar", SAYS_FALSE, 0, "paid", Some("10")),
+        ("taxed", KEEPS_A_FEE, 0, "paid", Some("9")),
+        ("silent", SILENT, 0, "paid", Some("10")),
+        ("deaf", IGNORES, 3, "failed", None),
+        ("murky", MURKY, 5, "unclear", None),
+    ] {
+        deploy(net, name, habit);
+        assert_eq!(pay(net, name, &["--dry-run"]).code == 3, name == "deaf");
+        let [first, second] = [(); 2].map(|()| {
+            let ended = pay(net, name, &["--force"]);
+            let row = serde_json::from_str::<Value>(&ended.stdout).unwrap()["rows"][0].take();
+            assert_eq!(
+                (ended.code, row["result"].as_str(), row["arrived"].as_str()),
+                (code, Some(result), arrived)
+            );
+            row["id"].clone()
+        });
+        assert_eq!(first, second, "{name}");
+        let sent = ran(net.synod(&[
+            "wallet", "send", "--from", "dev5", "--to", "dev6", "--token", name, "10", "--force", "--json",
+        ]));
+        assert_eq!(
+            (sent.code, serde_json::from_str::<Value>(&sent.stdout).unwrap()["arrived"].as_str()),
+            (code, arrived)
+        );
+    }
+}
+
+fn a_failure_by_the_word_of_an_earlier_release_is_read_again(net: &Net) {
+    let only = |folder| std::fs::read_dir(folder).unwrap().next().unwrap().unwrap().path();
+    let path = only(only(net.0.path().join("wallet/lists")));
+    let journal = std::fs::read_to_string(&path).unwrap();
+    assert!(!journal.contains("\"succeeded\":false"), "release 0.3.0 would repeat that row");
+    // Fields with other names are passed over.
+    let earlier = journal
+        .replace("\"succeeded\":true", "\"succeeded\":false")
+        .replace("effect", "x")
+        .replace("origin", "y");
+    std::fs::write(path, earlier).unwrap();
+    let row = pay(net, "liar", &[]).json()["rows"][0].take();
+    assert_eq!([&row["result"], &row["run"]], ["paid", "before-runs"]);
+    assert_eq!(balance(net, row["token"].as_str().unwrap().parse().ok(), ANN, None), 10);
+}
+
+fn dangerous_recipients_get_warnings(net: &Net) {
+    let send = |from, to: &str, amount| {
+        said(net, &["wallet", "send", "--from", from, "--to", to, "--token", "liar", amount])
+    };
+    let [real, alike] = ["1", "2"].map(|middle| format!("0x1234{}5678", middle.repeat(32)));
+    assert!(!send("dev5", &real, "1").contains("looks like"));
+    assert!(send("dev5", &alike, "0").contains(&format!("only looks like {real}")));
+    let list = write(net, "list.csv", &format!("{alike},1\nliar,1\n{},1\n{real},1\n", Address::ZERO));
+    let told = said(net, &["wallet", "pay", &list, "--from", "dev5", "--token", "liar", "--dry-run"]);
+    for warning in ["only looks like", "the token's own contract", "the zero address"] {
+        assert_eq!(told.matches(warning).count(), 1, "{told}");
+    }
+    let is_marked = || said(net, &["wallet", "history", "dev5", "--limit", "1"]).contains("a stranger");
+    assert!(!is_marked());
+    send("dev6", "dev5", "0");
+    assert!(is_marked());
+}
+
+/// Money passes through a relay, and a second payment is reverted.
+fn a_statement_names_the_real_payer(net: &Net) {
+    let deploy = |name, source: String| {
+        let code = assemble(&source);
+        let bytes = format!("0x60{:02x}8060095f395ff3{}", code.len(), &code.to_string()[2..]);
+        let made =
+            net.json(&["contract", "deploy", &bytes, "--name", name, "--value", "1", "--from", "dev5"]);
+        made["contract"].as_str().unwrap().to_owned()
+    };
+    let pass_on = |to: &str| format!("0 0 0 0 CALLVALUE {to} GAS CALL POP ");
+    let relay = deploy("relay", pass_on(&ANN.to_string()));
+    let undone = deploy("undone", pass_on(&ANN.to_string()) + "0 0 REVERT");
+    deploy("shop", pass_on(&undone) + &pass_on(&relay));
+    net.json(&["wallet", "send", "--from", "dev5", "--to", "shop", "3", "--gas-limit", "500000"]);
+    let coins = |account: &str| {
+        let rows = statement(net, &[account]).into_iter().filter(|row| row["kind"] == "contract");
+        Vec::from_iter(rows.map(|row| format!("{} {}", row["amount"], row["name"])))
+    };
+    assert_eq!(coins(&ANN.to_string()), ["3 relay"]);
+    assert_eq!(coins("relay"), ["1 dev5", "3 shop", "-3 "]);
+}
