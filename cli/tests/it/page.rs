@@ -9,6 +9,7 @@ use synod_testnet::accounts;
 use crate::support::browser::Browser;
 use crate::support::net::Net;
 use crate::support::socket::Socket;
+use crate::support::token;
 
 /// The web address of a node.
 fn web(net: &Net, node: usize) -> String {
@@ -213,8 +214,31 @@ fn books_are_kept(net: &Net, browser: &mut Browser) {
     browser.until_text("payer → bob");
     browser.until_text("+50 SYN");
 
+    // A token that changes balances without events, and a stranger's transfer of nothing.
+    let send = |token, amount| {
+        net.json(&["wallet", "send", "--from", "dev5", "--to", "bob", "--token", token, amount])
+    };
+    token::deploy(net, "odd", token::KEEPS_A_FEE);
+    search(browser, "odd");
+    let id = send("odd", "10")["id"].as_str().unwrap().to_owned();
+    browser.look(&format!("void (location.hash = '#/tx/{id}')"));
+    browser.until_text("9 of 10 arrived");
+    search(browser, "bob");
+    net.json(&[
+        "contract",
+        "send",
+        "odd",
+        token::WRAP,
+        "--from",
+        "bob",
+        "--password-file",
+        password.to_str().unwrap(),
+    ]);
+    send("odd", "0");
+    browser.until_text("a stranger caused this");
+
     let printed = String::from_utf8(net.synod(&["wallet", "history", "bob", "--csv"]).stdout).unwrap();
-    assert_eq!(printed.lines().count(), 3, "{printed}");
+    assert!(printed.lines().count() == 7 && printed.contains(",adjustment,"), "{printed}");
     assert_eq!(
         browser.look(&format!("import('/page/statement.js').then((page) => page.statement({bob}))")),
         printed

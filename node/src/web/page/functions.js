@@ -12,6 +12,7 @@ import { included, mayPay, pay } from "./pay.js";
 import { payer } from "./send.js";
 import { shapeOf, typeName } from "./shape.js";
 import { plain } from "./text.js";
+import { shortfall } from "./tokens.js";
 
 export function functions(address, entries, signal) {
   const all = entries.filter(({ kind }) => kind === "function");
@@ -121,6 +122,8 @@ function form(address, entry, signal) {
     answer.replaceChildren("Sent: ", transaction(id));
     const { receipt, replaced_by: other } = await included(id, signal);
     if (other) return ["Replaced by ", transaction(other)];
+    const warning = receipt && (await shortfall({ to: address, data }, receipt));
+    if (warning) return [`It is in a block, but ${warning}: `, transaction(id)];
     return [receipt?.succeeded ? "✓ Done: " : "It failed: ", transaction(id)];
   }
 }

@@ -5,7 +5,7 @@ import { make, problem, refill, write } from "./dom.js";
 import { counted, grouped } from "./format.js";
 import { chain, node } from "./live.js";
 import { saveStatement } from "./statement.js";
-import { balanceOf, tokenAmount, tokenAt } from "./tokens.js";
+import { balanceOf, markOf, tokenAmount, tokenAt } from "./tokens.js";
 import { look, record, row } from "./transactions.js";
 import { inTurns } from "./turns.js";
 
@@ -37,11 +37,12 @@ export async function historyParts(address, signal) {
 }
 
 async function findTokens(address, met, pages) {
+  // A wrapped coin needs no transfer, and a pruned node lacks the old ones. So every address with a name is asked, too.
+  const ask = async ([, named]) => (await balanceOf(named, address)) && met.add(named);
+  await Promise.all([...givenNames(), ...localNames()].map(ask));
   for (let cursor = null; pages > 0; pages -= 1) {
     const page = await node.call("synod_history", address, cursor, SEARCHED_ITEMS, "tokens");
     for (const { kind, token } of page.items) if (kind === "token") met.add(token);
-    // A pruned node lacks old transfers, so every address with a name is asked, too.
-    if (page.base_height > 0) for (const [, named] of [...givenNames(), ...localNames()]) met.add(named);
     cursor = page.next_cursor;
     if (cursor === null) return;
   }
@@ -96,8 +97,9 @@ async function rows(items, address) {
   const known = new Map((await look(calls.map(({ id }) => id))).map((view) => [view.id, record(view)]));
   const one = async (item) => {
     const token = item.token && (await tokenAt(item.token));
+    const mark = await markOf(item, address);
     return row(
-      { ...(item.kind ? {} : known.get(item.id)), ...item, token, failed: !item.succeeded },
+      { ...(item.kind ? {} : known.get(item.id)), ...item, token, mark, failed: !item.succeeded },
       address,
     );
   };
@@ -113,6 +115,9 @@ function statementPart(address) {
     answer.replaceChildren();
     try {
       await saveStatement(address, (items) => write(button, `Reading: ${counted(items, "item")}`));
+      const { ready, reason, peers, configured_peers: wanted } = await node.call("synod_status");
+      const warning = `This node may be behind, so payments may be missing: ${reason ?? "it reaches no other node"}`;
+      if (!ready || (peers === 0 && wanted > 0)) answer.append(make("p", { class: "notice" }, warning));
     } catch (error) {
       answer.replaceChildren(problem(error));
     }

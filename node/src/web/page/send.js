@@ -68,7 +68,10 @@ export async function show(view, to, signal) {
     ),
     make("button", { class: "main" }, "Send"),
   );
-  doubts(form, (warn) => amount(form.elements.amount.value, warn));
+  doubts(form, (warn) => {
+    if (/^0x0{40}$/.test(form.elements.to.value.trim())) warn("money is lost at the zero address");
+    amount(form.elements.amount.value, warn);
+  });
   const list = make("ul", { class: "rows" }, sent);
   view.append(
     make("p", { class: "quiet" }, "These accounts exist on test networks only, and their keys are public."),

@@ -1,14 +1,15 @@
 // An account's statement, as `synod wallet history --csv` writes it: oldest first, with the balance after each row.
 //
-// The balances are counted back from the present ones. The coins must end at zero, or there is no statement. The rest
-// of a token becomes an opening row, and its balances are left empty if they cannot be true.
+// The coins are counted back from the present ones. They must end at zero, or there is no statement. A token's contract
+// is asked before and after each block with a transfer, and each difference that no transfer explains gets one row.
 
+import { givenNames, localNames } from "./contacts.js";
 import { download } from "./dom.js";
 import { shifted } from "./format.js";
 import { node } from "./live.js";
 import { nameOf } from "./names.js";
 import { plain } from "./text.js";
-import { balanceOf, tokenAt } from "./tokens.js";
+import { balanceOf, markOf, tokenAt } from "./tokens.js";
 
 const HEADER = "time,block,id,kind,address,name,asset,amount,fee,balance,note";
 const PAGE = 1000;
@@ -16,8 +17,9 @@ const PAGE = 1000;
 /** Reads the whole history, and offers it as a file. `progress` gets the number of items so far. */
 export async function saveStatement(address, progress) {
   const text = await statement(address, progress);
-  // Excel needs the byte order mark to read UTF-8.
-  download(`${address}.csv`, new Blob(["\ufeff", text], { type: "text/csv" }));
+  // Excel needs the byte order mark for text beyond ASCII, and many scripts stumble over it.
+  const mark = /\P{ASCII}/u.test(text) ? "\ufeff" : "";
+  download(`${address}.csv`, new Blob([mark, text], { type: "text/csv" }));
 }
 
 /** The statement's text. Throws with a sentence if the history does not add up. */
@@ -25,33 +27,60 @@ export async function statement(holder, progress = () => {}) {
   let page = await node.call("synod_history", holder, null, PAGE, "all");
   const { height, base_height: base } = page;
   const { balance, immature } = await node.call("synod_account", holder, height);
-  /** By token, or `undefined` for the coin: the balance before the rows so far, or `null` if it cannot be true. */
-  const rest = new Map([[undefined, BigInt(balance) + BigInt(immature)]]);
+  let rest = BigInt(balance) + BigInt(immature);
   const rows = [];
   for (;;) {
     for (const item of page.items) {
-      if (!rest.has(item.token)) rest.set(item.token, await balanceOf(item.token, holder, height));
-      const [after, { amount, fee }] = [rest.get(item.token), change(item, holder)];
-      rest.set(item.token, after === null || after + fee < amount ? null : after + fee - amount);
-      rows.push({ ...item, amount, fee, after });
+      const { amount, fee } = change(item, holder);
+      rows.push({ ...item, amount, fee, after: item.token ? null : rest });
+      if (!item.token) rest += fee - amount;
     }
     progress(rows.length);
     if (page.next_cursor === null) break;
     page = await node.call("synod_history", holder, page.next_cursor, PAGE, "all");
   }
-  if (rest.get(undefined) !== 0n)
+  if (rest !== 0n)
     throw new Error("the node's history does not add up to the balance, so there is no statement; try again");
   rows.reverse();
-  const opening = ([token, amount]) => {
-    const { time, height: first } = rows[0];
-    return { kind: "opening", token, time, height: first, succeeded: true, amount, fee: 0n, after: amount };
-  };
-  const place = ["opening", "genesis"].includes(rows[0]?.kind) ? 1 : 0;
-  rows.splice(place, 0, ...[...rest].filter(([, amount]) => amount).map(opening));
+  // A wrapped coin may be held without any transfer, so every address with a name is asked, too.
+  const tokens = new Map([...givenNames(), ...localNames()].map(([, named]) => [named.toLowerCase(), []]));
+  for (const row of rows.filter(({ token }) => token)) {
+    const key = row.token.toLowerCase();
+    if (!tokens.has(key)) tokens.set(key, []);
+    tokens.get(key).push(row);
+  }
+  const times = new Map(rows.map((row) => [row.height, row.time]));
+  for (const key of [...tokens.keys()].sort())
+    for (const row of await differences(key, tokens.get(key), holder, [base, height]))
+      rows.push({ ...row, time: times.get(row.height) ?? (await node.call("synod_block", row.height)).time });
+  rows.sort((one, other) => one.height - other.height);
   const lines = [HEADER];
-  for (const row of rows)
-    lines.push(await line(rest.get(row.token) === null ? { ...row, after: null } : row, holder, base));
+  for (const row of rows) lines.push(await line(row, holder, base));
   return `${lines.join("\n")}\n`;
+}
+
+/** Gives the transfers of one token their balances, and returns the rows of its differences. */
+async function differences(address, transfers, holder, [base, tip]) {
+  const { token = address, height: first = Infinity } = transfers[0] ?? {};
+  const heights = [...new Set([base, ...transfers.flatMap(({ height }) => [height - 1, height]), tip])];
+  heights.sort((one, other) => one - other);
+  const asked = heights.map((height) => balanceOf(token, holder, height, height < first ? 0n : null));
+  const [balances, rows] = [await Promise.all(asked), []];
+  let [sum, next] = [0n, 0];
+  for (const [index, height] of heights.entries()) {
+    const [after, block] = [balances[index], []];
+    for (; transfers[next]?.height <= height; next += 1) {
+      sum += transfers[next].amount;
+      block.push([transfers[next], sum]);
+    }
+    if (after === null) continue;
+    const kind = height === base ? "opening" : "adjustment";
+    // Nobody knows where in the block a difference arose, so the block's transfers then get no balances.
+    if (after !== sum) rows.push({ kind, token, height, succeeded: true, amount: after - sum, fee: 0n, after });
+    else for (const [row, balance] of block) row.after = balance < 0n ? null : balance;
+    sum = after;
+  }
+  return rows;
 }
 
 /** The signed amount of the item's asset, and the fee that the holder paid. */
@@ -68,6 +97,10 @@ async function line(row, holder, base) {
   const other = await otherSide(row, holder);
   const why =
     base > 0 ? `the node has pruned the blocks up to ${base}` : "the token's transfers do not explain it";
+  const notes = {
+    opening: `opening balance: ${why}`,
+    adjustment: "a change up to this block that no transfer explains",
+  };
   return [
     new Date(time).toISOString().replace(/\.\d+Z$/, "Z"),
     height,
@@ -79,7 +112,7 @@ async function line(row, holder, base) {
     number(amount, places),
     number(fee, 18),
     after === null ? "" : number(after, places),
-    kind === "opening" ? `opening balance: ${why}` : "",
+    notes[kind] ?? (await markOf(row, holder)) ?? "",
   ].join(",");
 }
 

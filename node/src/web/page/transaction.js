@@ -7,11 +7,9 @@ import { chain, node } from "./live.js";
 import { account, block, money, reading, transaction, wholeAccount } from "./names.js";
 import { hasLeftChain, stateOf } from "./states.js";
 import { plain } from "./text.js";
-import { tokenAmount, tokenAt } from "./tokens.js";
+import { TRANSFER, shortfall, tokenAmount, tokenAt } from "./tokens.js";
 import { inTurns } from "./turns.js";
 
-/** The first topic of `Transfer(address,address,uint256)`. */
-const TRANSFER = "0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef";
 /** How many of a transaction's transfers are shown as amounts. Its events have all. */
 const MOST_TRANSFERS = 20;
 
@@ -23,6 +21,8 @@ export async function show(view, id, signal) {
     const state = JSON.stringify([found.status, found.block_hash, found.replaced_by, found.reason]);
     if (signal.aborted || state === seen) return;
     const moves = await transfers(found.receipt?.logs ?? []);
+    const warning = found.receipt && (await shortfall(found.transaction, found.receipt));
+    if (warning) moves.push(["Warning", make("span", { class: "bad" }, warning)]);
     [place, seen] = [found.block_hash, state];
     view.replaceChildren(...content(found, moves, signal));
   };

@@ -44,7 +44,7 @@ export function deed({ to, data }) {
 /** A row. `of` is the account whose history this is: its payments carry a sign, and may be of other kinds. */
 export function row(transaction, of) {
   const { id, sender, to, created, value, failed, waits, reason, height, time } = transaction;
-  const { kind, token } = transaction;
+  const { kind, token, mark } = transaction;
   const isOut = of && sender && isSame(sender, of);
   const isNothing = kind !== "nft" && BigInt(value) === 0n;
   const sign = !of || isNothing || (isOut && to && isSame(to, of)) ? "" : isOut ? "−" : "+";
@@ -58,9 +58,9 @@ export function row(transaction, of) {
     make(
       "span",
       { class: "parties" },
-      sender ? party(sender, token && "minted") : (SOURCES[kind] ?? "the network"),
+      sender ? party(sender, token && "minted") : (SOURCES[kind] ?? "unknown"),
       make("span", { class: "quiet", "aria-label": "to" }, " → "),
-      target ? party(target, token && "burned") : "new contract",
+      target ? party(target, token && "burned") : kind ? "unknown" : "new contract",
     ),
     make(
       "span",
@@ -80,6 +80,7 @@ export function row(transaction, of) {
       height ? ["block ", block(height)] : waits && "waiting",
       time && [" · ", since(time)],
     ),
+    mark && make("span", { class: "bad reason" }, mark),
     reason && make("span", { class: "quiet reason" }, sentence(reason)),
   );
 }
