@@ -77,10 +77,11 @@ function form(address, entry, signal) {
   function typed(warn) {
     const texts = inputs.map((input) => input.value);
     const value = money ? amount(money.value, warn) : 0n;
-    return {
-      value,
-      data: selector(entry) + toHex(encode(shapes, texts, { named: accountNamed, warn })).slice(2),
-    };
+    const data = selector(entry) + toHex(encode(shapes, texts, { named: accountNamed, warn })).slice(2);
+    const recipient = signature(entry) === "transfer(address,uint256)" && BigInt(`0x${data.slice(10, 74)}`);
+    if (recipient === 0n) warn("tokens are lost at the zero address");
+    if (recipient === BigInt(address)) warn("tokens are usually lost at their own contract");
+    return { value, data };
   }
 
   async function submit(event) {
