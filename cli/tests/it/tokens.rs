@@ -29,6 +29,18 @@ fn the_wallet_says_what_happened() {
     }
 }
 
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn a_list_stops_after_an_unclear_outcome() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
+    let token = deploy(&net, "murky", MURKY);
+    let list = write(&net, "list.csv", &format!("{ANN},10\n").repeat(1_100));
+    let ended = ran(net.synod(&["wallet", "pay", &list, "--from", "dev5", "--token", "murky"]));
+    assert!(ended.code == 5 && ended.stderr.contains("1100 stayed unsent"), "{ended:?}");
+    // At most a thousand rows are on their way at once.
+    assert!(balance(&net, Some(token), ANN, None) <= 9_000);
+}
+
 fn pay(net: &Net, asset: &str, more: &[&str]) -> Ran {
     let list = write(net, "list.csv", &format!("to,amount,token\n{ANN},10,{asset}\n"));
     ran(net.synod(&[&["wallet", "pay", &list, "--from", "dev5", "--json"], more].concat()))

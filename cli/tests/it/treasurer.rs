@@ -3,6 +3,8 @@
 //!
 //! Nobody gets more than the runs ask for, nobody gets less without being told, and the statements agree with the ledger.
 
+#![allow(clippy::print_stderr, reason = "a failure shows its seed and its commands")]
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -53,7 +55,7 @@ fn everybody_gets_what_the_runs_ask_for_over_years() {
 }
 
 fn keep_books(seed: u64, months: usize) {
-    println!("replay: SYNOD_SEED={seed} cargo test -p synod-cli --test it treasurer -- --ignored");
+    eprintln!("replay: SYNOD_SEED={seed} cargo test -p synod-cli --test it treasurer -- --ignored");
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "3", "--no-sync"]);
     let contracts = [
         None,
@@ -176,7 +178,7 @@ impl Treasurer {
 
     /// A line as a shell runs it.
     fn command(&self, line: &str) -> Command {
-        println!("$ {line}");
+        eprintln!("$ {line}");
         let mut command = Command::new("sh");
         command.args(["-c", &line.replacen("synod", "exec \"$0\"", 1), env!("CARGO_BIN_EXE_synod")]);
         command

@@ -148,7 +148,8 @@ impl<'a> Results<'a> {
 
 /// The error for rows that failed, or whose outcome is not known. It names all, and has the code of the first kind.
 pub(super) fn verdict(list: &List) -> Outcome<()> {
-    const BY_HAND: &str = "no transaction that succeeded is sent again: if such a row is still owed, pay it from another file, with a new name after --run";
+    const BY_HAND: &str = "no transaction that succeeded is sent again: if such a row is still owed, \
+                           pay it from another file, with a new name after --run";
     let unknown = list.that_are(|standing| standing == Standing::Unknown);
     let unclear = list.that_are(|standing| matches!(standing, Standing::Unclear(_)));
     let unmoved = list.that_are(|standing| matches!(standing, Standing::Unmoved(_)));
