@@ -78,7 +78,7 @@ keys! {
         [lengthen it](timeouts.md)", "", "";
     committee.heartbeat:
         "as the proposer, make an empty block when none came for so long; `0s` makes none, and `synod init` writes \
-        `30s` for a new network", "", "";
+        `30s`", "", "";
     committee.block_interval:
         "the least time between this member's proposals; half of the shortest timeout among the members caps it",
         "", "";
