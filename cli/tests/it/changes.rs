@@ -31,6 +31,8 @@ fn a_change_is_pending_made_or_void_and_only_a_finished_one_is_replaced() {
         assert_eq!(validator(&net, &format!("mint 8 --to dev5 --json --out {kept}")).error_code(1), "exists");
         assert_eq!(std::fs::read(net.0.path().join(kept)).unwrap(), before);
     }
+    let key = net.0.path().join("testnet/node1/node.key").display().to_string();
+    assert_eq!(ran(net.synod(&["chain", "proof", "dev0", "--json", "--out", &key])).error_code(1), "exists");
     let one = net.0.path().join("testnet/node0").display().to_string();
     assert_eq!(done(&net, &format!("mint 5 --to dev5 --out made.json --member {one}"))["approvals"], 3);
     done(&net, "mint 9 --to dev5 --out void.json --overwrite");

@@ -47,6 +47,10 @@ impl Proof {
             context.output.text(&text);
             return Ok(());
         };
+        if path.is_file() && synod_node::identity::address_in(&path).is_ok_and(|key| key.is_some()) {
+            let message = format!("{} holds a key, and will not be replaced", path.display());
+            return Err(Failure::failed("exists", message).hint("choose another file with --out"));
+        }
         std::fs::write(&path, text).map_err(|error| Failure::file(&path, &error))?;
         let trust = match proof.certificate {
             Some(_) => {
