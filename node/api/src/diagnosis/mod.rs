@@ -193,7 +193,8 @@ impl<'a> Members<'a> {
                 sentence,
                 "begin a new network with the last final state: `synod validator state FOLDER --out state.json` on a \
                  stopped member that still has its blocks, then `synod init NEW --state state.json …` (`synod \
-                 validator balances` takes the money alone); or use the votes/ folders of the old disks, never of a backup",
+                 validator balances` takes the money alone); or restart them with the votes/ of their old disks, never of \
+                 a backup",
             )
         })
     }

@@ -140,9 +140,11 @@ impl OwnSeat {
         for (key, place) in own {
             state.shown.entry(key).and_modify(|known| *known = place.max(*known)).or_insert(place);
         }
-        if !self.facts(&state).is_some_and(|facts| facts.is_outdated(state.seated))
-            || is_mutant("gen-3-no-inquiry")
-        {
+        // A journal that has appeared since the epoch began is unread. It is judged when the next one begins.
+        let notes = files::read_notes(&self.0.folder).map(|notes| notes.made_for);
+        let is_read = state.memory.is_some_and(|known| Ok(known.notes.made_for) == notes);
+        let is_outdated = self.facts(&state).is_some_and(|facts| facts.is_outdated(state.seated));
+        if !is_read || !is_outdated || is_mutant("gen-3-no-inquiry") {
             return Ok(false);
         }
         self.put_aside(&mut state)?;
@@ -182,7 +184,11 @@ impl OwnSeat {
     ) -> Result<Result<Opened, NoVote>, NodeError> {
         let Some(signer) = signer else {
             // The journal is read all the same, since the node may be added. A follower bears a damaged one.
-            let _ = self.read_votes(state);
+            if let Ok(Ok((_, facts))) = self.read_votes(state)
+                && facts.present.is_some()
+            {
+                self.bind(state, &facts)?;
+            }
             return Ok(Err(NoVote::NoMember));
         };
         let (seat, epoch) =
@@ -200,7 +206,7 @@ impl OwnSeat {
             Ok(()) => {}
             Err(NoVote::Outdated) => return self.put_aside(state).map(|()| Err(NoVote::Outdated)),
             Err(NoVote::OtherKey) => {
-                return self.keep_for_old_key(state, &facts).map(|()| Err(NoVote::OtherKey));
+                return self.bind(state, &facts).map(|()| Err(NoVote::OtherKey));
             }
             Err(reason) => return Ok(Err(reason)),
         }
@@ -237,11 +243,14 @@ impl OwnSeat {
         Ok(Ok((stored, self.facts_of(state, Memory::new(owner, notes)))))
     }
 
-    /// A journal without a note belongs to the key in `validator.key`. So it gets one before the next key moves there.
-    fn keep_for_old_key(&self, state: &mut State, facts: &Facts) -> Result<(), NodeError> {
+    /// A journal without a note belongs to the key in `validator.key`. So it gets one before another key can move there.
+    fn bind(&self, state: &mut State, facts: &Facts) -> Result<(), NodeError> {
         let Memory { owner, mut notes } = facts.memory;
-        if notes.made_for.is_some() || owner.epoch.is_none() {
+        if notes.made_for.is_some() || facts.memory.is_of_unknown_rejoin() {
             return Ok(());
+        }
+        if let Some(next) = facts.next.filter(|_| owner.epoch.is_none()) {
+            files::note_next(&self.0.folder, *notes.next.insert(next))?;
         }
         let seat = Seat { key: facts.present.unwrap_or_default(), incarnation: owner.incarnation };
         let made_for = *notes.made_for.insert(MadeFor { seat, first_epoch: facts.memory.earliest() });

@@ -7,7 +7,8 @@
 //!
 //! - An attestation leaves only after its block is durable here. But blocks may have been cut or removed since, with
 //!   `votes/` intact. After such a loss, attestations count again only once the chain has a later time.
-//! - The journal names an epoch before anything is signed in it. So an attestation of a later epoch always counts.
+//! - The journal names an epoch before anything is signed in it. So an attestation of a later epoch than it names
+//!   counts, even after such a loss.
 //! - A journal that `rejoin` made answers for no epoch before the rejoin.
 //!
 //! Votes never count: the journal trims them, and some leave before a sync.
@@ -71,7 +72,7 @@ impl Memory {
     }
 
     /// Whether an older release's `rejoin` has just made it. Its key and its first epoch are then unknown.
-    fn is_of_unknown_rejoin(&self) -> bool {
+    pub(super) fn is_of_unknown_rejoin(&self) -> bool {
         self.notes.made_for.is_none() && self.owner.epoch.is_none() && self.owner.incarnation > 0
     }
 

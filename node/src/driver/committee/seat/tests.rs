@@ -142,3 +142,26 @@ fn gen_3_a_note_without_its_journal_and_a_damaged_note_give_no_vote_until_a_rejo
         assert_eq!(machine.offer(&key), Some(1));
     }
 }
+
+#[test]
+fn gen_3_a_followers_journal_of_release_3_serves_no_key_that_is_copied_beside_it_later() {
+    let (mut machine, without) = (Machine::new(), committee(0, members(None)));
+    as_of_release_3(&mut machine);
+    machine.start(&without, &[]).unwrap();
+    fs::write(machine.folder().join(identity::VALIDATOR_KEY_FILE), "ff".repeat(32)).unwrap();
+    machine.start(&without, &[]).unwrap();
+    assert_eq!(machine.no_vote(), Some(NoVote::OtherKey));
+}
+
+#[test]
+fn an_intact_journal_that_returns_while_the_node_runs_is_not_put_aside() {
+    let (mut machine, key) = member();
+    let (votes, away) = (machine.folder().join(VOTES), machine.folder().join("away"));
+    let (committee, shown) = (with(key, 0, 2), [signed(&machine, 2, 10)]);
+    fs::rename(&votes, &away).unwrap();
+    machine.start(&committee, &shown).unwrap();
+    fs::rename(&away, &votes).unwrap();
+    machine.hear(&committee, &shown).unwrap();
+    machine.start(&committee, &shown).unwrap();
+    assert_eq!(machine.remembered(), Some(1));
+}
