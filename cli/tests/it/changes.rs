@@ -40,6 +40,11 @@ fn a_change_is_pending_made_or_void_and_only_a_finished_one_is_replaced() {
     done(&net, "submit made.json");
     net.pay(0);
     done(&net, "mint 7 --to dev5");
+    // The signatures of this file fit no change of this network.
+    let foreign = std::fs::read_to_string(net.0.path().join("made.json")).unwrap().replace("node0", "paris");
+    std::fs::write(net.0.path().join("foreign.json"), foreign).unwrap();
+    assert_eq!(validator(&net, "submit foreign.json --json").error(3)["details"]["state"], "unknown");
+    assert_eq!(validator(&net, "mint 1 --to dev5 --out foreign.json --json").error_code(1), "exists");
     for (file, state, may_repeat) in
         [("made", "made", false), ("void", "void", true), ("repeated", "void", false)]
     {

@@ -127,8 +127,12 @@ pub(super) fn warnings(genesis: &Genesis) -> Vec<String> {
     let is_stuck =
         |owner: &&_| consortium.senders == Who::Listed && !consortium.accounts.contains_key(*owner);
     let stuck = genesis.alloc.keys().filter(is_stuck).count() as u64;
-    let money = (stuck > 0)
-        .then(|| format!("{} with money may not send: --allow-account lists one", count(stuck, "account")));
+    let money = (stuck > 0).then(|| {
+        format!(
+            "{} with money may not send: `synod validator allow account` lists one",
+            count(stuck, "account")
+        )
+    });
     let tokens = "a closed network's RPC and page still show the chain to anybody who reaches them; `synod node token \
                   --help` says how to guard them";
     money.into_iter().chain(consortium.closed.then(|| tokens.to_owned())).collect()

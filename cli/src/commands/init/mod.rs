@@ -174,7 +174,7 @@ impl Init {
             problem => warnings.extend(problem),
         }
         if created && ordering.has_committee() {
-            let for_money = "make the network again with --alloc ACCOUNT=AMOUNT, or with --free";
+            let for_money = "make the network again with --alloc ACCOUNT=AMOUNT";
             warnings.extend(Review::of_genesis(&genesis).warnings(for_money));
         }
         let settings = self.settings.resolve(context, false)?;

@@ -166,7 +166,7 @@ impl CarryOptions {
             payment.outbox.mark(&sent.slot, true)?;
             let fee = "the transaction's fee was still paid";
             let failed = |message| Failure::new(Exit::Refused, "transaction_failed", message);
-            return Err(match unless_pending(&Standing::ask(context)?, &signed.change)? {
+            return Err(match unless_pending(&Standing::ask(context)?, signed)? {
                 Some(fate) => failed(format!("{fate}; {fee}"))
                     .hint(fate.next_step().unwrap_or_default())
                     .details(fate.to_json()["error"]["details"].take()),
@@ -232,7 +232,7 @@ fn explained(context: &Context, signed: &SignedChange, failure: Failure) -> Fail
     if failure.exit() != Exit::Refused {
         return failure;
     }
-    let fate = Standing::ask(context).and_then(|standing| unless_pending(&standing, &signed.change));
+    let fate = Standing::ask(context).and_then(|standing| unless_pending(&standing, signed));
     fate.ok().flatten().unwrap_or(failure)
 }
 

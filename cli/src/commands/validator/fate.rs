@@ -5,7 +5,9 @@
 
 use serde_json::json;
 use synod_api::types::{BlockReference, BlockTransactions, BlockView};
-use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange, SignedChange};
+use synod_types::committee::{
+    Approval, COMMITTEE_ADDRESS, CommitteeChange, EpochRecord, MEMBERS_LIMIT, SignedChange,
+};
 use synod_types::{Epoch, Height};
 
 use super::change::Standing;
@@ -25,15 +27,17 @@ enum Fate {
     Pruned,
     /// The node is still in this earlier epoch.
     Ahead(Epoch),
+    /// It was signed for another network.
+    Foreign,
 }
 
 /// `None` while a change is pending. Otherwise the failure says what became of it, and what to do.
 ///
 /// # Errors
 /// When the node does not answer.
-pub(super) fn unless_pending(standing: &Standing, change: &CommitteeChange) -> Outcome<Option<Failure>> {
-    let epoch = change.epoch;
-    let (state, height, message, hint) = match ask(standing, change)? {
+pub(super) fn unless_pending(standing: &Standing, signed: &SignedChange) -> Outcome<Option<Failure>> {
+    let epoch = signed.change.epoch;
+    let (state, height, message, hint) = match ask(standing, signed)? {
         Fate::Pending => return Ok(None),
         Fate::Made(at) => (
             "made",
@@ -63,6 +67,13 @@ pub(super) fn unless_pending(standing: &Standing, change: &CommitteeChange) -> O
             ),
             "before you make it again, ask a node that has all blocks with --rpc, or look at `synod chain rules`",
         ),
+        Fate::Foreign => (
+            "unknown",
+            None,
+            "no member of this network has signed this change, so it may be pending or made on another one"
+                .to_owned(),
+            "ask a node of its own network with --rpc",
+        ),
         Fate::Ahead(present) => (
             "unknown",
             None,
@@ -74,7 +85,24 @@ pub(super) fn unless_pending(standing: &Standing, change: &CommitteeChange) -> O
     Ok(Some(failure.details(json!({"state": state, "height": height}))))
 }
 
-fn ask(standing: &Standing, change: &CommitteeChange) -> Outcome<Fate> {
+/// Whether a change has approvals, and none of them is for this network. The members of its epoch are not known any more,
+/// so the present ones and those that it names are tried.
+pub(super) fn is_foreign(standing: &Standing, signed: &SignedChange) -> bool {
+    let is_for_this = |approval: &Approval| {
+        let alone = SignedChange {
+            change: signed.change.clone(),
+            approvals: vec![Approval { member: 0, ..*approval }],
+        };
+        standing.record.members.iter().chain(signed.change.members.iter().take(MEMBERS_LIMIT)).any(|member| {
+            let record = EpochRecord { members: vec![member.clone()], ..standing.record.clone() };
+            alone.check_approvals(&record, standing.genesis()).is_ok()
+        })
+    };
+    !signed.approvals.is_empty() && !signed.approvals.iter().take(MEMBERS_LIMIT).any(is_for_this)
+}
+
+fn ask(standing: &Standing, signed: &SignedChange) -> Outcome<Fate> {
+    let change = &signed.change;
     let (node, present) = (&standing.session.node, &standing.record);
     if change.epoch >= present.epoch {
         return Ok(if change.epoch == present.epoch { Fate::Pending } else { Fate::Ahead(present.epoch) });
@@ -90,7 +118,11 @@ fn ask(standing: &Standing, change: &CommitteeChange) -> Outcome<Fate> {
             repeated = Some(at);
         }
         if position.epoch <= change.epoch {
-            return Ok(Fate::Void { at, repeated });
+            return Ok(if is_foreign(standing, signed) {
+                Fate::Foreign
+            } else {
+                Fate::Void { at, repeated }
+            });
         }
         at = Height(at.0.saturating_sub(position.slot.0.max(1)));
     }

@@ -14,6 +14,7 @@ use synod_types::hash::sha256;
 use super::amend::consequences::Amended;
 use super::carry::CarryOptions;
 use super::change::{Approvers, Standing, ordering_of, refused};
+use super::fate::{is_foreign, unless_pending};
 use super::ready::{self, Force};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -133,7 +134,7 @@ fn read(path: &Path, standing: &Standing) -> Outcome<SignedChange> {
         return Err(Failure::new(Exit::Refused, "bad_change", message)
             .hint("update synod; if the file was edited, make it again"));
     }
-    super::fate::unless_pending(standing, &signed.change)?.map_or(Ok(()), Err)?;
+    unless_pending(standing, &signed)?.map_or(Ok(()), Err)?;
     signed.change.follow(&standing.record, standing.record.base).map_err(|error| refused(&error))?;
     signed.check_approvals(&standing.record, standing.genesis()).map_err(|error| refused(&error))?;
     Ok(signed)
@@ -152,7 +153,10 @@ pub(super) fn in_place_of(
         return Ok(SignedChange::new(change));
     }
     let holds = match parse(path) {
-        Ok(old) if old.approvals.is_empty() || old.change.epoch < standing.record.epoch => {
+        Ok(old)
+            if old.approvals.is_empty()
+                || (old.change.epoch < standing.record.epoch && !is_foreign(standing, &old)) =>
+        {
             return Ok(SignedChange::new(change));
         }
         Ok(old) if old.check_approvals(&standing.record, standing.genesis()).is_err() => {
