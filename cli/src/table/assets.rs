@@ -24,6 +24,7 @@ const MOST_TOKENS: usize = 1_000;
 /// The same for addresses in ignored columns. A column with more of them holds no tokens.
 const MOST_SUSPECTS: usize = 50;
 const ONE_ASSET: &str = "all cells of a row, and --token if it is given, must name the same asset";
+const RENAME: &str = "call the column token or unit if it does; else reword or delete it";
 const NAME_IT: &str = "name a token by its address or by its name in this wallet; give a column with anything else another title";
 
 /// The tokens in which a table may pay.
@@ -131,8 +132,14 @@ impl Reader<'_> {
                     return Err(refusal(&format!("{} does not have {} decimals", units.main(), quote(cell))));
                 }
                 Role::Contract | Role::Asset if units.places(cell).is_some() => stated.push(cell),
-                Role::Contract | Role::Asset
+                Role::Doubtful if units.places(cell) == units.places("") => others.push((column, role, cell)),
+                Role::Contract | Role::Asset | Role::Doubtful
                     if token.is_some() && self.token_in(cell, MOST_TOKENS) == token => {}
+                Role::Doubtful => {
+                    return Err(
+                        refusal(&format!("{} may name another asset or unit", quote(cell))).hint(RENAME)
+                    );
+                }
                 Role::Contract | Role::Asset => {
                     let (amount, unit, own) = (quote(row.cell(layout.amount)), quote(cell), units.main());
                     let message = format!(
@@ -145,7 +152,12 @@ impl Reader<'_> {
                         NAME_IT
                     }));
                 }
-                _ if is_beside && (is_like_a_symbol(cell) || self.is_unit(cell, units)) => stated.push(cell),
+                _ if is_beside && self.is_unit(cell, units) => stated.push(cell),
+                _ if layout.title(column).is_none() && self.may_be_symbol(cell, is_beside, layout, units) => {
+                    return Err(refusal(&format!("{} may be a foreign unit", quote(cell))).hint(
+                        "if it is a note, add the header to,amount,note; if it is a token, add --token",
+                    ));
+                }
                 _ => others.push((column, role, cell)),
             }
         }
@@ -158,19 +170,13 @@ impl Reader<'_> {
             Some((column, _, cell)) => {
                 let message =
                     format!("{} in {} may name another asset or unit", quote(cell), layout.name(column));
-                Err(Failure::usage("foreign_unit", message)
-                    .hint("call the column token or unit if it does; else reword or delete it"))
+                Err(Failure::usage("foreign_unit", message).hint(RENAME))
             }
         }
     }
 
-    /// Refuses a title above the table that gives a unit which no column gives: `All amounts in EUR`.
+    /// Refuses a title above the table that gives another unit: `All amounts in EUR`.
     pub(super) fn check_remark(&self, layout: &Layout, row: &Record) -> Outcome<()> {
-        if !layout.units.is_empty()
-            || layout.others(row).any(|(_, role, _)| matches!(role, Role::Asset | Role::Contract))
-        {
-            return Ok(());
-        }
         for cell in row.cells() {
             // A header with another separator than its rows is taken for a title.
             let stray = layout.header.is_none().then(|| stray_unit(cell, self.units)).flatten();
@@ -180,7 +186,9 @@ impl Reader<'_> {
             let is_other = |word: &&str| {
                 self.units.places(word) != self.units.places("") && self.is_unit(word, self.units)
             };
-            if let Some(unit) = places.find(is_other).or(stray.as_deref()) {
+            if let Some(unit) =
+                places.find(is_other).or(stray.as_deref()).or_else(|| self.other_asset_in(cell))
+            {
                 let message = format!("this title may give the amounts the unit {}", quote(unit));
                 return Err(Failure::usage("foreign_unit", message)
                     .hint("put the unit into the amounts' own title, or delete the row"));
@@ -231,6 +239,29 @@ impl Reader<'_> {
             }
             None => !is_name && self.is_unit(cell, units),
         }
+    }
+
+    /// Whether a cell without a title may be another asset's symbol: `UNI`, or `in DAI` beside the amount.
+    fn may_be_symbol(&self, cell: &str, is_beside: bool, layout: &Layout, own: &Units) -> bool {
+        let is_foreign = |word: &str| is_like_a_symbol(word) && own.places(word).is_none();
+        let is_phrase =
+            words(cell).count() <= 2 && words(cell).any(|word| is_foreign(word) && self.is_unit(word, own));
+        let is_symbol = is_foreign(cell.trim_matches(['(', ')']));
+        if is_beside { is_symbol || is_phrase } else { is_symbol && layout.width <= 3 }
+    }
+
+    /// A word of a title above the table that names another asset: `USDC payouts`, or a token's address.
+    fn other_asset_in<'c>(&self, cell: &'c str) -> Option<&'c str> {
+        let (chosen, says_unit) =
+            (self.tokens.and_then(|tokens| tokens.chosen), cell.to_lowercase().contains("amounts in"));
+        words(cell).find(|word| match word.starts_with("0x") {
+            true => self.token_in(word, MOST_SUSPECTS).is_some_and(|token| Some(token) != chosen),
+            false => {
+                is_like_a_symbol(word)
+                    && self.units.places(word).is_none()
+                    && (says_unit || self.is_unit(word, self.units))
+            }
+        })
     }
 
     /// Whether a word is known as a unit of anything.

@@ -86,6 +86,11 @@ impl Layout {
         })
     }
 
+    /// Whether a column has this role.
+    pub(super) fn has(&self, role: Role) -> bool {
+        self.roles.contains(&role)
+    }
+
     /// A column's title, if it has one.
     pub(super) fn title(&self, column: usize) -> Option<&str> {
         self.header.as_ref().map(|header| header.cell(column)).filter(|title| !title.is_empty())
@@ -124,6 +129,10 @@ impl Layout {
                     .hint("keep one of them, or give the others other titles")),
             };
         let amount = only(titles.amounts(), "amounts")?;
+        if let Some(rival) = titles.rival_of(amount, reader.units) {
+            return Err(several(header, &[rival.min(amount), rival.max(amount)], "amounts")
+                .hint("give the column to pay the title amount"));
+        }
         let roles = Vec::from_iter((0..header.filled_width()).map(|column| titles.role(column)));
         Ok(Self {
             separator,

@@ -27,15 +27,15 @@ use std::collections::{BTreeSet, HashMap};
 
 use synod_types::{Address, U256};
 
-use self::assets::Amount;
 pub(crate) use self::assets::Tokens;
+use self::assets::{Amount, Standard};
 pub(crate) use self::faults::{Faults, ranges};
 use self::layout::{Layout, is_total};
 pub(crate) use self::number::Mark;
 use self::number::{Marks, Number, is_mangled_address};
 pub(crate) use self::records::read_text;
 use self::records::{PAIRS, Record, records};
-use self::titles::Role;
+use self::titles::{Role, is_like_a_symbol};
 use crate::amount::Units;
 use crate::failure::{Failure, Outcome};
 use crate::output::{briefly, in_quotes};
@@ -137,11 +137,12 @@ impl<'a> Reader<'a> {
     /// Reads each row, and notes in `table` what is wrong or ignored.
     fn candidates(&self, text: &str, layout: &Layout, table: &mut Table) -> Outcome<Vec<Candidate>> {
         let (mut candidates, mut remarks, mut columns, mut rows) =
-            (Vec::new(), Vec::new(), BTreeSet::new(), 0);
+            (Vec::<Candidate>::new(), Vec::new(), BTreeSet::new(), 0);
+        let mut other_unit = None;
         for row in records(text, layout.separator).filter(|row| !layout.is_header(row)) {
             if layout.is_remark(&row, self) {
-                self.check_remark(layout, &row)
-                    .unwrap_or_else(|failure| table.faults.add(row.number, failure));
+                other_unit =
+                    other_unit.or_else(|| Some((row.number, self.check_remark(layout, &row).err()?)));
                 remarks.push(row.number);
                 continue;
             }
@@ -157,6 +158,13 @@ impl<'a> Reader<'a> {
             });
             columns.extend(unread.map(|(column, ..)| column));
             candidates.extend(self.candidate(layout, &row, table));
+        }
+        // A title cannot mislead if a column says of every row what it is.
+        let has_column = layout.has(Role::Asset) || layout.has(Role::Contract);
+        let are_stated =
+            !layout.units.is_empty() || has_column && candidates.iter().all(|row| row.amount.is_stated);
+        if let Some((number, failure)) = other_unit.filter(|_| !are_stated) {
+            table.faults.add(number, failure);
         }
         table.ignored = columns.into_iter().map(|column| layout.name(column)).collect();
         table.ignored.extend((!remarks.is_empty()).then(|| ranges(remarks)));
@@ -187,6 +195,21 @@ impl<'a> Reader<'a> {
                 quote(cell)
             ));
         }
+        let next = layout
+            .others(record)
+            .find(|(column, role, _)| *column == layout.amount + 1 && *role == Role::Ignored);
+        if let Some((column, _, cell)) = next.filter(|(.., cell)| {
+            !amount.is_stated && is_like_a_symbol(cell) && self.units.places(cell).is_none()
+        }) {
+            table.doubt.get_or_insert_with(|| {
+                format!(
+                    "row {number} pays {}, although {} in {} may name a token",
+                    self.units.main(),
+                    quote(cell),
+                    layout.name(column)
+                )
+            });
+        }
         let note = layout.note.map_or("", |column| record.cell(column)).to_owned();
         Some(Candidate { number, to, amount, note })
     }
@@ -204,9 +227,11 @@ impl<'a> Reader<'a> {
         }
         if record.number < layout.first_row {
             return match layout.header {
-                Some(_) => {
-                    fault("bad_row", "it looks like a payment, but is above the header", "move the header up")
-                }
+                Some(_) => fault(
+                    "bad_row",
+                    "it looks like a payment, but is above the header",
+                    "move the header up, or delete the row",
+                ),
                 None => fault(
                     "bad_row",
                     "it looks like a payment, but has another form than the rows below",
@@ -218,7 +243,14 @@ impl<'a> Reader<'a> {
             return fault("bad_row", "it has more than a recipient and an amount", ONE_FORM);
         }
         let (filled, split) = (record.filled_width(), layout.split_amount(record));
-        if let Some(joined) = split.filter(|_| record.width() > layout.width) {
+        // In Safe's files the next cell is the number of an NFT, which other rows leave empty.
+        let is_fungible = |(_, role, cell)| {
+            role == Role::Standard && Standard::of(cell).is_some_and(|kind| kind != Standard::Nft)
+        };
+        let fills_id = layout.others(record).any(is_fungible)
+            && layout.title(layout.amount + 1).is_none_or(|title| title.eq_ignore_ascii_case("id"))
+            && record.cell(layout.amount + 1) != "0";
+        if let Some(joined) = split.filter(|_| record.width() > layout.width || fills_id) {
             let message = format!("the comma in {joined} splits it into two cells");
             return fault("bad_amount", &message, "put an amount with a comma in quotes");
         }

@@ -13,14 +13,14 @@ const RECEIVERS: &[&str] = &["receiver", "wallet", "receiver address"];
 const PLAIN_WORDS: &str = "amount value a approved at be bonus claim claimed due final for gross in invoice invoiced month \
     monthly net of open outstanding owed owing paid pay payable payment payout per refund requested reward salary send sent \
     the this to total transfer transferred q1 q2 q3 q4 january february march april may june july august \
-    september october november december";
+    september october november december jan feb mar apr jun jul aug sep oct nov dec earned receive required";
 /// A title that contains one of these may name an asset.
 const ASSET_STEMS: &str =
     "token asset currenc symbol ticker denom erc20 währung waehrung devise moneda moeda valuta";
 /// So may one with such a word, unless another word gives it another sense, as in `business unit`.
 const ASSET_WORDS: &str =
-    "unit units uom einheit coin coins crypto ccy cur curr contract contractaddress mint in";
-const ASSET_DETAILS: &str = "address addr name code type measure smart";
+    "unit units uom einheit coin coins crypto ccy cur curr contract contractaddress mint in sym with";
+const ASSET_DETAILS: &str = "address addr name code type measure smart account";
 
 /// What a column holds, beside the recipients and the amounts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,6 +31,8 @@ pub(super) enum Role {
     Contract,
     /// A unit, or a token's name or address.
     Asset,
+    /// Perhaps one of these, as in `fee currency`. It can refuse a row, but never selects its asset.
+    Doubtful,
     /// The decimal places of the row's asset.
     Decimals,
     /// The number of an NFT.
@@ -80,17 +82,29 @@ impl Titles {
         tests.into_iter().map(|test| self.columns(test)).find(|found| !found.is_empty()).unwrap_or_default()
     }
 
+    /// Another column that may hold the amounts just as well, if theirs has a vague title such as `value`.
+    pub(super) fn rival_of(&self, amount: usize, own: &Units) -> Option<usize> {
+        let is_rival = |title: &str| {
+            !title.is_empty() && (own.places(title).is_some() || has("quantity qty salary payout net", title))
+        };
+        self.columns(is_rival).first().copied().filter(|_| !self.0[amount].starts_with("amount"))
+    }
+
     /// The role of any other column.
     pub(super) fn role(&self, column: usize) -> Role {
         let title = self.0.get(column).map_or("", String::as_str);
         let is_known = |word| [ASSET_WORDS, ASSET_DETAILS, PLAIN_WORDS].iter().any(|list| has(list, word));
+        let has_stem = |text: &str| ASSET_STEMS.split(' ').any(|stem| text.contains(stem));
         match title.replace(' ', "").as_str() {
             "note" | "notes" => Role::Note,
             "tokentype" | "assettype" | "tokenstandard" => Role::Standard,
             "tokenaddress" => Role::Contract,
             "decimals" | "tokendecimals" => Role::Decimals,
             "tokenid" | "nft" | "nftid" => Role::Nft,
-            _ if ASSET_STEMS.split(' ').any(|stem| title.contains(stem)) => Role::Asset,
+            "contracttype" => Role::Ignored,
+            "coinid" => Role::Doubtful,
+            _ if has_stem(title) && words(title).all(|word| has_stem(word) || is_known(word)) => Role::Asset,
+            _ if has_stem(title) => Role::Doubtful,
             _ if words(title).any(|word| has(ASSET_WORDS, word)) && words(title).all(is_known) => Role::Asset,
             _ => Role::Ignored,
         }
@@ -104,7 +118,12 @@ impl Titles {
 /// The words in the amounts' title that may be units, known or foreign: `Amount (gwei)`, `amount_dai`.
 pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
     let is_year = |word: &str| word.parse().is_ok_and(|year: u16| (2001..2100).contains(&year));
-    let title = as_meant(title).replace("after tax", "");
+    let title = ["after tax", "After tax", "After Tax"]
+        .iter()
+        .fold(as_meant(title), |title, phrase| title.replace(phrase, ""));
+    let is_month = |word: &str| {
+        word.len() == 2 && matches!(word.parse::<u8>(), Ok(1..=12)) && words(&title).any(is_year)
+    };
     // A token's name may have a hyphen.
     let parts = title.split([' ', '(', ')']).filter(|part| !part.is_empty());
     let all =
@@ -116,7 +135,8 @@ pub(super) fn units_in(title: &str, own: &Units) -> Vec<String> {
             && title.contains(char::is_lowercase)
             && !has("amount value", word)
     };
-    let units = all.filter(|word| is_symbol(word) || !has(PLAIN_WORDS, word) && !is_year(word));
+    let units =
+        all.filter(|word| is_symbol(word) || !has(PLAIN_WORDS, word) && !is_year(word) && !is_month(word));
     units.map(|unit| if unit.eq_ignore_ascii_case("token") { "tokens" } else { unit }.to_owned()).collect()
 }
 

@@ -72,6 +72,19 @@ fn a_list_is_known_by_its_payments_and_only_again_repeats_them() {
 }
 
 #[test]
+fn after_an_edit_the_advice_for_skipped_rows_repeats_no_raised_salary() {
+    let (node, home) = begin(&[10, 20]);
+    let march = pay(&home, &[]).json()["run"].as_str().unwrap().to_owned();
+    write(&home, &[10, 25]);
+    pay(&home, &[]).json();
+    write(&home, &[10, 25, 7]);
+    let advice = pay(&home, &[]).json()["pay_skipped"]["command"].as_str().unwrap().to_owned();
+    let followed = home.run(&Vec::from_iter(advice.split(' ').skip(1))).json();
+    assert_eq!(paid(&node), [7, 10, 10, 20, 25]);
+    assert_eq!(followed["equal_rows"], json!({march: [2]}));
+}
+
+#[test]
 fn nothing_is_paid_while_a_row_has_a_fault_or_money_or_consent_is_missing() {
     let (node, home) = begin(&[1, 2_000_000]);
     assert_eq!(pay(&home, &[]).error_code(3), "insufficient_funds");

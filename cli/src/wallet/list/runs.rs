@@ -19,6 +19,8 @@ use crate::wallet::names::as_meant;
 /// The most characters in the name of a run, and of a file's name in an automatic one.
 const NAME_LENGTH: usize = 64;
 const STEM_LENGTH: usize = 40;
+/// How many digits of the list's digest an automatic name has.
+const DIGEST_LENGTH: usize = 6;
 
 /// The earlier payments that count for a command's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,6 +71,14 @@ pub(crate) fn digest(file: &Path, entries: &[Entry]) -> String {
     sha256(&[&bytes]).to_string()[2..14].to_owned()
 }
 
+/// How the automatic names of a file's runs begin: `salaries-`.
+fn name_prefix(file: &Path) -> String {
+    let stem: String =
+        file.file_stem().unwrap_or_default().to_string_lossy().chars().take(STEM_LENGTH).collect();
+    let words = stem.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    words.flat_map(|word| [word, "-"]).collect()
+}
+
 impl List {
     /// Brings the journal up to date with `account`, chooses the run, and gives each entry the earlier payment that it
     /// stands for. Returns how many entries are repeated because of `--again`.
@@ -88,7 +98,10 @@ impl List {
         outcomes::update(node, &mut self.journal, account, &nonces)?;
         self.origin.run = match scope {
             Scope::Run(name) => self.run_named(name).unwrap_or(name).to_owned(),
-            _ => self.run_of_file(scope).map_or_else(|| self.unused_name(file), str::to_owned),
+            _ => self
+                .run_of_file(scope)
+                .or_else(|| self.run_before_edit(scope, file))
+                .map_or_else(|| self.unused_name(file), str::to_owned),
         };
         let earlier = if scope == Scope::Again { self.claim(Scope::All) } else { 0 };
         Ok(earlier.saturating_sub(self.claim(scope)))
@@ -104,11 +117,7 @@ impl List {
 
     /// A name for a new run of this list: `salaries-3fa9c1`. The digest keeps other lists from taking it.
     pub(crate) fn unused_name(&self, file: &Path) -> String {
-        let stem = file.file_stem().unwrap_or_default().to_string_lossy();
-        let stem: String = stem.chars().take(STEM_LENGTH).collect();
-        let words =
-            stem.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-        let first = Vec::from_iter(words.chain([&self.origin.list[..6]])).join("-");
+        let first = name_prefix(file) + &self.origin.list[..DIGEST_LENGTH];
         let mut names =
             [first.clone()].into_iter().chain((2_u64..).map(|number| format!("{first}-{number}")));
         names.find(|name| self.run_named(name).is_none()).expect("the numbers do not end")
@@ -123,6 +132,24 @@ impl List {
             .payments()
             .filter(|attempt| attempt.origin.run == *run && attempt.origin.row.is_some());
         rows.all(|attempt| self.counts(attempt, scope)).then_some(run)
+    }
+
+    /// The file's last automatic run, if that has paid some of these rows, and others are still skipped for older runs. In
+    /// a new run, the command that pays the skipped rows would repeat the paid ones.
+    fn run_before_edit(&self, scope: Scope<'_>, file: &Path) -> Option<&str> {
+        let listed: HashSet<Transfer> = self.transfers().into_iter().collect();
+        let equal = Vec::from_iter(self.journal.bound().filter(|attempt| listed.contains(&attempt.transfer)));
+        let run = &equal.last()?.origin.run;
+        let digest = run.strip_prefix(&name_prefix(file))?.get(..DIGEST_LENGTH)?;
+        let is_automatic =
+            self.journal.payments().any(|one| one.origin.run == *run && one.origin.list.starts_with(digest));
+        let (own, older): (Vec<&Attempt>, Vec<_>) =
+            equal.iter().partition(|attempt| attempt.origin.run == *run);
+        let paid: HashSet<Transfer> = own.iter().map(|attempt| attempt.transfer).collect();
+        let has_skipped =
+            older.iter().any(|attempt| self.counts(attempt, scope) && !paid.contains(&attempt.transfer));
+        let all_count = scope == Scope::All && own.iter().all(|attempt| self.counts(attempt, scope));
+        (is_automatic && has_skipped && all_count).then_some(run)
     }
 
     fn counts(&self, attempt: &Attempt, scope: Scope<'_>) -> bool {

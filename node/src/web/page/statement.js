@@ -66,7 +66,7 @@ async function differences(address, transfers, holder, [base, tip]) {
   heights.sort((one, other) => one - other);
   const asked = heights.map((height) => balanceOf(token, holder, height, height < first ? 0n : null));
   const [balances, rows] = [await Promise.all(asked), []];
-  let [sum, next] = [0n, 0];
+  let [sum, next, isOpened] = [0n, 0, base === 0];
   for (const [index, height] of heights.entries()) {
     const [after, block] = [balances[index], []];
     for (; transfers[next]?.height <= height; next += 1) {
@@ -74,9 +74,12 @@ async function differences(address, transfers, holder, [base, tip]) {
       block.push([transfers[next], sum]);
     }
     if (after === null) continue;
-    const kind = height === base ? "opening" : "adjustment";
+    // Without the state of a pruned node's first block, the first difference is the opening balance.
+    const place = isOpened ? { height, after } : { height: base, after: balances[heights.indexOf(base)] };
+    const kind = place.height === base ? "opening" : "adjustment";
+    isOpened = true;
     // Nobody knows where in the block a difference arose, so the block's transfers then get no balances.
-    if (after !== sum) rows.push({ kind, token, height, succeeded: true, amount: after - sum, fee: 0n, after });
+    if (after !== sum) rows.push({ kind, token, succeeded: true, amount: after - sum, fee: 0n, ...place });
     else for (const [row, balance] of block) row.after = balance < 0n ? null : balance;
     sum = after;
   }

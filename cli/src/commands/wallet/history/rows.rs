@@ -115,6 +115,8 @@ pub(super) fn of_token(
     let mut rows = vec![stating(Cause::Opening, opening), stating(Cause::Closing, closing)];
     let mut sum = if opening.is_some() { at(opening).map(wide) } else { Some(I512::ZERO) };
     let mut transfers = transfers.into_iter().peekable();
+    // Without the state of a pruned node's first block, the first difference is the opening balance.
+    let mut unopened = Some(span.base).filter(|base| opening.is_none() && *base > 0);
     for (height, balance) in &balances {
         let mut block = Vec::new();
         while let Some(row) = transfers.next_if(|row| row.height <= Some(*height)) {
@@ -122,10 +124,11 @@ pub(super) fn of_token(
             block.push((row, sum));
         }
         let Some(balance) = balance.map(wide) else { continue };
+        let place = unopened.take().unwrap_or(*height);
         match sum.replace(balance).map(|sum| balance - sum) {
             Some(I512::ZERO) => block.into_iter().for_each(|(row, sum)| row.balance = sum.and_then(narrow)),
             // Nobody knows where in the block it arose, so the block's transfers get no balances.
-            Some(amount) => rows.push(Row { amount, ..stating(Cause::Difference, Some(*height)) }),
+            Some(amount) => rows.push(Row { amount, ..stating(Cause::Difference, Some(place)) }),
             None => {}
         }
     }

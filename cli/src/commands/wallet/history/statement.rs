@@ -69,6 +69,15 @@ pub(super) fn write(context: &Context, book: &mut Book<'_>, period: &Period, mar
     }
     context.output.text(&file(text));
     counted.remarks().for_each(|remark| context.output.warning(remark));
+    let kept = book.session.status.state_height.unwrap_or_default().0;
+    if !counted.tokens.is_empty()
+        && kept > counted.span.heights.start.saturating_sub(1).max(counted.span.base)
+    {
+        context.output.warning(format_args!(
+            "this node has pruned the state before block {kept}, so tokens' balances and adjustments before it are \
+             missing; ask another one with --rpc"
+        ));
+    }
     Ok(())
 }
 

@@ -46,9 +46,12 @@ impl Paying<'_> {
         );
         // With another file, the other run's name would pay this file's new rows in the wrong run.
         let mut hint = match first.origin.list == list.origin.list {
-            true => format!("finish that run first: `{}`", this_command_with(run)),
+            true => format!(
+                "unless this money is owed twice, finish that run instead: `{}`",
+                this_command_with(run)
+            ),
             false => format!(
-                "finish that run first, with its own file; `synod wallet runs {}` shows its rows",
+                "finish that run with its own file, and begin this one only if it is another list; `synod wallet runs {}` shows its rows",
                 shell_word(run.clone())
             ),
         };
@@ -115,10 +118,10 @@ impl Paying<'_> {
 }
 
 /// The rows to pay that other runs have paid, too, by the last run that did.
-pub(super) fn equal_payments(list: &List) -> BTreeMap<&str, Vec<usize>> {
-    let mut rows: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+pub(super) fn equal_payments(list: &List) -> BTreeMap<String, Vec<usize>> {
+    let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (row, twin) in twins(list, |attempt| attempt.origin.run != list.origin.run) {
-        rows.entry(&twin.origin.run).or_default().push(row);
+        rows.entry(twin.origin.run.clone()).or_default().push(row);
     }
     rows
 }

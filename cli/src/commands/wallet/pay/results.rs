@@ -1,5 +1,6 @@
 //! The results of a list, for people and for `--json`.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
@@ -55,6 +56,8 @@ pub(super) struct Overview<'a> {
     totals: Vec<Total>,
     /// How many rows `--again` pays once more.
     again: usize,
+    /// The rows to pay that other runs have paid, too, by the last run that did.
+    equal_rows: &'a BTreeMap<String, Vec<usize>>,
     ignored: &'a [String],
     warnings: &'a [String],
 }
@@ -121,6 +124,7 @@ impl<'a> Overview<'a> {
             total: total.to_string(),
             totals: paying.assets.totals(&all),
             again: summary.repeated,
+            equal_rows: &summary.equal,
             ignored: &summary.ignored,
             warnings: &summary.warnings,
         }
@@ -149,7 +153,7 @@ impl<'a> Results<'a> {
 /// The error for rows that failed, or whose outcome is not known. It names all, and has the code of the first kind.
 pub(super) fn verdict(list: &List) -> Outcome<()> {
     const BY_HAND: &str = "no transaction that succeeded is sent again: if such a row is still owed, \
-                           pay it from another file, with a new name after --run";
+                           pay it from a file with only that row, with a new name after --run";
     let unknown = list.that_are(|standing| standing == Standing::Unknown);
     let unclear = list.that_are(|standing| matches!(standing, Standing::Unclear(_)));
     let unmoved = list.that_are(|standing| matches!(standing, Standing::Unmoved(_)));

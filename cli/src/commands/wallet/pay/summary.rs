@@ -48,6 +48,8 @@ pub(super) struct Summary<'a> {
     highest_fee: U256,
     /// How many rows `--again` pays once more.
     pub(super) repeated: usize,
+    /// As [`equal_payments`], before any row is signed.
+    pub(super) equal: BTreeMap<String, Vec<usize>>,
     /// The parts of the file that were not read.
     pub(super) ignored: Vec<String>,
     pub(super) warnings: Vec<String>,
@@ -63,8 +65,6 @@ struct Preview<'a> {
     highest_fee: Wei,
     /// The rows that have the same recipient and amount as an earlier row.
     repeated_rows: Vec<usize>,
-    /// The rows to pay that other runs have paid, too, by the last run that did.
-    equal_rows: BTreeMap<&'a str, Vec<usize>>,
     #[serde(skip)]
     text: String,
 }
@@ -95,6 +95,7 @@ impl<'a> Summary<'a> {
             held,
             highest_fee: U256::ZERO,
             repeated,
+            equal: equal_payments(list),
             ignored,
             warnings: Vec::new(),
         })
@@ -156,6 +157,8 @@ impl<'a> Summary<'a> {
         let shortfall = shortfall.or_else(|| (!lacking.is_zero()).then(for_fees));
         let next = if shortfall.is_some() {
             "the account cannot pay this yet"
+        } else if self.due.0 == 0 {
+            "no row is left to pay"
         } else {
             "run the command without --dry-run to pay"
         };
@@ -166,7 +169,6 @@ impl<'a> Summary<'a> {
             due: self.due.1.get(&self.paying.main).copied().unwrap_or_default().to_string(),
             highest_fee: Wei(self.highest_fee),
             repeated_rows: equal_rows(list).into_iter().map(|(row, _)| row).collect(),
-            equal_rows: equal_payments(list),
             text: format!("{}nothing was paid; {next}", self.text(list)?),
         });
         self.warnings.iter().for_each(|warning| output.warning(warning));
@@ -211,7 +213,8 @@ impl<'a> Summary<'a> {
         if self.repeated > 0 {
             line("again", format!("{} paid before, and will be paid once more", were(self.repeated)));
         }
-        for (run, rows) in equal_payments(list) {
+        for (run, rows) in &self.equal {
+            let rows = rows.iter().copied();
             line(
                 "equal",
                 format!(
