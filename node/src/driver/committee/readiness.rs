@@ -21,7 +21,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::epoch::{Epochs, Known, Now};
+use super::epoch::{Current, Epochs, Known, Now};
 use super::evidence::{Caught, EvidenceFolder, TOLD};
 use super::membership::{Seats, ask_outlook, ask_seats};
 use super::outlook::{Outlook, Seen};
@@ -123,7 +123,7 @@ where
                 (member, told)
             });
         }
-        let (candidates, mut outlooks) = tokio::join!(self.candidates(), self.outlooks());
+        let (candidates, mut outlooks) = tokio::join!(self.candidates(), self.outlooks(&current));
         let told: BTreeMap<MemberIndex, Result<Told, MemberAnswer>> =
             answers.join_all().await.into_iter().collect();
         // A node without a vote may have seen a lie, too.
@@ -133,6 +133,10 @@ where
         let record = current.committee().record();
         let member = |(index, told): (MemberIndex, Result<Told, MemberAnswer>)| {
             let member = &record.members[usize::from(index.0)];
+            // A member that connects between the two questions must not look like one that knows no rules.
+            let told = told.and_then(|told| {
+                outlooks.contains_key(&index).then_some(told).ok_or(MemberAnswer::NotConnected)
+            });
             let Seen { rules, followers, has_tokens } = outlooks.remove(&index).unwrap_or_default();
             let (index, name, key) = (index.0, member.name.clone(), member.key);
             match told {
@@ -172,12 +176,17 @@ where
         })
     }
 
-    /// What a change of the rules would meet at each member that can tell.
-    async fn outlooks(&self) -> BTreeMap<MemberIndex, Seen> {
-        let (current, mut answers) = (self.now.current(), JoinSet::new());
+    /// What a change of the rules would meet at each member that answers. An older release knows no rules.
+    async fn outlooks(&self, current: &Current) -> BTreeMap<MemberIndex, Seen> {
+        let mut answers = JoinSet::new();
         for member in current.committee().indexes() {
             let (network, peer) = (self.network.clone(), current.members.peer(member));
-            answers.spawn(async move { Some((member, ask_outlook(&network, peer?).await.ok()?)) });
+            answers.spawn(async move {
+                match ask_outlook(&network, peer?).await {
+                    Err(RequestError::Unsupported) => Some((member, Seen::default())),
+                    seen => Some((member, seen.ok()?)),
+                }
+            });
         }
         let own = current.config.me().map(|me| (me, self.outlook.seen()));
         answers.join_all().await.into_iter().flatten().chain(own).collect()

@@ -200,7 +200,7 @@ impl World {
             Step::Submit => self.file.take().into_iter().for_each(|change| self.submit(change)),
             Step::Remove => self.submit(self.change(None)),
             Step::Add => {
-                self.machine.key().filter(|_| ours.is_none()).into_iter().for_each(|key| self.seat(key))
+                self.machine.key().filter(|_| ours.is_none()).into_iter().for_each(|key| self.seat(key));
             }
             Step::OtherChange => self.submit(self.change(ours.map(|ours| (ours.key, ours.incarnation)))),
             Step::Doctor => return self.ask_doctor(),
