@@ -164,7 +164,7 @@ fn a_change_goes_round_as_a_file_until_a_quorum_approves_it() {
     let changed = net.json(&submit);
     assert_eq!(changed["resumed"], true, "{changed}");
     assert_eq!((&changed["epoch"], &changed["approvals"]), (&json!(1), &json!(3)), "{changed}");
-    assert!(refused(&net, &["validator", "submit", &file], 3).contains("epoch"), "its time is over");
+    assert!(refused(&net, &["validator", "submit", &file], 3).contains("was made already"));
 }
 
 #[test]
