@@ -422,7 +422,7 @@ mod tests {
                     height: Height(100),
                     incarnation,
                     replaces,
-                })
+                });
             })
         };
         assert_eq!(with(Some(0), None), (true, String::new()));
