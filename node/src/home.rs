@@ -16,8 +16,10 @@
 //! is for, and what to do when it is lost.
 
 use std::fs::{File, OpenOptions, TryLockError};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use synod_files::write::{Durability, replace_with};
 use synod_types::Genesis;
 
 use crate::files::{self, FileError};
@@ -111,7 +113,9 @@ impl Home {
     pub fn write_pid(&self) -> Result<(), HomeError> {
         let path = self.folder.join(PID_FILE);
         let text = format!("{}\n", std::process::id());
-        std::fs::write(&path, text).map_err(|source| HomeError::File { path, source })
+        // A reader must never find the file empty.
+        let written = replace_with(&path, Durability::Unsynced, |mut file| file.write_all(text.as_bytes()));
+        written.map(drop).map_err(|source| HomeError::File { path, source })
     }
 
     /// Removes the file with the process id at a normal end.

@@ -281,6 +281,7 @@ fn is_hangup_ignored() -> bool {
 
 /// Whether a process is there and no mere entry of a dead one.
 fn runs(pid: &str) -> bool {
+    let pid: u32 = pid.parse().expect("a pid file is whole or absent");
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     stat.rsplit(')').next().is_some_and(|rest| !rest.trim().is_empty() && !rest.trim().starts_with('Z'))
 }
