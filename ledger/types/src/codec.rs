@@ -65,6 +65,16 @@ pub fn encode_into<T: Serialize + ?Sized>(bytes: &mut Vec<u8>, value: &T) {
     bincode::serde::encode_into_writer(value, Appending(bytes), ENCODE).expect("our types always serialize");
 }
 
+/// The length of the canonical bytes of `value`, without making them.
+///
+/// # Panics
+/// Only when a type's own `Serialize` fails, which never happens for ours.
+pub fn encoded_length<T: Serialize + ?Sized>(value: &T) -> usize {
+    let mut counter = bincode::enc::write::SizeWriter::default();
+    bincode::serde::encode_into_writer(value, &mut counter, ENCODE).expect("our types always serialize");
+    counter.bytes_written
+}
+
 /// Enough for a transfer, the most common value.
 pub(crate) const USUAL_LENGTH: usize = 256;
 

@@ -4,6 +4,9 @@
 //! `votes/` is one journal. Its first record names the owner: an incarnation, and the epoch of the promises
 //! after it. A new epoch begins with a frame that replaces all earlier ones, since no promise outlives its
 //! epoch. Whether a node may vote with it is decided in [`super::seat`].
+//!
+//! The journal is trimmed in the same way: the owner and the live promises are written again. If they need several frames of
+//! the log, a crash may leave only the first ones. So they replace the earlier records only with their last record.
 
 use std::path::Path;
 use std::time::Instant;
@@ -37,8 +40,13 @@ pub(in crate::driver) struct Owner {
 /// A record of the journal.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 enum Kept {
+    /// Replaces all earlier records.
     Owner(Owner),
     Said(Record),
+    /// A live promise that is written again. It counts only if a [`Kept::Copied`] follows.
+    Copy(Record),
+    /// So many copies right before this record replace all earlier records.
+    Copied(Owner, u64),
 }
 
 /// The open journal of one epoch.
@@ -61,7 +69,7 @@ impl Stored {
     /// Opens and locks the journal at `path`. A missing one is made, without an owner.
     pub(super) fn open(path: &Path, sync: bool) -> Result<Self, NodeError> {
         let (log, records) =
-            DiskRecords::open(open_disk(path, sync)?, LogOptions::votes(Salt(random()?)), newest)?;
+            DiskRecords::open(open_disk(path, sync)?, LogOptions::votes(Salt(random()?)), |all| all)?;
         Ok(Self { log, records: newest(records) })
     }
 
@@ -76,7 +84,7 @@ impl Stored {
     pub(super) fn resume(self, owner: Owner) -> (VoteJournal, Vec<Record>) {
         let said = |kept| match kept {
             Kept::Said(record) => Some(record),
-            Kept::Owner(_) => None,
+            Kept::Owner(_) | Kept::Copy(_) | Kept::Copied(..) => None,
         };
         let journal = VoteJournal { log: self.log, owner, syncs: SyncTimes::default() };
         (journal, self.records.into_iter().filter_map(said).collect())
@@ -92,13 +100,34 @@ impl Stored {
     }
 }
 
-/// The records from the last owner on.
-fn newest(mut records: Vec<Kept>) -> Vec<Kept> {
-    let last = records.iter().rposition(|kept| matches!(kept, Kept::Owner(_)));
-    records.split_off(last.unwrap_or(0))
+/// The last owner, and its promises.
+fn newest(records: Vec<Kept>) -> Vec<Kept> {
+    let (mut live, mut copies) = (Vec::new(), Vec::new());
+    for kept in records {
+        match kept {
+            Kept::Owner(_) => live = vec![kept],
+            Kept::Said(_) => live.push(kept),
+            Kept::Copy(record) => copies.push(Kept::Said(record)),
+            Kept::Copied(owner, count) => {
+                live = vec![Kept::Owner(owner)];
+                live.extend(copies.drain(copies.len().saturating_sub(count as usize)..));
+            }
+        }
+    }
+    live
 }
 
 impl VoteJournal {
+    fn records_of(&self, frame: &Frame<Record>) -> Vec<Kept> {
+        let owner = frame.restates.then_some(Kept::Owner(self.owner));
+        let records = Vec::from_iter(owner.into_iter().chain(frame.records.iter().cloned().map(Kept::Said)));
+        if !frame.restates || self.log.is_atomic(&records) {
+            return records;
+        }
+        let end = Kept::Copied(self.owner, frame.records.len() as u64);
+        frame.records.iter().cloned().map(Kept::Copy).chain([end]).collect()
+    }
+
     /// An empty journal for a node without a vote, in its folder.
     pub(super) fn of_follower(folder: &Path, sync: bool, epoch: Epoch) -> Result<Self, NodeError> {
         Stored::open(&folder.join(FOLLOWER), sync)?.begin(Owner { incarnation: 0, epoch: Some(epoch) })
@@ -113,12 +142,50 @@ impl Journal for VoteJournal {
 
 impl RecordJournal<Record> for VoteJournal {
     fn write(&mut self, frame: &Frame<Record>) -> Result<(), String> {
-        let owner = frame.restates.then_some(Kept::Owner(self.owner));
-        let said = frame.records.iter().cloned().map(Kept::Said);
-        let records = owner.into_iter().chain(said).collect();
+        let records = self.records_of(frame);
         let began = Instant::now();
         self.log.write(&Frame { number: frame.number, records, restates: frame.restates })?;
         self.syncs.note(began.elapsed());
         Ok(())
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use synod_consensus_core::committee::Payload;
+    use synod_consensus_core::pbft;
+    use synod_types::Slot;
+
+    use super::*;
+
+    const OWNER: Owner = Owner { incarnation: 0, epoch: Some(Epoch(0)) };
+
+    #[test]
+    fn a_crash_while_a_large_memory_is_written_again_loses_no_promise() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || Stored::open(folder.path(), false).unwrap();
+        let payload = Payload::new(vec![7; 3_500_000].into()).unwrap();
+        let body = |slot| Record::Pbft(pbft::Record::Body { slot: Slot(slot), payload: payload.clone() });
+        let mut journal = open().begin(OWNER).unwrap();
+        let number = journal.durable_through().next();
+        let frame = Frame { number, records: (1..=5).map(body).collect(), restates: true };
+        let (before, written) = (vec![Kept::Owner(OWNER), Kept::Said(body(9))], journal.records_of(&frame));
+        for cut in 1..written.len() {
+            let torn = [&before[..], &written[..cut], &[Kept::Said(body(10))]].concat();
+            assert!(
+                newest(torn.clone())[1..] == [9, 10].map(body).map(Kept::Said),
+                "cut after {cut} records"
+            );
+            assert_eq!(newest([torn, written.clone()].concat()).len(), 6);
+        }
+        journal.write(&frame).unwrap();
+        let end = journal.durable_through();
+        drop(journal);
+        let stored = open();
+        assert_eq!(stored.owner(), Some(OWNER));
+        let (journal, records) = stored.resume(OWNER);
+        assert!(records == frame.records);
+        assert_eq!(journal.durable_through(), end.next(), "it took two frames, and a start writes none");
     }
 }

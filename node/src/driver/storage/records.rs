@@ -100,6 +100,13 @@ fn pieces<R: Serialize>(records: &[R], limit: usize) -> Vec<Vec<u8>> {
     [pieces(first, limit), pieces(second, limit)].concat()
 }
 
+impl<D: Disk, R: Serialize> DiskRecords<D, R> {
+    /// Whether these records fit into one frame of the log, so that a crash keeps all of them or none.
+    pub(in crate::driver) fn is_atomic(&self, records: &[R]) -> bool {
+        codec::encoded_length(records) <= self.log.largest_payload()
+    }
+}
+
 impl<D: Disk, R> Journal for DiskRecords<D, R> {
     fn durable_through(&self) -> FrameNumber {
         FrameNumber(self.log.durable().through().0 - self.parts)
