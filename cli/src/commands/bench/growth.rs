@@ -193,7 +193,7 @@ impl GrowthResult {
         let (load, megabytes) = (&self.load.loaded, |bytes: u64| bytes / 1_000_000);
         format!(
             "{} blocks, {} accounts\n\
-             start     {} ms after kill -9 under load\n\
+             start     {} ms after kill -9 under load, for a member whose votes/ is full\n\
              memory    {} MB after the start; at most {} MB for the ledger under load\n\
              disk      {} MB, of which {} MB are accounts; {} bytes for a transfer in a full block, {} for a lone one\n\
              transfer  {:.1} µs among a thousand accounts, {:.1} µs between any two (processor time, without signatures)\n\

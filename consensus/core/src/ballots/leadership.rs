@@ -182,7 +182,7 @@ impl<V> Leadership<V> {
         self.leader = None;
         common.progress.note_new_leader(cx.now());
         if !mutant!("mpx-1-ballot-reuse") {
-            common.persist(P::promised(ballot), PROMISE_BYTES, cx);
+            common.persist(P::promised(ballot), cx);
         }
         self.role = Role::Preparing { ballot, phase1 };
         common.repeats.begin_anew();
@@ -211,7 +211,7 @@ impl<V> Leadership<V> {
             self.role = Role::Following;
             common.progress.note_new_leader(cx.now());
             if !mutant!("mpx-2-forget-promised") {
-                common.persist(P::promised(ballot), PROMISE_BYTES, cx);
+                common.persist(P::promised(ballot), cx);
             }
         }
         self.heard_leader(common, cx);
@@ -253,7 +253,7 @@ impl<V> Leadership<V> {
         }
         if !mutant!("mpx-2-accept-raises-nothing") {
             if ballot > self.promised && common.votes() {
-                common.persist(P::promised(ballot), PROMISE_BYTES, cx);
+                common.persist(P::promised(ballot), cx);
             }
             self.promised = ballot;
         }
@@ -453,6 +453,3 @@ impl<V> Leadership<V> {
         ]
     }
 }
-
-/// The approximate size of a promise's record.
-const PROMISE_BYTES: usize = 64;

@@ -73,17 +73,7 @@ impl Bpcon {
     }
 
     pub(super) fn persist(&mut self, record: Record, cx: &mut Cx<'_>) {
-        let bytes = match &record {
-            Record::Body { payload, .. } => 24 + payload.bytes().len(),
-            Record::Echoed(_) => 128,
-            Record::Accepted(proof) => 160 + 64 * proof.echoes.count(),
-            Record::Promised(promise) => 256 + promise.content.accepted.len() * 512,
-            Record::NewBallot(new_ballot) => {
-                1024 + new_ballot.pre_prepares.len() * 512 * new_ballot.view_changes.len()
-            }
-            Record::Stable(certificate) => 96 + 64 * certificate.signatures.count(),
-        };
-        self.common.persist(record, bytes, cx);
+        self.common.persist(record, cx);
     }
 
     /// Journals the newest certificate before a vote that is more than a window above the last journalled

@@ -57,8 +57,8 @@ pub struct Common {
     pub(crate) group_ends: Option<BTreeSet<Slot>>,
     /// When this member last answered each member's standing.
     helped: BTreeMap<Peer, Time>,
-    /// Bytes written since the journal last began anew.
-    journalled: usize,
+    /// The weight of the records that the start read, and of those written since. It is 0 when the journal begins anew.
+    pub(super) journalled: usize,
     /// The reason why this member halted.
     pub(super) halted: Option<String>,
 }
@@ -236,15 +236,9 @@ impl Common {
         !is_soon
     }
 
-    /// Writes a record of about `bytes` bytes. The estimate decides when the journal begins anew, so it must
-    /// not be far too low.
-    pub(crate) fn persist<P: CommitteeProtocol>(
-        &mut self,
-        record: P::Record,
-        bytes: usize,
-        cx: &mut Context<'_, P>,
-    ) {
-        self.journalled += bytes;
+    /// Writes a record.
+    pub(crate) fn persist<P: CommitteeProtocol>(&mut self, record: P::Record, cx: &mut Context<'_, P>) {
+        self.journalled = self.journalled.saturating_add(self.config.limits.journal_weight(&record));
         cx.persist(record);
     }
 

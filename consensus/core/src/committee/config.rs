@@ -91,6 +91,16 @@ impl Limits {
     }
 }
 
+impl Limits {
+    /// The most records after which the journal begins anew. A start pays for each, however short it is.
+    pub const JOURNAL_RECORDS: usize = 65_536;
+
+    /// The bytes that a record counts towards `journal_bytes`.
+    pub(crate) fn journal_weight(&self, record: &impl serde::Serialize) -> usize {
+        synod_types::codec::encoded_length(record).max(self.journal_bytes / Self::JOURNAL_RECORDS)
+    }
+}
+
 impl Default for Limits {
     fn default() -> Self {
         Self {

@@ -273,7 +273,14 @@ impl<R: Rules> Protocol for R {
         history: History,
         cx: &mut Context<'_, Self>,
     ) -> Self {
-        Self::start(config, records, &history, cx)
+        let read =
+            records.iter().map(|record| config.limits.journal_weight(record)).fold(0, usize::saturating_add);
+        let mut member = Self::start(config, records, &history, cx);
+        if !synod_types::mutant!("gen-13-start-counts-nothing") {
+            let common = member.common_mut();
+            common.journalled = common.journalled.saturating_add(read);
+        }
+        member
     }
 
     /// A halted member ignores all inputs.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_types::{Slot, codec};
+use synod_types::Slot;
 
 use super::messages::{Ballot, Command, Id, Phase, Record, State};
 use super::{Cx, EPaxos, Instance, Lead, Touched};
@@ -73,10 +73,6 @@ impl EPaxos {
     }
 
     pub(super) fn persist(&mut self, record: Record, cx: &mut Cx<'_>) {
-        let bytes = match &record {
-            Record::Body { payload, .. } => 24 + payload.bytes().len(),
-            other => codec::encode(other).len(),
-        };
-        self.common.persist(record, bytes, cx);
+        self.common.persist(record, cx);
     }
 }

@@ -29,7 +29,7 @@
 //!
 //! Departures from the paper: leaders have ballots as in Multi-Paxos, and phase 1 covers all slots at once. A
 //! member also treats a vote for a payload as its proposal, so a proposal that only some members received
-//! still gets decided. A member proposes one payload at a time, for the lowest slot that seems free.
+//! still gets decided. A member proposes for the lowest slot that seems free.
 //!
 //! Collisions are rare only if members propose different transactions at different times. So a member
 //! proposes the transactions of its own clients, and others only after a while ([`Pickup`]).
@@ -108,6 +108,8 @@ pub struct FastPaxos {
     /// Recent collisions, weighed against decisions in fast rounds.
     heat: u32,
     slots: BTreeMap<Slot, SlotState>,
+    /// When another member last proposed in a fast round.
+    rival_at: Option<Time>,
     /// The value that the driver has.
     pickup: Pickup,
     figures: Figures,

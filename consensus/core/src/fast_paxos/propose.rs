@@ -1,11 +1,15 @@
 //! Proposals: one payload at a time, for the lowest slot that seems free. A leader that proposes alone has several in
-//! flight.
+//! flight. So has a member that is far from the others, while none of them proposes.
 
-use synod_types::Slot;
+use synod_types::{Slot, mutant};
 
 use super::messages::{Message, Round, Vote};
 use super::{Cx, FastPaxos};
 use crate::committee::{Event, Payload, Pickup};
+use crate::time::Time;
+
+/// After so many round trips without a proposal of another member, a collision is unlikely.
+const CALM_ROUND_TRIPS: u64 = 8;
 
 impl FastPaxos {
     /// The lowest slot that is open to all members and seems free.
@@ -19,13 +23,21 @@ impl FastPaxos {
 
     /// The slot in which this member may propose now: an open one, or the next one if it leads and has opened
     /// none.
-    pub(super) fn place_to_propose(&self) -> Option<Slot> {
+    pub(super) fn place_to_propose(&self, now: Time) -> Option<Slot> {
         let may_propose = self.common.votes() && self.common.ended_at.is_none();
         let slot = match self.next_open() {
-            Some(slot) => (!self.common.proposing.has_own()).then_some(slot),
+            Some(slot) => (!self.common.proposing.has_own() || self.may_overlap(now)).then_some(slot),
             None => self.leadership.leads_by().map(|_| self.common.proposing.next),
         };
         slot.filter(|_| may_propose)
+    }
+
+    /// Whether a payload may enter the fast round beside this member's earlier ones (GEN-15). Beside a rival, each of
+    /// them would collide.
+    fn may_overlap(&self, now: Time) -> bool {
+        let is_calm =
+            |distance_ms| self.rival_at.is_none_or(|at| now.ms_since(at) / CALM_ROUND_TRIPS >= distance_ms);
+        self.common.pace.distance_ms().is_some_and(is_calm) && !mutant!("gen-15-one-fast-payload")
     }
 
     /// Reports when this member picks up other nodes' transactions, if this has changed. A leader that has
@@ -45,7 +57,7 @@ impl FastPaxos {
     /// Proposes a payload from the pool.
     pub(super) fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
         let digest = payload.digest();
-        let Some(slot) = self.place_to_propose().filter(|slot| self.common.has_room_at(*slot)) else {
+        let Some(slot) = self.place_to_propose(cx.now()).filter(|slot| self.common.has_room_at(*slot)) else {
             return self.common.give_up([digest], cx);
         };
         let waited = self.common.place(&payload, slot, cx);

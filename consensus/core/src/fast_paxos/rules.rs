@@ -88,6 +88,7 @@ impl Rules for FastPaxos {
             misses_a_member: false,
             calm_until: (Slot(0), Time(0)),
             heat: 0,
+            rival_at: None,
             slots: BTreeMap::new(),
             pickup: Pickup::default(),
             figures: Figures::default(),
@@ -151,7 +152,10 @@ impl Rules for FastPaxos {
             Message::AnyUncoordinated { ballot, from: first } => {
                 self.on_any(from, Open { ballot, from: first, is_coordinated: false }, cx);
             }
-            Message::Propose { slot, body } => self.on_propose(slot, body, cx),
+            Message::Propose { slot, body } => {
+                self.rival_at = Some(cx.now());
+                self.on_propose(slot, body, cx);
+            }
             Message::Accept { vote, body } => self.on_accept(from, vote, body, cx),
             Message::Voted(vote) => self.on_voted(from, vote, cx),
             Message::Heartbeat { ballot } => self.on_election(from, Election::Heartbeat(ballot), cx),
@@ -198,7 +202,7 @@ impl Rules for FastPaxos {
         let is_open = votes.any(|vote| Some(vote.round.ballot) == self.leadership.leader());
         self.common.progress.note_open(is_open, cx.now());
         self.tell_pickup(cx);
-        let Some(slot) = self.place_to_propose() else { return };
+        let Some(slot) = self.place_to_propose(cx.now()) else { return };
         self.common.flight.is_one_at_a_time = self.is_open(slot);
         if !self.is_open(slot) {
             return self.common.ask_pool_as_leader(slot, cx);
@@ -277,11 +281,6 @@ impl FastPaxos {
     }
 
     pub(super) fn persist(&mut self, record: Record, cx: &mut Cx<'_>) {
-        let bytes = match &record {
-            Record::Body { payload, .. } => 24 + payload.bytes().len(),
-            Record::Promised(_) | Record::Voted(_) => 64,
-            Record::Stable(certificate) => 96 + 64 * certificate.signatures.count(),
-        };
-        self.common.persist(record, bytes, cx);
+        self.common.persist(record, cx);
     }
 }

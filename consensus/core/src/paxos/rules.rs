@@ -251,12 +251,7 @@ impl Paxos {
     }
 
     pub(super) fn persist(&mut self, record: Record, cx: &mut Cx<'_>) {
-        let bytes = match &record {
-            Record::Body { payload, .. } => 24 + payload.bytes().len(),
-            Record::Promised(_) | Record::Accepted(_) => 64,
-            Record::Stable(certificate) => 96 + 64 * certificate.signatures.count(),
-        };
-        self.common.persist(record, bytes, cx);
+        self.common.persist(record, cx);
     }
 
     fn forget_old(&mut self) {

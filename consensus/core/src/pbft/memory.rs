@@ -71,17 +71,7 @@ impl Pbft {
     }
 
     pub(super) fn persist(&mut self, record: Record, cx: &mut Cx<'_>) {
-        let bytes = match &record {
-            Record::Body { payload, .. } => 24 + payload.bytes().len(),
-            Record::Accepted(_) => 128,
-            Record::Prepared(prepared) => 160 + 64 * prepared.prepares.count(),
-            Record::ViewChange(change) => 256 + change.content.prepared.len() * 512,
-            Record::NewView(new_view) => {
-                1024 + new_view.pre_prepares.len() * 512 * new_view.view_changes.len()
-            }
-            Record::Stable(certificate) => 96 + 64 * certificate.signatures.count(),
-        };
-        self.common.persist(record, bytes, cx);
+        self.common.persist(record, cx);
     }
 
     /// Writes the newest certificate to the journal if the slot is far above the one that a restart would

@@ -4,7 +4,7 @@
 //! a start, a member neither leads nor follows, because a leader's epoch must not be used again.
 
 use alloy_primitives::B256;
-use synod_types::{Slot, codec, mutant};
+use synod_types::{Slot, mutant};
 
 use super::election::Looking;
 use super::log::Log;
@@ -283,12 +283,8 @@ impl Zab {
 
     /// Writes a record. An observer promises nothing, so it writes none.
     pub(super) fn persist(&mut self, record: Record, cx: &mut Cx<'_>) {
-        let bytes = match &record {
-            Record::Body { payload, .. } => 24 + payload.bytes().len(),
-            other => codec::encode(other).len(),
-        };
         if self.common.votes() {
-            self.common.persist(record, bytes, cx);
+            self.common.persist(record, cx);
         }
     }
 }

@@ -201,6 +201,7 @@ impl<C: Chain> World<C> {
             let (now, wall) = (self.scheduler.now(), self.wall(at));
             let Some(replica) = self.processes[at].replica.as_mut() else { continue };
             replica.step(input, now, wall);
+            self.processes[at].has_stepped = true;
             self.carry_out(at);
         }
     }
@@ -210,9 +211,18 @@ impl<C: Chain> World<C> {
         let state = &mut self.processes[at];
         let Some(replica) = state.replica.as_mut() else { return };
         if let Some(frame) = replica.take_frame() {
-            state.node.write(frame);
+            let before = state.journal_bytes;
+            state.write(frame);
+            // The start's own records are written before the first step can trim the journal.
+            let is_too_long =
+                before.min(state.journal_bytes) > self.limits.journal_bytes && state.has_stepped;
             let event = Event::JournalSynced { process: at as u8, run: state.run };
             self.scheduler.schedule(now.plus_us(state.sync_us), event);
+            if is_too_long {
+                self.violate("A7", || {
+                    format!("process {at} adds to a journal of {before} bytes without trimming it")
+                });
+            }
         }
         while let Some(effect) = self.processes[at].replica.as_mut().and_then(Replica::next_effect) {
             self.act(at, effect);

@@ -10,10 +10,12 @@ use super::epochs::Memory;
 use super::ordering::Simulated;
 use super::sync::Fetching;
 use synod_consensus_core::committee::{Certificate, Committee, History, MemberIndex, Pickup, Signer};
+use synod_consensus_core::journal::Frame;
 use synod_consensus_core::protocol::Peer;
 use synod_consensus_core::random::Random;
 use synod_consensus_core::replica::Replica;
 use synod_consensus_core::time::Time;
+use synod_types::codec::encoded_length;
 
 /// One process.
 pub(super) struct Process<N, P: Simulated> {
@@ -27,6 +29,10 @@ pub(super) struct Process<N, P: Simulated> {
     pub(super) committee: Committee,
     /// The incarnation and epoch of the promises in its journal; `None` after it lost its disk.
     pub(super) memory: Option<Memory>,
+    /// The bytes of the records in its journal since that began anew. After a start, all records count.
+    pub(super) journal_bytes: usize,
+    /// Whether it has handled an input since its start.
+    pub(super) has_stepped: bool,
     /// The durable certificates of the last blocks of past epochs.
     pub(super) ends: BTreeMap<Epoch, Certificate>,
     /// When it last answered each member that was in another epoch.
@@ -73,6 +79,8 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
             signer: Some(signer),
             memory: Some(Memory { incarnation: 0, epoch: Some(committee.epoch()) }),
             committee,
+            journal_bytes: 0,
+            has_stepped: false,
             ends: BTreeMap::new(),
             shown: BTreeMap::new(),
             liar,
@@ -122,11 +130,20 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
         wall: UnixMillis,
     ) {
         let (proof, records) = (self.node.proof(), self.node.records());
+        self.journal_bytes = records.iter().map(encoded_length).sum();
+        self.has_stepped = false;
         self.run += 1;
         self.wake = None;
         let history = History { has_ended, ..self.node.history(&self.committee) };
         self.config = Some(config.clone());
         self.replica = Some(Replica::recover(config, records, history, &proof, seed, now, wall));
+    }
+
+    /// Passes a frame to the journal.
+    pub(super) fn write(&mut self, frame: Frame<P::Record>) {
+        let bytes: usize = frame.records.iter().map(encoded_length).sum();
+        self.journal_bytes = if frame.restates { 0 } else { self.journal_bytes + bytes };
+        self.node.write(frame);
     }
 
     pub(super) fn power_cut(&mut self, random: &mut Random) {

@@ -404,7 +404,7 @@ mod tests {
         slow_disks_depose_nobody: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         heavy_blocks_depose_nobody: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         narrow_links_carry_each_payload_once: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
-        small_payloads_overlap: Pbft Bpcon Paxos Zab;
+        small_payloads_overlap: Pbft Bpcon Paxos FastPaxos Zab;
         the_leader_is_urged: Pbft Bpcon Paxos Zab;
         an_idle_chain_has_its_heartbeat: Pbft Bpcon Paxos FastPaxos Zab EPaxos;
         the_block_interval_is_capped: Pbft Bpcon Paxos FastPaxos Zab EPaxos;

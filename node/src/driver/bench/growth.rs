@@ -8,12 +8,17 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
-use synod_consensus_core::committee::{Attestation, Attested, Certificate, Committee, Signatures, Signer};
+use synod_consensus_core::agreement::Record;
+use synod_consensus_core::committee::{
+    Attestation, Attested, Certificate, Committee, Limits, MemberIndex, Payload, Signatures, Signer,
+};
+use synod_consensus_core::pbft::messages::{Choice, Phase, Prepared, Vote};
+use synod_consensus_core::{Frame, Journal, pbft};
 use synod_ledger::disk::{Choices, Disk, DiskFile, RealDisk};
 use synod_ledger::execution::Proposal;
 use synod_ledger::log::blocks::OpenedBlocks;
 use synod_ledger::state::{StateRead, leaves};
-use synod_ledger::testing::{deploying, key, unsigned};
+use synod_ledger::testing::{deploying, unsigned};
 use synod_ledger::{Ledger, Options};
 use synod_types::address::address_of;
 use synod_types::amount::{GWEI, SYN};
@@ -21,16 +26,22 @@ use synod_types::genesis::{Member, Ordering};
 use synod_types::hash::sha256;
 use synod_types::transaction::SignedNative;
 use synod_types::{
-    Address, Gas, Genesis, Height, NativeTransaction, PublicKey, Signature, Transaction, U256, UnixMillis,
+    Address, Gas, Genesis, Height, NativeTransaction, PublicKey, SecretKey, Signature, Slot, Transaction,
+    U256, UnixMillis,
 };
 
 use crate::config::Config;
+use crate::driver::begin_seat;
 use crate::driver::committee::certificates::Certificates;
+use crate::driver::committee::keys::OwnKeys;
+use crate::driver::committee::seat::OwnSeat;
 use crate::driver::committee::{first_committee, open_certificates};
+use crate::driver::ordering::RecordJournal;
 use crate::driver::start::{INDEX, NodeError, open_ledger};
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::history::{BLOCKS, SharedBlocks};
 use crate::driver::storage::open::open_log;
+use crate::identity;
 
 /// The transfers in a full block.
 const FULL: usize = 2_000;
@@ -67,9 +78,13 @@ pub struct Loaded {
 
 /// The network of the bench. Account 0 has all the money.
 pub fn genesis() -> Genesis {
-    let member = |number: u64| Member { name: format!("member{number}"), key: key(number).public() };
+    let member = |number: u8| Member { name: format!("member{number}"), key: member_key(number).public() };
     let (members, alloc) = ((0..4).map(member).collect(), [(address(0), U256::from(SYN) << 64)].into());
     Genesis { ordering: Ordering::Pbft, members, alloc, ..synod_ledger::testing::genesis() }
+}
+
+fn member_key(number: u8) -> SecretKey {
+    SecretKey::from_seed(&[number; 32])
 }
 
 fn public(account: u64) -> PublicKey {
@@ -130,6 +145,7 @@ pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
     let [warm_transfer_us, any_transfer_us] =
         [chain.transfers(REGULARS.min(accounts))?, chain.transfers(accounts)?];
     chain.certify(true)?;
+    chain.fill_votes(&config.folder)?;
     std::mem::forget(chain);
     Ok(Loaded {
         warm_transfer_us,
@@ -203,7 +219,7 @@ impl Growing {
         let statement =
             Attested { position: head.commitment.position, height: head.height(), block_hash: head.hash };
         let sign = |member| {
-            let signer = Signer::new(&self.committee, key(member)).expect("it is a member");
+            let signer = Signer::new(&self.committee, member_key(member)).expect("it is a member");
             Attestation::new(&self.committee, &signer, statement).signature
         };
         let signatures =
@@ -219,6 +235,32 @@ impl Growing {
                 .and_then(|()| self.certificates.shelve_next())
                 .map_err(NodeError::Certificates)?;
             self.blocks.shelve()?;
+        }
+        Ok(())
+    }
+
+    /// Makes the folder that of a member whose journal is about to be trimmed, with votes for lone payments.
+    fn fill_votes(&self, folder: &Path) -> Result<(), NodeError> {
+        identity::write_plain(&folder.join(identity::VALIDATOR_KEY_FILE), &[1; 32])?;
+        begin_seat(folder, &member_key(1).public())?;
+        let seat = OwnSeat::new(folder.to_owned(), false, OwnKeys::of(member_key(1)));
+        let (mut journal, tip) = (seat.enter(&self.committee)?.journal, self.ledger.head().height().0);
+        let blocks = Limits::JOURNAL_RECORDS as u64 / 3;
+        for age in (0..blocks).rev() {
+            // A short chain has fewer slots, so they repeat.
+            let (slot, signature) = (Slot(tip - age % tip), Signature([0; 64]));
+            let payload =
+                Payload::new(age.to_be_bytes().repeat(32).into()).expect("its length is a payment's");
+            let choice = Choice { view: pbft::View(0), slot, digest: Some(payload.digest()) };
+            let pre_prepare = Vote { phase: Phase::PrePrepare, choice, member: MemberIndex(0), signature };
+            let prepared =
+                Prepared { pre_prepare, prepares: Signatures::from_parts(0b110, vec![signature; 2]) };
+            let accepted = vec![pbft::Record::Body { slot, payload }, pbft::Record::Accepted(pre_prepare)];
+            for records in [accepted, vec![pbft::Record::Prepared(prepared)]] {
+                let records = records.into_iter().map(Record::Pbft).collect();
+                let frame = Frame { number: journal.durable_through().next(), records, restates: false };
+                journal.write(&frame).map_err(NodeError::Memory)?;
+            }
         }
         Ok(())
     }

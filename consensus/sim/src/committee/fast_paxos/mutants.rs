@@ -26,6 +26,12 @@ pub const MUTANTS: &[Mutant] = &[
     running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
     running("gen-8-no-retransmit", "what gets lost is not said again"),
     running("certified-not-fetched", "certified blocks that do not come are not fetched"),
+    caught_by!(
+        "gen-15-one-fast-payload",
+        "a lone proposer waits for its payload in the fast round",
+        "GEN-15",
+        strain::small_payloads_overlap::<synod_consensus_core::fast_paxos::FastPaxos>
+    ),
     drilled!("fpx-1-majority", "a majority decides in a fast round", "FPX-1", two_of_three_decide_nothing),
     drilled!(
         "fpx-3-any-everywhere",

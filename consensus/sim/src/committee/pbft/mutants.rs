@@ -40,6 +40,7 @@ pub const MUTANTS: &[Mutant] = &[
     drilled!("gen-7-duplicate-signer", "one signer fills a certificate", "PBFT-15", one_signer_is_no_quorum),
     drilled!("gen-8-no-retransmit", "lost messages are not repeated", "GEN-8", what_is_pending_is_said_again),
     drilled!("gen-9-keep-all", "slots are kept until they are executed", "GEN-9", a_laggard_keeps_little),
+    running("gen-13-start-counts-nothing", "the journal's length counts from 0 after each start"),
     drilled!(
         "gen-13-drop-executed-bodies",
         "a journal that begins anew drops payloads that are executed but not certified",
