@@ -63,7 +63,7 @@ pub fn geometric_mean(ratios: &[f64]) -> Option<f64> {
 }
 
 /// How long a round took, and how many runs it had.
-fn time(round: Duration, clock: &dyn Fn() -> Duration, mut run: impl FnMut()) -> (Duration, u32) {
+pub(super) fn time(round: Duration, clock: &dyn Fn() -> Duration, mut run: impl FnMut()) -> (Duration, u32) {
     let (begin, mut count) = (clock(), 0u32);
     loop {
         run();
@@ -76,7 +76,7 @@ fn time(round: Duration, clock: &dyn Fn() -> Duration, mut run: impl FnMut()) ->
 }
 
 /// The median of the rounds, in seconds for one run.
-fn seconds(rounds: &[(Duration, u32)]) -> Option<f64> {
+pub(super) fn seconds(rounds: &[(Duration, u32)]) -> Option<f64> {
     let picoseconds = rounds.iter().map(|(spent, runs)| spent.as_nanos() * 1_000 / u128::from(*runs));
     synod_types::median(&picoseconds.collect::<Vec<_>>()).map(|picoseconds| picoseconds as f64 / 1e12)
 }

@@ -9,6 +9,7 @@ pub mod assembler;
 mod contracts;
 mod loops;
 mod measure;
+mod precompiles;
 #[cfg(feature = "beside-revm")]
 pub mod revm;
 
@@ -21,6 +22,7 @@ use serde_json::Value;
 
 pub use contracts::{TOKEN, token_data, transfer_data};
 pub use measure::{Measured, geometric_mean, measure};
+pub use precompiles::{SlowCalls, precompiles};
 
 /// A program with its inputs.
 #[derive(Debug, Clone)]

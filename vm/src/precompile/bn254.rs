@@ -31,7 +31,8 @@ pub(super) fn multiply(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u
     let left = charge(gas, MULTIPLY_GAS)?;
     let point = g1(&padded(input, 0))?;
     let factor = Fr::from_be_bytes_mod_order(&padded::<32>(input, 64));
-    write(point * factor, output);
+    // Only the projective form uses the curve's endomorphism, which halves the doublings.
+    write(point.into_group() * factor, output);
     Ok(left)
 }
 

@@ -1,9 +1,13 @@
 //! 256: checks a signature on the curve P-256, which passkeys use (EIP-7951).
+//!
+//! The crate `p256` checks the ranges and the key. The multiplication uses arkworks, which need not take constant time.
 
 use crate::gas::charge;
 use crate::halt::Halt;
+use ark_ec::{AffineRepr, CurveGroup};
+use ark_ff::{AdditiveGroup, BigInteger, Field, PrimeField};
+use ark_secp256r1::{Affine, Fq, Fr, Projective};
 use p256::EncodedPoint;
-use p256::ecdsa::signature::hazmat::PrehashVerifier;
 use p256::ecdsa::{Signature, VerifyingKey};
 
 const GAS: u64 = 6_900;
@@ -19,11 +23,71 @@ pub(super) fn verify(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64
     Ok(left)
 }
 
+/// SEC 1, section 4.1.4.
 fn check(input: &[u8]) -> Option<()> {
-    let (hash, rest) = input.split_first_chunk::<32>()?;
-    let (signature, key) = rest.split_first_chunk::<64>()?;
+    parse(input)?;
+    let [hash, r, s] = [0, 32, 64].map(|at| Fr::from_be_bytes_mod_order(&input[at..at + 32]));
+    let [x, y] = [96, 128].map(|at| Fq::from_be_bytes_mod_order(&input[at..at + 32]));
+    let inverse = s.inverse()?;
+    let sum = sum_of_multiples(hash * inverse, r * inverse, Affine::new_unchecked(x, y));
+    (Fr::from_be_bytes_mod_order(&sum.x()?.into_bigint().to_bytes_be()) == r).then_some(())
+}
+
+/// Refuses another length than 160 bytes, a number out of its range, and a key that is not on the curve.
+fn parse(input: &[u8]) -> Option<(VerifyingKey, Signature)> {
+    let (signature, key) = input.get(32..)?.split_first_chunk::<64>()?;
     // 4 marks a point with both coordinates. A key of another length is refused here.
     let point = EncodedPoint::from_bytes([&[4], key].concat()).ok()?;
-    let key = VerifyingKey::from_encoded_point(&point).ok()?;
-    key.verify_prehash(hash, &Signature::from_slice(signature).ok()?).ok()
+    Some((VerifyingKey::from_encoded_point(&point).ok()?, Signature::from_slice(signature).ok()?))
+}
+
+/// a·G + b·key, with one chain of doublings, two bits at a time (Shamir's trick).
+fn sum_of_multiples(a: Fr, b: Fr, key: Affine) -> Affine {
+    let mut table = [Projective::ZERO; 16];
+    for at in 1..16 {
+        table[at] = if at < 4 { table[at - 1] + Affine::generator() } else { table[at - 4] + key };
+    }
+    let (table, a, b) = (Projective::normalize_batch(&table), a.into_bigint().0, b.into_bigint().0);
+    let mut sum = Projective::ZERO;
+    for bit in (0..256).step_by(2).rev() {
+        let digit = |limbs: &[u64; 4]| (limbs[bit / 64] >> (bit % 64)) as usize % 4;
+        sum.double_in_place().double_in_place();
+        sum += table[digit(&a) + 4 * digit(&b)];
+    }
+    sum.into_affine()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use alloy_primitives::keccak256;
+    use p256::ecdsa::SigningKey;
+    use p256::ecdsa::signature::hazmat::{PrehashSigner, PrehashVerifier};
+
+    /// The keys ±1 to ±3 make points of the table equal, or the point at infinity.
+    #[test]
+    fn the_verdict_is_that_of_the_crate_p256() {
+        let small = [1i8, 2, 3, -1, -2, -3].map(Fr::from);
+        let random = (0..14).map(|seed| Fr::from_be_bytes_mod_order(&keccak256([seed])[..]));
+        for secret in small.into_iter().chain(random) {
+            let key = SigningKey::from_slice(&secret.into_bigint().to_bytes_be()).unwrap();
+            let point = key.verifying_key().to_encoded_point(false);
+            for hash in [[0; 32], [0xff; 32], keccak256(point).0] {
+                let signature: Signature = key.sign_prehash(&hash).unwrap();
+                let valid = [&hash[..], &signature.to_vec(), &point.as_bytes()[1..]].concat();
+                assert!(check(&valid).is_some());
+                let cancelling =
+                    (-Fr::from_be_bytes_mod_order(&valid[32..64]) * secret).into_bigint().to_bytes_be();
+                for at in (0..160).step_by(32) {
+                    for word in [&[0; 32][..], &[0xff; 32], &cancelling, &[1; 31]] {
+                        let input = [&valid[..at], word, &valid[at + 32..]].concat();
+                        let theirs =
+                            parse(&input).and_then(|(key, it)| key.verify_prehash(&input[..32], &it).ok());
+                        assert_eq!(check(&input), theirs, "{input:02x?}");
+                    }
+                }
+            }
+        }
+    }
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
-use synod_vm::bench::{Program, geometric_mean, measure, official, programs};
+use synod_vm::bench::{Program, geometric_mean, measure, official, precompiles, programs};
 
 use super::Figures;
 use crate::failure::{Failure, Outcome};
@@ -18,9 +18,11 @@ use crate::progress::Progress;
 /// The command that builds and runs the comparison.
 const COMPARE: &str = "cargo run --release -p synod-cli --features beside-revm -- bench vm";
 
-/// Measure the virtual machine: loops, token transfers, a swap, official programs
+/// Measure the virtual machine: loops, token transfers, a swap, official programs, precompiles
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  synod bench vm\n  synod bench vm loop --milliseconds 500")]
+#[command(
+    after_help = "Examples:\n  synod bench vm\n  synod bench vm loop --milliseconds 500\n  synod bench vm precompile"
+)]
 pub(crate) struct VmBench {
     /// A folder of programs in the format of state tests, such as ipsilon/evm-benchmarks [default: evm-benchmarks in
     /// $SYNOD_VECTORS, if that is set]
@@ -45,10 +47,18 @@ struct Line {
     ratio: Option<f64>,
 }
 
+/// A precompiled contract on its slowest known input.
+#[derive(Debug, Serialize)]
+struct Slowest {
+    precompile: &'static str,
+    million_gas_per_second: f64,
+}
+
 /// All programs.
 #[derive(Debug, Serialize)]
 struct Lines {
     programs: Vec<Line>,
+    precompiles: Vec<Slowest>,
     /// `null` in a build without revm.
     geometric_mean: Option<f64>,
 }
@@ -65,9 +75,12 @@ impl VmBench {
         if let Some(folder) = self.programs.or(vectors) {
             all.extend(read(&folder)?);
         }
-        let wanted = |program: &Program| self.names.iter().any(|name| program.name.contains(name.as_str()));
-        all.retain(|program| self.names.is_empty() || wanted(program));
-        if all.is_empty() {
+        let is_wanted =
+            |whole: &str| self.names.is_empty() || self.names.iter().any(|name| whole.contains(name));
+        all.retain(|program| is_wanted(&program.name));
+        let mut contracts = precompiles();
+        contracts.retain(|contract| is_wanted(&format!("precompiles {}", contract.name)));
+        if all.is_empty() && contracts.is_empty() {
             return Err(Failure::usage("no_program", "no program's name matches")
                 .hint("`synod bench vm` runs all programs and shows their names"));
         }
@@ -77,8 +90,14 @@ impl VmBench {
             progress.say(program.name.as_str());
             lines.push(line(program, round));
         }
+        let (begin, mut precompiles) = (Instant::now(), Vec::new());
+        for contract in contracts {
+            progress.say(contract.name);
+            let million_gas_per_second = contract.gas_per_second(round, &|| begin.elapsed()) / 1e6;
+            precompiles.push(Slowest { precompile: contract.name, million_gas_per_second });
+        }
         let ratios: Vec<f64> = lines.iter().filter_map(|line| line.ratio).collect();
-        let lines = Lines { programs: lines, geometric_mean: geometric_mean(&ratios) };
+        let lines = Lines { programs: lines, precompiles, geometric_mean: geometric_mean(&ratios) };
         Ok(Figures::new(&lines, lines.to_string()))
     }
 }
@@ -118,6 +137,17 @@ fn read(folder: &Path) -> Outcome<Vec<Program>> {
 
 impl fmt::Display for Lines {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(lowest) = self.precompiles.iter().map(|one| one.million_gas_per_second).reduce(f64::min) {
+            writeln!(formatter, "{:28} slowest Mgas/s", "precompile")?;
+            for Slowest { precompile, million_gas_per_second } in &self.precompiles {
+                writeln!(formatter, "{precompile:28} {million_gas_per_second:>14.1}")?;
+            }
+            writeln!(formatter, "a block of the slowest one takes a second for {lowest:.0} million gas")?;
+            if self.programs.is_empty() {
+                return Ok(());
+            }
+            writeln!(formatter)?;
+        }
         writeln!(formatter, "{:28} {:>11} {:>12} {:>9}  times revm", "program", "gas", "µs", "Mgas/s")?;
         for line in &self.programs {
             let (gas, time, speed) = (line.gas, line.microseconds, line.million_gas_per_second);
