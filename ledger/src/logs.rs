@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use alloy_primitives::{Bloom, keccak256};
-use synod_types::{Address, B256, BlockHash, Height, Log, Receipt, TransactionId, UnixMillis};
+use synod_types::{Address, B256, Block, BlockHash, Height, Log, Receipt, TransactionId, UnixMillis};
 
 use crate::history::BlockHistory;
 use crate::reader::Reader;
@@ -43,12 +43,22 @@ impl LogFilter {
 
     /// Whether an event matches.
     pub fn matches(&self, log: &Log) -> bool {
-        let fits = |(wanted, topic): (&Vec<B256>, Option<&B256>)| {
-            topic.is_some_and(|topic| wanted.is_empty() || wanted.contains(topic))
-        };
-        let topics = log.topics.iter().map(Some).chain(std::iter::repeat(None));
-        (self.addresses.is_empty() || self.addresses.contains(&log.address))
-            && self.topics.iter().zip(topics).all(fits)
+        self.matcher()(log)
+    }
+
+    /// The same for many events. A filter may name thousands of values, so they are sorted once.
+    pub fn matcher(&self) -> impl Fn(&Log) -> bool + use<> {
+        let Self { mut addresses, mut topics } = self.clone();
+        addresses.sort_unstable();
+        topics.iter_mut().for_each(|values| values.sort_unstable());
+        move |log| {
+            let fits = |(wanted, topic): (&Vec<B256>, &B256)| {
+                wanted.is_empty() || wanted.binary_search(topic).is_ok()
+            };
+            (addresses.is_empty() || addresses.binary_search(&log.address).is_ok())
+                && topics.len() <= log.topics.len()
+                && topics.iter().zip(&log.topics).all(fits)
+        }
     }
 }
 
@@ -130,22 +140,32 @@ pub enum LogsError {
 pub fn matching(
     filter: &LogFilter,
     height: Height,
-    (block_hash, time): (BlockHash, UnixMillis),
+    block: (BlockHash, UnixMillis),
     receipts: &[Receipt],
 ) -> Vec<FoundLog> {
+    each_matching(filter, height, block, receipts).collect()
+}
+
+/// The same one by one, for a caller that may need only the first few.
+pub fn each_matching<'a>(
+    filter: &LogFilter,
+    height: Height,
+    (block_hash, time): (BlockHash, UnixMillis),
+    receipts: &'a [Receipt],
+) -> impl Iterator<Item = FoundLog> + use<'a> {
+    let matches = filter.matcher();
     let all = (0..)
         .zip(receipts)
         .flat_map(|(index, receipt)| receipt.logs.iter().map(move |log| (index, receipt, log)));
-    let found = (0..).zip(all).filter(|(_, (_, _, log))| filter.matches(log));
-    let found = found.map(|(index, (transaction_index, receipt, log))| FoundLog {
+    let found = (0..).zip(all).filter(move |(_, (_, _, log))| matches(log));
+    found.map(move |(index, (transaction_index, receipt, log))| FoundLog {
         place: LogPlace { height, index },
         block_hash,
         time,
         transaction: receipt.transaction,
         transaction_index,
         log: log.clone(),
-    });
-    found.collect()
+    })
 }
 
 impl<H: BlockHistory> Reader<H> {
@@ -180,12 +200,15 @@ impl<H: BlockHistory> Reader<H> {
             if reads == PAGE_READS {
                 return Ok(LogsPage { logs: page.logs, next: Some(LogPlace { height, index: 0 }) });
             }
-            if let Some(next) = page.take(self.indexed_logs(filter, height)?) {
+            let (block, receipts) = self.indexed_receipts(height)?;
+            if let Some(next) =
+                page.take(each_matching(filter, height, (block.hash(), block.time()), &receipts))
+            {
                 return Ok(LogsPage { logs: page.logs, next: Some(next) });
             }
         }
         for block in kept {
-            let found = matching(filter, block.height(), (block.hash, block.time()), &block.receipts);
+            let found = each_matching(filter, block.height(), (block.hash, block.time()), &block.receipts);
             if let Some(next) = page.take(found) {
                 return Ok(LogsPage { logs: page.logs, next: Some(next) });
             }
@@ -234,11 +257,10 @@ impl<H: BlockHistory> Reader<H> {
         Ok((found, last))
     }
 
-    fn indexed_logs(&self, filter: &LogFilter, height: Height) -> Result<Vec<FoundLog>, LogsError> {
+    fn indexed_receipts(&self, height: Height) -> Result<(Block, Vec<Receipt>), LogsError> {
         let block = self.block_at(height).map_err(|error| LogsError::History(error.to_string()))?;
         let receipts = self.receipts(height)?;
-        let (block, receipts) = block.zip(receipts).ok_or(LogsError::NotIndexed(height))?;
-        Ok(matching(filter, height, (block.hash(), block.time()), &receipts))
+        block.zip(receipts).ok_or(LogsError::NotIndexed(height))
     }
 }
 
@@ -252,8 +274,8 @@ struct Page {
 
 impl Page {
     /// Adds a block's events. Returns the place of the first one for which there is no room.
-    fn take(&mut self, found: Vec<FoundLog>) -> Option<LogPlace> {
-        for log in found.into_iter().filter(|log| log.place >= self.from) {
+    fn take(&mut self, found: impl Iterator<Item = FoundLog>) -> Option<LogPlace> {
+        for log in found.filter(|log| log.place >= self.from) {
             if self.logs.len() == self.limit || self.bytes > PAGE_BYTES {
                 return Some(log.place);
             }

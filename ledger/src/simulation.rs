@@ -149,7 +149,14 @@ impl Run<'_> {
         let (mut calls, mut room) = (Vec::new(), block.gas_limit);
         for (index, planned) in (0..).zip(&planned.calls) {
             let call = self.complete(planned, &block, room)?;
-            let execution = self.call(&block, &call)?;
+            // A call that names no limit, or gets less than it names, cannot ask for more.
+            let has_the_rest = planned.gas_limit != Some(call.gas_limit);
+            let execution = self.call(&block, &call).map_err(|error| match error {
+                CallError::Refused(Refusal::IntrinsicGasTooLow { .. }) if has_the_rest => CallError::Plan(
+                    "block gas limit reached: all calls of a simulation share one block's gas, so simulate fewer at a time",
+                ),
+                error => error,
+            })?;
             room -= execution.gas_used;
             calls.push(SimulatedCall { hash: made_up_hash(b"call", &hash, index), call, execution });
         }

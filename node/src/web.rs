@@ -95,6 +95,12 @@ pub struct WebError {
     pub error: io::Error,
 }
 
+/// All addresses that the server answers, for tests.
+#[doc(hidden)]
+pub fn routes() -> impl Iterator<Item = &'static str> {
+    ["/metrics", "/health", "/ready"].into_iter().chain(Page::handlers().map(|(address, _)| address))
+}
+
 /// Advice for a web port that is taken.
 pub(crate) fn advice(address: SocketAddr) -> String {
     let choose = "choose another web.listen in node.toml, or with --web-listen";

@@ -171,6 +171,11 @@ pub trait Backend: Send + Sync + 'static {
     /// The genesis document's JSON.
     fn genesis(&self) -> serde_json::Value;
 
+    /// The length of that document's file; 0 if there is none.
+    fn genesis_bytes(&self) -> u64 {
+        0
+    }
+
     /// The current fees.
     fn fees(&self) -> FeesView;
 

@@ -1,6 +1,6 @@
 //! Answers a message, over HTTP or WebSocket: one call, or a batch.
 //!
-//! The checks of each call, in order: the rate of its address, the name of the method, the depth of the parameters, and
+//! The checks of each call, in order: the rate of its address, the name of the method, the shape of the parameters, and
 //! room for the answer.
 //!
 //! A batch runs its calls one after another, so it keeps other clients waiting no longer than one call does. When it has
@@ -12,17 +12,20 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
+use hyper::body::Bytes;
 use jsonrpsee::server::{ConnectionId, IdProvider, MethodCallback, Methods, SubscriptionState};
 use jsonrpsee::types::{Extensions, Id, Params, SubscriptionId};
 
 use super::caller::Caller;
-use super::depth::is_deeper_than;
 use super::ethereum::no_method;
-use super::limits::RpcLimits;
+use super::large;
+use super::limits::{CONTAINERS, FEW_CONTAINERS, FEW_VALUES, RpcLimits, VALUES};
 use super::message::{self, Entry, Message, Request};
 use super::rate::Rates;
 use super::requests::too_fast;
 use super::server::random_id;
+use super::shape::Shape;
+use super::shares::{Permit, Shares};
 use super::types::{ErrorCode, Refusal};
 
 /// How many consecutive submissions of a batch start together.
@@ -37,6 +40,8 @@ pub(super) struct Calls {
     /// The names of the methods that may be called; `None` for all.
     pub(super) only: Option<Vec<&'static str>>,
     pub(super) rates: Arc<Rates>,
+    /// For calls with many parameters, from parsing to the answer.
+    pub(super) complex: Shares,
     pub(super) limits: RpcLimits,
     pub(super) response_bytes: usize,
 }
@@ -52,11 +57,17 @@ impl Calls {
 
     /// The answer to a message that was paced already; `None` for notifications. It counts as unread from here on.
     pub(super) async fn answer(
-        &self,
-        message: &[u8],
-        caller: &Arc<Caller>,
+        self: Arc<Self>,
+        message: Bytes,
+        caller: Arc<Caller>,
         paced: Admission,
     ) -> Option<String> {
+        let answered =
+            large::run(message.len(), async move { self.answer_here(&message, &caller, paced).await });
+        answered.await.unwrap_or_else(|| Some(message::error(Id::Null, Refusal::internal())))
+    }
+
+    async fn answer_here(&self, message: &[u8], caller: &Arc<Caller>, paced: Admission) -> Option<String> {
         let most = self.limits.batch;
         let answer = match Message::read(message, most as usize) {
             Message::Batch(entries) => return self.batch(entries, caller).await,
@@ -133,9 +144,7 @@ impl Calls {
         let is_offered = self.only.as_ref().is_none_or(|names| names.contains(&method.as_str()));
         let callback =
             self.methods.method(&method).filter(|_| is_offered).ok_or_else(|| no_method(&method))?;
-        if is_deeper_than(params.unwrap_or_default().as_bytes(), self.limits.json_depth) {
-            return Err(Refusal::new(ErrorCode::Malformed, "the parameters are nested too deeply"));
-        }
+        let _permit = self.admit(params.unwrap_or_default(), caller).await?;
         caller.room().await?;
         let (params, most, mut extensions) = (Params::new(params), self.response_bytes, Extensions::new());
         extensions.insert(Arc::clone(caller));
@@ -160,6 +169,23 @@ impl Calls {
         };
         let is_sent = response.is_subscription() && !caller.is_in_batch;
         Ok((!is_sent).then(|| message::with_own_id(response.into_json())))
+    }
+
+    /// Checks the shape of a call's parameters, and waits until there is memory to parse them.
+    async fn admit(&self, params: &str, caller: &Caller) -> Result<Option<Permit>, Refusal> {
+        let shape = Shape::of(params.as_bytes());
+        if shape.depth > self.limits.json_depth {
+            return Err(Refusal::new(ErrorCode::Malformed, "the parameters are nested too deeply"));
+        }
+        if shape.containers > CONTAINERS || shape.values > VALUES {
+            let sentence =
+                format!("parameters have at most {CONTAINERS} objects and lists, and {VALUES} values");
+            return Err(Refusal::new(ErrorCode::LimitExceeded, sentence).hint("split the call"));
+        }
+        if shape.containers <= FEW_CONTAINERS && shape.values <= FEW_VALUES {
+            return Ok(None);
+        }
+        self.complex.acquire(&caller.pass.client).await.map(Some)
     }
 
     fn too_many_subscriptions(&self) -> Refusal {

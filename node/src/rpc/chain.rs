@@ -1,11 +1,14 @@
 //! The methods about the node, its chain, accounts and transactions.
 
+use std::sync::Arc;
+
 use alloy_primitives::hex::encode_prefixed;
 use synod_types::codec::TRANSACTION_LIMIT;
 use synod_types::{Height, Transaction};
 
 use super::backend::Backend;
-use super::context::{Answer, Call, json};
+use super::caller::Lane;
+use super::context::{Answer, Call, json, json_within, too_long};
 use super::types::{ErrorCode, Refusal};
 
 pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
@@ -13,7 +16,15 @@ pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn genesis<B: Backend>(call: Call<'_, B>) -> Answer {
-    call.read(|backend| Ok(backend.genesis())).await
+    let steps = call.steps()?;
+    let (kept, most) = (Arc::clone(&steps.context.genesis), steps.context.limits.response_bytes as usize);
+    let read = move |backend: &B| {
+        // The file may have spaces that the answer has not.
+        let may_fit = backend.genesis_bytes() <= 2 * most as u64;
+        let answer = if may_fit { json_within(&backend.genesis(), most) } else { Err(too_long(most)) };
+        answer.map_err(|refusal| refusal.hint("copy genesis.json from a node's folder"))
+    };
+    steps.on(Lane::Reads, move |backend| kept.get_or_init(|| read(backend)).clone()).await
 }
 
 pub(super) async fn fees<B: Backend>(call: Call<'_, B>) -> Answer {

@@ -1,6 +1,7 @@
 //! The state that the methods share: the node, and the bounded pools of threads on which they read it.
 
-use std::sync::Arc;
+use std::io;
+use std::sync::{Arc, OnceLock};
 
 use jsonrpsee::server::StopHandle;
 use jsonrpsee::types::{Extensions, Params};
@@ -15,7 +16,7 @@ use super::ethereum::{Followers, TestAccounts};
 use super::limits::RpcLimits;
 use super::methods::Method;
 use super::readers::Readers;
-use super::types::Refusal;
+use super::types::{ErrorCode, Refusal};
 use crate::serving::client::Client;
 
 /// The state that all methods share.
@@ -31,6 +32,8 @@ pub(super) struct Context<B> {
     pub(super) followers: Arc<Followers>,
     /// `None` unless the node signs for them.
     pub(super) test_accounts: Option<TestAccounts>,
+    /// The answer of `synod_genesis`, since a large genesis is not kept in memory in any other form.
+    pub(super) genesis: Arc<OnceLock<Answer>>,
     pub(super) stop: StopHandle,
 }
 
@@ -45,6 +48,7 @@ impl<B: Backend> Context<B> {
             executors: Readers::new(limits.executors, limits.waiting_executions),
             long_polls: Semaphore::new(limits.long_polls),
             followers: Arc::new(Followers::new(limits)),
+            genesis: Arc::default(),
             stop,
         }
     }
@@ -67,11 +71,47 @@ pub(super) fn json<T: Serialize>(view: &T) -> Box<RawValue> {
     to_raw_value(view).expect("the views are plain structs with text keys")
 }
 
-/// A read and the writing of its JSON. All have one type, so the pool's code is compiled once.
-type Reading<B> = Box<dyn FnOnce(&B) -> Answer + Send>;
+/// A view as JSON of at most so many bytes. A longer one is refused before it is written whole.
+pub(super) fn json_within<T: Serialize>(view: &T, most: usize) -> Answer {
+    let mut text = Bounded { bytes: Vec::with_capacity(128), most };
+    serde_json::to_writer(&mut text, view).map_err(|_| too_long(most))?;
+    let text = String::from_utf8(text.bytes).expect("JSON is UTF-8");
+    Ok(RawValue::from_string(text).expect("serde writes JSON"))
+}
+
+pub(super) fn too_long(most: usize) -> Refusal {
+    Refusal::new(ErrorCode::LimitExceeded, format!("Response is too big: an answer has at most {most} bytes"))
+        .hint("ask for less; synod_logs gives any number of events in pages")
+}
+
+struct Bounded {
+    bytes: Vec<u8>,
+    most: usize,
+}
+
+impl io::Write for Bounded {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.write_all(bytes).map(|()| bytes.len())
+    }
+
+    fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if self.bytes.len() + bytes.len() > self.most {
+            return Err(io::ErrorKind::WriteZero.into());
+        }
+        self.bytes.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// A read and the writing of its JSON, up to a length. All have one type, so the pool's code is compiled once.
+type Reading<B> = Box<dyn FnOnce(&B, usize) -> Answer + Send>;
 
 fn as_json<B, T: Serialize>(read: impl FnOnce(&B) -> Result<T, Refusal> + Send + 'static) -> Reading<B> {
-    Box::new(move |backend| Ok(json(&read(backend)?)))
+    Box::new(move |backend, most| json_within(&read(backend)?, most))
 }
 
 /// One call of a method.
@@ -145,7 +185,9 @@ impl<'a, B: Backend> Call<'a, B> {
 
     /// Reads, and writes the answer's JSON, on a thread of the lane.
     async fn answer_on(self, lane: Lane, read: Reading<B>) -> Answer {
-        self.steps()?.on(lane, read).await
+        let steps = self.steps()?;
+        let most = steps.answer_bytes();
+        steps.on(lane, move |backend| read(backend, most)).await
     }
 
     /// The call, for a method that reads more than once. All parameters have been read.
@@ -162,6 +204,13 @@ pub(super) struct Steps<'a, B> {
 }
 
 impl<B: Backend> Steps<'_, B> {
+    /// The most bytes of the answer.
+    pub(super) fn answer_bytes(&self) -> usize {
+        let limits = &self.context.limits;
+        (if self.caller.socket.is_some() { limits.message_response_bytes } else { limits.response_bytes })
+            as usize
+    }
+
     /// Reads on a thread of the lane. Many calls may be admitted while there is room for one large answer, so the room is
     /// checked again when the call runs.
     pub(super) async fn on<T, F>(&self, lane: Lane, read: F) -> Result<T, Refusal>
@@ -173,7 +222,7 @@ impl<B: Backend> Steps<'_, B> {
         let turn = caller.turn(lane).await;
         loop {
             caller.room().await?;
-            let seat = context.pool(lane).seat(turn.is_some()).await?;
+            let seat = context.pool(lane).seat(&caller.pass.client, turn.is_some()).await?;
             if caller.has_room() {
                 let backend = Arc::clone(&context.backend);
                 return seat.run(move || read(&backend)).await;

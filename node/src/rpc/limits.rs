@@ -9,6 +9,18 @@ use super::tokens::Tokens;
 const MIB: u32 = 1024 * 1024;
 /// How long a call waits for a thread before it is refused as busy.
 pub const THREAD_WAIT: Duration = Duration::from_secs(30);
+/// No call takes more memory, with the default limits of blocks. A test holds every method to it.
+pub const CALL_MEMORY: usize = 160 * MIB as usize;
+/// The further threads of each kind, for callers that have none of that kind.
+pub const SPARE_THREADS: usize = 4;
+/// The most objects and lists in the parameters of a call, and the most values in them.
+pub(super) const CONTAINERS: usize = 25_000;
+pub(super) const VALUES: usize = 200_000;
+/// Parameters with more objects and lists, or more values, take many times their bytes once they are parsed.
+pub(super) const FEW_CONTAINERS: usize = 32;
+pub(super) const FEW_VALUES: usize = 256;
+/// How many such calls are in progress, beside the spare ones.
+pub(super) const COMPLEX_CALLS: usize = 4;
 
 /// Where the server listens, and from where it may be called.
 #[derive(Debug, Clone)]
@@ -172,5 +184,22 @@ impl Default for RpcLimits {
 /// The bounds that no setting changes and that belong to single methods, in words, for the manual.
 #[doc(hidden)]
 pub fn of_methods() -> Vec<(&'static str, String)> {
-    [crate::driver::trial_limits(), super::ethereum::limits()].concat()
+    let of_all = vec![
+        (
+            "the memory of one call",
+            format!("{} MiB, on the fullest blocks of the default rules", CALL_MEMORY >> 20),
+        ),
+        ("the parameters of a call", format!("{CONTAINERS} objects and lists, {VALUES} values")),
+        (
+            "calls with many parameters",
+            format!(
+                "above {FEW_CONTAINERS} objects and lists or {FEW_VALUES} values: {COMPLEX_CALLS} at once; further calls wait"
+            ),
+        ),
+        (
+            "spare threads",
+            format!("{SPARE_THREADS} of each kind, and as many such calls, for callers that have none"),
+        ),
+    ];
+    [of_all, crate::driver::trial_limits(), super::ethereum::limits()].concat()
 }

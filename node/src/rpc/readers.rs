@@ -1,36 +1,42 @@
 //! A bounded pool of threads for reads, so that a slow disk never blocks the async executor.
 
-use std::sync::Arc;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
-
-use super::limits::THREAD_WAIT;
-use super::types::{ErrorCode, Refusal};
+use super::shares::{Permit, Shares, busy};
+use super::types::Refusal;
+use crate::serving::client::Client;
 
 /// The pool uses tokio's blocking threads. It bounds how many of them work for the RPC at once, and how many calls
 /// wait for one.
 #[derive(Debug)]
 pub(super) struct Readers {
-    seats: Arc<Semaphore>,
+    /// The node's runtime, which waits for the reads when the node stops.
+    runtime: Handle,
+    seats: Shares,
     queue: Semaphore,
 }
 
 /// A free thread of the pool.
 pub(super) struct Seat<'a> {
-    seat: OwnedSemaphorePermit,
+    runtime: &'a Handle,
+    seat: Permit,
     _place: Option<SemaphorePermit<'a>>,
 }
 
 impl Readers {
     pub(super) fn new(threads: usize, waiting: usize) -> Self {
-        Self { seats: Arc::new(Semaphore::new(threads)), queue: Semaphore::new(threads + waiting) }
+        Self {
+            runtime: Handle::current(),
+            seats: Shares::new(threads),
+            queue: Semaphore::new(threads + waiting),
+        }
     }
 
     /// Waits for a thread. A call that has a WebSocket's turn needs no place in the queue, since turns are bounded, too.
-    pub(super) async fn seat(&self, has_turn: bool) -> Result<Seat<'_>, Refusal> {
+    pub(super) async fn seat(&self, client: &Client, has_turn: bool) -> Result<Seat<'_>, Refusal> {
         let place = (!has_turn).then(|| self.queue.try_acquire()).transpose().map_err(|_| busy())?;
-        let seat = tokio::time::timeout(THREAD_WAIT, Arc::clone(&self.seats).acquire_owned()).await;
-        Ok(Seat { seat: seat.map_err(|_| busy())?.map_err(|_| Refusal::internal())?, _place: place })
+        Ok(Seat { runtime: &self.runtime, seat: self.seats.acquire(client).await?, _place: place })
     }
 }
 
@@ -41,8 +47,8 @@ impl Seat<'_> {
         T: Send + 'static,
         F: FnOnce() -> Result<T, Refusal> + Send + 'static,
     {
-        let Self { seat, _place } = self;
-        let reading = tokio::task::spawn_blocking(move || {
+        let Self { runtime, seat, _place } = self;
+        let reading = runtime.spawn_blocking(move || {
             let answer = read();
             drop(seat);
             answer
@@ -57,14 +63,12 @@ impl Seat<'_> {
     }
 }
 
-fn busy() -> Refusal {
-    Refusal::new(ErrorCode::Busy, "the node is answering too many reads").hint("try again shortly")
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::rpc::types::ErrorCode;
+    use std::sync::Arc;
     use std::sync::mpsc::sync_channel;
 
     impl Readers {
@@ -72,7 +76,7 @@ mod tests {
             &self,
             read: impl FnOnce() -> Result<u8, Refusal> + Send + 'static,
         ) -> Result<u8, Refusal> {
-            self.seat(false).await?.run(read).await
+            self.seat(&Client::Named("one".into()), false).await?.run(read).await
         }
     }
 

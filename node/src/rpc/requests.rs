@@ -14,9 +14,10 @@ use jsonrpsee::server::http::{content_type_is_json, response};
 use jsonrpsee::server::{HttpBody, HttpRequest, HttpResponse};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::depth::is_deeper_than;
+use super::large;
 use super::limits::RpcConfig;
 use super::rate::Rates;
+use super::shape::Shape;
 use super::tokens::{self, Pass};
 use super::types::{ErrorCode, Refusal};
 use crate::serving::slots::Slot;
@@ -212,10 +213,13 @@ impl RequestChecks {
             slot.merge(self.bodies.try_acquire_many(more).map_err(|_| busy())?);
             received.extend_from_slice(&data);
         }
-        if is_deeper_than(&received, limits.json_depth) {
+        let received = Bytes::from(received);
+        let json = received.clone();
+        let depth = large::run(json.len(), async move { Shape::of(&json).depth }).await.ok_or_else(busy)?;
+        if depth > limits.json_depth {
             return Err(malformed("the request's JSON is nested too deeply"));
         }
-        Ok((received.into(), slot))
+        Ok((received, slot))
     }
 }
 

@@ -28,9 +28,10 @@ use tokio::task::AbortHandle;
 use super::backend::Backend;
 use super::caller::Caller;
 use super::calls::Calls;
-use super::limits::{RpcConfig, RpcLimits};
+use super::limits::{COMPLEX_CALLS, RpcConfig, RpcLimits};
 use super::ordered::Orders;
 use super::requests::{Checked, RequestChecks};
+use super::shares::Shares;
 use super::stream::{GuardedStream, Outbox};
 use super::tokens::Pass;
 use super::{methods, ordered};
@@ -151,7 +152,7 @@ impl Drop for RpcServer {
 struct Shared {
     limits: RpcLimits,
     requests: RequestChecks,
-    http_calls: Calls,
+    http_calls: Arc<Calls>,
     websocket_calls: Arc<Calls>,
     /// Connections that became WebSockets.
     websockets: Arc<Semaphore>,
@@ -165,15 +166,17 @@ impl Shared {
     fn new(config: RpcConfig, methods: Methods, stop: StopHandle, running: watch::Sender<()>) -> Self {
         let limits = config.limits.clone();
         let requests = RequestChecks::new(config);
+        let complex = Shares::new(COMPLEX_CALLS);
         let calls = |response_bytes: u32| Calls {
             methods: methods.clone(),
             only: None,
+            complex: complex.clone(),
             rates: Arc::clone(&requests.rates),
             limits: limits.clone(),
             response_bytes: response_bytes as usize,
         };
         Self {
-            http_calls: calls(limits.response_bytes),
+            http_calls: Arc::new(calls(limits.response_bytes)),
             websocket_calls: Arc::new(calls(limits.message_response_bytes)),
             websockets: Arc::new(Semaphore::new(limits.websockets as usize)),
             slots: Slots::new("rpc", limits.connections, limits.connections_of_one),
@@ -275,7 +278,8 @@ async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> Ht
     let origin = request.headers().get(header::ORIGIN).cloned();
     let mut response = match shared.requests.check(request, connection.address, &connection.slot).await {
         Checked::Calls(pass, body, _counted) => {
-            let answer = shared.http_calls.answer(&body, &Arc::new(connection.caller(pass)), Ok(())).await;
+            let answer =
+                Arc::clone(&shared.http_calls).answer(body, Arc::new(connection.caller(pass)), Ok(())).await;
             response::ok_response(answer.unwrap_or_else(|| "null".to_owned()))
         }
         Checked::Upgrade(pass, request) => match Arc::clone(&shared.websockets).try_acquire_owned() {

@@ -101,8 +101,10 @@ impl<B: Backend> Subscriber<B> {
         if self.sink.is_closed() {
             return Ok(None);
         }
-        let (backend, seat) =
-            (Arc::clone(&self.context.backend), self.context.pool(Lane::Subscriptions).seat(true).await?);
+        let (backend, seat) = (
+            Arc::clone(&self.context.backend),
+            self.context.pool(Lane::Subscriptions).seat(&self.caller.pass.client, true).await?,
+        );
         let Some((value, messages)) = seat.run(move || read(&backend)).await? else { return Ok(None) };
         for message in &messages {
             self.send(message).await;

@@ -1,6 +1,7 @@
 //! `synod_subscribe`: events over WebSocket, each with a cursor from which another connection, or another node, can
 //! continue. [`super::subscriber`] sends them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jsonrpsee::core::RegisterMethodError;
@@ -48,7 +49,7 @@ async fn serve<B: Backend>(
 
 struct Subscription {
     topic: Topic,
-    accounts: Vec<Address>,
+    accounts: BTreeSet<Address>,
     /// For the topic `logs`.
     filter: Option<LogsFilter>,
 }
@@ -70,14 +71,20 @@ impl Subscription {
         }
         let filter = (topic == Topic::Logs).then(|| options.filter.unwrap_or_default());
         filter.as_ref().map_or(Ok(()), |filter| check_filter(filter, most))?;
-        let subscription = Self { topic, accounts: options.accounts, filter };
+        let subscription = Self { topic, accounts: options.accounts.into_iter().collect(), filter };
         let (tips, boundary) = (*context.backend.tips().borrow(), subscription.boundary());
         let after =
             options.cursor.unwrap_or(if boundary == Boundary::Settled { tips.settled } else { tips.head });
         let query = ChangesQuery { boundary, after, limit: 1, transactions: false, logs: None };
-        let _turn = caller.ok_or_else(Refusal::internal)?.turn(Lane::Reads).await;
+        let caller = caller.ok_or_else(Refusal::internal)?;
+        let _turn = caller.turn(Lane::Reads).await;
         let backend = Arc::clone(&context.backend);
-        context.pool(Lane::Reads).seat(true).await?.run(move || backend.changes(query)).await?;
+        context
+            .pool(Lane::Reads)
+            .seat(&caller.pass.client, true)
+            .await?
+            .run(move || backend.changes(query))
+            .await?;
         Ok((subscription, after))
     }
 
@@ -86,7 +93,7 @@ impl Subscription {
     }
 
     fn bytes(&self) -> usize {
-        size_of_val(&self.accounts[..]) + self.filter.as_ref().map_or(0, filter_bytes)
+        self.accounts.len() * size_of::<Address>() + self.filter.as_ref().map_or(0, filter_bytes)
     }
 
     fn steps(&self, backend: &impl Backend, after: Cursor) -> Steps<Event> {

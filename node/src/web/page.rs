@@ -18,7 +18,7 @@ use axum::http::StatusCode;
 use axum::http::header::{self, HeaderMap, HeaderValue};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::get;
+use axum::routing::{MethodRouter, get};
 use axum::{Extension, Router};
 use jsonrpsee::server::HttpBody;
 use synod_types::Address;
@@ -163,26 +163,27 @@ impl Page {
         let _ = self.calls.set(calls);
     }
 
-    pub(super) fn routes(self) -> Router {
-        let file = |(address, kind, content): &(&'static str, &'static str, &'static str)| {
-            let answer = ([(header::CONTENT_TYPE, *kind)], *content);
-            (*address, get(move || std::future::ready(answer)))
-        };
+    /// Each address of the page, with its handler.
+    pub(super) fn handlers() -> impl Iterator<Item = (&'static str, MethodRouter<Self>)> {
         let files = [("/", HTML, INDEX), ("/page/icon.svg", "image/svg+xml", ICON)];
-        let router = files
-            .iter()
-            .chain(FILES)
-            .map(file)
-            .fold(Router::new(), |router, (address, answer)| router.route(address, answer));
-        let view = |view: &'static str| {
-            get(move |Path(what): Path<String>| std::future::ready(explore(view, &what)))
-        };
-        let router =
-            EXPLORED.iter().fold(router, |router, (address, name)| router.route(address, view(name)));
-        router
-            .route("/page/settings.json", get(settings))
-            .route("/page/names.json", get(names))
-            .route("/page/rpc", get(calls))
+        let files = files.into_iter().chain(FILES.iter().copied()).map(|(address, kind, content)| {
+            let answer = ([(header::CONTENT_TYPE, kind)], content);
+            (address, get(move || std::future::ready(answer)))
+        });
+        let views = EXPLORED.map(|(address, view)| {
+            (address, get(move |Path(what): Path<String>| std::future::ready(explore(view, &what))))
+        });
+        let others = [
+            ("/page/settings.json", get(settings)),
+            ("/page/names.json", get(names)),
+            ("/page/rpc", get(calls)),
+        ];
+        files.chain(views).chain(others)
+    }
+
+    pub(super) fn routes(self) -> Router {
+        Self::handlers()
+            .fold(Router::new(), |router, (address, handler)| router.route(address, handler))
             .route_layer(middleware::from_fn_with_state(self.clone(), guard))
             .with_state(self)
     }

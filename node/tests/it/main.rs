@@ -3,6 +3,7 @@
 #![allow(clippy::print_stdout, clippy::unwrap_used)]
 
 mod ethereum;
+mod exhaustion;
 mod getwork;
 mod hostile_decoders;
 mod hostile_pool;

@@ -108,6 +108,10 @@ where
         serde_json::to_value(&**self.chain.reader().genesis().whole()).expect("a genesis serializes")
     }
 
+    fn genesis_bytes(&self) -> u64 {
+        self.config.folder.join(crate::home::GENESIS_FILE).metadata().map_or(0, |file| file.len())
+    }
+
     fn fees(&self) -> FeesView {
         let head = self.chain.reader().head();
         let (height, next_base_fee) = self.intake.pool.height_and_base_fee();

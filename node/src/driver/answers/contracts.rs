@@ -1,10 +1,11 @@
 //! Answers questions about contracts from the ledger's reader.
 
+use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use synod_ledger::call::{At, Bounds, CallError};
 use synod_ledger::disk::Disk;
-use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_BLOCKS, PAGE_LOGS, matching};
+use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_BLOCKS, PAGE_LOGS, each_matching};
 use synod_ledger::overrides::Question;
 use synod_ledger::simulation::{Base, Plan, SimulatedBlock, simulate};
 use synod_ledger::state::StateRead;
@@ -13,8 +14,10 @@ use synod_vm::tracer::{NoTracer, Tracer};
 use synod_vm::{Estimate, Execution, Host, Refusal as Refused, Status, Transaction, gas};
 
 use super::backend::{NodeBackend, POOL_PAGE};
+use super::history::PAGE_READS;
 use super::refusals;
 use crate::rpc::Trial;
+use crate::rpc::methods::HISTORY_LIMIT;
 use crate::rpc::types::{
     BlockReference, CallView, CodeView, ErrorCode, EstimateView, LogItem, LogView, LogsFilter, LogsPage,
     LogsRequest, Refusal, StorageView, revert_reason,
@@ -40,6 +43,10 @@ pub(crate) fn trial_limits() -> Vec<(&'static str, String)> {
         ),
         ("a page of `synod_logs`", format!("{PAGE_LOGS} events, {PAGE_BLOCKS} blocks")),
         ("a block's events in `synod_subscribe`", format!("{EVENT_LOGS}, {data} KiB of their data")),
+        (
+            "a page of `synod_history`",
+            format!("{HISTORY_LIMIT} items; fewer once it has read {PAGE_READS} transactions and events"),
+        ),
         ("`synod_pool`", format!("{POOL_PAGE} transactions")),
     ]
 }
@@ -211,23 +218,19 @@ impl<D: Disk> NodeBackend<D> {
         }
         let (hash, height) = (block.hash(), block.height());
         let kept = self.chain.reader().recent_block(&hash).filter(|kept| kept.has_receipts());
-        let receipts = match kept {
-            Some(kept) => kept.receipts.clone(),
-            None => self.receipts(height)?.unwrap_or_default(),
+        let receipts = match &kept {
+            Some(kept) => Cow::Borrowed(&kept.receipts[..]),
+            None => Cow::Owned(self.receipts(height)?.unwrap_or_default()),
         };
-        let found = matching(&asked, height, (hash, block.time()), &receipts);
-        if found.is_empty() {
-            return Ok(None);
+        let (mut told, mut bytes) = (Vec::new(), 0);
+        for found in each_matching(&asked, height, (hash, block.time()), &receipts) {
+            if told.len() == EVENT_LOGS || bytes > EVENT_BYTES {
+                return Ok(Some((told, true)));
+            }
+            bytes += found.log.data.len();
+            told.push(item(found));
         }
-        let mut bytes = 0_usize;
-        let told = found.iter().take(EVENT_LOGS).take_while(|one| {
-            let fits = bytes <= EVENT_BYTES;
-            bytes += one.log.data.len();
-            fits
-        });
-        let told: Vec<LogItem> = told.cloned().map(item).collect();
-        let more = told.len() < found.len();
-        Ok(Some((told, more)))
+        Ok((!told.is_empty()).then_some((told, false)))
     }
 
     /// An account's code.
@@ -334,8 +337,11 @@ fn untried(error: CallError) -> Refusal {
             let (code, hint) = cannot_begin(&refused);
             Refusal::new(code, refused.to_string()).hint(hint)
         }
-        CallError::Stopped => Refusal::new(ErrorCode::LimitExceeded, error.to_string())
-            .hint("make the call smaller, or ask a node of your own with higher limits"),
+        CallError::Stopped => Refusal::new(ErrorCode::LimitExceeded, error.to_string()).hint(format!(
+            "split the work: on every node a call has {} s and {} MiB",
+            TIME.as_secs(),
+            MEMORY_BYTES >> 20
+        )),
         CallError::Crowded => Refusal::new(ErrorCode::LimitExceeded, error.to_string())
             .hint("try again when they are in a block"),
         CallError::Plan(_) => Refusal::new(ErrorCode::Malformed, error.to_string()),

@@ -9,6 +9,9 @@ use super::backend::NodeBackend;
 use super::{refusals, views};
 use crate::rpc::types::{ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, Refusal};
 
+/// A page ends early after blocks and receipts with so many transactions and events, since each is read whole.
+pub(super) const PAGE_READS: usize = 500_000;
+
 /// The last place of the page before, and the account's money before it. A node without the first blocks finds the
 /// opening balance that way.
 struct Cursor {
@@ -36,14 +39,21 @@ impl<D: Disk> NodeBackend<D> {
         };
         let movements = last.map_or(Ok(Vec::new()), |last| reader.movements(&account, wanted, last, limit));
         let (movements, mut items) = (movements.map_err(refusals::internal)?, Vec::new());
+        let (mut taken, mut reads) = (0, 0);
         for of_one_block in movements.chunk_by(|left, right| left.place.height == right.place.height) {
-            items.extend(self.items(of_one_block, height)?);
+            items.extend(self.items(of_one_block, height, &mut reads)?);
+            taken += of_one_block.len();
+            if reads > PAGE_READS {
+                break;
+            }
         }
         for (gained, lost) in items.iter().map(|item| item.gained_and_lost(account)) {
             money = money.saturating_add(lost).saturating_sub(gained);
         }
-        let next_cursor =
-            movements.last().filter(|_| movements.len() == limit).map(|last| match (kinds, last.place) {
+        let next_cursor = movements[..taken]
+            .last()
+            .filter(|_| taken == limit || taken < movements.len())
+            .map(|last| match (kinds, last.place) {
                 (HistoryKinds::Transactions, place) => format!("{}.{}", place.height, place.index),
                 (_, place) => format!("{}.{}.{}.{money}", place.height, place.index, place.part),
             });
@@ -71,14 +81,25 @@ impl<D: Disk> NodeBackend<D> {
             .fold(U256::ZERO, |sum, reward| sum.saturating_add(reward.amount))
     }
 
-    /// An account's movements in one block. The block is read once for all of them.
-    fn items(&self, movements: &[Movement], tip: Height) -> Result<Vec<HistoryItem>, Refusal> {
+    /// An account's movements in one block. The block and each receipt are read once for all of them.
+    fn items(
+        &self,
+        movements: &[Movement],
+        tip: Height,
+        reads: &mut usize,
+    ) -> Result<Vec<HistoryItem>, Refusal> {
         let (reader, height) = (self.chain.reader(), movements[0].place.height);
         let Some(block) = reader.block_at(height).map_err(refusals::internal)? else { return Ok(Vec::new()) };
-        let indexes: Vec<u32> = movements.iter().map(|movement| movement.place.index).collect();
+        let by_transaction = || movements.chunk_by(|left, right| left.place.index == right.place.index);
+        let indexes: Vec<u32> = by_transaction().map(|some| some[0].place.index).collect();
         let receipts = reader.receipts_of(height, &indexes).map_err(refusals::internal)?;
         let (hash, time) = (block.hash(), block.time());
-        let items = movements.iter().zip(receipts).filter_map(|(movement, receipt)| {
+        *reads +=
+            block.transactions.len() + receipts.iter().flatten().map(|one| one.logs.len()).sum::<usize>();
+        let with_receipts = by_transaction()
+            .zip(&receipts)
+            .flat_map(|(some, receipt)| some.iter().map(move |movement| (movement, receipt.as_ref())));
+        let items = with_receipts.filter_map(|(movement, receipt)| {
             let Movement { place, from: sender, to, token, value, .. } = *movement;
             let kind = match movement.kind {
                 MovementKind::Transaction => {
@@ -88,7 +109,7 @@ impl<D: Disk> NodeBackend<D> {
                         (height, hash),
                         time,
                         place.index,
-                        &receipt?,
+                        receipt?,
                         tip,
                     ));
                 }

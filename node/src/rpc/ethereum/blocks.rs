@@ -14,7 +14,7 @@ use super::transaction::{Place, Style, TransactionAnswer, raw};
 use super::{if_found, receipt};
 use crate::rpc::backend::Backend;
 use crate::rpc::caller::Lane;
-use crate::rpc::context::{Answer, Call, json};
+use crate::rpc::context::{Answer, Call, json, json_within};
 use crate::rpc::types::{BlockReference, Refusal, TransactionStatusView};
 
 /// How long the question for a receipt waits for a block that is on its way.
@@ -133,12 +133,16 @@ fn place_of(found: &TransactionStatusView) -> Option<Place> {
 pub(super) async fn receipt<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let id: TransactionId = call.arguments.required()?;
     let steps = call.steps()?;
+    let most = steps.answer_bytes();
     let look = move |backend: &B| {
-        (!backend.is_imminent(id)).then(|| Ok(json(&receipt_of(backend, id)?))).transpose()
+        (!backend.is_imminent(id)).then(|| json_within(&receipt_of(backend, id)?, most)).transpose()
     };
     match steps.on(Lane::Reads, look).await? {
         Some(answer) => Ok(answer),
-        None => Ok(json(&receipt_within(&steps, id, MOMENT).await)),
+        None => {
+            let receipt = receipt_within(&steps, id, MOMENT).await;
+            steps.on(Lane::Reads, move |_| json_within(&receipt, most)).await
+        }
     }
 }
 
@@ -147,8 +151,7 @@ pub(super) fn receipt_of<B: Backend>(
     backend: &B,
     id: TransactionId,
 ) -> Result<Option<ReceiptAnswer>, Refusal> {
-    let found = backend.transaction(id)?;
-    let Some(Place { height, index, .. }) = place_of(&found) else { return Ok(None) };
+    let Some(Place { height, index, .. }) = place_of(&backend.transaction(id)?) else { return Ok(None) };
     let Some((block, receipts)) = executed(backend, BlockReference::Height(height))? else { return Ok(None) };
     // After a reorganisation, another transaction may be there.
     let is_there = receipts.get(index as usize).is_some_and(|receipt| receipt.transaction == id);

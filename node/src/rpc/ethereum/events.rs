@@ -14,7 +14,7 @@ use super::receipt::LogAnswer;
 use crate::rpc::backend::Backend;
 use crate::rpc::types::{BlockReference, Event, EventKind, LogsFilter, Refusal};
 
-/// The most blocks in the cache, and the most bytes of their events.
+/// The most blocks in the cache, and the most bytes of their events. The newest one stays, however large it is.
 const BLOCKS: usize = 256;
 const BYTES: usize = 32 * 1024 * 1024;
 
@@ -30,26 +30,28 @@ struct Kept {
 
 impl RecentEvents {
     /// The events for a follower when a block joins or leaves the chain. `step` must be from a query with the same
-    /// filter.
+    /// filter. The follower has the first `skipped` of them.
     pub(super) fn told<B: Backend>(
         &self,
         backend: &B,
         step: &Event,
         filter: &LogsFilter,
-    ) -> Result<Vec<LogAnswer>, Refusal> {
-        if step.logs.is_none() {
-            return Ok(Vec::new());
-        }
-        let filter = LogFilter { addresses: filter.addresses.clone(), topics: filter.topics.clone() };
-        let matching = |events: &Arc<[FoundLog]>| -> Vec<LogAnswer> {
-            events.iter().filter(|one| filter.matches(&one.log)).map(LogAnswer::from).collect()
+        skipped: usize,
+    ) -> Result<impl Iterator<Item = LogAnswer> + use<B>, Refusal> {
+        let (hash, joins) = (step.block.hash, step.kind == EventKind::Block);
+        let events = match step.logs {
+            None => Arc::default(),
+            Some(_) if joins => self.of_joined(backend, hash)?,
+            Some(_) => self.find(hash).unwrap_or_default(),
         };
-        let hash = step.block.hash;
-        if step.kind == EventKind::Block {
-            return Ok(matching(&self.of_joined(backend, hash)?));
+        let matches =
+            LogFilter { addresses: filter.addresses.clone(), topics: filter.topics.clone() }.matcher();
+        let mut places = Vec::from_iter((0..events.len()).filter(|at| matches(&events[*at].log)));
+        if !joins {
+            places.reverse();
         }
-        let gone = self.find(hash).map(|events| matching(&events)).unwrap_or_default();
-        Ok(gone.into_iter().rev().map(LogAnswer::removed).collect())
+        let answers = places.into_iter().skip(skipped).map(move |at| LogAnswer::from(&events[at]));
+        Ok(answers.map(move |answer| if joins { answer } else { answer.removed() }))
     }
 
     fn of_joined<B: Backend>(&self, backend: &B, hash: BlockHash) -> Result<Arc<[FoundLog]>, Refusal> {
@@ -61,6 +63,7 @@ impl RecentEvents {
             return Ok(Arc::default());
         };
         let found = matching(&LogFilter::default(), block.height(), (hash, block.time()), &receipts);
+        drop(receipts);
         let events: Arc<[FoundLog]> = found.into();
         self.kept().add(hash, Arc::clone(&events));
         Ok(events)
@@ -83,7 +86,7 @@ impl Kept {
         }
         self.bytes += size(&events);
         self.blocks.push_back((hash, events));
-        while self.blocks.len() > BLOCKS || self.bytes > BYTES {
+        while self.blocks.len() > BLOCKS || (self.bytes > BYTES && self.blocks.len() > 1) {
             let Some((_, oldest)) = self.blocks.pop_front() else { return };
             self.bytes -= size(&oldest);
         }

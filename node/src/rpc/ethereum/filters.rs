@@ -147,9 +147,8 @@ impl Followers {
                 cursor = step.cursor;
                 match search {
                     Some(search) if search.covers(step.block.height, step.block.hash) => {
-                        let told = self.events.told(backend, &step, &search.events)?;
-                        bytes += told.iter().map(LogAnswer::size).sum::<usize>();
-                        events.extend(told);
+                        let told = self.events.told(backend, &step, &search.events, 0)?;
+                        events.extend(told.inspect(|event| bytes += event.size()));
                     }
                     None if step.kind == EventKind::Block => blocks.push(step.block.hash.0),
                     _ => {}

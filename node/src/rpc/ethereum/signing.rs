@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use alloy_primitives::{Address, B256, Bytes, eip191_hash_message, hex};
 use serde::de::IgnoredAny;
-use serde_json::Value;
+use serde_json::value::RawValue;
 use synod_types::ethereum::{EthereumKey, EthereumSignature, EthereumTransaction};
 use synod_types::{Gas, TransactionId};
 use tokio::sync::Mutex;
@@ -133,10 +133,10 @@ pub(super) async fn personal_sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn sign_typed_data<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let (address, data): (_, Value) = (call.arguments.required()?, call.arguments.required()?);
+    let (address, data): (_, Box<RawValue>) = (call.arguments.required()?, call.arguments.required()?);
     let steps = call.steps()?;
     let key = account(steps.context, Some(address))?.key.clone();
-    steps.on(Lane::Executions, move |_| Ok(json(&signature(&key, &typed_data::signing_hash(data)?)))).await
+    steps.on(Lane::Executions, move |_| Ok(json(&signature(&key, &typed_data::signing_hash(&data)?)))).await
 }
 
 /// r, s, and v as 27 or 28.

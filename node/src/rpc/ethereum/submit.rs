@@ -13,7 +13,7 @@ use super::receipt::ReceiptAnswer;
 use super::{as_tools_know_it, beginning_with};
 use crate::rpc::backend::Backend;
 use crate::rpc::caller::Lane;
-use crate::rpc::context::{Answer, Call, Steps, json};
+use crate::rpc::context::{Answer, Call, Steps, json, json_within};
 use crate::rpc::types::{ErrorCode, Refusal, SubmitOutcome};
 
 /// How long `eth_sendRawTransactionSync` waits by default, and at most.
@@ -33,13 +33,16 @@ pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> A
     let wait = millis.map_or(USUAL_WAIT, |millis| Duration::from_millis(millis.to())).min(LONGEST_WAIT);
     let steps = call.steps()?;
     let id = submit(&*steps.context.backend, read(raw)?).await?;
-    receipt_within(&steps, id, wait).await.map(|receipt| json(&receipt)).ok_or_else(|| {
+    let receipt = receipt_within(&steps, id, wait).await.ok_or_else(|| {
         let sentence = format!(
             "the transaction was added to the pool but was in no block within {} ms",
             wait.as_millis()
         );
         Refusal::new(ErrorCode::NotIncluded, sentence).details(id.to_string().into())
-    })
+    })?;
+    // The transaction was made, so a busy pool of threads must not refuse this answer.
+    let most = steps.answer_bytes();
+    tokio::task::spawn_blocking(move || json_within(&receipt, most)).await.map_err(|_| Refusal::internal())?
 }
 
 fn read(raw: Vec<u8>) -> Result<EthereumTransaction, Refusal> {

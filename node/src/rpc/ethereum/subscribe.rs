@@ -2,7 +2,7 @@
 //!
 //! After a reorganisation, subscribers get the heads of the new branch, and once more the events of the old branch, with `removed`.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::{PendingSubscriptionSink, RpcModule};
@@ -23,7 +23,13 @@ use crate::rpc::backend::{Backend, Boundary, ChangesQuery};
 use crate::rpc::context::Context;
 use crate::rpc::contracts::filter_bytes;
 use crate::rpc::subscriber::{Steps, Subscriber};
-use crate::rpc::types::{BlockReference, Cursor, ErrorCode, EventKind, LogsFilter, Refusal};
+use crate::rpc::types::{BlockReference, Cursor, ErrorCode, Event, EventKind, LogsFilter, Refusal};
+
+/// How many events of a block wait in memory for one subscriber.
+const PART: usize = 4_000;
+
+/// A block whose events are being sent, and how many of them were.
+type Unfinished = Option<(Event, usize)>;
 
 /// The topic of a subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -79,7 +85,11 @@ async fn serve<B: Backend>(
     let (Some(subscriber), Ok(subscription)) = (accepted, opened) else { return };
     let ended = match subscription {
         Subscription::Chain(cursor, filter) => {
-            let steps = move |backend: &B, after| step(backend, &followers, after, filter.as_ref());
+            let unfinished = Mutex::new(None);
+            let steps = move |backend: &B, after| {
+                let mut unfinished = unfinished.lock().unwrap_or_else(PoisonError::into_inner);
+                step(backend, &followers, after, filter.as_ref(), &mut unfinished)
+            };
             subscriber.follow(Boundary::Head, cursor, steps).await
         }
         Subscription::Arrivals(arrivals, whole) => follow_pool(&subscriber, arrivals, whole).await,
@@ -118,6 +128,7 @@ fn step<B: Backend>(
     followers: &Followers,
     after: Cursor,
     filter: Option<&LogsFilter>,
+    unfinished: &mut Unfinished,
 ) -> Steps<News> {
     let query = ChangesQuery {
         boundary: Boundary::Head,
@@ -126,16 +137,23 @@ fn step<B: Backend>(
         transactions: false,
         logs: filter.cloned(),
     };
-    let Some(step) = backend.changes(query)?.pop() else { return Ok(None) };
-    let news = match filter {
-        Some(filter) => followers.events.told(backend, &step, filter)?.into_iter().map(News::Event).collect(),
+    if unfinished.is_none() {
+        *unfinished = backend.changes(query)?.pop().map(|step| (step, 0));
+    }
+    let Some((step, sent)) = unfinished else { return Ok(None) };
+    let news: Vec<News> = match filter {
+        Some(filter) => {
+            followers.events.told(backend, step, filter, *sent)?.take(PART).map(News::Event).collect()
+        }
         None if step.kind == EventKind::Block => {
             let block = backend.whole_block(BlockReference::Hash(step.block.hash))?;
             vec![News::Head(Box::new(BlockAnswer::head(&block)))]
         }
         None => Vec::new(),
     };
-    Ok(Some((step.cursor, news)))
+    *sent += news.len();
+    let finished = unfinished.take_if(|_| news.len() < PART);
+    Ok(Some((finished.map_or(after, |(step, _)| step.cursor), news)))
 }
 
 /// Sends transactions as they enter the pool, until the subscriber leaves. An error ends the subscription.

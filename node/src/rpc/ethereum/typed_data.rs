@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use alloy_dyn_abi::TypedData;
 use alloy_primitives::B256;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::value::RawValue;
 
 use crate::rpc::types::{ErrorCode, Refusal};
 
@@ -32,8 +32,8 @@ struct Member {
 }
 
 /// The hash to sign. Tools send the data as an object, or as a string of JSON.
-pub(super) fn signing_hash(data: Value) -> Result<B256, Refusal> {
-    let text = if let Value::String(text) = data { text } else { data.to_string() };
+pub(super) fn signing_hash(data: &RawValue) -> Result<B256, Refusal> {
+    let text = serde_json::from_str(data.get()).unwrap_or_else(|_| data.get().to_owned());
     if text.len() > MOST_BYTES {
         return Err(Refusal::new(
             ErrorCode::LimitExceeded,
@@ -76,12 +76,16 @@ fn malformed() -> Refusal {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
+    fn signing_hash(data: &Value) -> Result<B256, Refusal> {
+        super::signing_hash(&serde_json::value::to_raw_value(data).unwrap())
+    }
+
     fn of_types(types: &Value) -> Result<B256, Refusal> {
-        signing_hash(json!({ "types": types, "primaryType": "T0", "domain": {}, "message": { "a": [1] } }))
+        signing_hash(&json!({ "types": types, "primaryType": "T0", "domain": {}, "message": { "a": [1] } }))
     }
 
     /// The example of EIP-712.
@@ -103,7 +107,7 @@ mod tests {
             },
         });
         for data in [json!(data.to_string()), data] {
-            let hash = signing_hash(data).unwrap().to_string();
+            let hash = signing_hash(&data).unwrap().to_string();
             assert_eq!(hash, "0xbe609aee343fb3c4b28e1df9e632fca64fcfaede20f02e86244efddf30957bd2");
         }
     }

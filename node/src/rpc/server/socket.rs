@@ -130,7 +130,7 @@ async fn read(
         running.spawn(async move {
             let answer = match is_too_large {
                 true => Some(too_large(calls.limits.message_bytes)),
-                false => calls.answer(&message, &caller, paced).await,
+                false => calls.answer(message.into(), caller, paced).await,
             };
             if let Some(answer) = answer {
                 // The client may have left.

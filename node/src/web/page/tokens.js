@@ -47,7 +47,11 @@ export async function balanceOf(address, holder, block = "latest", absent = null
 /** The mark of a transfer of nothing that `holder` did not sign. It may plant an address that looks like a known one. */
 export async function markOf({ kind, id, value }, holder) {
   if (kind !== "token" || value !== "0") return null;
-  const { transaction } = await node.call("synod_transaction", id);
+  // A stranger's receipt may be too long for an answer.
+  const { transaction } = await node.call("synod_transaction", id).catch((error) => {
+    if (error.code === "limit_exceeded") return {};
+    throw error;
+  });
   if (transaction?.sender === holder) return null;
   return "a stranger caused this transfer of nothing: do not copy its address";
 }

@@ -1,0 +1,71 @@
+//! The shape of JSON, counted in one pass over the bytes without parsing them (RPC-1).
+//!
+//! The memory of parsed JSON follows its shape, not its length: the two bytes `{}` may become a struct of 400.
+
+/// How much a JSON text holds, outside its strings.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Shape {
+    /// The deepest nesting.
+    pub(super) depth: usize,
+    /// Objects and lists. serde takes a list for a struct, too.
+    pub(super) containers: usize,
+    /// Their members and items. An empty one counts as having one.
+    pub(super) values: usize,
+}
+
+impl Shape {
+    pub(super) fn of(json: &[u8]) -> Self {
+        let (mut shape, mut depth, mut rest) = (Self::default(), 0usize, json.iter());
+        while let Some(byte) = rest.next() {
+            match byte {
+                b'"' => rest = behind_string(rest.as_slice()).iter(),
+                b'[' | b'{' => {
+                    depth += 1;
+                    shape.depth = shape.depth.max(depth);
+                    shape.containers += 1;
+                    shape.values += 1;
+                }
+                b',' => shape.values += 1,
+                b']' | b'}' => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+        }
+        shape
+    }
+}
+
+/// The bytes after the string whose opening quote was just read. Long parameters are mostly strings, so `memchr` skips
+/// these.
+fn behind_string(mut json: &[u8]) -> &[u8] {
+    while let Some(at) = memchr::memchr2(b'"', b'\\', json) {
+        let escapes = usize::from(json[at] == b'\\');
+        json = json.get(at + 1 + escapes..).unwrap_or_default();
+        if escapes == 0 {
+            return json;
+        }
+    }
+    &[]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rpc_1_values_are_counted_outside_strings() {
+        assert_eq!(Shape::of(br#"[{"a":1,"b":",{["},[2],3]"#), Shape { depth: 2, containers: 3, values: 6 });
+    }
+
+    #[test]
+    fn rpc_1_depth_is_counted_outside_strings() {
+        let is_deeper_than = |json: &[u8], limit| Shape::of(json).depth > limit;
+        let nested = |depth: usize| format!("{}1{}", "[".repeat(depth), "]".repeat(depth));
+        assert!(!is_deeper_than(nested(64).as_bytes(), 64));
+        assert!(is_deeper_than(nested(65).as_bytes(), 64));
+        assert!(!is_deeper_than(format!("[\"{}\"]", "[".repeat(100)).as_bytes(), 64));
+        assert!(!is_deeper_than(b"[\"\\\"[[[\", {}]", 2));
+        assert!(is_deeper_than(b"[\"\\\\\", [[]]]", 2));
+        assert!(!is_deeper_than("[]".repeat(1000).as_bytes(), 1));
+        assert!(is_deeper_than(&[b'{'; 100_000], 64));
+    }
+}

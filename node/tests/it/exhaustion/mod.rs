@@ -1,0 +1,96 @@
+//! Gives every method and every route of the web port its heaviest requests, on a chain of the fullest blocks, and counts
+//! what the node allocates. `SYNOD_FULLNESS` sets their size in percent of the largest: 10, or 100 in the long tier.
+
+mod allocator;
+mod chain;
+mod requests;
+
+use std::time::Duration;
+
+use serde_json::Value;
+use synod_api::client::{Patience, Url, WebSocket, http};
+use synod_node::driver::Node;
+use synod_node::rpc::{ethereum, limits, methods};
+
+use self::allocator::{Allocated, measure};
+use self::chain::FullChain;
+
+/// A buffer that doubles may be twice as large as its content, and the node's other threads allocate, too.
+const NOISE: usize = 2 << 20;
+
+fn patience() -> Patience<'static> {
+    Patience::of(Duration::from_secs(300))
+}
+
+#[test]
+fn no_request_takes_memory_out_of_proportion() {
+    synod_hostile::alone(module_path!(), "no_request_takes_memory_out_of_proportion", || {
+        let percent: usize = std::env::var("SYNOD_FULLNESS").map_or(10, |text| text.parse().unwrap());
+        let most = limits::CALL_MEMORY * (percent + 70) / 170;
+        let (mut small, mut faults, mut highest) = (Vec::new(), Vec::new(), (0, String::new()));
+        each_request(percent / 10, |_, run| small.push(run()));
+        let mut small = small.into_iter();
+        each_request(percent, |name, run| {
+            let tenth = small.next().unwrap().in_all;
+            let is_bounded = |it: Allocated| it.at_once <= most && it.in_all <= 15 * tenth + NOISE;
+            let allocated = run();
+            highest = highest.clone().max((allocated.at_once >> 20, name.to_owned()));
+            // The index may have been written meanwhile.
+            if !is_bounded(allocated) && !(0..3).any(|_| is_bounded(run())) {
+                faults.push(format!("{name}: {allocated:?}, and {tenth} in all for a tenth"));
+            }
+        });
+        println!("the most memory: {} MiB for {}", highest.0, highest.1);
+        assert!(faults.is_empty(), "{}", faults.join("\n"));
+    });
+}
+
+/// Starts a node, and passes on each request's name with a function that sends it.
+fn each_request(percent: usize, mut visit: impl FnMut(&str, &dyn Fn() -> Allocated)) {
+    let (folder, runtime) = (tempfile::tempdir().unwrap(), tokio::runtime::Runtime::new().unwrap());
+    std::fs::write(folder.path().join("genesis.json"), chain::genesis(percent).to_json()).unwrap();
+    let mut config = crate::ethereum::config(folder.path());
+    (config.mining.enabled, config.storage.sync) = (false, false);
+    let node = runtime.block_on(Node::start(config.clone(), None)).unwrap();
+    let (stop, running) = (node.stopper(), runtime.spawn(node.run()));
+    let mut chain =
+        FullChain { url: Url::at(config.rpc.listen, "/"), percent, last: Vec::new(), filter: Value::Null };
+    chain.fill();
+    let mut seen = Vec::new();
+    for method in methods::all().chain(ethereum::methods()) {
+        for (at, params) in chain.requests(method, &mut seen).iter().enumerate() {
+            let body = format!(r#"{{"jsonrpc":"2.0","id":1,"method":"{}","params":{params}}}"#, method.name);
+            let name = format!("{} {params:.170}", method.name);
+            visit(&name, &|| {
+                let (answer, allocated) = measure(|| send(&chain.url, method.name, &body));
+                let answer = String::from_utf8_lossy(&answer[..answer.len().min(300)]);
+                assert!(
+                    at > 0 || !answer.contains("the parameter"),
+                    "{name} does not reach the method: {answer}"
+                );
+                assert!(!answer.contains("\"internal\""), "{name}: {answer}");
+                allocated
+            });
+        }
+    }
+    for route in synod_node::web::routes() {
+        let url = Url::at(config.web.listen, &route.replace("{what}", &"1".repeat(70 * percent)));
+        visit(route, &|| measure(|| assert!(http::get(&url, patience()).unwrap().starts_with("HTTP/1.1"))).1);
+    }
+    stop();
+    runtime.block_on(running).unwrap();
+}
+
+/// The answer. A subscription from a cursor is followed through the blocks with events.
+fn send(url: &Url, method: &str, body: &str) -> Vec<u8> {
+    if !method.ends_with("subscribe") {
+        return http::post(url, body.as_bytes(), patience()).unwrap();
+    }
+    let mut socket = WebSocket::open(url, patience()).unwrap();
+    socket.send(body.as_bytes()).unwrap();
+    let answer = socket.message(patience()).unwrap();
+    if body.contains("cursor") && String::from_utf8_lossy(&answer).contains("\"result\"") {
+        (0..3).for_each(|_| drop(socket.message(patience()).unwrap()));
+    }
+    answer
+}
