@@ -16,6 +16,7 @@ use crate::output::{Output, shown};
 use crate::wallet::keystore::Keystore;
 use crate::wallet::names::Names;
 use crate::wallet::network::{Network, Pin, Pinned};
+use crate::wallet::questions::Questions;
 
 /// How long a node may take to answer before another one is asked.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -41,6 +42,8 @@ pub(crate) struct Session {
     pub(crate) network: Network,
     /// Resolves account names on this network.
     pub(crate) names: Names,
+    /// The budget for questions to strangers' tokens.
+    pub(crate) questions: Questions,
 }
 
 /// A node that answers, on any network.
@@ -223,7 +226,7 @@ impl Context {
                 .note(format_args!("the local network was reset; the wallet now uses {}", network.title()));
         }
         let names = Names::on(home, &network);
-        Ok(Session { node, status, network, names })
+        Ok(Session { node, status, network, names, questions: Questions::default() })
     }
 
     /// Asks a yes-or-no question on the terminal. Without a terminal, `yes` must be set by a flag.

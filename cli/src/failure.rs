@@ -56,7 +56,7 @@ impl Failure {
     /// A failure with its exit code, its stable snake_case code and one sentence. The sentence may quote what the user
     /// typed, so tokens are taken out of it.
     pub(crate) fn new(exit: Exit, code: impl Into<Cow<'static, str>>, message: impl Into<String>) -> Self {
-        let (code, message) = (code.into(), redacted(&message.into()));
+        let (code, message) = (code.into(), shortened(&redacted(&message.into())));
         Self(Box::new(Parts { exit, code, message, hint: None, details: None }))
     }
 
@@ -85,7 +85,7 @@ impl Failure {
     /// The same with a hint: the next step.
     #[must_use]
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
-        self.0.hint = Some(hint.into());
+        self.0.hint = Some(shortened(&hint.into()));
         self
     }
 
@@ -128,6 +128,22 @@ impl Failure {
             "details": parts.details,
         }})
     }
+}
+
+/// A text without the middle of each line that is too long, as when it repeats a huge value from a file.
+fn shortened(text: &str) -> String {
+    const LONGEST_BYTES: usize = 4_096;
+    const KEPT: usize = 200;
+    let short = |line: &str| {
+        if line.len() <= LONGEST_BYTES {
+            return line.to_owned();
+        }
+        let left_out = line.chars().count() - 2 * KEPT;
+        let [start, end] =
+            [0, KEPT + left_out].map(|from| String::from_iter(line.chars().skip(from).take(KEPT)));
+        format!("{start}… {left_out} characters left out …{end}")
+    };
+    text.split_inclusive('\n').map(short).collect()
 }
 
 impl fmt::Display for Failure {

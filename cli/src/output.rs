@@ -8,6 +8,7 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 
 use serde::Serialize;
+pub(crate) use synod_api::shell::shell_word;
 pub(crate) use synod_files::escape::{in_quotes, shown};
 use synod_files::escape::{shown_json, shown_lines};
 
@@ -157,15 +158,6 @@ pub(crate) fn briefly(text: &str) -> Cow<'_, str> {
 pub(crate) fn quoted(name: &str) -> String {
     let is_one_word = name.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter));
     if is_one_word { name.to_owned() } else { in_quotes(name) }
-}
-
-/// A word as a shell needs it, for a command in a hint.
-pub(crate) fn shell_word(word: String) -> String {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "/.:_-+@%,=~".contains(letter);
-    match word.chars().all(is_plain) {
-        true => word,
-        false => format!("'{}'", shown(&word).replace('\'', "'\\''")),
-    }
 }
 
 fn json_line(object: &impl Serialize) -> String {

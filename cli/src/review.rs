@@ -6,7 +6,7 @@ use synod_types::amount::format_syn;
 use synod_types::rules::{NodeId, Settings};
 use synod_types::{Genesis, U256};
 
-use crate::output::shown;
+use crate::output::{shell_word, shown};
 
 /// The gas of the largest change.
 const CHANGE_GAS: u64 = 1_000_000;
@@ -63,7 +63,7 @@ impl Review {
                 "the node of {} is still listed, so it reads this closed network without a member's key; to end that, \
                  afterwards: synod validator deny node {}",
                 shown(member),
-                shown(listed)
+                shell_word(listed)
             ))
         })
     }

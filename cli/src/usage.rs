@@ -27,6 +27,8 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
     parsed.map_err(|error| {
         let has = |word: &str| std::env::args_os().any(|argument| argument == word);
         let wants_json = has("--json");
+        let has_escape =
+            std::env::args_os().any(|word| word.to_string_lossy().contains(['\x1b', '\u{9b}', '\r']));
         // After a mistyped `wallet import`, the shell must not run the secret words that were pasted behind it.
         let _left = (has("import") && std::io::stdin().is_terminal()).then_some(NothingLeft);
         match error.kind() {
@@ -39,8 +41,8 @@ pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
                 Output::new(true).failure(&mistake(&error));
                 Exit::Usage.into()
             }
-            _ if redacted(&error.to_string()) != error.to_string() => {
-                // clap would quote the token.
+            _ if redacted(&error.to_string()) != error.to_string() || has_escape => {
+                // clap would quote the token, or pass the escape code on to the terminal.
                 Output::new(false).failure(&mistake(&error));
                 Exit::Usage.into()
             }

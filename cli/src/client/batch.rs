@@ -12,7 +12,9 @@ use super::{CALL_TIMEOUT, CallError, Node, TOO_LARGE};
 
 /// The most calls in one request. A node on another machine answers as many in a second.
 pub(crate) const BATCH: usize = 500;
-/// How many bytes [`Node::outputs`] keeps of each.
+/// The most questions to contracts in one request. Even the slowest and the longest answers to so many come in time.
+pub(crate) const QUESTIONS: usize = 48;
+/// How many bytes [`Node::answers`] keeps of each output.
 const OUTPUT_LIMIT: usize = 1_024;
 
 impl Node {
@@ -47,13 +49,23 @@ impl Node {
     }
 
     /// The first bytes that each call returns, on the state of its own block. `None` if it fails, or the node lacks that
-    /// state. A stranger's contract may return so much that the node answers only one call at a time.
+    /// state.
     pub(crate) fn outputs(
         &self,
         calls: &[(CallRequest, BlockReference)],
     ) -> Result<Vec<Option<Bytes>>, CallError> {
-        let mut outputs = Vec::with_capacity(calls.len());
-        for group in calls.chunks(BATCH) {
+        let output = |view: Option<CallView>| view.filter(|view| view.succeeded).map(|view| view.output);
+        Ok(self.answers(calls)?.into_iter().map(output).collect())
+    }
+
+    /// The same with the outcome and the gas of each call. A stranger's contract may return so much that the node
+    /// answers only one call at a time.
+    pub(crate) fn answers(
+        &self,
+        calls: &[(CallRequest, BlockReference)],
+    ) -> Result<Vec<Option<CallView>>, CallError> {
+        let mut answers = Vec::with_capacity(calls.len());
+        for group in calls.chunks(QUESTIONS) {
             for (call, answer) in group.iter().zip(self.batch("synod_call", group, |call| json!(call))?) {
                 let answer: Result<CallView, _> = match answer {
                     Err(refusal) if refusal.code == ErrorCode::LimitExceeded => {
@@ -61,14 +73,17 @@ impl Node {
                     }
                     answer => answer.map_err(CallError::Refused),
                 };
-                let output = match answer {
+                let view = match answer {
                     Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Pruned => None,
-                    answer => Some(answer?).filter(|view| view.succeeded).map(|view| view.output),
+                    answer => Some(answer?),
                 };
-                outputs.push(output.map(|all| all.iter().take(OUTPUT_LIMIT).collect()));
+                answers.push(view.map(|view| {
+                    let output = view.output.iter().take(OUTPUT_LIMIT).collect();
+                    CallView { output, logs: Vec::new(), ..view }
+                }));
             }
         }
-        Ok(outputs)
+        Ok(answers)
     }
 
     /// Halves the batches for a node or a proxy whose limit is lower.
@@ -106,7 +121,8 @@ impl Node {
     ) -> Result<Answers<T>, CallError> {
         let (calls, request) = (params.len(), client::batch_request(method, params));
         let patience = Patience::of(CALL_TIMEOUT).unless(self.interrupted);
-        let body = http::post(&self.url, &request, patience).map_err(|error| self.no_answer(error))?;
+        let body =
+            http::post(&self.url, &request, patience).map_err(|error| self.no_answer_to(method, error))?;
         client::batch_answer(&body, calls)
             .map_err(|error| self.garbled(method, &error))?
             .map_err(CallError::Refused)

@@ -34,6 +34,8 @@ use crate::output::shown;
 
 /// How long an ordinary call may take.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a busy node may take to tell its status.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a long poll may take: the server holds it for 30 s.
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
 /// The error code for a request that a proxy refuses for its size.
@@ -274,8 +276,22 @@ impl Node {
         let id = self.next_request.fetch_add(1, Ordering::Relaxed);
         let patience = Patience::of(timeout).unless(self.interrupted);
         let body = http::post(&self.url, &client::request(id, method, params), patience)
-            .map_err(|error| self.no_answer(error))?;
+            .map_err(|error| self.no_answer_to(method, error))?;
         client::answer(&body).map_err(|error| self.garbled(method, &error))?.map_err(CallError::Refused)
+    }
+
+    /// A node tells its status without a thread. So one that still does after a timeout is busy, not down.
+    fn no_answer_to(&self, method: &str, error: HttpError) -> CallError {
+        let may_be_busy = matches!(error, HttpError::Timeout(_)) && method != "synod_status";
+        if !may_be_busy || self.status_within(STATUS_TIMEOUT).is_err() {
+            return self.no_answer(error);
+        }
+        let message =
+            format!("the node at {} is busy: it runs, but did not answer {method} in time", self.url);
+        CallError::Silent(
+            Failure::new(Exit::Unreachable, "busy", message)
+                .hint("try again shortly, or ask another node with --rpc"),
+        )
     }
 
     fn no_answer(&self, error: HttpError) -> CallError {

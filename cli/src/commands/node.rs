@@ -20,7 +20,7 @@ use super::settings::SettingsOptions;
 use super::testnet::kinds;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, shown};
+use crate::output::{count, shell_word, shown};
 use crate::wallet::password::PasswordSource;
 
 /// Run a node
@@ -111,6 +111,12 @@ impl NodeCommand {
             context.output.warning(
                 "this node admits everybody: --rpc-token-file is for its clients, and `synod node token NAME` guards it",
             );
+        }
+        if !genesis.testnet && Config::exposes_password(&self.config) {
+            let path = shell_word(self.config.display());
+            context.output.warning(format_args!(
+                "everybody may read the miners' password in {path}; run `chmod 600 {path}`"
+            ));
         }
         if self.check {
             let mut checked = Checked::new(&self.config, &config, &genesis);

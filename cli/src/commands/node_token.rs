@@ -17,6 +17,7 @@ use synod_node::rpc::tokens::{self, TokensFile};
 
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::output::shell_word;
 
 /// The file of a node whose settings name none yet.
 const USUAL_FILE: &str = "tokens.txt";
@@ -213,7 +214,7 @@ impl fmt::Display for Made<'_> {
             formatter,
             "✓ wrote the token of {}; use it with --rpc-token-file {}",
             self.name,
-            out.display()
+            shell_word(out.display())
         )
     }
 }

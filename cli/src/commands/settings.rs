@@ -18,7 +18,7 @@ use crate::wallet::names::{Names, address_in};
 #[command(next_help_heading = "The node")]
 pub(crate) struct SettingsOptions {
     /// The node's name
-    #[arg(long)]
+    #[arg(long, value_parser = new_name)]
     pub(crate) name: Option<String>,
     /// The address to serve JSON-RPC on
     #[arg(long, value_name = "IP:PORT")]
@@ -57,6 +57,17 @@ pub(crate) struct SettingsOptions {
     /// The log level, such as info or info,synod_node::network=debug
     #[arg(long, value_name = "LEVEL")]
     log_level: Option<String>,
+}
+
+/// Checks a new name for a node or a member. Stored names are not checked.
+///
+/// # Errors
+/// When it has a control character.
+pub(crate) fn new_name(text: &str) -> Result<String, &'static str> {
+    if text.contains(char::is_control) {
+        return Err("a name cannot hold a line break or another control character");
+    }
+    Ok(text.to_owned())
 }
 
 fn log_format() -> Choice<LogFormat> {

@@ -13,6 +13,7 @@ use synod_node::files::{self, FileError, read_text};
 
 use super::compiler::{self, Code, Found};
 use super::library::{self, Library};
+use super::nesting::{self, DEEPEST};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shell_word, shown};
 use crate::suggest;
@@ -106,7 +107,10 @@ fn interface(abi: Value) -> serde_json::Result<Option<JsonAbi>> {
     match abi {
         Value::Null => Ok(None),
         // Old compilers wrote the interface as a string inside the JSON.
-        Value::String(text) => serde_json::from_str(&text).map(Some),
+        Value::String(text) => interface(Value::Array(serde_json::from_str(&text)?)),
+        abi if nesting::of_json(&abi) > DEEPEST => {
+            Err(Error::custom(format!("a type has more than {DEEPEST} arrays and structs within each other")))
+        }
         // As for ethers: `["function total() view returns (uint256)"]`.
         Value::Array(lines) if !lines.is_empty() && lines.iter().all(Value::is_string) => {
             JsonAbi::parse(lines.iter().filter_map(Value::as_str)).map(Some).map_err(Error::custom)
@@ -203,12 +207,12 @@ fn uncompiled(path: &str, contract: Option<&str>) -> Option<Failure> {
     let name = contract.unwrap_or(stem);
     // Foundry names its folders of artifacts after the sources.
     if file.is_dir() {
-        let artifact = shell_word(file.join(format!("{name}.json")).display().to_string());
+        let artifact = shell_word(file.join(format!("{name}.json")).display());
         let failure = Failure::usage("bad_artifact", format!("{} is a folder", shown(path)));
         return Some(failure.hint(format!("give the artifact in it: {artifact}")));
     }
-    let (source, built) = (shell_word(path.to_owned()), format!("{stem}.json"));
-    let artifact = contract.map_or_else(|| shell_word(built.clone()), |name| word(&built, name));
+    let (source, built) = (shell_word(path), format!("{stem}.json"));
+    let artifact = contract.map_or_else(|| shell_word(&built), |name| word(&built, name));
     let hint =
         format!("compile it with `{compiler} {source} > {}`, and give {artifact} instead", shell_word(built));
     let message = format!("{} is source code, not a compiled contract", shown(path));

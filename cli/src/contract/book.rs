@@ -48,6 +48,7 @@ struct EntryFile {
     name: String,
     address: String,
     transaction: Option<String>,
+    #[serde(default, deserialize_with = "bounded")]
     abi: Option<JsonAbi>,
 }
 
@@ -302,6 +303,15 @@ impl<'a> Directory<'a> {
             ),
         })
     }
+}
+
+/// Earlier releases stored types of any depth. Such a contract keeps its name, without an interface.
+fn bounded<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<JsonAbi>, D::Error> {
+    let abi = serde_json::Value::deserialize(deserializer)?;
+    if super::nesting::of_json(&abi) > super::nesting::DEEPEST {
+        return Ok(None);
+    }
+    serde_json::from_value(abi).map_err(serde::de::Error::custom)
 }
 
 #[cfg(test)]

@@ -11,6 +11,8 @@
 
 use alloy_json_abi::{AbiItem, EventParam, Function, InternalType, Param};
 
+use super::nesting::{self, DEEPEST};
+
 /// A declaration. Types are in their full form: `uint256` for `uint`.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Declaration<'a> {
@@ -37,7 +39,7 @@ impl<'a> Declaration<'a> {
     pub(crate) fn read(text: &'a str) -> Option<Self> {
         let text = text.trim();
         let text = ["function ", "event "].iter().find_map(|word| text.strip_prefix(word)).unwrap_or(text);
-        let text = text.split(['{', ';']).next()?;
+        let text = text.split(['{', ';']).next().filter(|text| nesting::of_text(text) <= DEEPEST)?;
         let name = text[..text.find('(')?].trim();
         let is_name = |letter: char| letter.is_ascii_alphanumeric() || "_$".contains(letter);
         if name.is_empty() || !name.chars().all(is_name) {

@@ -13,7 +13,7 @@ use synod_types::Bytes;
 use super::argument::Addresses;
 use super::compiler::Code;
 use crate::failure::{Failure, Outcome};
-use crate::output::shown;
+use crate::output::{shell_word, shown};
 
 /// The length of an address in hex digits.
 const DIGITS: usize = 40;
@@ -167,7 +167,8 @@ fn demand_one(contract: &str, library: &Library, marks: &[Mark], needed: &[&str]
 }
 
 fn unlinked(contract: &str, missing: &[&str], needed: &[&str]) -> Failure {
-    let flags = missing.iter().map(|name| format!("--libraries {}=ADDRESS", shortest(name, needed)));
+    let flags =
+        missing.iter().map(|name| format!("--libraries {}=ADDRESS", shell_word(shortest(name, needed))));
     let flags = flags.collect::<Vec<_>>().join(" ");
     let message =
         format!("{} uses libraries without a given address: {}", shown(contract), list(missing, needed));

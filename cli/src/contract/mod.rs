@@ -21,6 +21,7 @@ pub(crate) mod event;
 mod examples;
 pub(crate) mod interface;
 pub(crate) mod library;
+mod nesting;
 pub(crate) mod number;
 mod quotes;
 pub(crate) mod reason;

@@ -13,6 +13,7 @@ use super::names::Name;
 use super::password::Password;
 use crate::failure::{Failure, Outcome};
 use crate::home::private_folder;
+use crate::output::shell_word;
 
 /// The longest key file that is read; one has some 500 bytes.
 const LENGTH_LIMIT: usize = 16 * 1024;
@@ -193,7 +194,7 @@ impl Keystore {
             format!(
                 "other users of this machine can read {path} (mode {mode:o}), so only the password protects the key; \
                  run `chmod 600 {path}`",
-                path = path.display()
+                path = shell_word(path.display())
             )
         })
     }

@@ -34,6 +34,7 @@ pub(crate) mod obstacle;
 pub(crate) mod outbox;
 pub(crate) mod pages;
 pub(crate) mod password;
+pub(crate) mod questions;
 pub(crate) mod recipients;
 pub(crate) mod secret;
 pub(crate) mod slip10;

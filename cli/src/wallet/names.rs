@@ -9,7 +9,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use synod_node::files::plain;
 use synod_types::address::{AddressError, address_of, format_address, parse_address};
@@ -123,6 +124,9 @@ impl Signer {
     }
 }
 
+/// How many unknown names get a suggestion. Each is compared with all known names, and a list may have thousands.
+const SUGGESTED: usize = 20;
+
 /// Resolves names to accounts.
 #[derive(Debug, Clone)]
 pub(crate) struct Names {
@@ -137,13 +141,24 @@ pub(crate) struct Names {
     contacts: OnceLock<Outcome<Contacts>>,
     /// The name to show for each address, once one was needed.
     titles: OnceLock<Outcome<BTreeMap<Address, Name>>>,
+    /// How many names were unknown so far.
+    unknown: Arc<AtomicUsize>,
 }
 
 impl Names {
     /// Knows the names of this home's keys and contacts and, with `testnet`, the `devN` accounts. Knows no contracts.
     pub(crate) fn new(home: Home, testnet: bool) -> Self {
         let (book, contacts, titles) = (OnceLock::new(), OnceLock::new(), OnceLock::new());
-        Self { keystore: Keystore::new(&home.wallet()), home, testnet, network: None, book, contacts, titles }
+        Self {
+            keystore: Keystore::new(&home.wallet()),
+            home,
+            testnet,
+            network: None,
+            book,
+            contacts,
+            titles,
+            unknown: Arc::default(),
+        }
     }
 
     /// Knows all names on `network`.
@@ -307,6 +322,13 @@ impl Names {
             return Failure::failed("unknown_key", message)
                 .hint("`synod wallet list` shows the accounts that can sign");
         }
+        let failure =
+            Failure::failed("unknown_name", format!("there is no account called {} here", in_quotes(text)));
+        if self.unknown.fetch_add(1, Ordering::Relaxed) >= SUGGESTED {
+            return failure.hint(
+                "`synod wallet list` shows the accounts, and `synod wallet contact list` the contacts",
+            );
+        }
         let mut known: Vec<String> =
             self.keystore.names().unwrap_or_default().iter().map(ToString::to_string).collect();
         known.extend(self.book().entries().iter().map(|entry| entry.name.to_string()));
@@ -314,8 +336,6 @@ impl Names {
         if self.testnet {
             known.extend((0..10).map(|index| format!("dev{index}")));
         }
-        let failure =
-            Failure::failed("unknown_name", format!("there is no account called {} here", in_quotes(text)));
         let near = suggest::nearest(&text.to_lowercase(), known.iter().map(String::as_str));
         failure.hint(match (self.label_like(text), near) {
             (Some(label), _) => format!(

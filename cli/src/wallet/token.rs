@@ -13,6 +13,7 @@ use synod_types::{Address, Bytes, U256};
 
 use super::names::{Account, Name};
 use super::pages::{PAGE, Pages};
+use super::questions;
 use crate::amount::{decimal, is_coin_unit};
 use crate::client::Settle;
 use crate::context::Session;
@@ -88,12 +89,20 @@ impl Token {
     /// # Errors
     /// When the node does not answer.
     pub(crate) fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
+        Self::ask_by(session, addresses, |calls| session.node.outputs(calls).settle())
+    }
+
+    fn ask_by(
+        session: &Session,
+        addresses: &[Address],
+        ask: impl FnOnce(&[(CallRequest, BlockReference)]) -> Outcome<Vec<Option<Bytes>>>,
+    ) -> Outcome<Vec<Option<Self>>> {
         // ERC-721 has balances, too, but refuses to tell that of the zero address.
         let three = |to: &Address| {
             [question(*to, DECIMALS.into()), question(*to, SYMBOL.into()), balance_of(*to, Address::ZERO)]
         };
         let questions = addresses.iter().flat_map(three).map(|call| (call, BlockReference::Latest));
-        let answers = session.node.outputs(&Vec::from_iter(questions)).settle()?;
+        let answers = ask(&Vec::from_iter(questions))?;
         let token = |(address, [decimals, symbol, balance]): (&Address, &[Option<Bytes>; 3])| {
             let contract = Account { name: session.names.title(*address)?, address: *address };
             let places = decimals.as_ref().and_then(number).and_then(|places| usize::try_from(places).ok());
@@ -115,7 +124,8 @@ impl Token {
             let contract = Account { name: session.names.title(*address)?, address: *address };
             Ok(token.unwrap_or(Self { contract, symbol: String::new(), decimals: 0, has_decimals: false }))
         };
-        addresses.iter().zip(Self::ask(session, addresses)?).map(or_bare).collect()
+        let tokens = Self::ask_by(session, addresses, |calls| questions::ask(session, calls))?;
+        addresses.iter().zip(tokens).map(or_bare).collect()
     }
 
     /// The call that moves `amount` of a token to `to`.
@@ -141,7 +151,9 @@ impl Token {
     /// # Errors
     /// When the node or the token does not answer.
     pub(crate) fn balance(&self, session: &Session, holder: Address, at: BlockReference) -> Outcome<U256> {
-        balances(session, &[self.contract.address], holder, at)?.pop().flatten().ok_or_else(|| {
+        let mut outputs =
+            session.node.outputs(&[(balance_of(self.contract.address, holder), at)]).settle()?;
+        outputs.pop().flatten().as_ref().and_then(number).ok_or_else(|| {
             let message = format!("{} is no ERC-20 token: it does not tell balances", self.contract.short());
             Failure::usage("not_a_token", message)
         })
@@ -196,7 +208,7 @@ pub(crate) fn balances(
     at: BlockReference,
 ) -> Outcome<Vec<Option<U256>>> {
     let questions = Vec::from_iter(tokens.iter().map(|token| (balance_of(*token, holder), at)));
-    Ok(session.node.outputs(&questions).settle()?.iter().map(|output| number(output.as_ref()?)).collect())
+    Ok(questions::ask(session, &questions)?.iter().map(|output| number(output.as_ref()?)).collect())
 }
 
 /// The call that asks a token for the balance of `holder`.

@@ -21,6 +21,7 @@ mod fast_paxos;
 mod faults;
 mod init;
 mod keys;
+mod limits;
 mod lists;
 mod mistakes;
 mod operator;

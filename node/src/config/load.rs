@@ -113,6 +113,23 @@ impl Config {
         toml::to_string_pretty(self).expect("a configuration always serializes")
     }
 
+    /// Takes the miners' password from the value of `SYNOD_GETWORK_PASSWORD`. Spaces may be part of it, but line ends are not.
+    #[doc(hidden)]
+    pub fn apply_password(&mut self, given: Option<String>) {
+        if let Some(password) = given.filter(|password| !password.trim().is_empty()) {
+            self.getwork.password = Password::new(password.trim_end_matches(['\r', '\n']));
+        }
+    }
+
+    /// Whether the file at `path` holds the miners' password, and every user of this machine may read it.
+    #[doc(hidden)]
+    pub fn exposes_password(path: &Path) -> bool {
+        use std::os::unix::fs::MetadataExt;
+        path.metadata().is_ok_and(|file| file.mode() & 0o004 != 0)
+            && Self::read_with(path, |_| None)
+                .is_ok_and(|config| !config.getwork.password.as_str().is_empty())
+    }
+
     fn apply_environment(&mut self, given: impl Fn(&str) -> Option<String>) -> Result<(), ConfigError> {
         // Containers and shells pass an unset variable as an empty string, and leave spaces around values.
         let variable = |name: &str| {
@@ -140,11 +157,7 @@ impl Config {
         if let Some(listen) = parse("SYNOD_GETWORK_LISTEN")? {
             self.getwork.listen = listen;
         }
-        // Spaces may be part of a password, but line ends are not.
-        let password = given("SYNOD_GETWORK_PASSWORD").filter(|password| !password.trim().is_empty());
-        if let Some(password) = password {
-            self.getwork.password = Password::new(password.trim_end_matches(['\r', '\n']));
-        }
+        self.apply_password(given("SYNOD_GETWORK_PASSWORD"));
         if let Some(level) = variable("SYNOD_LOG") {
             self.log.level = level;
         }

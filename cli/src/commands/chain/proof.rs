@@ -11,6 +11,7 @@ use synod_types::address::format_address;
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::output::shell_word;
 
 /// Fetch a proof of an account's balance, for `synod chain verify`
 #[derive(Debug, Args)]
@@ -56,7 +57,7 @@ impl Proof {
             Some(_) => {
                 let local = context.home()?.testnet().join("genesis.json");
                 let genesis = if local.is_file() { local } else { PathBuf::from("genesis.json") };
-                format!("--genesis {}", genesis.display())
+                format!("--genesis {}", shell_word(genesis.display()))
             }
             None => format!("--block {}", proof.block_hash),
         };
@@ -75,6 +76,6 @@ impl fmt::Display for Written {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { file, address, height, trust, .. } = self;
         writeln!(formatter, "✓ {file} proves the balance of {address} at block {height}")?;
-        write!(formatter, "  next     synod chain verify {file} {trust}")
+        write!(formatter, "  next     synod chain verify {} {trust}", shell_word(file))
     }
 }

@@ -12,7 +12,7 @@ use crate::client::Settle;
 use crate::commands::chain::peers::members_that_stay_apart;
 use crate::context::{Answering, Context};
 use crate::failure::Outcome;
-use crate::output::shown;
+use crate::output::{shell_word, shown};
 
 /// How long members may take to connect after a start.
 const ACQUAINTANCE: Duration = Duration::from_secs(3);
@@ -48,7 +48,7 @@ pub(super) fn examine(
     let liars = liars(context, &view, status, &answering.node.evidence().unwrap_or_default());
     warnings.splice(
         0..0,
-        liars.iter().map(|(name, lie)| format!("{name} has lied{lie}; {}", against(&view, name))),
+        liars.iter().map(|(name, lie)| format!("{} has lied{lie}; {}", shown(name), against(&view, name))),
     );
     let mut concerns = concerns(&view, status);
     let cause = found.iter().find(|one| ["other_genesis", "two_machines"].contains(&one.code.as_str()));
@@ -57,9 +57,10 @@ pub(super) fn examine(
             "all members run, so mend the connections between them; `synod chain peers` shows these",
         )
     });
-    let idle_liar = liars.iter().map(|(name, _)| name).find(|name| {
-        view.members.iter().any(|member| shown(&member.name) == **name && member.votes == Some(false))
-    });
+    let idle_liar = liars
+        .iter()
+        .map(|(name, _)| name)
+        .find(|name| view.members.iter().any(|member| member.name == **name && member.votes == Some(false)));
     for concern in &mut concerns {
         if let Some(liar) = idle_liar.filter(|_| concern.hint.contains("validator rejoin")) {
             concern.hint = against(&view, liar);
@@ -95,7 +96,7 @@ fn liars(
         let made_to = || {
             folders::has_lied(context, status, &member.name).then(|| " in `synod testnet attack`".to_owned())
         };
-        Some((shown(&member.name).into_owned(), proven.or_else(made_to)?))
+        Some((member.name.clone(), proven.or_else(made_to)?))
     };
     view.members.iter().filter_map(caught).collect()
 }
@@ -103,6 +104,7 @@ fn liars(
 /// The advice about a liar. Its key is never trusted again.
 fn against(view: &CommitteeView, liar: &str) -> String {
     let model = Ordering::from_name(&view.ordering).and_then(fault_model);
+    let liar = shell_word(liar);
     let replace = format!("`synod validator replace {liar}` gives its place to a new key");
     match model.is_some_and(|model| Quorums::new(view.members.len() - 1, model).is_ok()) {
         true => format!("`synod validator remove {liar}` removes it, and {replace}"),

@@ -46,7 +46,7 @@ use super::settings::SettingsOptions;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
-use crate::output::{count, shown};
+use crate::output::{count, shell_word, shown};
 use crate::review::Review;
 use crate::wallet::draft::Wei;
 use crate::wallet::password::PasswordSource;
@@ -335,7 +335,7 @@ impl Made {
             [node] => {
                 let idle = self.created && self.mining.is_some() && !self.mines;
                 let mining = if idle { " --mine 1 --reward-to NAME" } else { "" };
-                writeln!(formatter, "  synod node --config {}{mining}", node.config)?;
+                writeln!(formatter, "  synod node --config {}{mining}", shell_word(&node.config))?;
             }
             _ => writeln!(
                 formatter,
@@ -349,7 +349,8 @@ impl Made {
             )?;
             return self.wait_for_a_vote(formatter);
         }
-        let first = self.nodes.first().map(nodes::MadeNode::shown_address).unwrap_or_default();
+        let first =
+            self.nodes.first().map(nodes::MadeNode::shown_address).map(shell_word).unwrap_or_default();
         write!(
             formatter,
             "  to add a node later, give it {} and an address:\n  synod init FOLDER --genesis genesis.json --bootstrap {first}",
@@ -376,7 +377,7 @@ impl Made {
         write!(
             formatter,
             "\n  the node has no vote yet; a member can add it to the committee:\n  synod validator add {} --key {key} --out change.json --member FOLDER",
-            shown(&node.name)
+            shell_word(&node.name)
         )
     }
 }

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use serde::Serialize;
-use synod_files::write::{Existing, write_public};
+use synod_files::write::{Existing, write_private, write_public};
 use synod_node::config::{Config, Settings};
 use synod_node::home::GENESIS_FILE;
 use synod_node::network::{Endpoint, PeerAddress};
 use synod_types::{Genesis, PublicKey};
 
 use super::keys::{KEY_FILES, NodeKeys};
-use crate::commands::settings::SettingsOptions;
+use crate::commands::settings::{SettingsOptions, new_name};
 use crate::failure::{Failure, Outcome};
 use crate::home::private_folder;
 use crate::wallet::names::{Name, NameError};
@@ -175,6 +175,8 @@ impl Nodes {
                     format!("--node {}: another node has the same name or address", node.name),
                 ));
             }
+            new_name(&node.name)
+                .map_err(|problem| Failure::usage("bad_name", problem).hint("give one with --name"))?;
             let mut config = Config::default();
             // Earlier releases can join a network of the fork Cancun, and they refuse this setting.
             if genesis.ordering.has_committee() && genesis.fork != synod_types::ForkName::Cancun {
@@ -189,6 +191,9 @@ impl Nodes {
                 announce: [settings.announce.clone(), told].concat(),
                 ..settings.clone()
             });
+            if config.getwork.enabled {
+                config.apply_password(std::env::var("SYNOD_GETWORK_PASSWORD").ok());
+            }
             let refused =
                 |error: synod_node::config::ConfigError| Failure::usage("config", error.to_string());
             config.check().map_err(refused)?;
@@ -267,12 +272,13 @@ impl Configured {
             config.p2p.peers.extend(self.others(index));
             private_folder(&node.folder)?;
             keys.write(&node.folder, password)?;
-            let write = |file: &str, text: String| {
-                let path = node.folder.join(file);
-                write_public(&path, text.as_bytes(), Existing::Keep).map_err(|error| written(&path, &error))
+            let write = |file: &str, text: String, is_secret: bool| {
+                let (path, write) =
+                    (node.folder.join(file), if is_secret { write_private } else { write_public });
+                write(&path, text.as_bytes(), Existing::Keep).map_err(|error| written(&path, &error))
             };
-            write(CONFIG_FILE, config.to_toml())?;
-            write(GENESIS_FILE, genesis.to_json() + "\n")?;
+            write(CONFIG_FILE, config.to_toml(), config.getwork.enabled)?;
+            write(GENESIS_FILE, genesis.to_json() + "\n", false)?;
             warnings.extend(config.warnings(genesis).into_iter().filter(|_| index == 0));
             let name = keys.peer;
             made.push(MadeNode {

@@ -20,7 +20,7 @@ use super::change::folder_of_node;
 use crate::commands::settings::recipient;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::count;
+use crate::output::{count, shell_word};
 use crate::wallet::draft::Wei;
 
 /// The hint for a folder without certified balances.
@@ -189,8 +189,9 @@ impl fmt::Display for Written {
         )?;
         write!(
             formatter,
-            "  next       synod init NAME --ordering {} --alloc-file {file} --node NAME=ADDRESS:PORT …",
-            self.ordering
+            "  next       synod init NAME --ordering {} --alloc-file {} --node NAME=ADDRESS:PORT …",
+            self.ordering,
+            shell_word(file)
         )
     }
 }

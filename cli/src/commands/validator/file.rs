@@ -18,7 +18,7 @@ use super::fate::{is_foreign, unless_pending};
 use super::ready::{self, Force};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::quoted;
+use crate::output::{quoted, shell_word};
 
 /// Approve a change of the committee
 #[derive(Debug, Args)]
@@ -201,6 +201,7 @@ impl fmt::Display for Written {
         writeln!(formatter, "  members    {}", members.join(", "))?;
         writeln!(formatter, "  state      pending; void if another change ends epoch {} first", self.epoch)?;
         write!(formatter, "  approvals  {} of {} needed\n  next       ", self.approvals, self.quorum)?;
+        let file = shell_word(file);
         if self.approvals < self.quorum {
             write!(formatter, "another member runs: synod validator sign {file} --member FOLDER")
         } else {

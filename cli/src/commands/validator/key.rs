@@ -13,6 +13,7 @@ use synod_types::PublicKey;
 use crate::commands::init::keys::{KEY_FILES, NodeKeys};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::output::shell_word;
 use crate::wallet::password::PasswordSource;
 
 /// Make a member's keys before its network is made
@@ -83,7 +84,8 @@ impl fmt::Display for MadeKeys {
         writeln!(formatter, "  the founder runs: synod init NET --ordering pbft … --member NAME={key}")?;
         write!(
             formatter,
-            "  then, with the founder's genesis.json: synod init {folder} --genesis genesis.json --bootstrap ADDRESS"
+            "  then, with the founder's genesis.json: synod init {} --genesis genesis.json --bootstrap ADDRESS",
+            shell_word(folder)
         )
     }
 }

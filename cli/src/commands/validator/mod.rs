@@ -75,6 +75,7 @@ pub(crate) enum Validator {
 )]
 pub(crate) struct Add {
     /// The member's name; on a test network, the name of a local node, whose key is used
+    #[arg(value_parser = super::settings::new_name)]
     name: String,
     /// The public key for its votes, 64 hex digits, as `synod init --genesis` and `synod validator key` print it
     #[arg(long, value_name = "KEY", value_parser = parse_key)]

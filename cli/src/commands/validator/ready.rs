@@ -21,7 +21,7 @@ use super::change::{Standing, folder_of_node, ordering_of};
 use crate::client::{CallError, Settle};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, shown};
+use crate::output::{count, shell_word, shown};
 
 /// A member that is at most this many blocks behind counts as being at the tip, because the others continue while it
 /// answers.
@@ -221,7 +221,7 @@ impl Next<'_> {
         match nodes.max_by_key(|one| (fits(one), one.height)) {
             None if self.has_no_journal(member) => Err(format!(
                 "its node has no votes/ for its key, so it needs `synod validator rejoin {}` afterwards",
-                shown(&member.name)
+                shell_word(&member.name)
             )),
             None => Err("no node with its key is connected".to_owned()),
             Some(one) if !fits(one) => {
@@ -244,7 +244,7 @@ impl Next<'_> {
                 format!(
                     "the incarnation of {name} is unknown, because its node or the asked one has an older release; if it \
                      does not vote afterwards, it needs `synod validator rejoin {name}`",
-                    name = shown(&member.name)
+                    name = shell_word(&member.name)
                 )
             }),
         }

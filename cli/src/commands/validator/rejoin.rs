@@ -10,7 +10,7 @@ use super::ChangeOptions;
 use super::change::{self, Standing};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::shown;
+use crate::output::shell_word;
 
 /// Readmit a member that lost its votes
 ///
@@ -48,11 +48,11 @@ impl Rejoin {
             let message = format!("{} still lies to the others, so it cannot rejoin", member.name);
             return Err(Failure::new(Exit::Refused, "still_lies", message).hint(format!(
                 "end its attack first: synod testnet stop {name} && synod testnet start {name}",
-                name = member.name
+                name = shell_word(&member.name)
             )));
         }
         member.incarnation = prepare_rejoin(&folder, member, standing.record.epoch)
-            .map_err(|error| refusal(error, &shown(&member.name), &folder))?;
+            .map_err(|error| refusal(error, &member.name, &folder))?;
         let what = format!("readmit {} as incarnation {}", member.name, member.incarnation);
         let change = standing.change(members)?;
         self.options.pursue(context, standing, change, &what)
@@ -60,6 +60,7 @@ impl Rejoin {
 }
 
 fn refusal(error: RejoinError, name: &str, folder: &Path) -> Failure {
+    let name = shell_word(name);
     let no_key = || {
         let message =
             format!("the validator.key in {} is missing, or is not the key of {name}", folder.display());

@@ -18,7 +18,7 @@ use super::change::{self, Standing};
 use super::{ChangeOptions, parse_key};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::shown;
+use crate::output::{shell_word, shown};
 use crate::wallet::keystore::{random_secret, seal};
 use crate::wallet::password::PasswordSource;
 
@@ -107,7 +107,7 @@ pub(super) fn show_next_key(context: &Context, folder: &Path, password: &Passwor
         context.output.warning(format_args!(
             "this folder has no votes/, and a key alone gives no vote: after the replacement, run `synod validator \
              rejoin {}`",
-            shown(&name)
+            shell_word(&name)
         ));
     }
     context.output.result(&NextKey { folder: folder.display().to_string(), key, name });
@@ -150,8 +150,9 @@ impl fmt::Display for NextKey {
         writeln!(formatter, "  key   {key}")?;
         write!(
             formatter,
-            "  next  synod validator replace {} --key {key} --out change.json --member {folder}",
-            shown(name)
+            "  next  synod validator replace {} --key {key} --out change.json --member {}",
+            shell_word(name),
+            shell_word(folder)
         )
     }
 }

@@ -14,7 +14,7 @@ use super::balances::{FOLDER, stopped_folder};
 use crate::commands::init::state::StateFile;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::count;
+use crate::output::{count, shell_word};
 use crate::wallet::draft::Wei;
 
 /// Write the whole last state and its rules to a file, to start a new network with them
@@ -123,8 +123,9 @@ impl fmt::Display for Written {
         writeln!(formatter, "  checksum   {}", self.checksum)?;
         write!(
             formatter,
-            "  next       synod init NAME --ordering {} --state {file} --node NAME=ADDRESS:PORT …",
-            self.ordering
+            "  next       synod init NAME --ordering {} --state {} --node NAME=ADDRESS:PORT …",
+            self.ordering,
+            shell_word(file)
         )
     }
 }

@@ -102,6 +102,7 @@ impl Balance {
             let tokens = tokens.map_err(warn).unwrap_or_default();
             balances.accounts.push(Held::new(account, &view, Maturity::ask(&session, &view)?, &tokens));
         }
+        balances.warnings.extend(session.questions.warning());
         context.output.result(&balances);
         balances.warnings.iter().for_each(|warning| context.output.warning(warning));
         Ok(())

@@ -12,7 +12,7 @@ use synod_types::amount::format_syn;
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::count;
+use crate::output::{count, shell_word};
 use crate::wallet::keystore::StoredKey;
 use crate::wallet::names::{Names, Signer};
 use crate::wallet::token::{Holdings, Token};
@@ -92,7 +92,7 @@ fn holdings(context: &Context, address: Address) -> Outcome<Vec<String>> {
     let tokens = Holdings::ask(&session, &Token::known(&session)?, address, BlockReference::Latest)?;
     let mut held = Vec::from_iter((!coins.is_zero()).then(|| format!("{} SYN", format_syn(coins))));
     held.extend(tokens.known.iter().map(|(token, amount)| token.told(*amount)));
-    let others = tokens.others.unwrap_or_default().len() as u64;
+    let others = (tokens.others.unwrap_or_default().len() + session.questions.left_out()) as u64;
     held.extend((others > 0).then(|| count(others, "unknown token")));
     Ok(held)
 }
@@ -101,6 +101,11 @@ impl fmt::Display for Removed {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(formatter, "✓ removed {}, which was {}", self.name, self.address)?;
         writeln!(formatter, "  key file  {}; delete it to destroy the key", self.key_file)?;
-        write!(formatter, "  undo      synod wallet import {} --from-file {}", self.name, self.key_file)
+        write!(
+            formatter,
+            "  undo      synod wallet import {} --from-file {}",
+            self.name,
+            shell_word(&self.key_file)
+        )
     }
 }

@@ -15,6 +15,7 @@ use super::trial::demand_gas_offline;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
+use crate::output::shell_word;
 use crate::wallet::draft::{self, Draft, Wei};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Names;
@@ -142,7 +143,12 @@ impl fmt::Display for Signed {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.file {
             Some(file) => {
-                write!(formatter, "✓ signed, not sent: {}\n  next     synod wallet submit {file}", self.id)
+                write!(
+                    formatter,
+                    "✓ signed, not sent: {}\n  next     synod wallet submit {}",
+                    self.id,
+                    shell_word(file)
+                )
             }
             None => write!(formatter, "{}", self.raw),
         }

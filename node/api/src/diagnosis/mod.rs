@@ -8,6 +8,7 @@ mod network;
 use std::collections::BTreeMap;
 
 pub use self::network::{Answer, Witness, of_fork, of_network, of_wall_clock};
+use crate::shell::shell_word;
 use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};
 
 /// A payment that could be in a block may wait this long before it is reported.
@@ -265,7 +266,7 @@ impl<'a> Members<'a> {
 
 /// How a member gets its vote back.
 fn remedy(member: &MemberView) -> String {
-    let name = &member.name;
+    let name = shell_word(&member.name);
     match member.no_vote.unwrap_or(NoVote::Unknown).remedy() {
         Remedy::Rejoin => {
             format!("`synod validator rejoin {name}` starts a new votes/, once a quorum of the others agrees")

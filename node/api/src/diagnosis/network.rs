@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_types::genesis::Ordering;
 
 use super::{SET_CLOCK, duration, listed};
+use crate::shell::shell_word;
 use crate::types::{Concern, LinkView, StatusView};
 
 /// Clocks that are this far apart are named.
@@ -176,9 +177,11 @@ reach it, and contracts see their deadlines pass early",
 fn down(names: &[&str]) -> Option<Concern> {
     let (are, their, start) = match names {
         [] => return None,
-        [one] => {
-            ("is", "its address", format!("start it again (`synod testnet start {one}` on a local network)"))
-        }
+        [one] => (
+            "is",
+            "its address",
+            format!("start it again (`synod testnet start {}` on a local network)", shell_word(one)),
+        ),
         _ => {
             ("are", "their addresses", "start them again (`synod testnet up` on a local network)".to_owned())
         }

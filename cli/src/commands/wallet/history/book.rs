@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use synod_api::types::{HistoryItem, HistoryKind};
+use synod_api::types::{ErrorCode, HistoryItem, HistoryKind};
 use synod_types::{Address, TransactionId};
 
-use crate::client::Settle;
+use crate::client::{CallError, Settle};
 use crate::context::{Context, Session};
 use crate::failure::Outcome;
 use crate::wallet::labels::Labels;
@@ -53,17 +53,19 @@ impl<'a> Book<'a> {
         self.unasked.extend(empty.difference(&signed));
         // The transaction of the last transfer may be on the next page.
         if let Some(id) = items.last().and_then(|item| item.id).filter(|id| self.unasked.contains(id))
-            && self
-                .session
-                .node
-                .transaction(id)
-                .settle()?
-                .transaction
-                .is_some_and(|one| one.sender == self.of.address)
+            && self.sender_of(id)? == Some(self.of.address)
         {
             self.unasked.remove(&id);
         }
         Ok(())
+    }
+
+    fn sender_of(&self, id: TransactionId) -> Outcome<Option<Address>> {
+        match self.session.node.transaction(id) {
+            // A stranger's receipt may be too long for an answer.
+            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::LimitExceeded => Ok(None),
+            found => Ok(found.settle()?.transaction.map(|transaction| transaction.sender)),
+        }
     }
 
     /// The mark of a transfer of nothing that a stranger caused, often to plant an address that looks like a known one.

@@ -21,7 +21,7 @@ use crate::client::{Node, Settle};
 use crate::context::Context;
 use crate::date::{self, Period};
 use crate::failure::{Failure, Outcome};
-use crate::output::shown;
+use crate::output::shell_word;
 use crate::table::Mark;
 use crate::wallet::pages::{PAGE, Pages};
 
@@ -89,7 +89,7 @@ impl History {
         }
         let session = context.session()?;
         let mut book = Book::open(context, &session, session.names.account(&self.account)?)?;
-        let warnings = Vec::from_iter(session.lag());
+        let mut warnings = Vec::from_iter(session.lag());
         warnings.iter().for_each(|warning| context.output.warning(warning));
         if self.csv {
             return statement::write(context, &mut book, &period, self.decimal.unwrap_or(Mark::Point));
@@ -100,6 +100,7 @@ impl History {
         let shows_pending = self.cursor.is_none() && self.until.is_none();
         let pending = if shows_pending { waiting(&session.node, address)? } else { Vec::new() };
         book.learn_tokens(&page.items)?;
+        warnings.extend(session.questions.warning().inspect(|warning| context.output.warning(warning)));
         let lines = lines::of(&book, &pending, &page.items)?;
         let token_items = page.items.extract_if(.., |item| item.token.is_some()).collect();
         let (all_kinds, has_period) = (pages.is_whole(), self.since.is_some() || self.until.is_some());
@@ -187,7 +188,7 @@ impl fmt::Display for AccountHistory {
             writeln!(formatter, "{line}")?;
         }
         match &self.page.next_cursor {
-            Some(cursor) => write!(formatter, "more: --cursor {}", shown(cursor)),
+            Some(cursor) => write!(formatter, "more: --cursor {}", shell_word(cursor)),
             None if base > Height(0) => {
                 write!(
                     formatter,

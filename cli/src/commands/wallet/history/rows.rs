@@ -12,8 +12,8 @@ use synod_api::types::{BlockReference, HistoryItem, HistoryKind};
 use synod_types::{Address, Height, U256};
 
 use super::book::Book;
-use crate::client::Settle;
 use crate::failure::Outcome;
+use crate::wallet::questions;
 use crate::wallet::token::{balance_of, number};
 
 /// A row of a statement.
@@ -135,7 +135,7 @@ pub(super) fn of_token(
     Ok(rows)
 }
 
-/// What a token says at each height. Before its first transfer, a call without output means that it does not exist yet.
+/// The balance that a token tells at each height. Before its first transfer, a call without output means that it does not exist yet.
 fn balances(
     book: &Book<'_>,
     (token, first): (Address, u64),
@@ -146,7 +146,7 @@ fn balances(
         .clone()
         .map(|height| (balance_of(token, book.of.address), BlockReference::Height(Height(*height))));
     let mut balances: BTreeMap<_, _> = heights.iter().map(|height| (*height, None)).collect();
-    for (height, output) in kept.zip(book.session.node.outputs(&Vec::from_iter(calls)).settle()?) {
+    for (height, output) in kept.zip(questions::ask(book.session, &Vec::from_iter(calls))?) {
         let Some(output) = output else { continue };
         balances.insert(
             *height,

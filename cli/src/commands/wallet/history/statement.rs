@@ -68,7 +68,10 @@ pub(super) fn write(context: &Context, book: &mut Book<'_>, period: &Period, mar
         }
     }
     context.output.text(&file(text));
-    counted.remarks().for_each(|remark| context.output.warning(remark));
+    counted
+        .remarks()
+        .chain(book.session.questions.warning())
+        .for_each(|remark| context.output.warning(remark));
     let kept = book.session.status.state_height.unwrap_or_default().0;
     if !counted.tokens.is_empty()
         && kept > counted.span.heights.start.saturating_sub(1).max(counted.span.base)

@@ -52,7 +52,7 @@ impl Paying<'_> {
             ),
             false => format!(
                 "finish that run with its own file, and begin this one only if it is another list; `synod wallet runs {}` shows its rows",
-                shell_word(run.clone())
+                shell_word(run)
             ),
         };
         if !twins.iter().any(|(_, twin)| is_held(twin)) {

@@ -1,0 +1,59 @@
+//! A bound on the nesting of types. The ABI library reads, encodes and drops a type by recursion.
+
+use serde_json::Value;
+
+/// The most arrays and structs within each other.
+pub(crate) const DEEPEST: usize = 64;
+
+/// How deep the types in an interface's JSON are nested.
+pub(crate) fn of_json(abi: &Value) -> usize {
+    match abi {
+        Value::String(text) => of_text(text),
+        Value::Array(items) => items.iter().map(of_json).max().unwrap_or(0),
+        Value::Object(members) => {
+            let deepest =
+                |names: &[&str]| names.iter().filter_map(|name| members.get(*name)).map(of_json).max();
+            let inner = deepest(&["components", "inputs", "outputs"]).map_or(0, |inner| inner + 1);
+            deepest(&["type", "internalType"]).unwrap_or(0) + inner
+        }
+        _ => 0,
+    }
+}
+
+/// The same for a type or a declaration.
+pub(crate) fn of_text(text: &str) -> usize {
+    // For each open bracket, the deepest of its types before the current one.
+    let (mut open, mut current, mut deepest) = (Vec::new(), 0, 0);
+    for byte in text.bytes() {
+        match (byte, open.last_mut()) {
+            (b'(', _) => open.push(std::mem::take(&mut current)),
+            (b'[', _) => current += 1,
+            (b',', Some(earlier)) => *earlier = std::mem::take(&mut current).max(*earlier),
+            (b')', _) => current = current.max(open.pop().unwrap_or(0)) + 1,
+            _ => {}
+        }
+        deepest = deepest.max(open.len() + current);
+        if deepest > DEEPEST {
+            break;
+        }
+    }
+    deepest
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn depth_counts_and_breadth_does_not() {
+        assert_eq!(of_text(&format!("f({}bool)", "uint8[],".repeat(500))), 2);
+        assert_eq!(of_text("(uint8[][],bool)[3]"), 4);
+        assert!(of_text(&"(".repeat(50_000)) > DEEPEST && of_text(&"[]".repeat(50_000)) > DEEPEST);
+        assert_eq!(
+            of_json(&json!([{ "inputs": [{ "type": "tuple[]", "components": [{ "type": "bool[]" }] }] }])),
+            4
+        );
+    }
+}

@@ -1,0 +1,55 @@
+//! Makes the words of printed commands. People paste those into a shell, and a name in them may come from a stranger.
+
+use std::fmt::Display;
+
+/// A name or a path as one word that a shell takes literally. It has no control characters.
+pub fn shell_word(word: impl Display) -> String {
+    let word = word.to_string();
+    let is_plain = |letter: char| letter.is_alphanumeric() || "/.:_-+@%,=".contains(letter);
+    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
+        return word;
+    }
+    if !word.contains(char::is_control) {
+        // fish reads a backslash as an escape even between single quotes.
+        let piece =
+            |letter: char| if "'\\".contains(letter) { format!("'\\{letter}'") } else { letter.to_string() };
+        return format!("'{}'", String::from_iter(word.chars().map(piece)));
+    }
+    // No quote remains inside, so a shell without `$'…'` still sees one word, and runs nothing in it.
+    let piece = |byte: u8| {
+        if byte.is_ascii_alphanumeric() { char::from(byte).to_string() } else { format!("\\{byte:03o}") }
+    };
+    format!("$'{}'", String::from_iter(word.bytes().map(piece)))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shell_reads_each_word_back() {
+        assert_eq!(shell_word("net/zürich-1.toml"), "net/zürich-1.toml");
+        for word in [
+            "",
+            "~",
+            "a=~",
+            "Smith & Sons",
+            "$(echo a)",
+            "`echo a`",
+            "it's",
+            "a\\'b",
+            "*",
+            "é\n1'",
+            "\x1b[2J",
+        ] {
+            let quoted = shell_word(word);
+            assert!(!quoted.contains(char::is_control));
+            let shell = std::process::Command::new("bash")
+                .arg("-c")
+                .arg(format!("printf '<%s>' {quoted} end"))
+                .output();
+            assert_eq!(String::from_utf8(shell.unwrap().stdout).unwrap(), format!("<{word}><end>"));
+        }
+    }
+}
