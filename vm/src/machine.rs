@@ -321,6 +321,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
             Exit::Return { offset, len } if frame.kind.is_creation() => {
                 match deploy(&mut self.journal, frame, memory.slice(offset, len)) {
                     Ok(gas_left) => {
+                        self.tracer.deployed(memory.slice(offset, len));
                         if synod_types::mutant!("evm-return-data-not-cleared") {
                             return_data.extend_from_slice(memory.slice(offset, len));
                         }

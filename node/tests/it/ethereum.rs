@@ -237,6 +237,9 @@ async fn use_a_contract(tool: &Tool) {
     let contract: Address = serde_json::from_value(created["contractAddress"].clone()).unwrap();
     let code = alloy_primitives::hex::encode_prefixed(KEEPER);
     assert_eq!(tool.ask("eth_getCode", json!([contract, "latest"])).await, code);
+    let creation = json!({ "hash": created["transactionHash"], "creator": key().address() });
+    assert_eq!(tool.ask("ots_getContractCreator", json!([contract])).await, creation);
+    assert!(tool.ask("ots_getContractCreator", json!([key().address()])).await.is_null());
     let question = json!({ "to": contract, "data": word(5) });
     assert_eq!(tool.ask("eth_call", json!([question, "latest"])).await, word(5));
     let Err(Error::Call(error)) = tool.try_to("eth_call", json!([{ "to": contract }, "latest"])).await else {

@@ -250,3 +250,49 @@ async fn a_block_is_traced_whole_and_shows_transactions_of_every_kind() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_of_the_specification_is_obeyed_or_refused_by_name() {
+    let simulation = |block: Value| json!([{ "blockStateCalls": [block] }]);
+    let moved = json!({ NOBODY.to_string(): { "movePrecompileToAddress": YOU } });
+    let story = async |tool: &Tool| {
+        for (method, parameters, name) in [
+            ("debug_traceCall", json!([{}, "latest", { "txIndex": "0x0" }]), "txIndex"),
+            (
+                "eth_simulateV1",
+                simulation(json!({ "blockOverrides": { "withdrawals": [{}] } })),
+                "withdrawals",
+            ),
+            ("eth_simulateV1", simulation(json!({ "stateOverrides": moved })), "movePrecompileToAddress"),
+            ("eth_simulateV1", simulation(json!({ "calls": [{ "chainId": "0x1" }] })), "chainId"),
+            (
+                "eth_simulateV1",
+                simulation(json!({ "calls": [{ "data": "0xfe" }, {}] })),
+                "share one block's gas",
+            ),
+            ("eth_call", json!([{ "chainId": "0x1" }]), "chainId"),
+            ("eth_estimateGas", json!([{ "chainId": "0x1" }]), "chainId"),
+            ("eth_call", json!([{ "gasPrice": "0x1", "maxFeePerGas": "0x2" }]), "gasPrice"),
+            (
+                "eth_sendTransaction",
+                json!([{ "from": ME, "to": YOU, "commitments": ["0x00"] }]),
+                "commitments",
+            ),
+            ("eth_sendTransaction", json!([{ "from": ME, "value": "0x1" }]), "without any data"),
+            (
+                "eth_signTransaction",
+                json!([{ "from": ME, "to": YOU, "data": "0x01", "input": "0x02" }]),
+                "not equal",
+            ),
+        ] {
+            let refusal = tool.refusal(method, parameters).await;
+            assert!(refusal.contains(name), "{method}: {refusal}");
+        }
+        tool.ask(
+            "eth_simulateV1",
+            simulation(json!({ "blockOverrides": { "withdrawals": [] }, "other": 1 })),
+        )
+        .await;
+    };
+    with_node(genesis(), |_| {}, story).await;
+}

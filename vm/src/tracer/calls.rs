@@ -37,16 +37,40 @@ pub struct CallRecord {
     pub status: Option<Status>,
     /// The logs that it wrote itself. If it or a call above it fails, they are undone.
     pub logs: Vec<Log>,
+    /// The place of each of them.
+    pub log_order: Vec<LogOrder>,
+    /// The code that a creation stored; empty if the limit for data was reached.
+    pub deployed: Bytes,
     /// If it destroyed itself: the account that received its balance, and the balance in wei.
     pub self_destruct: Option<(Address, U256)>,
+}
+
+/// The place of a log among calls and logs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LogOrder {
+    /// How many recorded calls its own call made before it.
+    pub calls_before: usize,
+    /// How many logs of the transaction came before it, without those that were undone by then.
+    pub logs_before: usize,
+}
+
+/// A call that has not ended.
+#[derive(Debug)]
+struct Running {
+    /// `None` if it is not recorded.
+    record: Option<usize>,
+    calls: usize,
+    logs_at_start: usize,
 }
 
 /// Records the call tree.
 #[derive(Debug)]
 pub struct CallTracer {
     records: Vec<CallRecord>,
-    /// The running calls, lowest first; `None` for one that is not recorded.
-    open: Vec<Option<usize>>,
+    /// The running calls, lowest first.
+    open: Vec<Running>,
+    /// How many logs stand so far.
+    logs: usize,
     records_limit: usize,
     bytes_left: usize,
     omitted: usize,
@@ -65,6 +89,7 @@ impl CallTracer {
         Self {
             records: Vec::new(),
             open: Vec::new(),
+            logs: 0,
             records_limit,
             bytes_left: bytes_limit,
             omitted: 0,
@@ -87,6 +112,11 @@ impl CallTracer {
         self.lacks_data
     }
 
+    /// The record of the call that runs.
+    fn current(&self) -> Option<usize> {
+        self.open.last()?.record
+    }
+
     fn keep(&mut self, data: &[u8]) -> Bytes {
         if self.has_room(data.len()) { Bytes::copy_from_slice(data) } else { Bytes::new() }
     }
@@ -106,10 +136,10 @@ impl Tracer for CallTracer {
     fn enter(&mut self, start: &CallStart<'_>) {
         if self.records.len() == self.records_limit {
             self.omitted += 1;
-            return self.open.push(None);
+            return self.open.push(Running { record: None, calls: 0, logs_at_start: self.logs });
         }
         let record = CallRecord {
-            parent: self.open.last().copied().flatten(),
+            parent: self.current(),
             kind: start.kind,
             depth: start.depth,
             caller: start.caller,
@@ -122,14 +152,29 @@ impl Tracer for CallTracer {
             output: Bytes::new(),
             status: None,
             logs: Vec::new(),
+            log_order: Vec::new(),
+            deployed: Bytes::new(),
             self_destruct: None,
         };
-        self.open.push(Some(self.records.len()));
+        if let Some(caller) = self.open.last_mut() {
+            caller.calls += 1;
+        }
+        self.open.push(Running { record: Some(self.records.len()), calls: 0, logs_at_start: self.logs });
         self.records.push(record);
     }
 
+    fn deployed(&mut self, code: &[u8]) {
+        if let Some(index) = self.current() {
+            self.records[index].deployed = self.keep(code);
+        }
+    }
+
     fn leave(&mut self, end: &CallEnd<'_>) {
-        let Some(index) = self.open.pop().flatten() else { return };
+        let Some(running) = self.open.pop() else { return };
+        if end.status != Status::Success {
+            self.logs = running.logs_at_start;
+        }
+        let Some(index) = running.record else { return };
         let output = self.keep(end.output);
         let record = &mut self.records[index];
         record.gas_used = record.gas.saturating_sub(end.gas_left);
@@ -138,14 +183,16 @@ impl Tracer for CallTracer {
     }
 
     fn log(&mut self, log: &Log) {
-        let Some(&Some(index)) = self.open.last() else { return };
+        self.logs += 1;
+        let Some(&Running { record: Some(index), calls, .. }) = self.open.last() else { return };
         if self.has_room(size_of::<Log>() + size_of_val(log.data.topics()) + log.data.data.len()) {
             self.records[index].logs.push(log.clone());
+            self.records[index].log_order.push(LogOrder { calls_before: calls, logs_before: self.logs - 1 });
         }
     }
 
     fn self_destruct(&mut self, _contract: &Address, beneficiary: &Address, balance: &U256) {
-        if let Some(&Some(index)) = self.open.last() {
+        if let Some(index) = self.current() {
             self.records[index].self_destruct = Some((*beneficiary, *balance));
         }
     }

@@ -56,6 +56,10 @@ impl<T: Tracer> Tracer for Limited<'_, T> {
         self.tracer.enter(start);
     }
 
+    fn deployed(&mut self, code: &[u8]) {
+        self.tracer.deployed(code);
+    }
+
     fn leave(&mut self, end: &CallEnd<'_>) {
         self.tracer.leave(end);
     }

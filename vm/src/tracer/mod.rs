@@ -10,7 +10,7 @@ mod steps;
 mod transfers;
 
 pub use accessed::{Accessed, AccessedAccount};
-pub use calls::{CallRecord, CallTracer};
+pub use calls::{CallRecord, CallTracer, LogOrder};
 pub use limited::Limited;
 pub use steps::{SlotAccess, StepOptions, StepRecord, StepTracer};
 pub use transfers::TransferTracer;
@@ -111,6 +111,9 @@ pub trait Tracer {
 
     /// A call or creation starts.
     fn enter(&mut self, _start: &CallStart<'_>) {}
+
+    /// The creation that started last has stored this code, and is about to end.
+    fn deployed(&mut self, _code: &[u8]) {}
 
     /// The call or creation that started last ends.
     fn leave(&mut self, _end: &CallEnd<'_>) {}

@@ -20,7 +20,7 @@ pub(super) const BYTES: usize = 4 * 1024 * 1024;
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct CallTreeOptions {
     only_top_call: bool,
-    with_log: bool,
+    pub(super) with_log: bool,
 }
 
 /// One call without the calls that it makes.
@@ -29,7 +29,9 @@ pub(super) struct CallTreeOptions {
 struct CallObject {
     r#type: &'static str,
     from: Address,
-    to: Address,
+    /// A creation that failed has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    to: Option<Address>,
     #[serde(skip_serializing_if = "Option::is_none")]
     value: Option<U256>,
     gas: U64,
@@ -42,7 +44,17 @@ struct CallObject {
     #[serde(skip_serializing_if = "Option::is_none")]
     revert_reason: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    logs: Vec<LogView>,
+    logs: Vec<CallLog>,
+}
+
+#[derive(Debug, Serialize)]
+struct CallLog {
+    #[serde(flatten)]
+    log: LogView,
+    /// Its `logIndex` in the block.
+    index: U64,
+    /// How many calls its own call made before it.
+    position: U64,
 }
 
 /// Records what a tree of this form needs.
@@ -50,7 +62,7 @@ pub(super) fn tracer(options: CallTreeOptions) -> CallTracer {
     CallTracer::new(if options.only_top_call { 1 } else { CALLS }, BYTES)
 }
 
-/// Writes the tree.
+/// Writes the tree. `first_log` is the number of events that earlier transactions of the block have.
 ///
 /// # Errors
 /// The tracer left out calls or data, because there was too much.
@@ -58,6 +70,7 @@ pub(super) fn write(
     execution: &Execution,
     calls: &CallTracer,
     options: CallTreeOptions,
+    first_log: usize,
 ) -> Result<Box<RawValue>, Refusal> {
     let lacks_calls = calls.omitted() > 0 && !options.only_top_call;
     if lacks_calls || calls.lacks_data() {
@@ -76,7 +89,12 @@ pub(super) fn write(
             object.gas_used = U64::from(execution.gas_used);
         }
         if options.with_log && !failed {
-            object.logs = record.logs.iter().map(log).collect();
+            let logs = record.logs.iter().zip(&record.log_order).map(|(one, order)| CallLog {
+                log: log(one),
+                index: U64::from(first_log + order.logs_before),
+                position: U64::from(order.calls_before),
+            });
+            object.logs = logs.collect();
         }
         let destroyed = record.self_destruct.filter(|_| !options.only_top_call);
         let heir = destroyed.map(|(to, value)| CallObject::of_self_destruct(record.address, to, value));
@@ -136,12 +154,12 @@ impl From<&CallRecord> for CallObject {
         Self {
             r#type: name(call.kind),
             from: if is_own { call.address } else { call.caller },
-            to: call.code_address,
+            to: (error.is_none() || !call.kind.is_creation()).then_some(call.code_address),
             value: (call.kind != CallKind::StaticCall).then_some(call.value),
             gas: U64::from(call.gas),
             gas_used: U64::from(call.gas_used),
             input: call.input.clone(),
-            output: call.output.clone(),
+            output: if call.deployed.is_empty() { &call.output } else { &call.deployed }.clone(),
             error,
             revert_reason,
             logs: Vec::new(),
@@ -154,7 +172,7 @@ impl CallObject {
         Self {
             r#type: "SELFDESTRUCT",
             from,
-            to,
+            to: Some(to),
             value: Some(value),
             gas: U64::ZERO,
             gas_used: U64::ZERO,
@@ -206,7 +224,7 @@ mod tests {
         let call = Transaction { to, gas_limit: GAS, ..Transaction::default() };
         let mut calls = tracer(options);
         let ran = Vm::new().call_traced(&world, &Block::default(), &call, GAS, &mut calls);
-        write(&ran.unwrap(), &calls, options)
+        write(&ran.unwrap(), &calls, options, 5)
     }
 
     fn read(tree: &RawValue) -> Value {
@@ -229,9 +247,22 @@ mod tests {
         assert_eq!((calls[0]["from"].as_str(), calls[0].get("logs")), (all["to"].as_str(), None));
         assert_eq!((all["logs"].as_array().unwrap().len(), &calls[2]["value"]), (1, &"0x9".into()));
         assert_eq!(all["gas"], format!("{GAS:#x}"));
+        assert_eq!((&all["logs"][0]["position"], &all["logs"][0]["index"]), (&"0x2".into(), &"0x5".into()));
         let top =
             read(&tree(&code, &callee, CallTreeOptions { only_top_call: true, with_log: false }).unwrap());
         assert_eq!((top.get("calls"), &top["gasUsed"]), (None, &all["gasUsed"]));
+    }
+
+    #[test]
+    fn a_creation_has_its_code_as_output_or_no_address() {
+        let creation = |end: u8| {
+            // Its init code returns one zero, or reverts with it.
+            let code = [0x63, 0x60, 1, 0x5f, end, 0x5f, 0x52, 0x60, 4, 0x60, 28, 0x5f, 0xf0];
+            read(&tree(&code, &[], CallTreeOptions::default()).unwrap())["calls"][0].take()
+        };
+        let (made, failed) = (creation(0xf3), creation(0xfd));
+        assert!(made["output"] == "0x00" && made["to"].is_string(), "{made}");
+        assert!(failed["error"].is_string() && failed.get("to").is_none(), "{failed}");
     }
 
     #[test]

@@ -109,7 +109,10 @@ fn trial<B: Backend>(
     let block: Option<BlockObject> = if overrides_block { call.arguments.optional()? } else { None };
     match at {
         Some(at) => request.trial_at(at, overrides(state, block)?, call.backend()),
-        None => request.trial(default, overrides(state, block)?),
+        None => {
+            request.check_chain(call.backend().chain().id)?;
+            request.trial(default, overrides(state, block)?)
+        }
     }
 }
 

@@ -1,5 +1,7 @@
 //! `debug_trace*`: the calls, the instructions or the accessed state of a transaction, a call or a whole block.
 
+use std::cell::Cell;
+
 use alloy_primitives::B256;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -7,6 +9,7 @@ use synod_types::TransactionId;
 use synod_vm::Execution;
 use synod_vm::tracer::{Accessed, StepOptions, StepTracer, Tracer};
 
+use super::blocks::executed;
 use super::call_tree::{self, CallTreeOptions};
 use super::overrides::{BlockObject, StateObject, overrides};
 use super::prestate::{self, PrestateOptions};
@@ -15,7 +18,7 @@ use super::request::Unsigned;
 use super::{as_tools_know_it, at_block, struct_logs};
 use crate::rpc::backend::{Backend, Traced};
 use crate::rpc::context::{Answer, Call, json};
-use crate::rpc::types::{ErrorCode, Refusal};
+use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
 
 /// The most steps of one trace, and the most bytes of their records.
 pub(super) const STEPS: usize = 100_000;
@@ -37,6 +40,7 @@ pub(super) struct TraceOptions {
     limit: usize,
     state_overrides: Option<StateObject>,
     block_overrides: Option<BlockObject>,
+    tx_index: Option<serde::de::IgnoredAny>,
 }
 
 /// The options of all tracers. Each ignores the others'.
@@ -75,6 +79,11 @@ pub(super) async fn call<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let request: Unsigned = call.arguments.required()?;
     let at: Reference = call.arguments.optional()?.unwrap_or_default();
     let mut options: TraceOptions = call.arguments.optional()?.unwrap_or_default();
+    if options.tx_index.is_some() {
+        let sentence = "txIndex is not supported: a call runs on the state after a whole block";
+        return Err(Refusal::new(ErrorCode::Unavailable, sentence)
+            .hint("for the state before a block, name the one below"));
+    }
     let overrides = overrides(options.state_overrides.take(), options.block_overrides.take())?;
     let trial = request.trial_at(at, overrides, call.backend())?;
     call.execute(move |backend| trace(backend, &Subject::One(Traced::Trial(Box::new(trial))), &options)).await
@@ -91,7 +100,15 @@ fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> 
     match options.tracer.as_deref() {
         Some("callTracer") => {
             let tracer = || call_tree::tracer(config.calls);
-            subject.run(backend, tracer, |execution, calls| call_tree::write(execution, calls, config.calls))
+            let logs = Cell::new(if config.calls.with_log { subject.logs_before(backend)? } else { 0 });
+            subject.run(backend, tracer, |execution, calls| {
+                call_tree::write(
+                    execution,
+                    calls,
+                    config.calls,
+                    logs.replace(logs.get() + execution.logs.len()),
+                )
+            })
         }
         Some("prestateTracer") => subject.run(backend, Accessed::default, |execution, accessed| {
             prestate::write(execution, accessed, config.prestate)
@@ -127,6 +144,15 @@ fn steps<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> 
 }
 
 impl Subject {
+    /// How many events its block has before it.
+    fn logs_before<B: Backend>(&self, backend: &B) -> Result<usize, Refusal> {
+        let Self::One(Traced::Transaction(id)) = self else { return Ok(0) };
+        let Some(height) = backend.transaction(*id)?.height else { return Ok(0) };
+        let receipts =
+            executed(backend, BlockReference::Height(height))?.into_iter().flat_map(|(_, receipts)| receipts);
+        Ok(receipts.take_while(|receipt| receipt.transaction != *id).map(|receipt| receipt.logs.len()).sum())
+    }
+
     /// Runs the transactions, and writes each one's trace.
     fn run<B: Backend, T: Tracer>(
         &self,

@@ -6,7 +6,7 @@
 //! - [`accounts`], [`blocks`], [`calls`], [`fees`], [`logs`], [`network`], [`pool`], [`simulate`], [`submit`]: the methods.
 //! - [`signing`], [`typed_data`]: the well-known accounts of test networks. [`simulators`]: what only anvil and Hardhat
 //!   Network have.
-//! - [`debug`]: traces, written by [`call_tree`], [`prestate`] and [`struct_logs`].
+//! - [`debug`]: traces, written by [`call_tree`], [`prestate`] and [`struct_logs`]. [`creator`]: who made a contract.
 //! - [`subscribe`]: new heads, events and pending transactions over WebSocket. [`filters`]: the same for clients that
 //!   poll. Both read events through [`events`].
 //!
@@ -18,6 +18,7 @@ mod block;
 mod blocks;
 mod call_tree;
 mod calls;
+mod creator;
 mod debug;
 mod events;
 mod fees;
@@ -79,7 +80,10 @@ pub(super) fn limits() -> Vec<(&'static str, String)> {
         ("`eth_feeHistory`", format!("{} blocks, {} percentiles", fees::MOST_BLOCKS, fees::MOST_PERCENTILES)),
         ("`txpool_content`", format!("{} transactions, {} MiB of them", pool::MOST, mib(pool::MOST_BYTES))),
         ("`eth_simulateV1`", format!("{} blocks", synod_ledger::simulation::MOST_BLOCKS)),
-        ("`eth_signTypedData_v4`", format!("{} KiB", typed_data::MOST_BYTES >> 10)),
+        (
+            "`eth_signTypedData_v4`",
+            format!("{} KiB, {} types", typed_data::MOST_BYTES >> 10, typed_data::MOST_TYPES),
+        ),
         ("the wait of `eth_sendTransaction`", format!("{} s", signing::WAIT.as_secs())),
         (
             "the wait of `eth_sendRawTransactionSync`",

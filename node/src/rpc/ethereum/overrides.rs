@@ -1,10 +1,11 @@
-//! Overrides of the state and the block, as `eth_call` takes them. Unknown members are refused, because a call that
+//! Overrides of the state and the block, as `eth_call` takes them. Other members are refused by name, because a call that
 //! ignored them would give a wrong answer.
 
 use std::collections::BTreeMap;
 
 use alloy_primitives::{Address, B256, Bytes, U64, U256};
 use serde::Deserialize;
+use serde_json::Value;
 use synod_ledger::overrides::{AccountOverride, BlockOverride, Overrides};
 
 use crate::rpc::types::{ErrorCode, Refusal};
@@ -13,7 +14,7 @@ use crate::rpc::types::{ErrorCode, Refusal};
 pub(super) type StateObject = BTreeMap<Address, AccountObject>;
 
 #[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+#[serde(rename_all = "camelCase", default)]
 pub(super) struct AccountObject {
     balance: Option<U256>,
     nonce: Option<U64>,
@@ -22,11 +23,13 @@ pub(super) struct AccountObject {
     state: Option<BTreeMap<B256, B256>>,
     /// Some slots of it.
     state_diff: Option<BTreeMap<B256, B256>>,
+    #[serde(flatten)]
+    others: Others,
 }
 
 /// Another block.
 #[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+#[serde(rename_all = "camelCase", default)]
 pub(super) struct BlockObject {
     number: Option<U64>,
     time: Option<U64>,
@@ -38,12 +41,30 @@ pub(super) struct BlockObject {
     #[serde(alias = "baseFee")]
     base_fee_per_gas: Option<U256>,
     blob_base_fee: Option<U256>,
+    #[serde(flatten)]
+    others: Others,
+}
+
+/// The members that this node cannot obey, such as `withdrawals` and `movePrecompileToAddress`.
+#[derive(Debug, Default, Deserialize)]
+struct Others(BTreeMap<String, Value>);
+
+impl Others {
+    /// `null` and an empty list change nothing. A text that is no member's name is not repeated (RPC-6).
+    fn refuse(&self) -> Result<(), Refusal> {
+        let is_empty = |value: &Value| value.is_null() || value.as_array().is_some_and(Vec::is_empty);
+        let Some((name, _)) = self.0.iter().find(|(_, value)| !is_empty(value)) else { return Ok(()) };
+        let is_plain = name.len() <= 32 && name.bytes().all(|byte| byte.is_ascii_alphabetic());
+        let name = if is_plain { name } else { "of this name" };
+        Err(Refusal::new(ErrorCode::Malformed, format!("the override {name} is not supported"))
+            .hint("leave it out"))
+    }
 }
 
 /// Both together; nothing if neither is given.
 ///
 /// # Errors
-/// An account has both forms of storage.
+/// An account has both forms of storage, or a member is not supported.
 pub(super) fn overrides(
     state: Option<StateObject>,
     block: Option<BlockObject>,
@@ -53,12 +74,15 @@ pub(super) fn overrides(
     }
     let accounts = state.unwrap_or_default().into_iter();
     let accounts = accounts.map(|(address, object)| Ok((address, object.read()?)));
-    let block = block.unwrap_or_default().read();
+    let block = block.unwrap_or_default();
+    block.others.refuse()?;
+    let block = block.read();
     Ok(Some(Overrides { accounts: accounts.collect::<Result<_, Refusal>>()?, block }))
 }
 
 impl AccountObject {
     fn read(self) -> Result<AccountOverride, Refusal> {
+        self.others.refuse()?;
         if self.state.is_some() && self.state_diff.is_some() {
             let sentence = "an account is overridden with state or with stateDiff, not with both";
             return Err(Refusal::new(ErrorCode::Malformed, sentence));

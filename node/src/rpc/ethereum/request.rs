@@ -36,6 +36,9 @@ pub(super) struct Unsigned {
     access_list: Option<Vec<Access>>,
     /// Of a blob transaction (EIP-4844).
     blob_versioned_hashes: Option<Vec<IgnoredAny>>,
+    blobs: Option<Vec<IgnoredAny>>,
+    commitments: Option<Vec<IgnoredAny>>,
+    proofs: Option<Vec<IgnoredAny>>,
     /// Of a transaction that sets accounts' code (EIP-7702).
     authorization_list: Option<Vec<Authorization>>,
 }
@@ -64,14 +67,9 @@ impl Unsigned {
         nonce: u64,
         fees: &FeesView,
     ) -> Result<EthereumRequest, Refusal> {
-        if let Some(theirs) =
-            number_in(self.chain_id.as_ref(), "chainId")?.filter(|theirs| *theirs != chain_id)
-        {
-            return Err(as_tools_know_it(Refusal::from(&TransactionError::WrongChain {
-                theirs,
-                ours: chain_id,
-            })));
-        }
+        number_in(self.chain_id.as_ref(), "chainId")?
+            .map_or(Ok(()), |theirs| same_chain(theirs, chain_id))?;
+        self.check_data()?;
         let kind = self.kind()?;
         let price = |price: Option<U128>| price.map(|price| price.to::<u128>());
         let (fee, tip) =
@@ -100,6 +98,26 @@ impl Unsigned {
             access_list: access_list.collect(),
             authorizations,
         })
+    }
+
+    /// Refuses a call for another chain. Libraries that fill every member send `0x0` for none.
+    pub(super) fn check_chain(&self, ours: u64) -> Result<(), Refusal> {
+        let theirs = number_in(self.chain_id.as_ref(), "chainId").ok().flatten();
+        theirs.filter(|theirs| *theirs > 0).map_or(Ok(()), |theirs| same_chain(theirs, ours))
+    }
+
+    /// Refuses to sign what is unclear, or would lose its value. The sentences begin with geth's.
+    fn check_data(&self) -> Result<(), Refusal> {
+        let sentence = match [&self.input, &self.data]
+            .map(|bytes| bytes.as_ref().filter(|bytes| !bytes.is_empty()))
+        {
+            [Some(input), Some(data)] if input != data => r#"both "data" and "input" are set and not equal"#,
+            [None, None] if self.to.is_none() => {
+                r#"contract creation without any data provided: a payment needs "to""#
+            }
+            _ => return Ok(()),
+        };
+        Err(Refusal::new(ErrorCode::Malformed, sentence))
     }
 
     fn kind(&self) -> Result<EthereumKind, Refusal> {
@@ -149,16 +167,32 @@ impl Unsigned {
         overrides: Option<Overrides>,
         backend: &impl Backend,
     ) -> Result<Trial, Refusal> {
+        self.check_chain(backend.chain().id)?;
         Ok(Trial { is_behind_others: true, ..self.trial(at.made(backend), overrides)? })
     }
 
     /// The call. Libraries that fill every member send `0x0` and `0x` for those that are not set.
     ///
     /// # Errors
-    /// It has blobs, which the ledger does not accept. Without them it would do something else.
+    /// It has blobs, which the ledger does not accept, or prices that contradict each other.
     fn read(self) -> Result<CallRequest, Refusal> {
-        if self.blob_versioned_hashes.is_some_and(|list| !list.is_empty()) {
-            return Err(unreadable(EthereumError::Blobs));
+        let of_blobs = [
+            ("blobVersionedHashes", &self.blob_versioned_hashes),
+            ("blobs", &self.blobs),
+            ("commitments", &self.commitments),
+            ("proofs", &self.proofs),
+        ];
+        if let Some((name, _)) =
+            of_blobs.iter().find(|(_, list)| list.as_ref().is_some_and(|list| !list.is_empty()))
+        {
+            let refusal = unreadable(EthereumError::Blobs);
+            return Err(Refusal { message: format!("{}; {name} must be empty", refusal.message), ..refusal });
+        }
+        let is_set = |price: &U128| !price.is_zero();
+        let mut others = self.max_fee_per_gas.into_iter().chain(self.max_priority_fee_per_gas).filter(is_set);
+        if self.gas_price.filter(is_set).is_some_and(|price| others.any(|other| other != price)) {
+            let sentence = "both gasPrice and (maxFeePerGas or maxPriorityFeePerGas) specified";
+            return Err(Refusal::new(ErrorCode::Malformed, sentence));
         }
         let fee = |fee: Option<U128>| fee.map(|fee| fee.to::<u128>());
         let price = fee(self.gas_price);
@@ -177,7 +211,16 @@ impl Unsigned {
     }
 }
 
-/// A member that only signing reads. Calls ignore it, whatever it holds.
+fn same_chain(theirs: u64, ours: u64) -> Result<(), Refusal> {
+    let refusal = as_tools_know_it(Refusal::from(&TransactionError::WrongChain { theirs, ours }));
+    if theirs == ours {
+        Ok(())
+    } else {
+        Err(Refusal { message: format!("{} (chainId)", refusal.message), ..refusal })
+    }
+}
+
+/// A member that a call ignores if it is no number.
 fn number_in(member: Option<&Value>, name: &str) -> Result<Option<u64>, Refusal> {
     let number = member.map(|value| U64::deserialize(value).map(|number| number.to())).transpose();
     number.map_err(|_| Refusal::new(ErrorCode::Malformed, format!("{name} must be a number in hex")))

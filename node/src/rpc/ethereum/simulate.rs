@@ -71,6 +71,9 @@ pub(super) async fn simulate<B: Backend>(mut call: Call<'_, B>) -> Answer {
     if request.block_state_calls.is_empty() {
         return Err(Refusal::new(ErrorCode::Malformed, "empty input: blockStateCalls needs a block"));
     }
+    let chain_id = call.backend().chain().id;
+    let mut calls = request.block_state_calls.iter().flat_map(|block| block.calls.iter().flatten());
+    calls.try_for_each(|one| one.check_chain(chain_id))?;
     let plan = Plan {
         blocks: request.block_state_calls.into_iter().map(planned).collect::<Result<_, _>>()?,
         validates: request.validation.unwrap_or(false),

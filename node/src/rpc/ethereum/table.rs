@@ -4,7 +4,8 @@ use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::RpcModule;
 
 use super::{
-    accounts, blocks, calls, debug, fees, filters, logs, network, pool, signing, simulate, simulators, submit,
+    accounts, blocks, calls, creator, debug, fees, filters, logs, network, pool, signing, simulate,
+    simulators, submit,
 };
 use crate::rpc::arguments::Parameter;
 use crate::rpc::backend::Backend;
@@ -77,6 +78,9 @@ methods! {
     "debug_traceCall" [CALL, BLOCK.optional(), TRACE.optional()] => debug::call, "the same for a call that is not sent";
     "debug_traceBlockByNumber" [BLOCK, TRACE.optional()] => debug::block, "the same for each transaction of a block";
     "debug_traceBlockByHash" [HASH, TRACE.optional()] => debug::block, "the same";
+    "ots_getContractCreator" [ADDRESS] => creator::creator,
+        "the `hash` of the transaction that made a contract, and its `creator`; `null` if no transaction did";
+    "ots_getApiLevel" [] => creator::api_level, "0: of Otterscan's methods there is only the one above";
     "hardhat_metadata" [] => simulators::metadata, "on a test network: the node's version, the genesis hash as `instanceId`, and the tip";
 }
 

@@ -1,33 +1,48 @@
 //! The hash of typed data (EIP-712), for `eth_signTypedData_v4`.
 //!
-//! The library expands each type in full, by recursion. A few types that name each other twice would take all memory, so
-//! their size is checked first.
+//! Structs are hashed here, because the library knows neither recursive types nor a domain's own type. It reads the
+//! atomic values.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use alloy_dyn_abi::TypedData;
-use alloy_primitives::B256;
+use alloy_dyn_abi::DynSolType;
+use alloy_primitives::{B256, keccak256};
 use serde::Deserialize;
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The longest JSON, in bytes.
 pub(super) const MOST_BYTES: usize = 128 * 1024;
-/// The most members of a type, with those of the structs in it.
-const MOST_MEMBERS: usize = 2_000;
-/// How deep structs and arrays may be nested.
-const MOST_DEPTH: usize = 32;
+/// The most types. The hash of each may cover all others.
+pub(super) const MOST_TYPES: usize = 256;
+const DOMAIN: &str = "EIP712Domain";
+/// The members of a domain whose type is not given.
+const USUAL_DOMAIN: [(&str, &str); 5] = [
+    ("name", "string"),
+    ("version", "string"),
+    ("chainId", "uint256"),
+    ("verifyingContract", "address"),
+    ("salt", "bytes32"),
+];
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Outline {
-    types: BTreeMap<String, Vec<Member>>,
+struct TypedData {
+    types: Types,
     primary_type: String,
+    #[serde(default)]
+    domain: serde_json::Map<String, Value>,
+    #[serde(default)]
+    message: Value,
 }
+
+type Types = BTreeMap<String, Vec<Member>>;
 
 #[derive(Deserialize)]
 struct Member {
+    name: String,
     r#type: String,
 }
 
@@ -40,30 +55,90 @@ pub(super) fn signing_hash(data: &RawValue) -> Result<B256, Refusal> {
             format!("typed data has at most {MOST_BYTES} bytes"),
         ));
     }
-    let outline: Outline = serde_json::from_str(&text).map_err(|_| malformed())?;
-    let mut members_left = MOST_MEMBERS;
-    outline.walk(&outline.primary_type, 0, &mut members_left).ok_or_else(|| {
-        let sentence = format!(
-            "a type has at most {MOST_MEMBERS} members, is nested at most {MOST_DEPTH} deep, and has no tuple and no cycle"
-        );
-        Refusal::new(ErrorCode::LimitExceeded, sentence)
-    })?;
-    serde_json::from_str::<TypedData>(&text)
-        .ok()
-        .and_then(|data| data.eip712_signing_hash().ok())
-        .ok_or_else(malformed)
+    let TypedData { mut types, primary_type, domain, message } =
+        serde_json::from_str(&text).map_err(|_| malformed())?;
+    if types.len() > MOST_TYPES {
+        return Err(Refusal::new(
+            ErrorCode::LimitExceeded,
+            format!("typed data has at most {MOST_TYPES} types"),
+        ));
+    }
+    let domain = Value::Object(domain);
+    let usual = USUAL_DOMAIN.iter().filter(|(name, _)| !domain[name].is_null());
+    let usual = usual.map(|(name, of)| Member { name: (*name).to_owned(), r#type: (*of).to_owned() });
+    types.entry(DOMAIN.to_owned()).or_insert_with(|| usual.collect());
+    let (mut hasher, mut signed) = (Hasher { types: &types, hashes: BTreeMap::new() }, vec![0x19, 1]);
+    signed.extend(hasher.of_struct(DOMAIN, &domain).ok_or_else(malformed)?);
+    if primary_type != DOMAIN {
+        signed.extend(hasher.of_struct(&primary_type, &message).ok_or_else(malformed)?);
+    }
+    Ok(keccak256(signed))
 }
 
-impl Outline {
-    /// Counts the members of a type. `None` if it exceeds a bound, or is no plain name with brackets.
-    fn walk(&self, name: &str, depth: usize, members_left: &mut usize) -> Option<()> {
-        let depth = depth + 1 + name.matches('[').count();
-        let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_$:[]".contains(&byte));
-        *members_left =
-            members_left.checked_sub(1).filter(|_| is_plain && depth <= MOST_DEPTH && name.len() <= 128)?;
-        let members = self.types.get(name.split('[').next()?);
-        members.into_iter().flatten().try_for_each(|member| self.walk(&member.r#type, depth, members_left))
+/// It visits each value at most once, and the JSON parser has bounded their depth.
+struct Hasher<'a> {
+    types: &'a Types,
+    /// The hashes of the types so far.
+    hashes: BTreeMap<&'a str, B256>,
+}
+
+impl<'a> Hasher<'a> {
+    /// `hashStruct`.
+    fn of_struct(&mut self, name: &'a str, value: &Value) -> Option<B256> {
+        let (object, mut words) = (value.as_object()?, vec![self.of_type(name)?]);
+        for member in &self.types[name] {
+            words.push(self.word(&member.r#type, object.get(&member.name)?)?);
+        }
+        Some(hash_of(&words))
     }
+
+    /// A member's word in `encodeData`.
+    fn word(&mut self, of: &'a str, value: &Value) -> Option<B256> {
+        if let Some((item, length)) = of.strip_suffix(']').and_then(|of| of.rsplit_once('[')) {
+            let items =
+                value.as_array().filter(|items| length.is_empty() || length.parse() == Ok(items.len()))?;
+            return Some(hash_of(&items.iter().map(|one| self.word(item, one)).collect::<Option<Vec<_>>>()?));
+        }
+        if self.types.contains_key(of) {
+            // As in MetaMask, `null` ends a recursive struct.
+            return if value.is_null() { Some(B256::ZERO) } else { self.of_struct(of, value) };
+        }
+        let value = atomic(of)?.coerce_json(value).ok()?;
+        value.as_word().or_else(|| value.as_packed_seq().map(keccak256))
+    }
+
+    /// The hash of `encodeType`. `None` if a type in it is unknown or too long, or has a member twice.
+    fn of_type(&mut self, name: &'a str) -> Option<B256> {
+        if let Some(hash) = self.hashes.get(name) {
+            return Some(*hash);
+        }
+        let (mut used, mut next) = (BTreeMap::new(), vec![name]);
+        while let Some(name) = next.pop() {
+            if used.contains_key(name) || (!self.types.contains_key(name) && atomic(name).is_some()) {
+                continue;
+            }
+            let (members, mut names) = (self.types.get(name)?, BTreeSet::new());
+            members
+                .iter()
+                .all(|member| member.r#type.len() <= 128 && names.insert(&member.name))
+                .then_some(())?;
+            next.extend(members.iter().filter_map(|member| member.r#type.split('[').next()));
+            let list =
+                Vec::from_iter(members.iter().map(|member| format!("{} {}", member.r#type, member.name)));
+            used.insert(name, format!("{name}({})", list.join(",")));
+        }
+        let hash = keccak256(used.remove(name)? + &String::from_iter(used.into_values()));
+        self.hashes.insert(name, hash);
+        Some(hash)
+    }
+}
+
+fn atomic(name: &str) -> Option<DynSolType> {
+    name.bytes().all(|byte| byte.is_ascii_alphanumeric()).then(|| DynSolType::parse(name).ok())?
+}
+
+fn hash_of(words: &[B256]) -> B256 {
+    keccak256(Vec::from_iter(words.iter().flat_map(|word| word.0)))
 }
 
 /// The library's own sentences repeat the values (RPC-6).
@@ -76,7 +151,7 @@ fn malformed() -> Refusal {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
 
@@ -113,6 +188,45 @@ mod tests {
     }
 
     #[test]
+    fn the_domain_goes_by_its_type_and_a_type_may_hold_itself() {
+        let data = json!({
+            "types": {
+                "EIP712Domain": [{ "name": "chainId", "type": "uint8" }, { "name": "name", "type": "string" }],
+                "Tree": [{ "name": "below", "type": "Tree[]" }],
+            },
+            "primaryType": "Tree",
+            "domain": { "name": "Club", "version": "not signed", "chainId": 7 },
+            "message": { "below": [{ "below": [] }] },
+        });
+        let domain = [
+            keccak256("EIP712Domain(uint8 chainId,string name)"),
+            B256::with_last_byte(7),
+            keccak256("Club"),
+        ];
+        let tree = |below: &[B256]| hash_of(&[keccak256("Tree(Tree[] below)"), hash_of(below)]);
+        let signed = [&[0x19, 1], &hash_of(&domain)[..], &tree(&[tree(&[])])[..]].concat();
+        assert_eq!(signing_hash(&data).unwrap(), keccak256(signed));
+    }
+
+    #[test]
+    fn the_hash_is_the_librarys_where_that_has_one() {
+        for (of, value) in [
+            ("int16[2][]", json!([[-1, "2"], [3, "0x4"]])),
+            ("bytes3", json!("0x010203")),
+            ("bytes[]", json!(["0x", "0x01"])),
+            ("Z[]", json!([{ "b": { "c": true } }])),
+        ] {
+            let one = |name: &str, of: &str| json!([{ "name": name, "type": of }]);
+            let data = json!({
+                "types": { "M": one("a", of), "Z": one("b", "A"), "A": one("c", "bool") },
+                "primaryType": "M", "domain": { "chainId": "0x7a69", "salt": B256::ZERO }, "message": { "a": value },
+            });
+            let theirs = alloy_dyn_abi::TypedData::deserialize(&data).unwrap().eip712_signing_hash().unwrap();
+            assert_eq!(signing_hash(&data).unwrap(), theirs, "{of}");
+        }
+    }
+
+    #[test]
     fn types_that_would_take_all_memory_or_stack_are_refused() {
         let twice = |n: usize| {
             (
@@ -124,10 +238,11 @@ mod tests {
         for types in [
             Value::Object((0..30).map(twice).collect()),
             one("T0"),
+            json!({ "T0": [{ "name": "a", "type": "uint8[]" }, { "name": "a", "type": "uint8[]" }] }),
             one("(uint8)"),
             one(&format!("uint8{}", "[]".repeat(50))),
         ] {
-            assert_eq!(of_types(&types).unwrap_err().code, ErrorCode::LimitExceeded);
+            assert_eq!(of_types(&types).unwrap_err().code, ErrorCode::Malformed);
         }
         for of in ["uint8[99999999999]", "Unknown", "bool", "[", ""] {
             assert_eq!(of_types(&one(of)).unwrap_err().code, ErrorCode::Malformed, "{of}");

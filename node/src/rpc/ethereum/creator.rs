@@ -1,0 +1,79 @@
+//! Who made a contract, in the form of Otterscan's methods. Ape asks so.
+
+use alloy_primitives::Address;
+use serde::Serialize;
+use synod_types::{Height, TransactionId};
+use synod_vm::Status;
+use synod_vm::tracer::{CallEnd, CallStart, Tracer};
+
+use super::at_block;
+use crate::rpc::backend::Backend;
+use crate::rpc::context::{Answer, Call, json};
+use crate::rpc::types::{BlockReference, ErrorCode, Refusal};
+
+#[derive(Serialize)]
+struct Creation {
+    hash: TransactionId,
+    /// The sender, or the contract that made it.
+    creator: Address,
+}
+
+/// Ape takes any level. Otterscan itself demands a higher one, and so says at once that it cannot use this node.
+pub(super) async fn api_level<B: Backend>(call: Call<'_, B>) -> Answer {
+    call.context().map(|_| json(&0))
+}
+
+pub(super) async fn creator<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let contract = call.arguments.required()?;
+    call.execute(move |backend| find(backend, contract).map_err(at_block)).await
+}
+
+/// Code never goes away after its transaction (EIP-6780), so a binary search finds its first block.
+fn find<B: Backend>(backend: &B, contract: Address) -> Result<Option<Creation>, Refusal> {
+    let at = |height| BlockReference::Height(Height(height));
+    let has_code = |height| match backend.code(contract, Some(at(height))) {
+        // If the search ends at such a height, it is refused below.
+        Err(refusal) if refusal.code == ErrorCode::Pruned => Ok(false),
+        code => code.map(|code| code.code_hash.is_some()),
+    };
+    let (mut without, mut with) = (0, backend.heights().1.0);
+    if !has_code(with)? || has_code(without)? {
+        return Ok(None);
+    }
+    while with - without > 1 {
+        let middle = without.midpoint(with);
+        if has_code(middle)? { with = middle } else { without = middle }
+    }
+    backend.code(contract, Some(at(without)))?;
+    let (mut found, tracer) = (None, || Creator { contract, found: None, before_calls: Vec::new() });
+    backend.watch_block(&backend.whole_block(at(with))?, tracer, |hash, _, tracer| {
+        found = tracer.found.map(|creator| Creation { hash, creator }).or(found.take());
+        true
+    })?;
+    Ok(found)
+}
+
+/// Finds the account that creates a contract, unless that is undone.
+struct Creator {
+    contract: Address,
+    found: Option<Address>,
+    /// The value of `found` before each running call.
+    before_calls: Vec<Option<Address>>,
+}
+
+impl Tracer for Creator {
+    const STEPS: bool = false;
+
+    fn enter(&mut self, start: &CallStart<'_>) {
+        self.before_calls.push(self.found);
+        if start.kind.is_creation() && start.address == self.contract {
+            self.found = Some(start.caller);
+        }
+    }
+
+    fn leave(&mut self, end: &CallEnd<'_>) {
+        if let Some(before) = self.before_calls.pop().filter(|_| end.status != Status::Success) {
+            self.found = before;
+        }
+    }
+}
