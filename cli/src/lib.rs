@@ -11,6 +11,8 @@ mod date;
 mod duration;
 mod failure;
 mod genesis;
+#[cfg(test)]
+mod hint_tests;
 mod home;
 mod output;
 mod progress;

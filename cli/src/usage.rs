@@ -66,7 +66,7 @@ fn read(command: &Command, line: Vec<OsString>) -> Result<ArgMatches, clap::Erro
     };
     match error.kind() {
         ErrorKind::UnknownArgument => attempt(amount::join_any_units(&words)),
-        ErrorKind::InvalidSubcommand => Err(with_places(error, command)),
+        ErrorKind::InvalidSubcommand => Err(with_places(error, command, &words)),
         ErrorKind::MissingRequiredArgument => {
             without_function(command).try_get_matches_from(words).or(Err(error))
         }
@@ -84,10 +84,31 @@ fn without_function(command: &Command) -> Command {
         .mut_subcommand("contract", |contract| contract.mut_subcommand("call", |call| call.mut_args(relax)))
 }
 
+/// Words that people try within a group, and the command that they mean.
+const SYNONYMS: [(&str, &[&str], &str); 4] = [
+    ("wallet", &["restore", "recover"], "import"),
+    ("chain", &["restore"], "import"),
+    ("chain", &["backup", "snapshot"], "export"),
+    ("contract", &["forget", "delete"], "remove"),
+];
+/// These are never offered from another group.
+const DESTRUCTIVE: [&str; 3] = ["restore", "reset", "remove"];
+
 /// Adds the places at which an unknown subcommand exists: `synod wallet send` for `synod send`.
-fn with_places(mut error: clap::Error, command: &Command) -> clap::Error {
+fn with_places(mut error: clap::Error, command: &Command, words: &[String]) -> clap::Error {
+    let group = words.iter().skip(1).map(String::as_str).find(|word| command.find_subcommand(word).is_some());
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
-    let places: Vec<String> = places(command, word).iter().map(|place| format!("`{place}`")).collect();
+    let mut places = places(command, word);
+    // In another group the same word may do something else, and destroy a chain or a key.
+    let meant = SYNONYMS.iter().find(|(of, words, _)| group == Some(of) && words.contains(&word.as_str()));
+    if let Some((group, _, meant)) = meant {
+        places = vec![format!("synod {group} {meant}")];
+    } else if group.is_some() && DESTRUCTIVE.contains(&word.as_str()) {
+        places.clear();
+    } else if word == "restore" {
+        places.insert(0, "synod wallet import".to_owned());
+    }
+    let places: Vec<String> = places.iter().map(|place| format!("`{place}`")).collect();
     if !places.is_empty() {
         let tip = format!("did you mean {}?", places.join(" or "));
         error.remove(ContextKind::SuggestedSubcommand);
@@ -171,6 +192,7 @@ mod tests {
             ("synod balance alice", "`synod wallet balance`"),
             ("synod send", "`synod wallet send` or `synod contract send`"),
             ("synod wallet deploy", "`synod contract deploy`"),
+            ("synod wallet restore bob", "`synod wallet import`"),
         ] {
             let failure = mistake(&read(line).unwrap_err());
             assert_eq!(failure.next_step(), Some(format!("did you mean {meant}?").as_str()));

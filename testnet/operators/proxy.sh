@@ -88,7 +88,7 @@ expect "a large request" '"tokens":true' call -u "alice:$token"
 expect "the page" "<html" fetch "$named" -u "alice:$token"
 expect "the metrics" synod_height fetch "$named/metrics" -H "Authorization: Bearer $token"
 for path in / /metrics; do expect "$path with a wrong token" "HTTP/1.1 401" fetch "$named$path" -u alice:wrong; done
-for path in / /page/rpc; do
+for path in / /paris/ /page/rpc; do
   expect "a WebSocket at $path without a token" "HTTP/1.1 401" socket "$named$path" -H "Origin: $named"
   expect "a WebSocket at $path ends with its token" "101 Switching Protocols, ended" withdraws "$path"
 done

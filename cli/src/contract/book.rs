@@ -155,7 +155,8 @@ impl Book {
         if let Some(taken) = self.named(name.as_ref()) {
             let message =
                 format!("the name {name} is taken by the contract at {}", format_address(&taken.address));
-            return Err(Failure::usage("name_taken", message).hint("choose another name with --name"));
+            return Err(Failure::usage("name_taken", message)
+                .hint(format!("choose another name, or free this one: synod contract remove {name}")));
         }
         if let Ok(Some(contact)) = names.contact(name.as_ref()) {
             return Err(contacts::taken(name, contact.address));
@@ -164,7 +165,7 @@ impl Book {
             let message = format!(
                 "an account is already called {name}; a contract with the same name would be confused with it"
             );
-            return Err(Failure::usage("name_taken", message).hint("choose another name with --name"));
+            return Err(Failure::usage("name_taken", message).hint("choose another name"));
         }
         Ok(())
     }

@@ -46,6 +46,11 @@ fn contracts_and_files_of_strangers_spoil_nothing_else() {
         );
     }
 
+    net.json(&["contract", "add", "gold", &endless]);
+    let taken = ran(net.synod(&["contract", "add", "gold", &honest])).stderr;
+    net.json(&Vec::from_iter(taken.split_once(": synod ").unwrap().1.split_whitespace()));
+    net.json(&["contract", "add", "gold", &honest]);
+
     let deep = format!("uint8{}", "[]".repeat(30_000));
     let abi = json!([{ "type": "function", "name": "get", "inputs": [], "outputs": [{ "name": "", "type": deep }] }]);
     let (abi, declared) = (write(&net, "abi.json", &abi.to_string()), format!("get()({deep})"));

@@ -221,7 +221,7 @@ fn sentence(first: &MemberView, second: &MemberView) -> String {
     let (one, other) = (shown(&first.name), shown(&second.name));
     let help = match (first.addresses.first(), second.addresses.first()) {
         (None, None) => {
-            "neither announces an address: start one of them with --p2p-announce HOST:PORT, or set \
+            "neither announces an address: start one of them with `synod node --p2p-announce HOST:PORT`, or set \
                          p2p.announce in its node.toml"
                 .to_owned()
         }

@@ -6,6 +6,7 @@ mod deploy;
 mod events;
 mod line;
 mod list;
+mod remove;
 mod send;
 mod trace;
 mod transact;
@@ -37,6 +38,7 @@ pub(crate) enum Contract {
     Trace(trace::Trace),
     List(list::List),
     Add(add::Add),
+    Remove(remove::Remove),
 }
 
 impl Contract {
@@ -53,6 +55,7 @@ impl Contract {
             Self::Trace(command) => command.run(context),
             Self::List(command) => command.run(context),
             Self::Add(command) => command.run(context),
+            Self::Remove(command) => command.run(context),
         }
     }
 }

@@ -49,7 +49,8 @@ impl Url {
 
     fn parse_place(is_secure: bool, rest: &str) -> Result<Self, String> {
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-        let path = path.trim_matches('/');
+        // To a proxy, `/paris/` is another path than `/paris`.
+        let path = path.trim_start_matches('/');
         let alone = authority.strip_prefix(':').unwrap_or(authority);
         if !alone.is_empty() && alone.bytes().all(|byte| byte.is_ascii_digit()) {
             let port = alone.parse::<u16>().ok().filter(|port| *port > 0).ok_or(BAD_PORT)?;
@@ -126,7 +127,11 @@ impl Url {
             let host = url.host().to_ascii_lowercase();
             let is_here = matches!(host.as_str(), "localhost" | "127.0.0.1" | "::1" | "0.0.0.0");
             let port = url.authority.rsplit(':').next().map(str::to_owned);
-            ((!is_here).then_some(host), port, url.is_secure.then(|| url.path.clone()))
+            (
+                (!is_here).then_some(host),
+                port,
+                url.is_secure.then(|| url.path.trim_end_matches('/').to_owned()),
+            )
         };
         place(self) == place(other)
     }
@@ -180,7 +185,7 @@ fn ends_in_number(host: &str) -> bool {
 impl std::fmt::Display for Url {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let scheme = if self.is_secure { "https" } else { "http" };
-        write!(formatter, "{scheme}://{}{}", self.authority, self.path.trim_end_matches('/'))
+        write!(formatter, "{scheme}://{}{}", self.authority, if self.path == "/" { "" } else { &self.path })
     }
 }
 
@@ -206,6 +211,7 @@ mod tests {
         assert_eq!(written("http://node").unwrap(), "http://node:80");
         assert_eq!(written("HTTP://Node1.example:8545").unwrap(), "http://Node1.example:8545");
         assert_eq!(written("HTTPS://node/rpc").unwrap(), "https://node:443/rpc");
+        assert_eq!(written("https://node/paris/").unwrap(), "https://node:443/paris/");
         assert_eq!(written("10.0.0.1").unwrap(), "http://10.0.0.1:80");
         for text in [
             "8545",

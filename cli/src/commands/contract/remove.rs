@@ -1,0 +1,50 @@
+//! `synod contract remove`: frees a contract's name in this wallet.
+
+use std::fmt;
+
+use clap::Args;
+use serde::Serialize;
+use synod_types::address::format_address;
+
+use super::Surroundings;
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+use crate::output::in_quotes;
+
+/// Forget a contract's name and interface; the contract stays on the chain
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  synod contract remove gold")]
+pub(crate) struct Remove {
+    /// The contract's name in this wallet
+    name: String,
+}
+
+#[derive(Debug, Serialize)]
+struct Removed {
+    name: String,
+    address: String,
+}
+
+impl Remove {
+    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        let mut book = Surroundings::open(context)?.book;
+        let entry = book.named(&self.name).cloned().ok_or_else(|| {
+            Failure::failed(
+                "unknown_name",
+                format!("no contract called {} is known here", in_quotes(&self.name)),
+            )
+            .hint("`synod contract list` shows the names")
+        })?;
+        book.forget(&entry.name)?;
+        context
+            .output
+            .result(&Removed { name: entry.name.to_string(), address: format_address(&entry.address) });
+        Ok(())
+    }
+}
+
+impl fmt::Display for Removed {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "✓ {} is no longer called {}", self.address, self.name)
+    }
+}

@@ -1,0 +1,156 @@
+//! Parses every `synod …` command and every flag in the product's messages.
+
+#![allow(clippy::unwrap_used)]
+
+use std::path::{Path, PathBuf};
+
+use clap::error::ErrorKind;
+use clap::{Command, CommandFactory};
+
+use crate::Synod;
+
+/// Messages that name one of these programs may have its flags.
+const OTHER_PROGRAMS: [&str; 6] = ["cargo ", "anvil ", "cast ", "solc ", "vyper ", "minerd "];
+
+#[test]
+fn every_command_and_flag_in_a_message_exists() {
+    let (mut synod, mut faults, mut commands) = (Synod::command(), Vec::new(), 0);
+    synod.build();
+    for path in ["cli", "node", "testnet", "ledger", "consensus"]
+        .map(|top| sources(&Path::new("..").join(top)))
+        .concat()
+    {
+        for text in messages(&std::fs::read_to_string(&path).unwrap()) {
+            commands += text.matches("synod ").count();
+            faults.extend(
+                faults_in(&synod, owner(&synod, &path), &text)
+                    .iter()
+                    .map(|it| format!("{}: {it}", path.display())),
+            );
+        }
+    }
+    assert!(faults.is_empty() && commands > 300, "{commands} commands:\n{}", faults.join("\n"));
+}
+
+#[test]
+fn wrong_hints_are_found() {
+    let mut synod = Synod::command();
+    synod.build();
+    let add = owner(&synod, Path::new("cli/src/commands/contract/add.rs"));
+    for hint in [
+        "run `synod wallet restore`",
+        "`synod walet list`",
+        "run synod contract add {name} --name x",
+        "use --nodes",
+    ] {
+        assert!(!faults_in(&synod, add, hint).is_empty(), "{hint}");
+    }
+}
+
+fn faults_in(synod: &Command, owner: &Command, text: &str) -> Vec<String> {
+    let mut faults = Vec::new();
+    for (at, _) in text.match_indices("synod ") {
+        let line = text[at..].split(['`', ';', '\n', '|', '&', '#', '>', '<', '(', ')']).next().unwrap();
+        let line = line.split(", ").next().unwrap();
+        let (mut words, mut command) = (line.split_whitespace().skip(1).peekable(), synod);
+        while let Some(below) = words.peek().and_then(|word| command.find_subcommand(word)) {
+            command = below;
+            words.next();
+        }
+        let is_quoted = text[..at].ends_with('`');
+        if !is_quoted && std::ptr::eq(command, synod) {
+            // The name in a sentence.
+            continue;
+        }
+        let is_word = words.peek().is_some_and(|word| word.starts_with(char::is_lowercase));
+        let is_unknown = is_word && command.has_subcommands() && command.get_positionals().next().is_none();
+        if is_unknown || flags(line).any(|flag| !has_flag(command, flag)) || (is_quoted && !parses(line)) {
+            faults.push(line.to_owned());
+        }
+    }
+    if !OTHER_PROGRAMS.iter().any(|program| text.contains(program)) {
+        let owner = if text.contains("synod ") { synod } else { owner };
+        faults.extend(
+            flags(text).filter(|flag| !has_flag(owner, flag)).map(|flag| format!("--{flag} in {text:?}")),
+        );
+    }
+    faults
+}
+
+/// A hint may leave arguments out, and has placeholders for values.
+fn parses(line: &str) -> bool {
+    let parsed = Synod::command().try_get_matches_from(line.split_whitespace());
+    match parsed.err().map(|error| error.kind()) {
+        Some(ErrorKind::UnknownArgument | ErrorKind::ArgumentConflict) => line.contains(['{', '…']),
+        Some(ErrorKind::ValueValidation) => {
+            line.contains(|letter: char| letter == '{' || letter.is_uppercase())
+        }
+        _ => true,
+    }
+}
+
+fn flags(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && !"-{".contains(letter));
+    words
+        .filter_map(|word| word.strip_prefix("--"))
+        .filter(|flag| flag.starts_with(char::is_lowercase) && !flag.contains('{'))
+}
+
+fn has_flag(command: &Command, flag: &str) -> bool {
+    let is_it = |it: &clap::Arg| {
+        it.get_long() == Some(flag) || it.get_all_aliases().unwrap_or_default().contains(&flag)
+    };
+    command.get_arguments().any(is_it) || command.get_subcommands().any(|below| has_flag(below, flag))
+}
+
+/// The group of commands whose code is in this file, or all of them.
+fn owner<'a>(synod: &'a Command, path: &Path) -> &'a Command {
+    let group = path
+        .iter()
+        .skip_while(|part| *part != "commands")
+        .nth(1)
+        .and_then(|part| Path::new(part).file_stem());
+    group.and_then(|group| synod.find_subcommand(group)).unwrap_or(synod)
+}
+
+fn sources(path: &Path) -> Vec<PathBuf> {
+    let name = path.file_name().unwrap().to_string_lossy();
+    match path.read_dir() {
+        _ if name.contains("tests") || name == "node_modules" => Vec::new(),
+        Ok(entries) => entries.flat_map(|entry| sources(&entry.unwrap().path())).collect(),
+        Err(_) => Vec::from_iter(name.ends_with(".rs").then(|| path.to_owned())),
+    }
+}
+
+/// The string literals of more than one word, outside comments and tests.
+fn messages(source: &str) -> Vec<String> {
+    let (mut rest, mut found) = (source.split("\nmod tests {").next().unwrap(), Vec::new());
+    while let Some(letter) = rest.chars().next() {
+        let skipped = [("//", "\n"), ("r#\"", "\"#"), ("'\"", "'")]
+            .into_iter()
+            .find(|(start, _)| rest.starts_with(start));
+        if let Some((start, end)) = skipped {
+            rest = rest[start.len()..].split_once(end).unwrap_or_default().1;
+            continue;
+        }
+        let mut letters = rest[letter.len_utf8()..].chars();
+        if letter == '"' {
+            found.push(literal(&mut letters));
+        }
+        rest = letters.as_str();
+    }
+    found.retain(|text| text.contains(' '));
+    found
+}
+
+fn literal(letters: &mut std::str::Chars<'_>) -> String {
+    let mut text = String::new();
+    while let Some(letter) = letters.next().filter(|letter| *letter != '"') {
+        match (letter == '\\').then(|| letters.next()).flatten() {
+            Some('\n') => *letters = letters.as_str().trim_start().chars(),
+            Some('n') => text.push('\n'),
+            escaped => text.push(escaped.unwrap_or(letter)),
+        }
+    }
+    text
+}
