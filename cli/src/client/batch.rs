@@ -15,7 +15,7 @@ pub(crate) const BATCH: usize = 500;
 /// The most questions to contracts in one request. Even the slowest and the longest answers to so many come in time.
 pub(crate) const QUESTIONS: usize = 48;
 /// How many bytes [`Node::answers`] keeps of each output.
-const OUTPUT_LIMIT: usize = 1_024;
+pub(crate) const OUTPUT_LIMIT: usize = 1_024;
 
 impl Node {
     /// `synod_submit` for each transaction. The node checks them together, and syncs once.

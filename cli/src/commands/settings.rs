@@ -62,10 +62,13 @@ pub(crate) struct SettingsOptions {
 /// Checks a new name for a node or a member. Stored names are not checked.
 ///
 /// # Errors
-/// When it has a control character.
+/// When it has a control character, or would be a flag in a printed command.
 pub(crate) fn new_name(text: &str) -> Result<String, &'static str> {
     if text.contains(char::is_control) {
         return Err("a name cannot hold a line break or another control character");
+    }
+    if text.starts_with('-') {
+        return Err("a name cannot begin with -, since commands would take it for a flag");
     }
     Ok(text.to_owned())
 }

@@ -6,6 +6,7 @@ use alloy_primitives::{B256, hex};
 use serde_json::Value;
 
 use super::declaration::Declaration;
+use super::expansion::is_small;
 use super::show::{self, Titles};
 use crate::failure::{Failure, Outcome};
 use crate::suggest;
@@ -66,6 +67,7 @@ fn read(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Opt
     if event.anonymous || topics.first() != Some(&event.selector()) || topics.len() != indexed + 1 {
         return None;
     }
+    is_small(event.inputs.iter().filter(|param| !param.indexed), data).then_some(())?;
     let decoded = event.decode_log_parts(topics.iter().copied(), data).ok()?;
     let (mut indexed, mut body) = (decoded.indexed.into_iter(), decoded.body.into_iter());
     let mut next = |is_indexed: bool| if is_indexed { indexed.next() } else { body.next() };

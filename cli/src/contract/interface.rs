@@ -9,6 +9,7 @@ use alloy_json_abi::{Function, JsonAbi, Param, StateMutability};
 
 use super::argument::{self, Addresses};
 use super::declaration::Declaration;
+use super::expansion::is_small;
 use super::show::{self, Titles};
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shown};
@@ -98,7 +99,11 @@ impl Call {
     /// # Errors
     /// When it does not fit the interface.
     pub(crate) fn returned(&self, output: &[u8]) -> Outcome<Vec<DynSolValue>> {
-        self.function.abi_decode_output(output).map_err(|error| {
+        let decoded = match is_small(&self.function.outputs, output) {
+            true => self.function.abi_decode_output(output).map_err(|error| error.to_string()),
+            false => Err("its offsets and lengths stand for many times its bytes".to_owned()),
+        };
+        decoded.map_err(|error| {
             let message =
                 format!("the contract's answer does not fit {}: {error}", self.function.signature());
             let hint = if output.is_empty() {

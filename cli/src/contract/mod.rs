@@ -19,6 +19,7 @@ pub(crate) mod declaration;
 pub(crate) mod event;
 #[cfg(test)]
 mod examples;
+pub(crate) mod expansion;
 pub(crate) mod interface;
 pub(crate) mod library;
 mod nesting;

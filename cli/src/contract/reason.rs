@@ -11,6 +11,7 @@ use alloy_primitives::{U256, hex};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::expansion::is_small;
 use super::show::{self, Titles};
 use crate::output::{in_quotes, shown};
 
@@ -103,7 +104,8 @@ fn panic_words(code: U256) -> &'static str {
 fn declared(output: &[u8], abi: &JsonAbi, titles: &dyn Titles) -> Option<Reason> {
     let (selector, data) = output.split_first_chunk::<4>()?;
     let fitting = abi.errors().find_map(|error| {
-        (error.selector() == *selector).then(|| Some((error, error.abi_decode_input(data).ok()?)))?
+        (error.selector() == *selector && is_small(&error.inputs, data))
+            .then(|| Some((error, error.abi_decode_input(data).ok()?)))?
     });
     let (error, values) = fitting?;
     let names = error.inputs.iter().map(|param| param.name.as_str());

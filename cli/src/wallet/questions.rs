@@ -12,7 +12,7 @@ use synod_types::address::format_address;
 use synod_types::{Address, Bytes};
 
 use crate::client::Settle;
-use crate::client::batch::QUESTIONS;
+use crate::client::batch::{OUTPUT_LIMIT, QUESTIONS};
 use crate::context::Session;
 use crate::failure::Outcome;
 use crate::output::count;
@@ -58,7 +58,11 @@ pub(crate) fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) ->
         }
         let begun = Instant::now();
         let answers = session.node.answers(&asked).settle()?;
-        if answers.iter().flatten().any(|view| is_nearly(view.gas_used, ORDINARY_GAS)) {
+        if answers
+            .iter()
+            .flatten()
+            .any(|view| is_nearly(view.gas_used, ORDINARY_GAS) || view.output.len() == OUTPUT_LIMIT)
+        {
             used.time += begun.elapsed();
         }
         for (((call, _), view), place) in asked.iter().zip(answers).zip(places) {

@@ -228,6 +228,8 @@ pub(crate) struct Holdings {
     pub(crate) known: Vec<(Token, U256)>,
     /// The addresses of the others in the account's newest transfers; `None` if the node does not list transfers.
     pub(crate) others: Option<Vec<Address>>,
+    /// Why the search for the others failed.
+    pub(crate) failure: Option<Failure>,
 }
 
 impl Holdings {
@@ -246,14 +248,16 @@ impl Holdings {
         let amounts = balances(session, &addresses, holder, at)?;
         let known =
             known.iter().zip(amounts).filter_map(|(token, amount)| Some((token.clone(), held(amount)?)));
-        let mut holdings = Self { known: known.collect(), others: None };
-        if let Some(mut others) = met(session, holder)? {
+        let search = || {
+            let Some(mut others) = met(session, holder)? else { return Ok(None) };
             others.retain(|other| !addresses.contains(other));
             let amounts = balances(session, &others, holder, at)?;
             let others = others.into_iter().zip(amounts).filter(|(_, amount)| held(*amount).is_some());
-            holdings.others = Some(others.map(|(other, _)| other).collect());
-        }
-        Ok(holdings)
+            Ok(Some(others.map(|(other, _)| other).collect()))
+        };
+        let (others, failure) =
+            search().map_or_else(|failure| (None, Some(failure)), |others| (others, None));
+        Ok(Self { known: known.collect(), others, failure })
     }
 }
 

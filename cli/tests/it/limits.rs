@@ -69,13 +69,17 @@ fn contracts_and_files_of_strangers_spoil_nothing_else() {
     socket.send(&client::request(1, "eth_subscribe", json!(["logs"]))).unwrap();
     let mut next = || serde_json::from_slice::<Value>(&socket.message(patience()).unwrap()).unwrap();
     next();
+    let filter = ask(&net.rpc(0), "eth_newFilter", json!([{}])).unwrap();
     // More events than the node holds for a subscriber at once, then a block with one.
-    for (events, code) in [(4_100, "0x6110045b5f5fa06001900380600357"), (1, "0x5f5fa0")] {
+    for (events, code) in [(10_100, "0x6127745b5f5fa06001900380600357"), (1, "0x5f5fa0")] {
         create(&net, code);
         for index in 0..events {
             assert_eq!(next()["params"]["result"]["logIndex"], format!("{index:#x}"));
         }
     }
+    let poll =
+        |_| ask(&net.rpc(0), "eth_getFilterChanges", json!([filter])).unwrap().as_array().unwrap().len();
+    assert_eq!([1, 2, 3].map(poll), [10_000, 101, 0]);
 }
 
 #[test]

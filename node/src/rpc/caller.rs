@@ -51,6 +51,8 @@ pub(super) struct Socket {
     pub(super) filter_bytes: Arc<Semaphore>,
     /// One batch runs at a time, since its answers stay in memory until its end.
     pub(super) batch: Semaphore,
+    /// The turns of calls with many parameters.
+    pub(super) complex: Semaphore,
     turns: [Semaphore; 4],
     /// How long a call waits for room. Clients that read nothing are closed by then.
     patience: Duration,
@@ -65,6 +67,7 @@ impl Socket {
             subscriptions: BoundedSubscriptions::new(limits.subscriptions),
             filter_bytes: Arc::new(Semaphore::new(limits.filter_bytes_of_one)),
             batch: Semaphore::new(1),
+            complex: Semaphore::new(TURNS),
             turns: std::array::from_fn(|_| Semaphore::new(TURNS)),
             patience: limits.stall_timeout,
         }

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use hyper::body::Bytes;
 use jsonrpsee::server::{ConnectionId, IdProvider, MethodCallback, Methods, SubscriptionState};
 use jsonrpsee::types::{Extensions, Id, Params, SubscriptionId};
+use tokio::sync::SemaphorePermit;
 
 use super::caller::Caller;
 use super::ethereum::no_method;
@@ -172,7 +173,11 @@ impl Calls {
     }
 
     /// Checks the shape of a call's parameters, and waits until there is memory to parse them.
-    async fn admit(&self, params: &str, caller: &Caller) -> Result<Option<Permit>, Refusal> {
+    async fn admit<'a>(
+        &self,
+        params: &str,
+        caller: &'a Caller,
+    ) -> Result<Option<(Permit, Option<SemaphorePermit<'a>>)>, Refusal> {
         let shape = Shape::of(params.as_bytes());
         if shape.depth > self.limits.json_depth {
             return Err(Refusal::new(ErrorCode::Malformed, "the parameters are nested too deeply"));
@@ -185,7 +190,12 @@ impl Calls {
         if shape.containers <= FEW_CONTAINERS && shape.values <= FEW_VALUES {
             return Ok(None);
         }
-        self.complex.acquire(&caller.pass.client).await.map(Some)
+        // Only the wait for a permit has a time limit, so a socket's own queue refuses nothing.
+        let turn = match &caller.socket {
+            Some(socket) => socket.complex.acquire().await.ok(),
+            None => None,
+        };
+        Ok(Some((self.complex.acquire(&caller.pass.client).await?, turn)))
     }
 
     fn too_many_subscriptions(&self) -> Refusal {

@@ -6,7 +6,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
 /// A shorter message is parsed in well under a millisecond.
-const LARGE_BYTES: usize = 32 * 1024;
+pub(super) const LARGE_BYTES: usize = 32 * 1024;
 
 /// With one thread, parsing takes one core at most.
 static RUNTIME: LazyLock<std::io::Result<Runtime>> = LazyLock::new(|| {

@@ -16,9 +16,9 @@ pub const SPARE_THREADS: usize = 4;
 /// The most objects and lists in the parameters of a call, and the most values in them.
 pub(super) const CONTAINERS: usize = 25_000;
 pub(super) const VALUES: usize = 200_000;
-/// Parameters with more objects and lists, or more values, take many times their bytes once they are parsed.
-pub(super) const FEW_CONTAINERS: usize = 32;
-pub(super) const FEW_VALUES: usize = 256;
+/// Parameters with more objects and lists, or more values, may take over 256 KiB once they are parsed.
+pub(super) const FEW_CONTAINERS: usize = 256;
+pub(super) const FEW_VALUES: usize = 2_048;
 /// How many such calls are in progress, beside the spare ones.
 pub(super) const COMPLEX_CALLS: usize = 4;
 

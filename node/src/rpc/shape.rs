@@ -2,6 +2,15 @@
 //!
 //! The memory of parsed JSON follows its shape, not its length: the two bytes `{}` may become a struct of 400.
 
+use super::large::LARGE_BYTES;
+
+/// The most memory that a message's parsed parameters take while they have no turn among the calls with many parameters.
+pub(super) fn parsed_bytes(message: &[u8]) -> usize {
+    const MOST: usize = 256 * 1024;
+    let shape = (message.len() < LARGE_BYTES).then(|| Shape::of(message));
+    shape.map_or(MOST, |shape| (768 * shape.containers + 32 * shape.values).min(MOST))
+}
+
 /// How much a JSON text holds, outside its strings.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Shape {

@@ -71,6 +71,7 @@ files! {
     SCRIPT "interfaces.js"
     SCRIPT "keccak.js"
     SCRIPT "live.js"
+    SCRIPT "lookup.js"
     SCRIPT "main.js"
     SCRIPT "mining.js"
     SCRIPT "names.js"

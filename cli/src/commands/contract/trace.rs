@@ -16,6 +16,7 @@ use super::{Surroundings, interface_of};
 use crate::client::Settle;
 use crate::commands::wallet::payment::parse_id;
 use crate::context::Context;
+use crate::contract::expansion::is_small;
 use crate::contract::reason::Reason;
 use crate::contract::show::{self, Titles};
 use crate::failure::Outcome;
@@ -107,13 +108,17 @@ fn decode(call: &TracedCall, more: &[JsonAbi], around: &Surroundings) -> Decoded
         returned: if creates { String::new() } else { cut(&call.output) },
     };
     let Some(function) = function else { return decoded };
-    if let Ok(arguments) = function.abi_decode_input(call.input.get(4..).unwrap_or_default()) {
+    let input = call.input.get(4..).unwrap_or_default();
+    if is_small(&function.inputs, input)
+        && let Ok(arguments) = function.abi_decode_input(input)
+    {
         let names = function.inputs.iter().map(|input| input.name.as_str());
         let told = show::named_texts(names, &arguments, &directory).join(", ");
         decoded.text = format!("{}({told})", function.name);
         decoded.arguments = Some(show::object(&function.inputs, &arguments));
     }
     if call.succeeded
+        && is_small(&function.outputs, &call.output)
         && let Ok(values) = function.abi_decode_output(&call.output)
     {
         let names = function.outputs.iter().map(|output| output.name.as_str());

@@ -170,11 +170,14 @@ fn find(members: &[Member], name: &str) -> Outcome<usize> {
     let meant = called(&full_name(name));
     let shown = name.parse::<usize>().ok().filter(|row| *row < members.len());
     if let Some(row) = shown.filter(|row| meant != Some(*row)) {
-        let other = &members[row].name;
+        let other = quoted(&members[row].name);
         let (code, message) = match meant {
             Some(at) => (
                 "ambiguous_member",
-                format!("{name} may mean {} or {other}, which has the number {name}", members[at].name),
+                format!(
+                    "{name} may mean {} or {other}, which has the number {name}",
+                    quoted(&members[at].name)
+                ),
             ),
             None => ("no_such_member", format!("no member is called {name}; the number belongs to {other}")),
         };

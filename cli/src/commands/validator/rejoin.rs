@@ -10,7 +10,7 @@ use super::ChangeOptions;
 use super::change::{self, Standing};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::shell_word;
+use crate::output::{shell_word, shown};
 
 /// Readmit a member that lost its votes
 ///
@@ -45,7 +45,7 @@ impl Rejoin {
                 .map_err(|failure| failure.hint("give the node's folder with --folder"))?,
         };
         if is_lying(&folder) {
-            let message = format!("{} still lies to the others, so it cannot rejoin", member.name);
+            let message = format!("{} still lies to the others, so it cannot rejoin", shown(&member.name));
             return Err(Failure::new(Exit::Refused, "still_lies", message).hint(format!(
                 "end its attack first: synod testnet stop {name} && synod testnet start {name}",
                 name = shell_word(&member.name)
@@ -53,7 +53,7 @@ impl Rejoin {
         }
         member.incarnation = prepare_rejoin(&folder, member, standing.record.epoch)
             .map_err(|error| refusal(error, &member.name, &folder))?;
-        let what = format!("readmit {} as incarnation {}", member.name, member.incarnation);
+        let what = format!("readmit {} as incarnation {}", shown(&member.name), member.incarnation);
         let change = standing.change(members)?;
         self.options.pursue(context, standing, change, &what)
     }

@@ -87,9 +87,8 @@ impl Balance {
         let warnings = Vec::from_iter(at.is_none().then(|| session.lag()).flatten());
         let mut balances = Balances { accounts: Vec::new(), height: session.status.head.height.0, warnings };
         // A token's contract is a stranger's code, and must not keep the balances from being shown.
-        let warn =
-            |failure: Failure| context.output.warning(format_args!("tokens may be missing: {failure}"));
-        let known = Token::known(&session).map_err(warn).unwrap_or_default();
+        let mut warn = |failure: Failure| balances.warnings.push(format!("tokens may be missing: {failure}"));
+        let known = Token::known(&session).map_err(&mut warn).unwrap_or_default();
         for account in &accounts {
             let view = match at {
                 Some(at) => session.node.account_at(account.address, at),
@@ -99,7 +98,8 @@ impl Balance {
             balances.height = view.height.0;
             let tokens =
                 Holdings::ask(&session, &known, account.address, at.unwrap_or(BlockReference::Latest));
-            let tokens = tokens.map_err(warn).unwrap_or_default();
+            let tokens = tokens.map_err(&mut warn).unwrap_or_default();
+            tokens.failure.iter().cloned().for_each(&mut warn);
             balances.accounts.push(Held::new(account, &view, Maturity::ask(&session, &view)?, &tokens));
         }
         balances.warnings.extend(session.questions.warning());

@@ -130,7 +130,7 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
         wall: UnixMillis,
     ) {
         let (proof, records) = (self.node.proof(), self.node.records());
-        self.journal_bytes = records.iter().map(encoded_length).sum();
+        self.journal_bytes = Self::bytes_of(&records);
         self.has_stepped = false;
         self.run += 1;
         self.wake = None;
@@ -139,9 +139,14 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
         self.replica = Some(Replica::recover(config, records, history, &proof, seed, now, wall));
     }
 
+    /// Without the four bytes that may name a record's ordering, which that ordering does not count.
+    fn bytes_of(records: &[P::Record]) -> usize {
+        records.iter().map(|record| encoded_length(record) - 4).sum()
+    }
+
     /// Passes a frame to the journal.
     pub(super) fn write(&mut self, frame: Frame<P::Record>) {
-        let bytes: usize = frame.records.iter().map(encoded_length).sum();
+        let bytes = Self::bytes_of(&frame.records);
         self.journal_bytes = if frame.restates { 0 } else { self.journal_bytes + bytes };
         self.node.write(frame);
     }

@@ -3,7 +3,7 @@
 //! Like a subscription, a filter remembers the block up to which its client has seen the chain. After 5 minutes without
 //! a request it is removed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -17,11 +17,12 @@ use super::logs::{self, MOST, MOST_BYTES, TIME};
 use super::receipt::LogAnswer;
 use super::request::{Filter as EventFilter, Search};
 use crate::rpc::backend::{Backend, Boundary, ChangesQuery};
-use crate::rpc::context::{Answer, Call, json};
+use crate::rpc::caller::Lane;
+use crate::rpc::context::{Answer, Call, json, json_within};
 use crate::rpc::contracts::filter_bytes;
 use crate::rpc::limits::RpcLimits;
 use crate::rpc::server::random_id;
-use crate::rpc::types::{Cursor, ErrorCode, EventKind, Refusal};
+use crate::rpc::types::{Cursor, ErrorCode, Event, EventKind, Refusal};
 use crate::serving::client::Client;
 
 /// How long a filter is kept without a request.
@@ -47,15 +48,29 @@ struct Filter {
 
 #[derive(Debug)]
 enum Follows {
-    Blocks(Cursor),
-    Events(Search, Cursor),
+    Blocks(Seen),
+    Events(Search, Seen),
     Arrivals(broadcast::Receiver<TransactionId>),
+}
+
+/// How far a client has seen the chain.
+#[derive(Debug, Clone, PartialEq)]
+struct Seen {
+    cursor: Cursor,
+    /// The step to that cursor if its events did not fit into one answer, and how many of them were sent.
+    unfinished: Option<(Box<Event>, usize)>,
+}
+
+impl From<Cursor> for Seen {
+    fn from(cursor: Cursor) -> Self {
+        Self { cursor, unfinished: None }
+    }
 }
 
 /// The place from which a request continues.
 enum Place {
-    Blocks(Cursor),
-    Events(Search, Cursor),
+    Blocks(Seen),
+    Events(Search, Seen),
     /// The new transactions. There is nothing else to read.
     Arrivals(Vec<TransactionId>),
 }
@@ -69,7 +84,7 @@ enum News {
 }
 
 pub(super) async fn of_blocks<B: Backend>(call: Call<'_, B>) -> Answer {
-    add(call, |context| Follows::Blocks(context.tips().borrow().head))
+    add(call, |context| Follows::Blocks(context.tips().borrow().head.into()))
 }
 
 pub(super) async fn of_arrivals<B: Backend>(call: Call<'_, B>) -> Answer {
@@ -79,7 +94,7 @@ pub(super) async fn of_arrivals<B: Backend>(call: Call<'_, B>) -> Answer {
 pub(super) async fn of_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let filter: EventFilter = call.arguments.required()?;
     let search = filter.read(call.limits().filter_values)?;
-    add(call, |backend| Follows::Events(search, backend.tips().borrow().head))
+    add(call, |backend| Follows::Events(search, backend.tips().borrow().head.into()))
 }
 
 fn add<B: Backend>(call: Call<'_, B>, follows: impl FnOnce(&B) -> Follows) -> Answer {
@@ -109,62 +124,75 @@ pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let name: String = call.arguments.required()?;
     let followers = call.followers();
     let place = followers.filters.place(&name)?;
-    call.read(move |backend| match place {
+    let steps = call.steps()?;
+    let most = steps.answer_bytes();
+    let news = move |backend: &B| match place {
         Place::Arrivals(ids) => Ok(News::Arrivals(ids)),
-        Place::Blocks(from) => followers.news(backend, &name, from, None),
-        Place::Events(filter, from) => followers.news(backend, &name, from, Some(&filter)),
-    })
-    .await
+        Place::Blocks(from) => followers.news(backend, &name, &from, None, most),
+        Place::Events(filter, from) => followers.news(backend, &name, &from, Some(&filter), most),
+    };
+    steps.on(Lane::Reads, move |backend| json_within(&news(backend)?, most)).await
 }
 
 impl Followers {
-    /// Reads from a place to the present end of the chain. If that is too much for one answer, the next request
-    /// continues from there.
+    /// Reads from a place to the present end of the chain. If that is too much for an answer of `answer_bytes`, the next
+    /// request continues from there, also within a block.
     fn news<B: Backend>(
         &self,
         backend: &B,
         name: &str,
-        from: Cursor,
+        from: &Seen,
         search: Option<&Search>,
+        answer_bytes: usize,
     ) -> Result<News, Refusal> {
-        let filter = search.map(|search| &search.events);
-        let (begun, mut cursor, mut bytes) = (Instant::now(), from, 0);
+        // An event's JSON has less than four times its size.
+        let (begun, mut seen, mut room) = (Instant::now(), from.clone(), MOST_BYTES.min(answer_bytes / 4));
+        let mut steps = VecDeque::from_iter(seen.unfinished.take().map(|(step, sent)| (*step, sent)));
         let (mut blocks, mut events) = (Vec::new(), Vec::new());
         loop {
-            let query = ChangesQuery {
-                boundary: Boundary::Head,
-                after: cursor,
-                limit: STEPS,
-                transactions: false,
-                logs: filter.cloned(),
-            };
-            let steps = backend.changes(query).map_err(|refusal| match refusal.code {
-                ErrorCode::CursorTooOld => not_found(),
-                _ => refusal,
-            })?;
-            let is_end = steps.is_empty();
-            for step in steps {
-                cursor = step.cursor;
-                match search {
-                    Some(search) if search.covers(step.block.height, step.block.hash) => {
-                        let told = self.events.told(backend, &step, &search.events, 0)?;
-                        events.extend(told.inspect(|event| bytes += event.size()));
-                    }
-                    None if step.kind == EventKind::Block => blocks.push(step.block.hash.0),
-                    _ => {}
-                }
-                if events.len() >= MOST || bytes >= MOST_BYTES {
-                    break;
-                }
+            if steps.is_empty() {
+                steps.extend(steps_after(backend, seen.cursor, search)?.into_iter().map(|step| (step, 0)));
             }
-            let is_full = events.len().max(blocks.len()) >= MOST || bytes >= MOST_BYTES;
-            if is_end || is_full || begun.elapsed() > TIME {
+            let Some((step, sent)) = steps.pop_front() else { break };
+            seen.cursor = step.cursor;
+            match search {
+                Some(search) if search.covers(step.block.height, step.block.hash) => {
+                    for (sent, event) in
+                        (sent..).zip(self.events.told(backend, &step, &search.events, sent)?)
+                    {
+                        if events.len() == MOST || (event.size() > room && !events.is_empty()) {
+                            seen.unfinished =
+                                Some((Box::new(Event { logs: Some(Vec::new()), ..step }), sent));
+                            break;
+                        }
+                        room = room.saturating_sub(event.size());
+                        events.push(event);
+                    }
+                }
+                None if step.kind == EventKind::Block => blocks.push(step.block.hash.0),
+                _ => {}
+            }
+            if seen.unfinished.is_some() || blocks.len() == MOST || begun.elapsed() > TIME {
                 break;
             }
         }
-        self.filters.go_on(name, from, cursor);
-        Ok(if filter.is_some() { News::Events(events) } else { News::Blocks(blocks) })
+        self.filters.go_on(name, from, seen);
+        Ok(if search.is_some() { News::Events(events) } else { News::Blocks(blocks) })
     }
+}
+
+fn steps_after<B: Backend>(
+    backend: &B,
+    after: Cursor,
+    search: Option<&Search>,
+) -> Result<Vec<Event>, Refusal> {
+    // Each step of a search carries events of its block.
+    let (logs, limit) = search.map_or((None, STEPS), |search| (Some(search.events.clone()), STEPS / 8));
+    let query = ChangesQuery { boundary: Boundary::Head, after, limit, transactions: false, logs };
+    backend.changes(query).map_err(|refusal| match refusal.code {
+        ErrorCode::CursorTooOld => not_found(),
+        _ => refusal,
+    })
 }
 
 impl Filter {
@@ -207,17 +235,17 @@ impl Filters {
             table.get_mut(name).filter(|kept| kept.asked_at.elapsed() < KEPT).ok_or_else(not_found)?;
         filter.asked_at = Instant::now();
         Ok(match &mut filter.follows {
-            Follows::Blocks(cursor) => Place::Blocks(*cursor),
-            Follows::Events(filter, cursor) => Place::Events(filter.clone(), *cursor),
+            Follows::Blocks(cursor) => Place::Blocks(cursor.clone()),
+            Follows::Events(filter, cursor) => Place::Events(filter.clone(), cursor.clone()),
             Follows::Arrivals(arrivals) => Place::Arrivals(drain(arrivals)),
         })
     }
 
     /// Moves a filter to the place up to which its client has seen the chain, unless a second request moved it before.
-    fn go_on(&self, name: &str, from: Cursor, to: Cursor) {
+    fn go_on(&self, name: &str, from: &Seen, to: Seen) {
         if let Some(Filter { follows: Follows::Blocks(cursor) | Follows::Events(_, cursor), .. }) =
             self.table().get_mut(name)
-            && *cursor == from
+            && cursor == from
         {
             *cursor = to;
         }
@@ -251,8 +279,10 @@ mod tests {
         let add = |topics| {
             let mut search = Search::default();
             search.events.topics.push(vec![B256::ZERO; topics]);
-            let follows =
-                Follows::Events(search, Cursor { height: Default::default(), hash: Default::default() });
+            let follows = Follows::Events(
+                search,
+                Cursor { height: Default::default(), hash: Default::default() }.into(),
+            );
             filters
                 .add(Filter {
                     follows,

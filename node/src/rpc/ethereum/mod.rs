@@ -74,7 +74,10 @@ pub(super) fn limits() -> Vec<(&'static str, String)> {
     vec![
         (
             "`eth_getLogs`, `eth_getFilterChanges`",
-            format!("{events} events, {} MiB of them, {time} s", mib(logs::MOST_BYTES)),
+            format!(
+                "{events} events, {} MiB of them, {time} s; a filter gives the rest at its next poll",
+                mib(logs::MOST_BYTES)
+            ),
         ),
         ("a filter that nobody polls", format!("{} s", filters::KEPT.as_secs())),
         ("`eth_feeHistory`", format!("{} blocks, {} percentiles", fees::MOST_BLOCKS, fees::MOST_PERCENTILES)),

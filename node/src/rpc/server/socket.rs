@@ -25,10 +25,10 @@ use tokio_util::compat::{Compat, TokioAsyncReadCompatExt};
 use super::Connection;
 use crate::rpc::caller::{Caller, Socket};
 use crate::rpc::calls::Calls;
-use crate::rpc::message;
 use crate::rpc::requests::refuse;
 use crate::rpc::tokens::Pass;
 use crate::rpc::types::{ErrorCode, Refusal};
+use crate::rpc::{message, shape};
 
 /// How many answers, and how many messages of subscriptions, may wait for the writer.
 const QUEUE: usize = 8;
@@ -107,7 +107,7 @@ async fn read(
     running: &mut JoinSet<()>,
 ) {
     let limits = &calls.limits;
-    // A message counts with its bytes, but at least with its share. So this bounds both their bytes and their number.
+    // A message counts with its bytes as text or as parsed, but at least with its share. So this bounds both their bytes and their number.
     let share = (2 * limits.message_bytes as usize).div_ceil(limits.calls.max(1));
     let room = Arc::new(Semaphore::new(share * limits.calls.max(1)));
     loop {
@@ -123,7 +123,8 @@ async fn read(
         if !caller.pass.holds() {
             return;
         }
-        let weight = u32::try_from(message.len().max(share)).unwrap_or(u32::MAX);
+        let parsed = shape::parsed_bytes(&message).min(limits.message_bytes as usize);
+        let weight = u32::try_from(message.len().max(share).max(parsed)).unwrap_or(u32::MAX);
         let Ok(place) = Arc::clone(&room).acquire_many_owned(weight).await else { return };
         let (calls, caller, answers) = (Arc::clone(calls), Arc::clone(caller), answers.clone());
         while running.try_join_next().is_some() {}

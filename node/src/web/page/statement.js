@@ -7,6 +7,7 @@ import { givenNames, localNames } from "./contacts.js";
 import { download } from "./dom.js";
 import { shifted } from "./format.js";
 import { node } from "./live.js";
+import { lookUp } from "./lookup.js";
 import { nameOf } from "./names.js";
 import { plain } from "./text.js";
 import { balanceOf, markOf, tokenAt } from "./tokens.js";
@@ -122,7 +123,7 @@ async function line(row, holder, base) {
 async function otherSide({ kind, id, sender, to, succeeded }, holder) {
   if (sender !== holder) return sender;
   const isCreation = !kind && to === null && succeeded;
-  return isCreation ? (await node.call("synod_transaction", id)).receipt?.created : to;
+  return isCreation ? (await lookUp(id)).receipt?.created : to;
 }
 
 /** A token's own words never come first. */

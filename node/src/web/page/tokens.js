@@ -8,6 +8,7 @@ import { make } from "./dom.js";
 import { shifted } from "./format.js";
 import { readOutput } from "./interfaces.js";
 import { node } from "./live.js";
+import { lookUp } from "./lookup.js";
 import { account } from "./names.js";
 import { quoted } from "./text.js";
 
@@ -44,15 +45,17 @@ export async function balanceOf(address, holder, block = "latest", absent = null
   return output === "0x" ? absent : number(output);
 }
 
+/** The transaction of the last mark. One may hold thousands of such transfers. */
+let last = {};
+
 /** The mark of a transfer of nothing that `holder` did not sign. It may plant an address that looks like a known one. */
 export async function markOf({ kind, id, value }, holder) {
   if (kind !== "token" || value !== "0") return null;
-  // A stranger's receipt may be too long for an answer.
-  const { transaction } = await node.call("synod_transaction", id).catch((error) => {
-    if (error.code === "limit_exceeded") return {};
-    throw error;
-  });
-  if (transaction?.sender === holder) return null;
+  if (last.id !== id) {
+    last = { id, found: lookUp(id) };
+    last.found.catch(() => (last = {}));
+  }
+  if ((await last.found).transaction?.sender === holder) return null;
   return "a stranger caused this transfer of nothing: do not copy its address";
 }
 

@@ -3,7 +3,7 @@
 import { make, sentence } from "./dom.js";
 import { short } from "./format.js";
 import { readCall } from "./interfaces.js";
-import { node } from "./live.js";
+import { lookUp } from "./lookup.js";
 import { account, block, money } from "./names.js";
 import { plain } from "./text.js";
 import { since } from "./time.js";
@@ -14,7 +14,7 @@ const SOURCES = { reward: "mining reward", tips: "tips", minted: "minted", genes
 
 /** What these transactions are and what became of them, in the same order. */
 export function look(ids) {
-  return Promise.all(ids.map((id) => node.call("synod_transaction", id)));
+  return Promise.all(ids.map(lookUp));
 }
 
 /** The record of a row, from what `synod_transaction` says. */
@@ -45,6 +45,10 @@ export function deed({ to, data }) {
 export function row(transaction, of) {
   const { id, sender, to, created, value, failed, waits, reason, height, time } = transaction;
   const { kind, token, mark } = transaction;
+  if (value === undefined) {
+    const named = make("span", { class: "code", title: id }, short(id));
+    return make("li", { class: "row" }, named, make("span", { class: "quiet" }, "cannot be shown here"));
+  }
   const isOut = of && sender && isSame(sender, of);
   const isNothing = kind !== "nft" && BigInt(value) === 0n;
   const sign = !of || isNothing || (isOut && to && isSame(to, of)) ? "" : isOut ? "−" : "+";

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use synod_api::types::{ErrorCode, HistoryItem, HistoryKind};
+use synod_api::types::{ErrorCode, HistoryItem, HistoryKind, TransactionStatusView};
 use synod_types::{Address, TransactionId};
 
 use crate::client::{CallError, Settle};
@@ -53,18 +53,21 @@ impl<'a> Book<'a> {
         self.unasked.extend(empty.difference(&signed));
         // The transaction of the last transfer may be on the next page.
         if let Some(id) = items.last().and_then(|item| item.id).filter(|id| self.unasked.contains(id))
-            && self.sender_of(id)? == Some(self.of.address)
+            && self
+                .look_up(id)?
+                .and_then(|found| found.transaction)
+                .is_some_and(|one| one.sender == self.of.address)
         {
             self.unasked.remove(&id);
         }
         Ok(())
     }
 
-    fn sender_of(&self, id: TransactionId) -> Outcome<Option<Address>> {
+    fn look_up(&self, id: TransactionId) -> Outcome<Option<TransactionStatusView>> {
         match self.session.node.transaction(id) {
             // A stranger's receipt may be too long for an answer.
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::LimitExceeded => Ok(None),
-            found => Ok(found.settle()?.transaction.map(|transaction| transaction.sender)),
+            found => found.settle().map(Some),
         }
     }
 
@@ -107,7 +110,7 @@ impl<'a> Book<'a> {
         match item.id {
             _ if !self.is_out(item) => Ok(item.sender),
             Some(id) if item.to.is_none() && item.kind == HistoryKind::Transaction && item.succeeded => {
-                Ok(self.session.node.transaction(id).settle()?.receipt.and_then(|receipt| receipt.created))
+                Ok(self.look_up(id)?.and_then(|found| found.receipt?.created))
             }
             _ => Ok(item.to),
         }
