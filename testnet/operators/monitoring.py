@@ -118,6 +118,11 @@ def check_queries() -> None:
     for variable, value in {"$job": "synod", "$instance": ".*", "$__rate_interval": "1m"}.items():
         text = text.replace(variable, value)
     dashboard = json.loads(text)
+    for panel in dashboard["panels"]:
+        if panel["type"] == "state-timeline":
+            field = panel["fieldConfig"]["defaults"]
+            assert field["color"]["mode"] != "thresholds", "Grafana would show ranges in place of the mapped names"
+            assert all("color" in state for one in field["mappings"] for state in one["options"].values()), field
     for variable in dashboard["templating"]["list"]:
         if variable["type"] == "query":
             series, label = variable["query"].removeprefix("label_values(").removesuffix(")").rsplit(", ", 1)
