@@ -6,7 +6,12 @@ const stories = JSON.parse(byId("stories").textContent);
 const [WAITING, ARRIVED] = [0.36, 0.7];
 const MOVE_MS = matchMedia("(prefers-reduced-motion: reduce)").matches ? 0 : 650;
 
-let story, frames, at, timer;
+/** A value's sign and hue. Signs, and light against dark labels, tell values apart without colours. */
+const LOOKS = [["●", 220], ["▲", 38], ["■", 160], ["◆", 325], ["★", 275], ["▼", 185], ["✚", 15], ["◐", 80]];
+
+let story, frames, values, at, timer;
+/** Where each message's label stands, so that it moves on from there. */
+let spots = new Map();
 
 /** Strings become text nodes, so a story's text is never markup. */
 function make(name, className, ...children) {
@@ -22,8 +27,9 @@ function draw(name, attributes, ...children) {
   return element;
 }
 
-/** Every step, with the messages that move or wait in it. */
+/** Every step, with the messages that move or wait in it. As in the text, only steps that tell something count. */
 function framesOf({ acts }) {
+  let [number, silent] = [0, -1];
   return acts.flatMap((act) => {
     let waiting = [];
     return act.steps.map((step, index) => {
@@ -36,9 +42,39 @@ function framesOf({ acts }) {
         else if (kind === "receive") messages.set(id, { ...route, from: peer, to: member, fate: kind });
       }
       waiting = [...messages.values()].filter(({ fate }) => fate === "send" || fate === "delay");
-      return { act, step, before: act.steps[index - 1], messages: [...messages.values()] };
+      [number, silent] = step.told.length > 0 ? [number + 1, 0] : [number, silent + 1];
+      const address = silent > 0 ? `${number}.${silent}` : `${number}`;
+      return { act, step, number, address, before: act.steps[index - 1], messages: [...messages.values()] };
     });
   });
+}
+
+/** The payload, order or block that a text is about. */
+const valueIn = (text) => text.match(/\b([A-Z]{1,2}|no-op|attack|retreat|\d+[a-z])\b/)?.[0];
+
+/** A message's name and value. A CAS names two values, so it gets none. */
+function short(text) {
+  const [name, ...rest] = text.split("(");
+  return { name, value: name === "CAS" ? undefined : valueIn(rest.join()) };
+}
+
+/** The story's values, with A and B first. */
+function valuesOf(frames) {
+  const all = frames.flatMap(({ messages, step }) => [
+    ...messages.map(({ text }) => short(text).value),
+    ...step.states.flatMap(({ decided }) => decided ?? []).map(valueIn),
+  ]);
+  return [...new Set(all.filter(Boolean))].sort().sort((one, other) => one.length - other.length);
+}
+
+/** Gives an element the look of its value. */
+function marked(element, value) {
+  const index = values.indexOf(value);
+  if (index < 0) return element;
+  const [sign, hue] = LOOKS[index % LOOKS.length];
+  Object.assign(element.dataset, { sign, shade: index % 2 ? "light" : "dark" });
+  element.style.setProperty("--hue", hue);
+  return element;
 }
 
 function member({ act, step, before }, index) {
@@ -53,7 +89,8 @@ function member({ act, step, before }, index) {
     make(
       "div",
       String(old?.decided) === String(decided) ? "decided" : "decided new",
-      `${act.protocol === "pow" ? "chain" : "decided"}: ${decided.join(", ")}`,
+      `${act.protocol === "pow" ? "chain" : "decided"}:`,
+      decided.flatMap((text) => [" ", marked(make("b", "value", text), valueIn(text))]),
     );
   const card = make("div", "card", make("b", "", name), role && make("span", "", ` · ${role}`), facts.map(fact), chain);
   return make("div", `member ${role}`, card, make("div", "dot", name.match(/\d+$/)?.[0] ?? "M"));
@@ -102,45 +139,68 @@ function arrow(point, className, hasTip) {
   return hasTip ? [line, draw("path", { class: "tip", d: "M0 0l-11 -5v10z", transform })] : [line];
 }
 
-/** A message's name, and the payload or block that it is about. */
-function short(text) {
-  const [name, ...rest] = text.split("(");
-  const about = rest.join().match(/\b([A-Z]{1,2}|no-op|attack|retreat|\d+[a-z])\b/);
-  return about && name !== "CAS" ? `${name} ${about[0]}` : name;
+/** An element's middle and size on the stage. */
+function boxOf(element, stage) {
+  const { x, y, width, height } = element.getBoundingClientRect();
+  return { x: x + width / 2 - stage.x, y: y + height / 2 - stage.y, width, height };
+}
+
+const overlap = (one, other) =>
+  Math.abs(one.x - other.x) < (one.width + other.width) / 2 + 1 &&
+  Math.abs(one.y - other.y) < (one.height + other.height) / 2 + 1;
+
+/** A free spot for a label: on its wire and near `wanted` if there is room, or else above or below the wire. */
+function freeSpot(point, wanted, { width, height }, taken, stage) {
+  const shares = Array.from({ length: 41 }, (_, index) => 0.1 + index / 50);
+  shares.sort((one, other) => Math.abs(one - wanted) - Math.abs(other - wanted));
+  const spot = (share, shift) => ({ share, shift, x: point(share).x, y: point(share).y + shift, width, height });
+  const isFree = (it) => it.y > height / 2 && it.y < stage.height - height / 2 && !taken.some((box) => overlap(it, box));
+  for (let shift = 0; shift < stage.height; shift += height / 2) {
+    const free = shares.flatMap((share) => [spot(share, shift), spot(share, -shift)]).find(isFree);
+    if (free) return free;
+  }
+  return spot(wanted, 0);
 }
 
 function showMessages({ messages }, moves) {
-  const stage = byId("stage").getBoundingClientRect();
-  const dots = [...document.querySelectorAll(".dot")].map((dot) => {
-    const { x, y, width } = dot.getBoundingClientRect();
-    return { x: x + width / 2 - stage.x, y: y + width / 2 - stage.y, radius: width / 2 + 2 };
+  const chips = messages.map(({ text, fate, isNew }) => {
+    const { name, value } = short(text);
+    const chip = make("div", `chip ${fate === "receive" && !isNew ? "gone" : fate}`, name, value && ` ${value}`);
+    return Object.assign(marked(chip, value), { title: text });
   });
-  const [wires, chips, stacks] = [[], [], new Map()];
-  const effectsWait = messages.some(({ isNew, fate }) => !isNew && fate === "receive");
-  for (const { from, to, text, fate, isNew } of messages) {
-    const [one, other] = [dots[from], dots[to]];
+  byId("chips").replaceChildren(...chips);
+  byId("stage").style.setProperty("--labels", chips.filter((chip) => !chip.matches(".gone")).length);
+  const stage = byId("stage").getBoundingClientRect();
+  const boxes = (selector) => [...document.querySelectorAll(selector)].map((one) => boxOf(one, stage));
+  const dots = boxes(".dot").map((dot) => ({ ...dot, radius: dot.width / 2 + 2 }));
+  const [wires, sizes, cards, taken, before] = [[], boxes(".chip"), boxes(".card"), boxes(".dot"), spots];
+  const effectsWait = chips.some((chip) => chip.matches(".gone"));
+  spots = new Map();
+  for (const [index, { id, from, to, text, fate, isNew }] of messages.entries()) {
+    const [one, other, chip, arrives] = [dots[from], dots[to], chips[index], fate === "receive"];
     const bend = beside(one, other, stage.width / 24);
     if (Math.abs(one.x - other.x) < 1) bend.x += (stage.width / 2 - one.x) * 0.55;
     const point = curve(one, other, bend);
     // Solid arrows lie on top of dashed ones.
-    wires[fate === "receive" ? "push" : "unshift"](...arrow(point, fate, fate === "receive"));
-    const isGone = fate === "receive" && !isNew;
-    const stack = isGone ? 0 : (stacks.get(`${from} ${to}`) ?? 0);
-    if (!isGone) stacks.set(`${from} ${to}`, stack + 1);
-    const place = (t) => ({ left: `${point(t).x}px`, top: `calc(${point(t).y}px + ${stack * 1.1}rem)` });
-    const [start, end] = [isNew ? 0 : WAITING, isGone ? 1 : fate === "receive" ? ARRIVED : WAITING];
-    const chip = Object.assign(make("div", `chip ${isGone ? "gone" : fate}`, short(text)), { title: text });
-    Object.assign(chip.style, place(end));
-    chips.push(chip);
-    if (!moves || start === end) continue;
-    const way = Array.from({ length: 11 }, (_, tenth) => ({
-      ...place(start + ((end - start) * tenth) / 10),
-      opacity: isNew && tenth === 0 ? 0 : 1,
-    }));
+    wires[arrives ? "push" : "unshift"](...arrow(point, fate, arrives).map((it) => marked(it, short(text).value)));
+    const isGone = chip.matches(".gone");
+    // A label stays between the cards, even where its wire runs close to them.
+    const edge = cards[0].width + sizes[index].width / 2 + 2;
+    const track = (share) => ({ ...point(share), x: Math.max(edge, Math.min(stage.width - edge, point(share).x)) });
+    const end = isGone ? { share: 1, shift: 0 } : freeSpot(track, arrives ? ARRIVED : WAITING, sizes[index], taken, stage);
+    if (!isGone) taken.push(end);
+    spots.set(id, end);
+    const start = (!isNew && before.get(id)) || { share: 0, shift: 0 };
+    const place = (part) => {
+      const [share, shift] = ["share", "shift"].map((key) => start[key] + (end[key] - start[key]) * part);
+      return { left: `${track(share).x}px`, top: `${track(share).y + shift}px` };
+    };
+    Object.assign(chip.style, place(1));
+    if (!moves) continue;
+    const way = Array.from({ length: 11 }, (_, tenth) => ({ ...place(tenth / 10), opacity: isNew && tenth === 0 ? 0 : 1 }));
     chip.animate(way, { duration: MOVE_MS, delay: isNew && effectsWait ? MOVE_MS : 0, fill: "backwards" });
   }
   byId("wires").replaceChildren(...wires);
-  byId("chips").replaceChildren(...chips);
 }
 
 /** The miners' tree grows to the right. EPaxos' instances stand in a column for each member. */
@@ -188,10 +248,11 @@ function show(index, moves = false) {
   byId("words").scrollTop = 0;
   showMessages(frame, moves);
   byId("slider").value = at;
-  byId("count").textContent = `${at} / ${frames.length - 1}`;
+  const number = frame.address.includes(".") ? `after ${frame.number}` : frame.number;
+  byId("slider").ariaValueText = byId("count").textContent = `${number} / ${frames.at(-1).number}`;
   byId("back").ariaDisabled = at === 0;
   byId("next").ariaDisabled = at === frames.length - 1;
-  history.replaceState(null, "", `#${encodeURIComponent(story.name)}/${at}`);
+  history.replaceState(null, "", `#${encodeURIComponent(story.name)}/${frame.address}`);
 }
 
 function pause() {
@@ -213,15 +274,33 @@ function go(index) {
   show(index, index === at + 1 && index < frames.length);
 }
 
+/** One section for each topic, with its scenes and what they show. */
+function contents() {
+  const entry = ({ name, title, shows }) => {
+    const link = Object.assign(make("a", "", title), { href: `#${encodeURIComponent(name)}` });
+    return make("li", "", link, " ", make("code", "quiet", name), make("p", "", shows));
+  };
+  return [...Map.groupBy(stories, ({ subject }) => subject)].map(([subject, scenes]) =>
+    make("section", "", make("h2", "", subject), make("ul", "", scenes.map(entry))),
+  );
+}
+
+/** An address without a known scene opens the list, unless the page has only one story. */
 function open(address) {
   const [name, step] = address.split("/");
-  story = stories.find((one) => encodeURIComponent(one.name) === name) ?? stories[0];
-  frames = framesOf(story);
-  document.title = byId("title").textContent = story.title;
-  byId("scenes").value = story.name;
-  byId("slider").max = frames.length - 1;
   pause();
-  show(Number.parseInt(step) || 0);
+  story = stories.length === 1 ? stories[0] : stories.find((one) => encodeURIComponent(one.name) === name);
+  document.title = byId("title").textContent = story?.title ?? "Synod: a course in scenes";
+  byId("scenes").value = story?.name ?? "";
+  byId("list").hidden = Boolean(story);
+  byId("home").hidden = !story || stories.length === 1;
+  for (const part of document.querySelectorAll("main, footer")) part.hidden = !story;
+  if (!story) return history.replaceState(null, "", "#contents");
+  frames = framesOf(story);
+  values = valuesOf(frames);
+  byId("slider").max = frames.length - 1;
+  const isPastEnd = Number.parseInt(step) > frames.at(-1).number;
+  show(isPastEnd ? frames.length : frames.findIndex((frame) => frame.address === step));
 }
 
 const toggle = () => (timer ? pause() : play());
@@ -236,8 +315,8 @@ const KEYS = {
 };
 
 addEventListener("keydown", (event) => {
-  const isTaken = event.target.matches("select") || (event.key === " " && event.target.matches("button"));
-  if (!KEYS[event.key] || isTaken || event.altKey || event.ctrlKey || event.metaKey) return;
+  const isTaken = event.key === " " && event.target.matches("button, select");
+  if (!story || !KEYS[event.key] || isTaken || event.altKey || event.ctrlKey || event.metaKey) return;
   event.preventDefault();
   KEYS[event.key]();
 });
@@ -252,9 +331,13 @@ byId("theme").onclick = () => {
   const isDark = style.colorScheme ? style.colorScheme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
   style.colorScheme = isDark ? "light" : "dark";
 };
-byId("scenes").append(...stories.map(({ name }) => new Option(name, name)));
+byId("list").append(...contents());
+byId("scenes").append(new Option("Choose a scene", ""), ...stories.map(({ name }) => new Option(name, name)));
 byId("scenes").hidden = stories.length === 1;
-byId("scenes").onchange = (event) => open(encodeURIComponent(event.target.value));
+byId("scenes").onchange = ({ target }) => {
+  target.blur();
+  open(encodeURIComponent(target.value));
+};
 addEventListener("hashchange", () => open(location.hash.slice(1)));
-addEventListener("resize", () => showMessages(frames[at], false));
+addEventListener("resize", () => story && showMessages(frames[at], false));
 open(location.hash.slice(1));
