@@ -118,7 +118,10 @@ fn a_student_steps_through_the_player_and_text_stays_text() {
     browser.press("End", 35, "");
     assert_eq!(browser.look("document.querySelectorAll('.decided').length"), 3);
 
+    scenes_are_chosen_and_numbered_as_in_the_text(&mut browser);
+    labels_stand_apart_and_values_differ(&mut browser);
     browser.shrink(360);
+    labels_stand_apart_and_values_differ(&mut browser);
     for (scene, vertices, edges) in [("epaxos-conflict", 2, 2), ("pow-fork", 4, 3), ("too-few", 0, 0)] {
         browser.look(&format!("void (location.hash = '#{scene}/99')"));
         browser.until(&format!("document.querySelector('#scenes').value === '{scene}'"));
@@ -138,4 +141,42 @@ fn a_student_steps_through_the_player_and_text_stays_text() {
         assert_eq!(browser.look("document.querySelectorAll('img, parsererror').length"), 0);
     }
     assert!(browser.complaints.is_empty(), "{:#?}", browser.complaints);
+}
+
+fn visit(browser: &mut Browser, address: &str) {
+    browser.look(&format!(
+        "history.replaceState(null, '', '#{address}'); dispatchEvent(new Event('hashchange'))"
+    ));
+}
+
+fn scenes_are_chosen_and_numbered_as_in_the_text(browser: &mut Browser) {
+    visit(browser, "");
+    assert_eq!(browser.look("document.querySelector('#list h2').textContent"), "one machine");
+    browser.click("#list a", "Zab: discovery");
+    browser.until("location.hash === '#zab/1'");
+    browser.look(
+        "{ const list = document.querySelector('select'); list.focus(); list.value = 'paxos'; \
+         list.dispatchEvent(new Event('change')); }",
+    );
+    browser.press("ArrowRight", 39, "");
+    browser.until("location.hash === '#paxos/1'");
+    // Zab's start tells something, so it counts. The start of a second act does not.
+    for (address, head) in [("zab-recovery/15", "Member 2 crashes"), ("generals/4", "General 2 is a traitor")]
+    {
+        visit(browser, address);
+        assert_eq!(browser.look("document.querySelector('.head').textContent"), head);
+    }
+}
+
+fn labels_stand_apart_and_values_differ(browser: &mut Browser) {
+    visit(browser, "too-few/13");
+    let labels = "[...document.querySelectorAll('.chip:not(.gone)')]";
+    let covered = format!(
+        "{labels}.map((it) => it.getBoundingClientRect()).filter((a, at, all) => all.slice(0, at).some((b) => \
+         a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom)).length"
+    );
+    assert_eq!(browser.look(&covered), 0);
+    for look in ["getComputedStyle(it).backgroundColor", "getComputedStyle(it, '::before').content"] {
+        assert_eq!(browser.look(&format!("new Set({labels}.map((it) => {look})).size")), 2, "{look}");
+    }
 }

@@ -85,7 +85,7 @@ impl Show {
         }
         if self.pictures.html.is_some() {
             let play = |scene: &scene::Scene| match scene::play(scene.name, scene.script, self.pictures.all) {
-                (story, None) => Ok(story),
+                (story, None) => Ok(Story { subject: Some(scene.subject), ..story }),
                 (_, Some(refusal)) => Err(refused(scene.name, &refusal)),
             };
             self.pictures.draw(&SCENES.iter().map(play).collect::<Outcome<Vec<_>>>()?, context)?;

@@ -233,7 +233,7 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
                 node.append((name(&body), block_hash));
                 if node.liar.is_none() {
                     log.note(Kind::Decide, at, format!("decides {} for slot {}", name(&body), position.slot));
-                    log.because(why_decided(P::NAME));
+                    log.because(network.reasons[at].for_decision(P::NAME, position.slot, network.count()));
                 }
                 network.pool_changed(at);
                 network.feed(at, Input::Executed { position, block_hash });
@@ -286,15 +286,5 @@ impl<P: Simulated<Record: Written>> Host for Members<P> {
 
     fn echo(&mut self, at: usize, heard: &P::Message) -> Vec<P::Message> {
         self.nodes[at].liar.as_mut().map(|(liar, _)| liar.echo(heard)).unwrap_or_default()
-    }
-}
-
-/// The rule of decision, where no message of the deciding member names it.
-fn why_decided(protocol: &str) -> &'static str {
-    match protocol {
-        "pbft" => "a quorum has sent COMMIT, so every later view will hear of this payload",
-        "fast-paxos" => "a quorum has voted alike: three quarters in a fast round, most in a classic one",
-        "epaxos" => "the members have agreed on a cut, and each sorts its payloads in the same way",
-        _ => "",
     }
 }

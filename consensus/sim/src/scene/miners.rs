@@ -158,7 +158,7 @@ impl Host for Miners {
                     Err(reason) => Input::Refused { block_hash, reason },
                 };
                 log.note(Kind::Decide, at, format!("makes {} its tip", network.names.block(block_hash)));
-                log.because("no valid chain that it knows has more work");
+                log.because("no valid chain that it knows has more work than the one with this block");
                 network.feed(at, input);
             }
             Effect::Rewind { block_hash, .. } => {

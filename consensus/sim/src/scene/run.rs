@@ -120,6 +120,7 @@ impl Story {
         Self {
             name: format!("seed-{}", report.options.seed),
             title: format!("Seed {} under {protocol}", report.options.seed),
+            subject: None,
             acts: vec![Act { protocol, cast, steps, result }],
             shows: format!("All events: {}", report.command),
             unmet: Vec::new(),

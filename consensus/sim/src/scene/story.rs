@@ -13,6 +13,9 @@ pub struct Story {
     pub name: String,
     /// Its title.
     pub title: String,
+    /// Its part of the course, if it is shown among the course's scenes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subject: Option<&'static str>,
     /// One for each `protocol` line.
     pub acts: Vec<Act>,
     /// Its point, in its author's words. They hold only if nothing is `unmet`.

@@ -28,9 +28,11 @@ pub(super) fn tell(cast: &[String], events: &[Event], in_order: bool) -> Vec<Par
     let deeds = joined(by_member(&deeds, in_order), in_order);
     let mut told: Vec<Paragraph> = deeds.iter().map(|group| group.paragraph(cast, &mut reasons)).collect();
     for group in joined(by_member(&fates, false), false) {
+        let mut senders = group.members.clone();
+        senders.sort_unstable();
         for clause in &group.clauses {
             let fate = if clause.event.kind == Kind::Lose { "lost" } else { "delayed" };
-            let (from, to) = (named(cast, &group.members), group.peers(clause, cast));
+            let (from, to) = (named(cast, &senders), group.peers(clause, cast));
             let head = format!("{} from {from} to {to} is {fate}", clause.event.text);
             told.push(Paragraph { head, lines: Vec::new() });
         }
@@ -104,7 +106,7 @@ impl Group<'_> {
             && self.clauses.iter().zip(&other.clauses).all(is_same)
     }
 
-    /// A reason stands at the first paragraph that it fits.
+    /// A reason stands at its own member: another may do the same for another reason.
     fn paragraph(&self, cast: &[String], reasons: &mut Vec<&Event>) -> Paragraph {
         let mut lines = Vec::new();
         for clause in &self.clauses {
@@ -116,7 +118,9 @@ impl Group<'_> {
                 Kind::Write => format!("writes to disk: {text}"),
                 _ => text.clone(),
             });
-            let fitting = reasons.extract_if(.., |it| it.kind == clause.event.kind && it.text == *text);
+            let fitting = reasons.extract_if(.., |it| {
+                self.members.contains(&it.member) && it.kind == clause.event.kind && it.text == *text
+            });
             lines.extend(fitting.filter_map(|it| it.why.as_ref()).map(|why| format!("because {why}")));
         }
         let mut members = self.members.clone();

@@ -63,6 +63,30 @@ fn a_lost_message_is_sent_again_and_answered_again() {
 }
 
 #[test]
+fn a_reason_follows_from_what_happened() {
+    let repeated = "protocol paxos\ntimeout 0\nrun\nsubmit A to 0\ndrop ACCEPT\nrepeat 0";
+    let held_back = "protocol paxos\ntimeout 0\nrun\ncut 0\nsubmit A to 0\nheal";
+    let joined = "protocol pbft with 7\nsubmit A to 1 2 3\ntimeout 1 2 3\ndeliver COMPLAINT to 4";
+    for (script, right, wrong) in [
+        (repeated, "has sent this before", "may be chosen already"),
+        (held_back, "reported no value", "may be chosen already"),
+        (script("paxos-leader-dies"), "may be chosen already", "has sent this before"),
+        (script("epaxos"), "the fast path", "the slow path"),
+        (script("epaxos-conflict"), "the slow path", "the fast path"),
+        (script("fast-paxos"), "three quarters", "classic"),
+        (script("fast-paxos-collision"), "enough in a classic round", "passed the decision on"),
+        (script("pbft-equivocation"), "no longer expects progress", "more members complain"),
+        (joined, "so it joins them", "has sent this before"),
+    ] {
+        let (story, refusal) = play("", script, false);
+        assert!(refusal.is_none(), "{script}");
+        let paragraphs = story.acts[0].steps.iter().flat_map(|step| &step.told);
+        let told = paragraphs.flat_map(|it| it.lines.clone()).collect::<Vec<_>>().join("\n");
+        assert!(told.contains(right) && !told.contains(wrong), "{right}, and not {wrong}:\n{told}");
+    }
+}
+
+#[test]
 fn a_promise_outlives_a_crash() {
     let restart = "protocol paxos\ncut 0 from 2\ntimeout 0\nrun\nsubmit A to 0\ndrop ACCEPT\ntimeout 2\nrun\n\
                    crash 1 2\nrestart 1\nrun\nexpect 1 never sent ACCEPTED\nexpect 1 sent REFUSED";

@@ -51,8 +51,10 @@ impl Spoken for paxos::Message {
             Self::Refused { ballot, promised } => refused(*ballot, *promised),
             Self::Accept { vote, body: Some(_) } => voted("ACCEPT", vote)
                 .because("a majority has promised its ballot, and reported no value for this slot"),
+            Self::Accept { vote, .. } if vote.digest.is_none() => voted("ACCEPT", vote)
+                .because("the promises leave no payload for this slot, and the log must have no gap"),
             Self::Accept { vote, body: None } => voted("ACCEPT", vote)
-                .because("this value may be chosen already: no promise reports one of a higher ballot"),
+                .because("this value may be chosen already: among the promises, it has the highest ballot"),
             Self::Accepted(vote) => voted("ACCEPTED", vote).because("it has promised no higher ballot"),
             Self::Heartbeat { ballot } => of_ballot("HEARTBEAT", *ballot),
             Self::Following { ballot } => of_ballot("FOLLOWING", *ballot),

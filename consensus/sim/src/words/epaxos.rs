@@ -61,7 +61,11 @@ impl Spoken for Message {
                 "PRE-ACCEPTED",
                 *id,
                 &format!("depends on {}", few(covered(deps))),
-                "it adds every instance that it knows to touch the same accounts",
+                if covered(deps).is_empty() {
+                    "it knows no other open instance that touches the same accounts"
+                } else {
+                    "it adds every instance that it knows to touch the same accounts"
+                },
             ),
             Self::Accept { id, value: it, .. } => about(
                 "ACCEPT",
@@ -79,7 +83,7 @@ impl Spoken for Message {
                 "COMMIT",
                 *id,
                 &value(it, names),
-                "all members but one named the same dependencies, or a majority accepted them",
+                "it knows that the instance is committed, and the receiver may not",
             ),
             Self::Recover { id, ballot } => {
                 about("RECOVER", *id, &format!("ballot {ballot}"), "the coordinator did not finish in time")

@@ -31,7 +31,7 @@ fn decision(round: &str, decision: &Decision, names: &mut Names) -> String {
 
 fn complaint(round: &str, view: View) -> Words {
     Words::new("COMPLAINT", format!("{round} {view}"))
-        .because("it waited too long, or more members complain than can lie; a complaint binds nobody")
+        .because("it no longer expects progress under this primary; a complaint binds nobody")
 }
 
 fn voted(verb: &str, round: &str, choice: Choice, names: &mut Names) -> Option<Fact> {
@@ -47,7 +47,7 @@ impl Spoken for pbft::Message {
             Self::Prepare(vote) => Words::new("PREPARE", choice("view", vote.choice, names))
                 .because("it has accepted no other payload for this view and slot"),
             Self::Commit(vote) => Words::new("COMMIT", choice("view", vote.choice, names))
-                .because("a quorum, the primary included, stands for this payload: no other can be prepared"),
+                .because("a quorum stands for this payload: unless too many lie, no other can be prepared"),
             Self::ViewChange(it) => Words::new("VIEW-CHANGE", change("view", "prepared", it, names))
                 .because("a quorum wants a new view; it votes in the old one no more"),
             Self::NewView(it) => Words::new("NEW-VIEW", beginning("view", it, names))

@@ -27,7 +27,7 @@ impl Spoken for Message {
                 vote.supports.map_or("supports nobody".to_owned(), |member| format!("supports {member}")),
             ),
             Self::FollowerInfo { accepted, .. } => Words::new("CEPOCH", format!("promised epoch {accepted}"))
-                .because("the election has named the receiver: it has the best history"),
+                .because("the election has named the receiver: none of its voters has a better history"),
             Self::NewEpoch { epoch } => Words::new("NEWEPOCH", format!("epoch {epoch}"))
                 .because("a majority wants to follow it, and this epoch is above all of theirs"),
             Self::AckEpoch { epoch, state, .. } => {

@@ -4,6 +4,7 @@
 //! `timeout` and `repeat` steps. Repetitions are lost if nobody needs them, or during a `timeout`. An asynchronous
 //! system allows all of this.
 
+mod reasons;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -11,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use synod_consensus_core::{Durable, Effect, Input, Peer, Protocol, Replica, Time};
 use synod_types::UnixMillis;
 
+use self::reasons::Reasons;
 use super::Stage;
 use super::script::{self, Line};
 use super::story::{Kind, Log, State, Ticket};
@@ -94,6 +96,8 @@ pub(super) struct Network<H: Host> {
     pub(super) host: H,
     pub(super) names: Names,
     pub(super) now: Time,
+    /// One for each member.
+    pub(super) reasons: Vec<Reasons>,
     members: Vec<Member<H::Ordering>>,
     flights: Vec<Flight<MessageOf<H>>>,
     work: VecDeque<Work<H::Ordering>>,
@@ -112,6 +116,7 @@ impl<H: Host + 'static> Network<H> {
             host,
             names,
             now: Time(0),
+            reasons: (0..count).map(|_| Reasons::default()).collect(),
             members: (0..count).map(member).collect(),
             flights: Vec::new(),
             work: VecDeque::new(),
@@ -227,6 +232,10 @@ impl<H: Host> Network<H> {
     }
 
     fn say(&mut self, from: usize, to: usize, message: MessageOf<H>, log: &mut Log) {
+        if !self.host.lies(from) {
+            let words = message.words(&mut self.names);
+            self.reasons[from].note_made(&words, self.members.len());
+        }
         if self.peers(from).contains(&to) {
             for message in self.host.alter(from, to, message) {
                 self.post(from, to, message, log);
@@ -250,7 +259,8 @@ impl<H: Host> Network<H> {
         }
         let ticket = (log.is_all() || !(is_chore || is_lost)).then(|| log.send(from, to, text.clone()));
         if ticket.is_some() && !self.host.lies(from) {
-            log.because(words.why);
+            let is_repeat = self.sent.contains_key(&(from, to, text.clone()));
+            log.because(self.reasons[from].for_message(&text, is_repeat));
         }
         let flight = Flight { from, to, message, text, ticket, is_delayed: false };
         if is_lost {
@@ -273,7 +283,10 @@ impl<H: Host> Network<H> {
         let (echoes, peer) = (self.host.echo(to, &message), Peer(from as u64));
         if H::Ordering::awaits(config, &message) {
             match H::Ordering::check(config, peer, message) {
-                Ok(message) => self.step(to, Input::Message { from: peer, message }, log),
+                Ok(message) => {
+                    self.reasons[to].note_received(from, &text);
+                    self.step(to, Input::Message { from: peer, message }, log);
+                }
                 Err(fault) => log.note(Kind::Object, to, format!("refuses it: {from} {fault}")),
             }
         }
