@@ -16,8 +16,10 @@
 //! is for, and what to do when it is lost.
 
 use std::fs::{File, OpenOptions, TryLockError};
-use std::io::Write;
+use std::io::{ErrorKind, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use synod_files::write::{Durability, replace_with};
 use synod_types::Genesis;
@@ -28,7 +30,10 @@ use crate::files::{self, FileError};
 pub const GENESIS_FILE: &str = "genesis.json";
 /// The name of the file with the process id.
 pub const PID_FILE: &str = "node.pid";
-const LOCK_FILE: &str = "lock";
+/// The name of the file that a node locks.
+pub const LOCK_FILE: &str = "lock";
+/// How long a node waits for commands that only look at its lock.
+const LOOKING: Duration = Duration::from_secs(5);
 /// The longest genesis file. It has room for three million accounts.
 pub const GENESIS_LIMIT: usize = 256 * 1024 * 1024;
 
@@ -82,6 +87,9 @@ impl Home {
     /// As [`Home::open`], with the genesis that was read already.
     pub(crate) fn with(folder: &Path, genesis: Genesis) -> Result<Self, HomeError> {
         let lock = take_lock(folder)?;
+        if genesis.testnet {
+            crate::test_time::refresh(folder);
+        }
         let home = Self { folder: folder.to_owned(), genesis, _lock: lock };
         // While the lock is held, others trust the pid file. An earlier node's id may belong to any process by now.
         if !home.has_own_pid() {
@@ -161,21 +169,44 @@ fn is_ethereum(text: &str) -> bool {
 
 /// Whether a process holds the folder's lock.
 pub fn is_locked(folder: &Path) -> bool {
-    matches!(take_lock(folder), Err(HomeError::Locked(_)))
+    File::open(folder.join(LOCK_FILE)).is_ok_and(|file| is_held(&file))
+}
+
+/// Looks with a shared lock, so that nobody takes the look for a node.
+fn is_held(lock: &File) -> bool {
+    let tried = lock.try_lock_shared();
+    // Closing the file unlocks it, too, unless another thread is starting a process.
+    let _ = lock.unlock();
+    matches!(tried, Err(TryLockError::WouldBlock))
+}
+
+/// Opens a folder's lock without taking it.
+#[doc(hidden)]
+pub fn open_lock(folder: &Path) -> std::io::Result<File> {
+    OpenOptions::new().create(true).truncate(false).read(true).write(true).open(folder.join(LOCK_FILE))
+}
+
+/// Whether the folder of this open lock was deleted, moved or replaced.
+#[doc(hidden)]
+pub fn is_gone(folder: &Path, lock: &File) -> bool {
+    match std::fs::metadata(folder.join(LOCK_FILE)) {
+        Ok(there) => lock.metadata().is_ok_and(|own| (own.dev(), own.ino()) != (there.dev(), there.ino())),
+        Err(error) => matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory),
+    }
 }
 
 fn take_lock(folder: &Path) -> Result<File, HomeError> {
-    let path = folder.join(LOCK_FILE);
-    let file = OpenOptions::new()
-        .create(true)
-        .truncate(false)
-        .write(true)
-        .open(&path)
-        .map_err(|source| HomeError::File { path: path.clone(), source })?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(HomeError::Locked(folder.to_owned())),
-        Err(TryLockError::Error(source)) => Err(HomeError::File { path, source }),
+    let failed = |source| HomeError::File { path: folder.join(LOCK_FILE), source };
+    let (file, begun) = (open_lock(folder).map_err(failed)?, Instant::now());
+    loop {
+        match file.try_lock() {
+            Ok(()) => return Ok(file),
+            Err(TryLockError::WouldBlock) if !is_held(&file) && begun.elapsed() < LOOKING => {
+                std::thread::sleep(Duration::from_millis(1));
+            }
+            Err(TryLockError::WouldBlock) => return Err(HomeError::Locked(folder.to_owned())),
+            Err(TryLockError::Error(source)) => return Err(failed(source)),
+        }
     }
 }
 

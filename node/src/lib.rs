@@ -8,7 +8,7 @@
 //! - [`rpc`], [`getwork`], [`web`]: the interfaces for clients, outside miners, scripts and monitors.
 //! - `serving`: what these listeners share.
 //! - [`diagnosis`]: what is wrong with a node, and the command that helps. [`faults`]: what a test network
-//!   breaks on purpose.
+//!   breaks on purpose. `test_time`: its time.
 //! - [`files`]: reads files that users supply. [`password`]: the forms in which a typed password may match.
 //! - [`run`]: a node as a process. [`ports`]: ports for the nodes of a bench or a test.
 //!
@@ -27,6 +27,8 @@ pub mod logging;
 pub mod rpc;
 pub mod run;
 mod serving;
+#[doc(hidden)]
+pub mod test_time;
 #[cfg(test)]
 mod testing;
 pub mod web;

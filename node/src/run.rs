@@ -9,6 +9,7 @@ use tokio::sync::{oneshot, watch};
 
 use crate::config::{Config, ConfigError};
 use crate::driver::{BenchMember, Node, NodeError, Reason, is_full, wait_for_room};
+use crate::home;
 use crate::identity::Password;
 use crate::logging::{self, LoggingError};
 use crate::serving::descriptors;
@@ -18,6 +19,8 @@ const LINGERING: Duration = Duration::from_secs(10);
 /// How long the last log lines may take to be written: normally, and when the process must exit at once.
 const LAST_LINES: Duration = Duration::from_secs(2);
 const LAST_LINES_AT_ONCE: Duration = Duration::from_millis(100);
+/// How often a node of a test network checks that its folder is there.
+const FOLDER_PAUSE: Duration = Duration::from_millis(200);
 
 /// Why the process fails.
 #[derive(Debug, thiserror::Error)]
@@ -57,6 +60,26 @@ pub fn run(config: Config, password: Option<Password>, log_file: Option<&Path>) 
     }
     logging::flush(LAST_LINES);
     ended
+}
+
+/// Ends this process once its folder is deleted or moved. It does not stop in order: its paths may lead into another
+/// node's folder by then.
+///
+/// The lock stays open meanwhile, so commands find the process even while the node restarts.
+#[doc(hidden)]
+pub fn end_with_folder(folder: &Path) -> Result<(), RunError> {
+    // The start reports a folder that cannot be locked.
+    let Ok(lock) = home::open_lock(folder) else { return Ok(()) };
+    let folder = folder.to_owned();
+    std::thread::Builder::new().name("folder".to_owned()).spawn(move || {
+        while !home::is_gone(&folder, &lock) {
+            std::thread::sleep(FOLDER_PAUSE);
+        }
+        tracing::error!("the node's folder was deleted or moved: the process ends");
+        logging::flush(LAST_LINES_AT_ONCE);
+        std::process::exit(1);
+    })?;
+    Ok(())
 }
 
 /// Runs the node, and starts it again when it asks for that, or when a full disk has room again.

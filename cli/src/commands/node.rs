@@ -139,6 +139,9 @@ impl NodeCommand {
             .map_err(|error| failure(&NodeError::from(error).into()))?;
         let password =
             sealed.then(|| self.password.ask(&format!("{}'s node.key", shown(&config.name)))).transpose()?;
+        if genesis.testnet {
+            run::end_with_folder(&config.folder).map_err(|error| failure(&error))?;
+        }
         run::run(config, password, self.log_file.as_deref()).map_err(|error| failure(&error))
     }
 }

@@ -610,6 +610,7 @@ impl State {
             syncing: None,
             started_at: UnixMillis(0),
             tokens: false,
+            test_time: None,
             ready: true,
             reason: None,
             concerns: Vec::new(),

@@ -66,10 +66,9 @@ impl Config {
         Self::read_with(path, |name| Some(std::env::var_os(name)?.to_string_lossy().into_owned()))
     }
 
-    pub(super) fn read_with(
-        path: &Path,
-        variable: impl Fn(&str) -> Option<String>,
-    ) -> Result<Self, ConfigError> {
+    /// The same with another environment.
+    #[doc(hidden)]
+    pub fn read_with(path: &Path, variable: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
         let text = files::read_text(path, FILE_LIMIT)?;
         // Text copied from a web page or a word processor may have unusual spaces.
         let text = files::toml(&text);

@@ -5,7 +5,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use synod_consensus_core::Time;
 use synod_types::UnixMillis;
 
-use crate::faults;
+use crate::rpc::types::TestTimeView;
+use crate::{faults, test_time};
 
 /// A monotonic clock that starts at zero with the node, and the system's wall clock.
 #[derive(Debug, Clone, Copy)]
@@ -26,13 +27,24 @@ impl Clock {
 
     /// Wall time, as the system has it. A test network can shift it.
     pub(super) fn wall(&self) -> UnixMillis {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let now = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
-        UnixMillis(now.saturating_add_signed(faults::clock_ms()))
+        let now = system_time();
+        UnixMillis(
+            now.0.saturating_add(test_time::view(now).ahead_ms).saturating_add_signed(faults::clock_ms()),
+        )
+    }
+
+    /// How a test network's time was moved.
+    pub(super) fn test_time(&self) -> TestTimeView {
+        test_time::view(system_time())
     }
 
     /// Converts `time` to the system's monotonic clock.
     pub(super) fn instant(&self, time: Time) -> Instant {
         self.start + Duration::from_micros(time.0)
     }
+}
+
+fn system_time() -> UnixMillis {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }

@@ -30,10 +30,19 @@ pub(super) fn loneliness(status: &StatusView) -> Option<String> {
 /// The reason why they do not.
 pub(super) fn examine(status: &StatusView, now: u64, spacing: u64) -> Outcome<Healthy> {
     behind_or_not_ready(status)?;
+    if let Some(ahead) = status.concerns.iter().find(|concern| concern.code == "chain_time") {
+        return Err(super::ill_of(ahead));
+    }
+    let time = status.test_time.unwrap_or_default();
+    let now = now + time.ahead_ms / 1_000;
     let (height, age) = (status.head.height, now.saturating_sub(status.head.time.seconds()));
-    if age <= spacing.saturating_mul(PATIENCE) {
+    // Nobody could mine in the time that a test network has skipped.
+    if age.min(now.saturating_sub(time.moved_to.seconds())) <= spacing.saturating_mul(PATIENCE) {
         let sentence = match height.0 {
             0 => format!("the chain has just begun and has no block yet; one is expected every {spacing} s"),
+            _ if status.head.time < time.moved_to => {
+                format!("the time has just been moved; a block is expected every {spacing} s")
+            }
             _ => {
                 format!("blocks arrive: block {height} is {age} s old, and one is expected every {spacing} s")
             }
@@ -119,6 +128,7 @@ mod tests {
             syncing: None,
             started_at: UnixMillis(0),
             tokens: false,
+            test_time: None,
             ready: true,
             reason: None,
             concerns: Vec::new(),

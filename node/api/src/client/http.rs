@@ -137,7 +137,11 @@ fn promised_length(head: &[u8]) -> Result<Option<usize>, HttpError> {
 }
 
 fn body_of(mut answer: Vec<u8>) -> Result<Vec<u8>, HttpError> {
-    let start = body_start(&answer).ok_or_else(|| HttpError::Answer("not HTTP, or cut short".to_owned()))?;
+    let Some(start) = body_start(&answer) else {
+        // A node that stops closes the connection before its answer, or in the middle of it.
+        let is_begun = answer.iter().zip(b"HTTP/1.").all(|(byte, expected)| byte == expected);
+        return Err(if is_begun { cut_short() } else { HttpError::Answer("not HTTP".to_owned()) });
+    };
     let head = String::from_utf8_lossy(&answer[..start]).into_owned();
     let status = head.split_whitespace().nth(1).unwrap_or_default();
     let length = promised_length(head.as_bytes())?.unwrap_or(answer.len() - start);
@@ -253,6 +257,10 @@ pub(super) mod tests {
         assert!(matches!(body("HTTP/1.1 502 Bad Gateway\r\n\r\n<html>"), Err(HttpError::Gateway(_))));
         assert!(matches!(body("HTTP/1.1 413 No\r\n\r\n{\"message\":1}"), Err(HttpError::TooLarge)));
         assert!(matches!(body("SSH-2.0-OpenSSH\r\n\r\n"), Err(HttpError::Answer(_))));
+        assert!(matches!(body("SSH-2.0"), Err(HttpError::Answer(_))));
+        for of_a_stopped_node in ["", "HT", "HTTP/1.1 200 OK\r\n"] {
+            assert!(matches!(body(of_a_stopped_node), Err(HttpError::Broken(_))));
+        }
         let huge = "HTTP/1.0 200 OK\r\nContent-Length: 99999999999\r\n\r\n";
         assert!(matches!(is_whole(huge.as_bytes()), Err(HttpError::Answer(_))));
     }

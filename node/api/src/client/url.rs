@@ -99,6 +99,11 @@ impl Url {
         self.is_secure
     }
 
+    /// The credentials that requests carry.
+    pub fn credentials(&self) -> Option<&Credentials> {
+        self.credentials.as_ref()
+    }
+
     /// Whether requests carry credentials.
     pub fn has_credentials(&self) -> bool {
         self.credentials.is_some()

@@ -102,6 +102,23 @@ pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern
     })
 }
 
+/// Whether a node under proof of work must wait for its clock: it is at `now`, and no block is valid before `due`. Both
+/// are seconds since 1970.
+pub fn of_early_clock(now: u64, due: u64, testnet: bool) -> Option<Concern> {
+    let wait = due.checked_sub(now).filter(|wait| *wait > 0)?;
+    let (hour, minute, second) = (due / 3_600 % 24, due / 60 % 60, due % 60);
+    let sentence = format!(
+        "the chain's time is ahead of this node's clock, so no block can be made for another {}, until \
+         {hour:02}:{minute:02}:{second:02} UTC",
+        duration(wait)
+    );
+    let hint = match testnet {
+        true => format!("move the test network's time there: `synod testnet time +{}m`", wait.div_ceil(60)),
+        false => "if the clock is wrong, set it: `timedatectl set-ntp true`; otherwise wait".to_owned(),
+    };
+    Some(Concern::new("chain_time", true, sentence, hint))
+}
+
 const SET_CLOCK: &str = "set the clock: `timedatectl set-ntp true` makes the system keep it right (on a test network: \
                          `synod testnet fault heal clock`)";
 

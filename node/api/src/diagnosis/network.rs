@@ -206,10 +206,12 @@ fn frozen(names: &[&str]) -> Option<Concern> {
 /// Whether a node's clock differs from this machine's, which is at `now`, in seconds since 1970.
 pub fn of_wall_clock(status: &StatusView, now: u64) -> Option<Concern> {
     let node = status.clock.seconds();
+    let now = now.saturating_add(status.ahead_ms() / 1_000);
     let apart = node.abs_diff(now);
     (node != 0 && apart >= CLOCKS_APART_SECONDS).then(|| {
         let side = if node < now { "behind" } else { "ahead of" };
-        let sentence = format!("the clock of {} is {} {side} this machine's", status.name, duration(apart));
+        let right = if status.ahead_ms() == 0 { "this machine's" } else { "the test network's" };
+        let sentence = format!("the clock of {} is {} {side} {right}", status.name, duration(apart));
         Concern::new("clock", false, sentence, SET_CLOCK)
     })
 }

@@ -54,6 +54,7 @@ fn node(number: usize) -> StatusView {
         syncing: None,
         started_at: UnixMillis(0),
         tokens: false,
+        test_time: None,
         ready: true,
         reason: None,
         concerns: Vec::new(),

@@ -48,9 +48,9 @@ pub struct TemplateView {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SolveOutcome {
-    /// The block was accepted; it is the tip unless another was faster.
+    /// The block is on the node's chain.
     Accepted,
-    /// The template is of an older tip, or unknown.
+    /// The template is of an older tip or unknown, or the chain did not take the block.
     Stale,
     /// This solution was submitted before.
     Duplicate,

@@ -38,7 +38,7 @@ pub use contract::{
 pub use event::{Cursor, Event, EventKind, SubscribeOptions, Topic, TransactionOutcome};
 pub use mining::{SolveOutcome, SolveView, TemplateView};
 pub use no_vote::{NoVote, Remedy};
-pub use node::{Concern, FeesView, MempoolSummary, MiningView, StatusView, SyncView};
+pub use node::{Concern, FeesView, MempoolSummary, MiningView, StatusView, SyncView, TestTimeView};
 pub use peer::{LinkView, PeerView};
 pub use pool::{PoolEntry, PoolView, SubmitOutcome, SubmitView};
 pub use recent::{LeaderChange, LeaderReason, LostBlock, RecentView};

@@ -91,9 +91,26 @@ pub struct StatusView {
     /// Whether the node admits only callers with a token.
     #[serde(default)]
     pub tokens: bool,
+    /// The time of a test network. Other networks and earlier releases leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test_time: Option<TestTimeView>,
+}
+
+/// How `synod testnet time` has moved a network's time. The node's `clock` includes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct TestTimeView {
+    /// How far the network is ahead of the real time, in milliseconds.
+    pub ahead_ms: u64,
+    /// The network's time right after its last move; 0 if there was none.
+    pub moved_to: UnixMillis,
 }
 
 impl StatusView {
+    /// How far a test network's time was moved forward, in milliseconds.
+    pub fn ahead_ms(&self) -> u64 {
+        self.test_time.map_or(0, |time| time.ahead_ms)
+    }
+
     /// The version with the commit, if that is known: `0.3.0+728a9f0`.
     pub fn full_version(&self) -> String {
         synod_types::version::with_commit(&self.version, self.commit.as_deref())

@@ -533,7 +533,7 @@ where
         reward_to: Address,
         wait_for_change_of: Option<String>,
     ) -> Result<TemplateView, Refusal> {
-        self.mining()?.template(reward_to, wait_for_change_of).await
+        self.mining()?.template(&self.chain, self.clock, reward_to, wait_for_change_of).await
     }
 
     async fn solve(
@@ -543,8 +543,7 @@ where
         time: u32,
         nonce: u32,
     ) -> Result<SolveView, Refusal> {
-        let (tip, now) = (self.chain.reader().head().hash, self.clock.wall());
-        self.mining()?.solve(&template_id, (extra_nonce, time, nonce), tip, now)
+        self.mining()?.solve(&self.chain, &template_id, (extra_nonce, time, nonce), self.clock.wall()).await
     }
 }
 

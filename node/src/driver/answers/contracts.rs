@@ -16,12 +16,12 @@ use synod_vm::{Estimate, Execution, Host, Refusal as Refused, Status, Transactio
 use super::backend::{NodeBackend, POOL_PAGE};
 use super::history::PAGE_READS;
 use super::refusals;
-use crate::rpc::Trial;
 use crate::rpc::methods::HISTORY_LIMIT;
 use crate::rpc::types::{
     BlockReference, CallView, CodeView, ErrorCode, EstimateView, LogItem, LogView, LogsFilter, LogsPage,
     LogsRequest, Refusal, StorageView, revert_reason,
 };
+use crate::rpc::{Traced, Trial};
 
 /// How much memory all frames of one call may use, in bytes.
 const MEMORY_BYTES: usize = 64 * 1024 * 1024;
@@ -58,7 +58,7 @@ impl<D: Disk> NodeBackend<D> {
         let execution = tried.answer;
         Ok(CallView {
             succeeded: execution.status == Status::Success,
-            reason: reason(execution.status, &execution.output),
+            reason: self.failure(&execution, || Traced::Trial(trial.clone().into())),
             gas_used: execution.gas_used,
             created: execution.created,
             logs: execution.logs.iter().map(log).collect(),
@@ -107,7 +107,8 @@ impl<D: Disk> NodeBackend<D> {
             Estimate::Gas(gas) => (Some(gas), None),
             Estimate::Fails(execution) => (None, Some(execution)),
         };
-        let reason = failed.as_ref().and_then(|failed| reason(failed.status, &failed.output));
+        let reason =
+            failed.as_ref().and_then(|failed| self.failure(failed, || Traced::Trial(trial.clone().into())));
         let output = failed.map(|failed| failed.output).unwrap_or_default();
         Ok(EstimateView { gas, output, reason, height: tried.height, block_hash: tried.block_hash })
     }
@@ -357,7 +358,7 @@ fn cannot_begin(refused: &Refused) -> (ErrorCode, &'static str) {
         }
         Refused::IntrinsicGasTooLow { .. } => (ErrorCode::GasTooLow, "raise the gas limit"),
         Refused::FeeBelowBaseFee { .. } => (ErrorCode::FeeTooLow, "raise the fee, or leave it out"),
-        Refused::InitCodeTooLong { .. } => (ErrorCode::TooLarge, "split the contract"),
+        Refused::InitCodeTooLong { .. } => (ErrorCode::TooLarge, super::code_size::SHRINK),
         Refused::NonceTooLow { .. } => (ErrorCode::NonceTooLow, "leave the nonce out"),
         Refused::NonceTooHigh { .. } => (ErrorCode::NonceTooHigh, "leave the nonce out"),
         Refused::NoDelegation => {

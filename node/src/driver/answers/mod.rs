@@ -6,10 +6,12 @@
 //! - [`backend`]: accounts, blocks, transactions and the pool. [`status`]: `synod_status`. [`history`]: `synod_history`.
 //!   [`rules`]: `synod_rules`.
 //! - [`contracts`]: calls, estimates, logs and storage. [`traces`]: the same under a tracer.
+//!   [`code_size`]: the size of a contract that is too large.
 //! - [`views`]: blocks and transactions in the RPC's types. [`refusals`]: errors in the RPC's types.
 //! - [`metrics`], [`health`]: the figures for `/metrics`.
 
 mod backend;
+mod code_size;
 mod contracts;
 mod health;
 mod history;

@@ -10,7 +10,7 @@ use super::backend::NodeBackend;
 use super::views;
 use crate::diagnosis::{self, CommitteeFacts};
 use crate::driver::committee::CommitteeSide;
-use crate::driver::pow::MiningSide;
+use crate::driver::pow::{MiningSide, chain_ahead};
 use crate::driver::storage::space;
 use crate::faults;
 use crate::network::LinkInfo;
@@ -87,6 +87,7 @@ where
             syncing,
             started_at: self.started_at,
             tokens: self.config.rpc.tokens_file.is_some(),
+            test_time: genesis.testnet.then(|| self.clock.test_time()),
         }
     }
 
@@ -98,14 +99,19 @@ where
         oldest: Option<UnixMillis>,
         now: UnixMillis,
     ) -> Vec<Concern> {
+        let test_time = self.clock.test_time();
         let Some(side) = self.side.committee() else {
             let limit = self.chain.reader().genesis().pow.future_limit_seconds;
             let ahead = facts.get("clock_ahead_seconds").and_then(|text| text.parse().ok());
-            return ahead.and_then(|ahead| diagnosis::of_clock(ahead, limit)).into_iter().collect();
+            // A peer's last block may be from before the test network's time was moved.
+            let ahead =
+                ahead.map(|ahead: i64| ahead - ahead.clamp(0, (test_time.ahead_ms / 1_000).cast_signed()));
+            let clock = ahead.and_then(|ahead| diagnosis::of_clock(ahead, limit));
+            return clock.into_iter().chain(chain_ahead(&self.chain, now)).collect();
         };
         let seconds_since = |time: UnixMillis| now.0.saturating_sub(time.0) / 1_000;
-        // Transactions that waited before the node started could not be decided here then.
-        let up = seconds_since(self.started_at);
+        // Transactions that waited before the node started could not be decided here then. Skipped time is no wait, either.
+        let up = seconds_since(self.started_at.max(test_time.moved_to));
         let waits_for = self.ordering.borrow().waits_for.clone();
         let mut concerns = diagnosis::of_committee(&CommitteeFacts {
             view: &side.view(&self.peers, head),

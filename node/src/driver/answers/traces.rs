@@ -19,14 +19,14 @@ impl<D: Disk> NodeBackend<D> {
     /// Executes a transaction again, and records its calls.
     pub(super) fn trace_calls(&self, id: TransactionId) -> Result<TraceView, Refusal> {
         let watched = self.run_again(id, CallTracer::new(TRACE_CALLS, TRACE_BYTES))?;
-        let Execution { status, gas_used, gas_refunded, output, .. } = &watched.execution;
+        let Execution { status, gas_used, gas_refunded, .. } = &watched.execution;
         Ok(TraceView {
             id,
             height: watched.height,
             block_hash: watched.block_hash,
             index: watched.index,
             succeeded: *status == Status::Success,
-            reason: reason(*status, output),
+            reason: self.failure(&watched.execution, || Traced::Transaction(id)),
             gas_used: *gas_used,
             gas_refunded: *gas_refunded,
             calls: watched.tracer.records().iter().map(traced).collect(),

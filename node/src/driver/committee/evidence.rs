@@ -13,12 +13,12 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::{Committee, Evidence};
 use synod_types::{Epoch, Height, Position, PublicKey, codec};
 
+use crate::driver::clock::Clock;
 use crate::rpc::types::{ContradictionView, DivergenceView, EvidenceView};
 
 /// How many findings of one member in one epoch are stored.
@@ -118,7 +118,7 @@ impl EvidenceFolder {
             key: record.map(|member| member.key),
             proves,
             height,
-            seen_ms: wall_ms(),
+            seen_ms: Clock::start().wall().0,
             evidence: codec::encode(evidence).into(),
         });
         self.write(&format!("{of_member}{}.json", &evidence.id().to_string()[2..18]), &view)
@@ -136,8 +136,13 @@ impl EvidenceFolder {
         theirs: String,
     ) -> io::Result<String> {
         let name = format!("divergence-{height}.json");
-        let view =
-            EvidenceView::Divergence(DivergenceView { position, height, ours, theirs, seen_ms: wall_ms() });
+        let view = EvidenceView::Divergence(DivergenceView {
+            position,
+            height,
+            ours,
+            theirs,
+            seen_ms: Clock::start().wall().0,
+        });
         self.write(&name, &view)?;
         Ok(name)
     }
@@ -192,11 +197,6 @@ pub fn divergence(node: &Path) -> Option<DivergenceView> {
         EvidenceView::Contradiction(_) => None,
     });
     divergences.max_by_key(|view| view.seen_ms)
-}
-
-fn wall_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use synod_types::{Address, Block, BlockHash, Height, Position, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
 use super::templates::{Templates, pays};
+use super::time::chain_ahead;
 use crate::driver::answers::views;
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
 
@@ -174,7 +175,7 @@ impl Mining {
     }
 }
 
-/// An unsolved block on `base`, or `None` if that is no longer the tip.
+/// An unsolved block on `base`, or `None` if that is no longer the tip, or the clock is too early.
 fn build<D>(
     base: &TemplateBase,
     reward_to: Address,
@@ -184,7 +185,9 @@ where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    if context.ledger.head().hash != base.parent {
+    if context.ledger.head().hash != base.parent
+        || chain_ahead(&context.chain, context.clock.wall()).is_some()
+    {
         return None;
     }
     let earliest = UnixMillis(u64::from(base.earliest) * 1000);

@@ -8,7 +8,7 @@
 //!
 //! - `wire`: turns bytes into checked messages, and back. `outlet`: carries out ordering's effects.
 //! - `execution`: appends and rewinds blocks, and builds templates.
-//! - `miner`: the node's own miner. `templates`: work for outside miners.
+//! - `miner`: the node's own miner. `templates`: work for outside miners. `time`: clocks that jump.
 //! - `side`: answers the RPC's questions about mining. `start`: starts all of these.
 
 mod execution;
@@ -17,7 +17,9 @@ mod outlet;
 mod side;
 mod start;
 mod templates;
+mod time;
 mod wire;
 
 pub(super) use side::MiningSide;
 pub(super) use start::start;
+pub(super) use time::chain_ahead;

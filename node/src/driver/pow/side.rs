@@ -7,19 +7,27 @@ use std::time::Duration;
 use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::{Outcome, ProofOfWork};
-use synod_types::{Address, BlockHash, U256, UnixMillis};
+use synod_ledger::disk::Disk;
+use synod_types::{Address, U256, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
 use super::execution::Task;
 use super::miner::{OwnMiner, difficulty};
-use super::templates::Templates;
+use super::templates::{Templates, refusal};
+use super::time::chain_ahead;
+use crate::driver::chain::Chain;
+use crate::driver::clock::Clock;
 use crate::driver::execution::Command;
 use crate::driver::guard::Guard;
 use crate::rpc::TemplateBase;
-use crate::rpc::types::{ErrorCode, MiningView, Refusal, SolveView, TemplateView};
+use crate::rpc::types::{ErrorCode, MiningView, Refusal, SolveOutcome, SolveView, TemplateView};
 
 /// How long a miner's request for a new template is held open.
 const LONG_POLL: Duration = Duration::from_secs(30);
+/// How long a request waits for the first template on a new tip. After many fast blocks, it comes in the next second.
+const NEW_TIP: Duration = Duration::from_millis(1_500);
+/// How long a solution waits for the chain to take its block. `synod mine` gives a call 10 s.
+const TAKING: Duration = Duration::from_secs(8);
 
 /// Mining, as the RPC reads it.
 pub(in crate::driver) struct MiningSide {
@@ -37,8 +45,10 @@ pub(in crate::driver) struct MiningSide {
 
 impl MiningSide {
     /// A template for an outside miner. With `wait_for_change_of`, waits until that template is outdated.
-    pub(in crate::driver) async fn template(
+    pub(in crate::driver) async fn template<D: Disk>(
         &self,
+        chain: &Chain<D>,
+        clock: Clock,
         reward_to: Address,
         wait_for_change_of: Option<String>,
     ) -> Result<TemplateView, Refusal> {
@@ -52,11 +62,16 @@ impl MiningSide {
                 let _ = tokio::time::timeout(LONG_POLL, base.changed()).await;
             }
         }
-        let (reply, answer) = oneshot::channel();
-        self.commands.try_send(Command::Task(Task::Template { reward_to, reply })).map_err(|_| {
-            Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds")
-        })?;
-        answer.await.ok().flatten().ok_or_else(|| {
+        let mut base = self.base.clone();
+        base.mark_unchanged();
+        if let Some(template) = self.build(reward_to).await? {
+            return Ok(template);
+        }
+        if let Some(ahead) = chain_ahead(chain, clock.wall()) {
+            return Err(Refusal::new(ErrorCode::NotReady, ahead.sentence).hint(ahead.hint));
+        }
+        let _ = tokio::time::timeout(NEW_TIP, base.changed()).await;
+        self.build(reward_to).await?.ok_or_else(|| {
             Refusal::new(
                 ErrorCode::NotReady,
                 "the node is still synchronising, so there is no template to mine on",
@@ -65,26 +80,45 @@ impl MiningSide {
         })
     }
 
-    /// Checks an outside miner's solution (extra nonce, time and nonce), and hands its block to ordering.
-    pub(in crate::driver) fn solve(
+    async fn build(&self, reward_to: Address) -> Result<Option<TemplateView>, Refusal> {
+        let (reply, answer) = oneshot::channel();
+        self.commands.try_send(Command::Task(Task::Template { reward_to, reply })).map_err(|_| {
+            Refusal::new(ErrorCode::Busy, "the ledger is busy").hint("try again in a few seconds")
+        })?;
+        Ok(answer.await.ok().flatten())
+    }
+
+    /// Checks an outside miner's solution (extra nonce, time and nonce), and hands its block to ordering. It is accepted
+    /// once that block is on the chain.
+    pub(in crate::driver) async fn solve<D: Disk>(
         &self,
+        chain: &Chain<D>,
         template_id: &str,
         numbers: (u64, u32, u32),
-        tip: BlockHash,
         now: UnixMillis,
     ) -> Result<SolveView, Refusal> {
-        let mut templates = self.templates();
-        let (view, body) = templates.solve(template_id, numbers, tip, now);
-        if let Some(body) = body
-            && self.answers.try_send(Input::Done(Outcome::Solved(body))).is_err()
-        {
-            templates.take_back(template_id, numbers);
+        let (view, body) = self.templates().solve(template_id, numbers, chain.reader().head().hash, now);
+        let (Some(body), Some(height)) = (body, view.height) else { return Ok(view) };
+        let hash = body.hash();
+        let stale = |reason| Ok(refusal(SolveOutcome::Stale, Some((hash, height)), reason));
+        let limit = chain.reader().genesis().pow.future_limit_seconds;
+        if u64::from(numbers.1) > now.seconds() + u64::from(limit) {
+            self.templates().take_back(template_id, numbers);
+            return stale("the node's clock was set back, so the template's time is in the future");
+        }
+        if self.answers.try_send(Input::Done(Outcome::Solved(body))).is_err() {
+            self.templates().take_back(template_id, numbers);
             return Err(Refusal::new(
                 ErrorCode::Busy,
                 "the node is too busy to take a block: send the solution again",
             ));
         }
-        Ok(view)
+        let mut tips = chain.tips();
+        if tokio::time::timeout(TAKING, tips.wait_for(|tips| tips.head.height >= height)).await.is_err() {
+            return Err(Refusal::new(ErrorCode::Busy, "the chain has not taken the block yet")
+                .hint("`synod doctor` says why"));
+        }
+        if chain.is_best(height, hash) { Ok(view) } else { stale("another block on this tip came first") }
     }
 
     /// The figures of the node's own miner. `None` if the node does not mine.

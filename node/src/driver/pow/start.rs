@@ -13,13 +13,16 @@ use super::execution::Mining;
 use super::miner::OwnMiner;
 use super::outlet::PowOutlet;
 use super::side::MiningSide;
+use super::time::follow_jumps;
 use super::wire::{Reader, TipBits, Writer};
 use crate::config::Config;
 use crate::driver::answers::OrderingSide;
 use crate::driver::clock::Clock;
 use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread};
 use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
-use crate::driver::start::{NodeError, Parts, Running, Shared, Workers, prove_through, random};
+use crate::driver::start::{
+    NodeError, Parts, Running, Shared, Workers, prove_through, random, spawn_until_stop,
+};
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::driver::storage::keeper;
 use crate::driver::storage::records::DiskRecords;
@@ -47,6 +50,7 @@ pub(in crate::driver) fn start(
         templates: Arc::default(),
         reversals: Arc::default(),
     };
+    spawn_until_stop(shared.stop.clone(), follow_jumps(shared.clock, inputs.answers.clone()));
     let reward_to = config.mining.reward_to.filter(|_| config.mining.enabled);
     let execution = ExecutionThread {
         context: shared.ledger_context(stores.ledger, inputs.answers),

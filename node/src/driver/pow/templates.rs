@@ -64,7 +64,7 @@ impl Templates {
         parent.is_none() || issued.map(|issued| issued.template.block().header.parent) == parent
     }
 
-    /// Checks a solution. An accepted one comes with its block.
+    /// Checks a solution. A valid one comes with its block, and with the answer for when the chain has taken that.
     pub(super) fn solve(
         &mut self,
         id: &str,
@@ -112,7 +112,7 @@ impl Templates {
     }
 }
 
-fn refusal(outcome: SolveOutcome, block: Option<(BlockHash, Height)>, reason: &str) -> SolveView {
+pub(super) fn refusal(outcome: SolveOutcome, block: Option<(BlockHash, Height)>, reason: &str) -> SolveView {
     SolveView {
         outcome,
         block_hash: block.map(|(hash, _)| hash),

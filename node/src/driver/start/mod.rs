@@ -261,6 +261,10 @@ impl<'a> Startup<'a> {
 
     /// Starts the tasks that the node can do without. The guard does not watch them.
     fn spawn_background_tasks(&self, network: &Network) {
+        if self.genesis.testnet {
+            let folder = self.config.folder.clone();
+            spawn_until_stop(self.stop.clone(), async move { crate::test_time::follow(&folder).await });
+        }
         if faults::are_possible(self.config, &self.genesis) {
             let folder = self.config.folder.clone();
             spawn_until_stop(self.stop.clone(), async move { faults::follow(&folder).await });
@@ -313,7 +317,7 @@ fn guard_parts(backend: &NodeBackend<NodeDisk>, ordering: Workers, intake: Intak
     guard
 }
 
-fn spawn_until_stop(stop: Stop, task: impl Future<Output = ()> + Send + 'static) {
+pub(super) fn spawn_until_stop(stop: Stop, task: impl Future<Output = ()> + Send + 'static) {
     tokio::spawn(async move {
         tokio::select! {
             () = task => {}

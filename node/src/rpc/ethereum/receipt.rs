@@ -92,6 +92,9 @@ pub(super) struct ReceiptAnswer {
     logs: Vec<LogAnswer>,
     logs_bloom: Bloom,
     status: U64,
+    /// The revert data, as in Besu's receipts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    revert_reason: Option<Bytes>,
 }
 
 impl ReceiptAnswer {
@@ -167,6 +170,7 @@ fn answer(block: &Block, block_hash: BlockHash, place: &Place<'_>, style: Style)
         logs: (logs_before..).zip(&receipt.logs).map(log).collect(),
         logs_bloom: logs_bloom(std::slice::from_ref(receipt)),
         status: U64::from(u8::from(receipt.succeeded)),
+        revert_reason: (!receipt.succeeded && !receipt.output.is_empty()).then(|| receipt.output.clone()),
     })
 }
 

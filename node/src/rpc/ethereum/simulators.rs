@@ -22,11 +22,14 @@ pub(in crate::rpc) fn no_method(method: &str) -> Refusal {
         "snapshot" | "revert" => "; `synod testnet snapshot` and `restore` take a whole test network back",
         "mine" => "; `synod testnet mine` makes blocks on a test network",
         "setBalance" => "; `synod testnet faucet` pays an account on a test network",
+        "increaseTime" | "setTime" | "setNextBlockTimestamp" | "setBlockTimestampInterval" => {
+            "; `synod testnet time +7d` moves a test network's time forward"
+        }
         _ => "",
     };
     Refusal::new(
         ErrorCode::MethodNotFound,
-        format!("{sentence}: Synod is a real network and no simulator; {fork}"),
+        format!("{sentence}: Synod is a real network and no simulator; {fork}{command}"),
     )
     .hint(format!("{fork}{command}"))
 }

@@ -189,6 +189,7 @@ impl Backend for Mock {
             syncing: None,
             started_at: NOW,
             tokens: false,
+            test_time: None,
             ready: true,
             reason: None,
             concerns: Vec::new(),

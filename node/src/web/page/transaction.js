@@ -23,6 +23,7 @@ export async function show(view, id, signal) {
     const moves = await transfers(found.receipt?.logs ?? []);
     const warning = found.receipt && (await shortfall(found.transaction, found.receipt));
     if (warning) moves.push(["Warning", make("span", { class: "bad" }, warning)]);
+    if (found.receipt) found.receipt.reason ??= await halt(id, found.receipt);
     [place, seen] = [found.block_hash, state];
     view.replaceChildren(...content(found, moves, signal));
   };
@@ -31,6 +32,16 @@ export async function show(view, id, signal) {
   chain.addEventListener("blocks", () => (place && !hasLeftChain(place)) || again(), { signal });
   // A transaction may be replaced without a block.
   chain.addEventListener("status", () => place || again(), { signal });
+}
+
+/** Why a transaction failed without revert data. Only running it again tells. */
+async function halt(id, { succeeded, output }) {
+  if (succeeded || output !== "0x") return null;
+  try {
+    return (await node.call("synod_trace", id)).reason ?? "the contract gives no reason";
+  } catch (error) {
+    return `unknown: ${error.message}`;
+  }
 }
 
 /** A fact for each ERC-20 transfer in these events. */

@@ -120,6 +120,7 @@ impl Backend for RepairBackend {
             syncing: None,
             started_at: self.started_at,
             tokens: self.has_tokens,
+            test_time: self.genesis.testnet.then(|| Clock::start().test_time()),
             ready: false,
             reason: Some(self.said.borrow().clone()),
             concerns: self.concerns.clone(),

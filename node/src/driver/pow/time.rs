@@ -1,0 +1,52 @@
+//! Mining with a clock that jumps. If it is set back behind the chain, no block is valid until it has caught up.
+
+use std::time::Duration;
+
+use crossbeam_channel::Sender;
+use synod_consensus_core::Input;
+use synod_consensus_core::pow::ProofOfWork;
+use synod_ledger::disk::Disk;
+use synod_types::{Height, UnixMillis};
+
+use crate::diagnosis;
+use crate::driver::chain::Chain;
+use crate::driver::clock::Clock;
+use crate::rpc::types::Concern;
+
+/// A block's time must be above the median of so many ancestors (POW-3).
+const MEDIAN_SPAN: usize = 11;
+/// How often the clock is checked for a jump.
+const PAUSE: Duration = Duration::from_millis(250);
+/// The shortest jump that renews the template.
+const JUMP_MS: u64 = 2_000;
+
+/// The problem of a node whose clock is too early for a block on its tip.
+pub(in crate::driver) fn chain_ahead<D: Disk>(chain: &Chain<D>, now: UnixMillis) -> Option<Concern> {
+    let (head, genesis) = (chain.reader().head(), chain.reader().genesis());
+    let tip = head.time().seconds();
+    let tip_is_valid_at = tip.saturating_sub(genesis.pow.future_limit_seconds.into());
+    if tip_is_valid_at <= now.seconds() {
+        return None;
+    }
+    let heights = (0..=head.height().0).rev().take(MEDIAN_SPAN);
+    let mut times: Vec<u32> = heights.filter_map(|at| Some(chain.header_at(Height(at))?.time)).collect();
+    times.sort_unstable();
+    let median = times.get(times.len() / 2).map_or(tip, |time| u64::from(*time));
+    let due = (median + 1).max(if genesis.pow.monotonic_time { tip_is_valid_at } else { 0 });
+    diagnosis::of_early_clock(now.seconds(), due, genesis.testnet)
+}
+
+/// Asks for a new template whenever the clock jumps. Ordering's timers do not follow the wall clock, so it would go on
+/// waiting for a time that has come.
+pub(super) async fn follow_jumps(clock: Clock, ordering: Sender<Input<ProofOfWork>>) {
+    let offset_ms = || clock.wall().0.saturating_sub(clock.now().0 / 1_000);
+    let mut known = offset_ms();
+    loop {
+        tokio::time::sleep(PAUSE).await;
+        let (offset, demand) =
+            (offset_ms(), Input::Demand { oldest_since: None, turn_since: None, bytes: 0 });
+        if offset.abs_diff(known) >= JUMP_MS && ordering.try_send(demand).is_ok() {
+            known = offset;
+        }
+    }
+}
