@@ -43,6 +43,11 @@ fn millis_of_last_unit(text: &str) -> i64 {
     }
 }
 
+/// This machine's time.
+pub(crate) fn now() -> UnixMillis {
+    UnixMillis(std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64)
+}
+
 /// A block's time in milliseconds, as periods count them.
 pub(crate) fn millis(time: UnixMillis) -> i64 {
     i64::try_from(time.0).unwrap_or(i64::MAX)

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::failure::{Failure, Outcome};
+use crate::output::shell_word;
 
 /// The home folder.
 #[derive(Debug, Clone)]
@@ -15,14 +16,41 @@ impl Home {
     /// When neither `SYNOD_HOME` nor `HOME` is set.
     pub(crate) fn locate() -> Outcome<Self> {
         let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
-        let folder = set("SYNOD_HOME")
-            .map(PathBuf::from)
-            .or_else(|| set("HOME").map(|home| PathBuf::from(home).join(".synod")));
-        let missing = || {
-            Failure::failed("no_home", "neither SYNOD_HOME nor HOME is set, so there is no place for keys")
+        let in_home = |rest: &Path| set("HOME").map(|home| Path::new(&home).join(rest));
+        let Some(named) = set("SYNOD_HOME").map(PathBuf::from) else {
+            return in_home(Path::new(".synod")).map(Self).ok_or_else(|| {
+                Failure::failed(
+                    "no_home",
+                    "neither SYNOD_HOME nor HOME is set, so there is no place for keys",
+                )
                 .hint("set SYNOD_HOME to a folder of your own")
+            });
         };
-        folder.map(Self).ok_or_else(missing)
+        // No shell expands a ~ in quotes, or in a file of variables.
+        let named = Self(named);
+        if !named.has_tilde()
+            || [named.wallet(), named.contracts(), named.testnet()].iter().any(|part| part.exists())
+        {
+            return Ok(named);
+        }
+        named.0.strip_prefix("~").ok().and_then(in_home).map(Self).ok_or_else(|| {
+            Failure::failed("no_home", "the ~ in SYNOD_HOME cannot be expanded")
+                .hint("set SYNOD_HOME to the folder's whole path")
+        })
+    }
+
+    fn has_tilde(&self) -> bool {
+        self.0.as_os_str().as_encoded_bytes().starts_with(b"~")
+    }
+
+    /// The warning for a home that an earlier release made in a folder named `~`.
+    pub(crate) fn warning() -> Option<String> {
+        let folder = std::path::absolute(Self::locate().ok().filter(Self::has_tilde)?.0).ok()?;
+        Some(format!(
+            "the ~ in SYNOD_HOME is not expanded, because {} holds a home already; it is found from this folder only, so \
+             move it, or set SYNOD_HOME to that whole path",
+            shell_word(folder.display().to_string())
+        ))
     }
 
     /// A home for a test.

@@ -106,6 +106,9 @@ pub fn run() -> ExitCode {
         Err(exit) => return exit,
     };
     let context = Context::new(Output::new(synod.options.json), synod.options.rpc, synod.options.access);
+    if let Some(warning) = home::Home::warning() {
+        context.output.warning(warning);
+    }
     let may_change_names =
         matches!(synod.command, Command::Wallet(_) | Command::Contract(_) | Command::Testnet(_));
     let outcome = match synod.command {

@@ -77,15 +77,6 @@ def demand_tokens() -> None:
     synod("testnet up")
 
 
-def drop_tokens() -> None:
-    """`synod testnet attack` sends none."""
-    synod("testnet down")
-    for node in NODES:
-        config = TESTNET / node["name"] / "node.toml"
-        config.write_text(re.sub(r"tokens_file = .*\n", "", config.read_text()))
-    synod("testnet up")
-
-
 def start_prometheus() -> subprocess.Popen[bytes]:
     """It has the manual's settings, with this network's targets and a shorter interval."""
     settings = (DOCS / "monitoring.md").read_text().split("```yaml\n")[1].split("```")[0]
@@ -156,7 +147,6 @@ def check_alerts() -> None:
     synod("testnet fault heal")
     until("the alerts end", firing, set())
 
-    drop_tokens()
     synod("testnet attack 3 equivocate")
 
     def told_of_the_lie() -> bool:

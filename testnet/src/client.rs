@@ -13,6 +13,7 @@ use synod_types::address::format_address;
 use synod_types::{Address, Transaction, TransactionId};
 
 use crate::error::TestnetError;
+use crate::folder::Endpoint;
 
 /// A connection to one node.
 #[derive(Debug, Clone)]
@@ -27,7 +28,16 @@ impl Client {
     /// # Errors
     /// When the URL is not valid.
     pub fn new(name: &str, url: &str) -> Result<Self, TestnetError> {
-        let url = Url::parse(url).map_err(|problem| TestnetError::Rpc { node: name.to_owned(), problem })?;
+        Self::at(name, Url::parse(url))
+    }
+
+    /// A client for a node of the network, with its token.
+    pub(crate) fn of(node: &Endpoint) -> Result<Self, TestnetError> {
+        Self::at(&node.name, node.with_token(&node.rpc))
+    }
+
+    fn at(name: &str, url: Result<Url, String>) -> Result<Self, TestnetError> {
+        let url = url.map_err(|problem| TestnetError::Rpc { node: name.to_owned(), problem })?;
         Ok(Self { name: name.to_owned(), http: AsyncClient::new(url, Duration::from_secs(5)) })
     }
 

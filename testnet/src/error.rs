@@ -95,6 +95,27 @@ pub enum TestnetError {
         /// Its log.
         log: PathBuf,
     },
+    /// A node's process is out of this command's reach.
+    #[error("cannot stop {name}: {problem}")]
+    NotStopped {
+        /// The node's name.
+        name: String,
+        /// The reason, and what to do.
+        problem: String,
+    },
+    /// A node's process is stopped by a signal.
+    #[error(
+        "{name} is paused; continue it with `synod testnet fault heal pause`, or with `kill -CONT {pid}`"
+    )]
+    Paused {
+        /// The node's name.
+        name: String,
+        /// Its process.
+        pid: i32,
+    },
+    /// The time cannot be moved so far.
+    #[error("a test network can be at most {0} years ahead; name how far to move it, such as +7d")]
+    TooFar(u64),
     /// A snapshot cannot have this name.
     #[error("{0:?} is no name for a snapshot: use a to z, 0 to 9, - and _, and at most 64 characters")]
     SnapshotName(String),

@@ -5,6 +5,7 @@
 //!   genesis.json     the network's genesis
 //!   endpoints.json   for users and tools: the nodes' addresses, the funded accounts
 //!   network.json     for this crate: the options, the proxied links; the network exists once this file does
+//!   test-time.json   how far the network's time was moved
 //!   deleted          exists while the network is being deleted
 //!   lock             held by one command at a time
 //!   snapshots/       copies of the whole network
@@ -18,17 +19,19 @@ use std::time::{Duration, Instant};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use synod_api::client::{Credentials, Url};
 use synod_files::write::{Existing, write_public};
-use synod_node::config::Config;
+use synod_node::config::{Config, ConfigError};
 use synod_node::driver::begin_seat;
 use synod_node::network::PeerName;
-use synod_node::{home, identity};
+use synod_node::{home, identity, test_time};
 use synod_types::Genesis;
 
 use crate::accounts;
 use crate::error::TestnetError;
-use crate::exchange;
 use crate::plan::{Link, MOST_NODES, NodePlan, Options, Plan, peer_address};
+use crate::ports::{self, Ports};
+use crate::{exchange, holder};
 
 /// How long to wait for another command on the same network.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -80,6 +83,27 @@ pub struct Endpoint {
     pub p2p: SocketAddr,
     /// Its peer id.
     pub peer_id: String,
+    /// The token that this command shows to it. It is never written.
+    #[serde(skip)]
+    pub token: Option<Credentials>,
+}
+
+impl Endpoint {
+    /// One of the node's URLs, with the token if there is one.
+    ///
+    /// # Errors
+    /// When the URL is not valid.
+    pub fn with_token(&self, url: &str) -> Result<Url, String> {
+        Ok(self.token.iter().cloned().fold(Url::parse(url)?, Url::with_credentials))
+    }
+
+    /// The settings that the node starts with. This command's environment does not count.
+    ///
+    /// # Errors
+    /// When its `node.toml` cannot be read.
+    pub fn settings(&self) -> Result<Config, ConfigError> {
+        Config::read_with(&self.folder.join("node.toml"), |_| None)
+    }
 }
 
 /// A funded account.
@@ -108,7 +132,10 @@ pub struct Network {
 impl Network {
     /// The address for commands to the proxy of the network in `root`, if one was started.
     pub fn proxy(&self, root: &Path) -> Option<SocketAddr> {
-        let is_own = self.proxy_root.as_deref().is_none_or(|proxied| proxied == root);
+        let is_own = self
+            .proxy_root
+            .as_deref()
+            .is_none_or(|proxied| holder::identity(proxied) == holder::identity(root));
         self.proxy_control.filter(|_| is_own)
     }
 }
@@ -154,6 +181,13 @@ impl Folder {
     /// Whether a network was made here.
     pub fn has_network(&self) -> bool {
         self.root.join("network.json").exists()
+    }
+
+    /// Whether the folder was moved or copied since its nodes were started.
+    pub(crate) fn has_moved(&self) -> bool {
+        let written = read_json::<Endpoints>(&self.root.join("endpoints.json")).ok();
+        let first = written.as_ref().and_then(|written| written.nodes.first()?.folder.parent());
+        first.is_some_and(|root| holder::identity(root) != holder::identity(&self.root))
     }
 
     /// Removes the files of a network whose creation or deletion was interrupted. It never removes a chain: if nodes
@@ -220,6 +254,12 @@ impl Folder {
         let genesis = home::read_genesis(&self.root)
             .map_err(|error| TestnetError::Damaged { path: self.root.clone(), problem: error.to_string() })?;
         let peers = known.nodes.iter().map(|node| peer_address(node.p2p, &node.peer_id)).collect();
+        // The ports of stopped nodes and links look free.
+        let mut reserved = Ports::default();
+        let links = network.links.iter().map(|link| link.listen);
+        for address in known.nodes.iter().flat_map(ports::of_node).flatten().chain(links) {
+            reserved.hold(address);
+        }
         let node = NodePlan::joining(&network.options, &genesis, known.nodes.len(), peers)?;
         // A folder that the endpoints do not list is left over from an interrupted attempt.
         remove(&self.root.join(&node.name))?;
@@ -289,7 +329,7 @@ impl Folder {
             home::read_genesis(&self.root).map_err(|error| damaged(&self.root, error.to_string()))?;
         let mut nodes = Vec::new();
         for folder in self.node_folders() {
-            let config = Config::load(&folder.join("node.toml"))
+            let config = Config::read_with(&folder.join("node.toml"), |_| None)
                 .map_err(|error| damaged(&folder, error.to_string()))?;
             if !folder.join(identity::NODE_KEY_FILE).exists() {
                 return Err(damaged(&folder, "it has no node.key".to_owned()));
@@ -322,6 +362,7 @@ impl Folder {
             getwork: None,
             p2p: SocketAddr::from(([127, 0, 0, 1], 0)),
             peer_id: String::new(),
+            token: None,
         });
         nodes.collect()
     }
@@ -340,7 +381,7 @@ impl Folder {
         for folder in self.node_folders() {
             remove(&folder)?;
         }
-        for name in ["endpoints.json", home::GENESIS_FILE, SNAPSHOTS] {
+        for name in ["endpoints.json", home::GENESIS_FILE, test_time::FILE, SNAPSHOTS] {
             remove(&self.root.join(name))?;
         }
         remove(&deleted)
@@ -380,6 +421,7 @@ fn endpoint(folder: &Path, config: &Config, p2p: SocketAddr, peer: PeerName) -> 
         getwork: Some(format!("http://{}", config.getwork.listen)),
         p2p,
         peer_id: peer.to_string(),
+        token: None,
     }
 }
 

@@ -4,8 +4,8 @@
 //! - [`plan`]: plans a network before anything is written.
 //! - [`ports`]: finds free ports, and new ones for those that other programs have taken since.
 //! - [`folder`]: the network's files, such as `endpoints.json`.
-//! - [`process`]: one node as a process.
-//! - [`network`]: the commands of `synod testnet`.
+//! - [`process`]: one node as a process, which `holder` finds.
+//! - [`network`]: the commands of `synod testnet`, with `time`.
 //! - [`proxy`]: the process that breaks links and nodes on purpose.
 //! - [`snapshots`]: saves and restores whole networks, with `copying` and `exchange`.
 //! - [`accounts`]: the accounts that every test network funds.
@@ -18,6 +18,7 @@ mod copying;
 pub mod error;
 mod exchange;
 pub mod folder;
+mod holder;
 pub mod load;
 pub mod network;
 pub mod plan;
@@ -27,4 +28,4 @@ pub mod proxy;
 pub mod simulation;
 pub mod snapshots;
 pub mod soak;
-mod starting;
+mod time;

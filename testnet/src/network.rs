@@ -1,25 +1,30 @@
 //! The commands on a whole local network: up, stop, start, down, reset, status.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
+use synod_api::client::Credentials;
 use synod_node::attack::Attack;
+use synod_node::home::is_locked;
 
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, Endpoints, Folder, Network, read_endpoints};
 use crate::plan::{Options, Plan};
 use crate::ports::{self, Moved};
 use crate::process::{self, State};
-use crate::{proxy, starting};
+use crate::proxy;
 
 /// A local network on this machine.
 #[derive(Debug)]
 pub struct Testnet {
     synod: PathBuf,
     root: PathBuf,
+    /// The file with the nodes' tokens, and the token for each node by its name.
+    tokens: Option<(PathBuf, BTreeMap<String, Credentials>)>,
 }
 
 /// The result of `up`.
@@ -52,7 +57,7 @@ pub struct NodeStatus {
     /// Its addresses.
     #[serde(flatten)]
     pub endpoint: Endpoint,
-    /// `ready`, `starting` or `stopped`.
+    /// `ready`, `starting`, `unresponsive` or `stopped`.
     pub state: &'static str,
     /// The id of its process.
     pub pid: Option<i32>,
@@ -61,9 +66,30 @@ pub struct NodeStatus {
 impl Testnet {
     /// The network in `root`, whose nodes run the binary `synod`.
     pub fn new(synod: &Path, root: &Path) -> Self {
-        // Commands recognise a node's process by this path, and may run in another working directory.
+        // This path is stored, and later commands may run in another working directory.
         let root = std::path::absolute(root).unwrap_or_else(|_| root.to_owned());
-        Self { synod: synod.to_owned(), root }
+        Self { synod: synod.to_owned(), root, tokens: None }
+    }
+
+    /// The same for nodes that demand tokens. `by_name` has those of `file`.
+    #[must_use]
+    pub fn with_tokens(self, file: PathBuf, by_name: BTreeMap<String, Credentials>) -> Self {
+        Self { tokens: Some((file, by_name)), ..self }
+    }
+
+    /// The network's nodes, with their tokens.
+    ///
+    /// # Errors
+    /// [`TestnetError::NoNetwork`], or a damaged file.
+    pub fn endpoints(&self) -> Result<Endpoints, TestnetError> {
+        Ok(self.add_tokens(read_endpoints(&self.root)?))
+    }
+
+    fn add_tokens(&self, mut endpoints: Endpoints) -> Endpoints {
+        for node in &mut endpoints.nodes {
+            node.token = self.tokens.as_ref().and_then(|(_, tokens)| tokens.get(&node.name).cloned());
+        }
+        endpoints
     }
 
     /// Where the network's files are.
@@ -78,12 +104,42 @@ impl Testnet {
         Ok(folder)
     }
 
+    /// The same before nodes are started. Nodes whose folder was moved are about to end, and must not count as running.
+    fn lock_to_start(&self) -> Result<Folder, TestnetError> {
+        let folder = self.lock()?;
+        if folder.has_moved() {
+            self.stop_all(&folder, true)?;
+            folder.write_endpoints(&folder.endpoints()?)?;
+        }
+        Ok(folder)
+    }
+
+    /// Gives the network the first ports of `wanted`, or gives its nodes back the ports that they once found taken. While a
+    /// node runs, it changes nothing and returns false.
+    ///
+    /// # Errors
+    /// When there is no network or no free port, or a file fails.
+    pub fn set_ports(&self, wanted: &Options) -> Result<bool, TestnetError> {
+        let folder = self.lock_to_start()?;
+        let (mut network, mut endpoints) = (folder.network()?, folder.endpoints()?);
+        if endpoints.nodes.iter().any(|node| process::running_pid(node).is_some() || is_locked(&node.folder))
+        {
+            return Ok(false);
+        }
+        stop_proxy(&folder, &mut network)?;
+        if ports::renumber(folder.root(), &mut endpoints, &mut network, wanted)? {
+            folder.write_endpoints(&endpoints)?;
+            folder.write_network(&network)?;
+        }
+        Ok(true)
+    }
+
     /// Starts every node that is not running. If there is no network, makes one from `options` first.
     ///
     /// # Errors
     /// [`TestnetError`]; nodes that were started keep running.
     pub fn up(&self, options: &Options) -> Result<Started, TestnetError> {
-        let folder = self.lock()?;
+        let folder = self.lock_to_start()?;
         let created = !folder.has_network();
         if created {
             folder.clear_leftovers()?;
@@ -111,9 +167,11 @@ impl Testnet {
         created: bool,
         left_out: &[String],
     ) -> Result<Started, TestnetError> {
-        let mut endpoints = folder.endpoints()?;
-        // A command may have been killed while it started them.
-        starting::kill(endpoints.nodes.iter().filter(|node| process::running_pid(node).is_none()))?;
+        let mut endpoints = self.add_tokens(folder.endpoints()?);
+        Self::end_orphaned_faults(folder)?;
+        for node in &endpoints.nodes {
+            process::needs_start(node)?;
+        }
         let begun = Instant::now();
         let (mut started, mut moved) = (Vec::new(), Vec::new());
         for attempt in 1.. {
@@ -175,11 +233,17 @@ impl Testnet {
         if network.proxy(folder.root()).is_some_and(proxy::answers) {
             return Ok(());
         }
-        if network.proxy_control.is_some() {
-            // It was killed. Faults end with the process that keeps them.
+        Self::end_orphaned_faults(folder)?;
+        if network.links.is_empty() { Ok(()) } else { self.launch_proxy(folder, &mut network).map(drop) }
+    }
+
+    /// Faults end with the process that keeps them, also if that was killed.
+    fn end_orphaned_faults(folder: &Folder) -> Result<(), TestnetError> {
+        let network = folder.network()?;
+        if network.proxy_control.is_some() && !network.proxy(folder.root()).is_some_and(proxy::answers) {
             proxy::forget(folder.root());
         }
-        if network.links.is_empty() { Ok(()) } else { self.launch_proxy(folder, &mut network).map(drop) }
+        Ok(())
     }
 
     fn launch_proxy(&self, folder: &Folder, network: &mut Network) -> Result<SocketAddr, TestnetError> {
@@ -217,7 +281,7 @@ impl Testnet {
     /// # Errors
     /// When there are too many nodes, or it does not become ready.
     pub fn join(&self) -> Result<Endpoint, TestnetError> {
-        let folder = self.lock()?;
+        let folder = self.lock_to_start()?;
         let node = folder.add_node()?;
         let mut child = process::start(&self.synod, &node)?;
         process::wait_ready(&mut child, &node)?;
@@ -229,10 +293,10 @@ impl Testnet {
     /// # Errors
     /// When there is no such node, or it does not become ready.
     pub fn start(&self, name: &str) -> Result<Endpoint, TestnetError> {
-        let folder = self.lock()?;
+        let folder = self.lock_to_start()?;
         self.start_proxy_if_any(&folder)?;
-        let node = find(folder.endpoints()?, name)?;
-        if process::running_pid(&node).is_none() {
+        let node = find(self.add_tokens(folder.endpoints()?), name)?;
+        if process::needs_start(&node)? {
             let mut child = process::start(&self.synod, &node)?;
             process::wait_ready(&mut child, &node)?;
         }
@@ -246,7 +310,7 @@ impl Testnet {
     pub fn attack(&self, name: &str, attack: Attack) -> Result<Endpoint, TestnetError> {
         let folder = self.lock()?;
         self.start_proxy_if_any(&folder)?;
-        let node = find(folder.endpoints()?, name)?;
+        let node = find(self.add_tokens(folder.endpoints()?), name)?;
         process::stop(&node, false)?;
         let mut child = process::start_with(&self.synod, &node, &["--attack", attack.name()])?;
         process::wait_ready(&mut child, &node)?;
@@ -278,15 +342,21 @@ impl Testnet {
 
     /// Stops every node and the proxy. Returns the names of the nodes that were running.
     pub(crate) fn stop_all(&self, folder: &Folder, kill: bool) -> Result<Vec<String>, TestnetError> {
+        // If one node is out of reach, all stay as they are.
+        let nodes = folder.nodes_at_hand();
+        for node in &nodes {
+            process::stoppable_pid(node)?;
+        }
         // The proxy goes first: at the end of a fault it would start a node again. If this file is damaged, the proxy is
         // unknown; it must still be possible to delete the network.
         if let Ok(mut network) = folder.network() {
             stop_proxy(folder, &mut network)?;
         }
         // Signal all nodes first, then wait for each.
-        let nodes = folder.nodes_at_hand();
-        let running: Vec<(&Endpoint, i32)> =
-            nodes.iter().filter_map(|node| Some((node, process::running_pid(node)?))).collect();
+        let mut running = Vec::new();
+        for node in &nodes {
+            running.extend(process::stoppable_pid(node)?.map(|pid| (node, pid)));
+        }
         for (_, pid) in &running {
             process::end(*pid, kill);
         }
@@ -307,6 +377,7 @@ impl Testnet {
         if let Some(home) = self.root.parent() {
             command.env("SYNOD_HOME", home);
         }
+        command.envs(self.tokens.as_ref().map(|(file, _)| ("SYNOD_RPC_TOKEN_FILE", file)));
         let output = command.output().map_err(|error| failed(error.to_string()))?;
         if output.status.success() {
             return Ok(());
@@ -335,13 +406,16 @@ impl Testnet {
         folder.clear()
     }
 
-    /// The state of every node.
+    /// The state of every node. All are asked at once.
     ///
     /// # Errors
     /// [`TestnetError::NoNetwork`].
     pub fn status(&self) -> Result<Vec<NodeStatus>, TestnetError> {
-        let nodes = read_endpoints(&self.root)?.nodes;
-        Ok(nodes.into_iter().map(node_status).collect())
+        let nodes = self.endpoints()?.nodes;
+        Ok(std::thread::scope(|scope| {
+            let asked: Vec<_> = nodes.into_iter().map(|node| scope.spawn(|| node_status(node))).collect();
+            asked.into_iter().map(|one| one.join().expect("asking does not panic")).collect()
+        }))
     }
 
     /// The node called `name`: `node2` or just `2`.
@@ -349,7 +423,7 @@ impl Testnet {
     /// # Errors
     /// [`TestnetError::NoSuchNode`].
     pub fn find(&self, name: &str) -> Result<Endpoint, TestnetError> {
-        find(read_endpoints(&self.root)?, name)
+        find(self.endpoints()?, name)
     }
 }
 
@@ -378,6 +452,8 @@ fn stop_proxy(folder: &Folder, network: &mut Network) -> Result<(), TestnetError
     if let Some(control) = control {
         proxy::stop(control);
     }
+    // A proxy that was killed has left its faults behind.
+    proxy::forget(folder.root());
     folder.write_network(network)
 }
 
@@ -394,6 +470,9 @@ fn find(endpoints: Endpoints, name: &str) -> Result<Endpoint, TestnetError> {
 
 fn node_status(endpoint: Endpoint) -> NodeStatus {
     let (state, pid) = match process::state(&endpoint) {
+        // The process is hidden from this one, as in another container.
+        State::Stopped if is_locked(&endpoint.folder) && process::is_ready(&endpoint) => ("ready", None),
+        State::Unresponsive(pid) => ("unresponsive", Some(pid)),
         State::Stopped => ("stopped", None),
         State::Starting(pid) => ("starting", Some(pid)),
         State::Ready(pid) => ("ready", Some(pid)),
@@ -401,6 +480,6 @@ fn node_status(endpoint: Endpoint) -> NodeStatus {
     NodeStatus { endpoint, state, pid }
 }
 
-fn milliseconds(duration: Duration) -> u64 {
+pub(crate) fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

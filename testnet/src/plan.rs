@@ -263,7 +263,7 @@ fn targets(options: &Options) -> (u32, u32) {
     (compact(hashes as u64), compact(hashes as u64 / EASIEST))
 }
 
-fn now() -> UnixMillis {
+pub(crate) fn now() -> UnixMillis {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }

@@ -1,5 +1,5 @@
 //! The ports of a local network: finds free ones when it is made, and new ones for those that other programs have
-//! taken since.
+//! taken since. A stopped network returns to its own ports once they are free.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, Endpoints, Network, file_error, write_text};
+use crate::plan::Options;
 use crate::proxy;
 
 /// How many ports above the wanted one are tried.
@@ -44,7 +45,7 @@ impl Ports {
     }
 
     /// Holds exactly this address, if it is free.
-    fn hold(&mut self, address: SocketAddr) -> Option<SocketAddr> {
+    pub(crate) fn hold(&mut self, address: SocketAddr) -> Option<SocketAddr> {
         let listener = TcpListener::bind(address).ok()?;
         let address = listener.local_addr().ok()?;
         self.held.push(listener);
@@ -59,10 +60,72 @@ pub(crate) fn is_taken(node: &Endpoint, has_miners: bool) -> bool {
 
 /// The addresses at which a node listens; the one for miners only if the network has them.
 fn addresses(node: &Endpoint, has_miners: bool) -> impl Iterator<Item = SocketAddr> {
-    let of_url = |url: &String| url.split_once("://")?.1.parse::<SocketAddr>().ok();
     let getwork = node.getwork.as_ref().filter(|_| has_miners);
     let urls = [Some(&node.rpc), Some(&node.web), getwork].into_iter().flatten();
-    urls.filter_map(of_url).chain([node.p2p])
+    urls.filter_map(|url| of_url(url)).chain([node.p2p])
+}
+
+fn of_url(url: &str) -> Option<SocketAddr> {
+    url.split_once("://")?.1.parse().ok()
+}
+
+/// The first ports for RPC, peers, the web and miners.
+pub fn first_ports(options: &Options) -> [u16; 4] {
+    [options.rpc_port, options.p2p_port, options.web_port, options.getwork_port]
+}
+
+/// A node's addresses, in the order of [`first_ports`].
+pub fn of_node(node: &Endpoint) -> [Option<SocketAddr>; 4] {
+    [of_url(&node.rpc), Some(node.p2p), of_url(&node.web), node.getwork.as_deref().and_then(of_url)]
+}
+
+/// Numbers the ports of a stopped network as those of a new one: each kind whose first port is another in `wanted`, and each
+/// kind of which more get their own port back. Returns whether anything has changed.
+///
+/// # Errors
+/// When there is no free port, or a file fails.
+pub(crate) fn renumber(
+    root: &Path,
+    endpoints: &mut Endpoints,
+    network: &mut Network,
+    wanted: &Options,
+) -> Result<bool, TestnetError> {
+    let (before, firsts) = (first_ports(&network.options), first_ports(wanted));
+    let mut present: [Vec<SocketAddr>; 4] =
+        std::array::from_fn(|kind| endpoints.nodes.iter().filter_map(|node| of_node(node)[kind]).collect());
+    // The links come after the first nodes' peer ports, and before those of nodes that joined.
+    let founders = network.options.nodes.min(endpoints.nodes.len());
+    present[1].splice(founders..founders, network.links.iter().map(|link| link.listen));
+    let mut places = BTreeMap::new();
+    for (kind, first) in firsts.into_iter().enumerate() {
+        let displaced = |all: &[SocketAddr]| {
+            (usize::from(first)..).zip(all).filter(|(own, has)| *own != usize::from(has.port())).count()
+        };
+        // A port that no search has reached is the user's own choice.
+        let is_chosen = |has: &SocketAddr| has.port().wrapping_sub(first) > 3 * REACH;
+        if displaced(&present[kind]) == 0 || first == before[kind] && present[kind].iter().any(is_chosen) {
+            continue;
+        }
+        let mut ports = Ports::default();
+        let staying =
+            (0..4).filter(|other| *other < kind || *other > kind && before[*other] == firsts[*other]);
+        for address in staying.flat_map(|other| &present[other]) {
+            ports.hold(*address);
+        }
+        let found = (0..).zip(&present[kind]).map(|(number, _)| ports.find(first, number));
+        let found: Vec<SocketAddr> = found.collect::<Result<_, _>>()?;
+        if first != before[kind] || displaced(&found) < displaced(&present[kind]) {
+            places.extend(present[kind].iter().copied().zip(found.iter().copied()));
+            present[kind] = found;
+        }
+    }
+    if !places.is_empty() {
+        rewrite_files(root, endpoints, &places)?;
+        apply(endpoints, network, &places);
+    }
+    let options = &mut network.options;
+    [options.rpc_port, options.p2p_port, options.web_port, options.getwork_port] = firsts;
+    Ok(before != firsts || !places.is_empty())
 }
 
 /// Gives new ports to stopped nodes, and to the links of a stopped proxy, if other programs use the old ones. Updates
@@ -82,6 +145,10 @@ pub(crate) fn move_taken(
     for node in endpoints.nodes.iter().filter(|node| stopped.contains(&node.name)) {
         let not_free = addresses(node, has_miners).filter(|address| ports.hold(*address).is_none());
         taken.extend(not_free.map(|address| (node.name.clone(), address)));
+    }
+    // Nobody listens for miners under a committee, but no other address may move there.
+    for address in endpoints.nodes.iter().filter_map(|node| of_node(node)[3]) {
+        ports.hold(address);
     }
     if !network.proxy(root).is_some_and(proxy::answers) {
         for link in &network.links {
@@ -111,18 +178,28 @@ fn rewrite_files(
     for node in &endpoints.nodes {
         let path = root.join(&node.name).join("node.toml");
         let before = std::fs::read_to_string(&path).map_err(|source| file_error(&path, source))?;
-        let mut text = before.clone();
-        for (from, to) in places {
-            // First the addresses at which the node listens, then those that it dials.
-            text = text.replace(&format!("\"{from}\""), &format!("\"{to}\""));
-            let dialled = |address: &SocketAddr| format!("/ip4/{}/tcp/{}/", address.ip(), address.port());
-            text = text.replace(&dialled(from), &dialled(to));
-        }
+        // Each value is replaced once: one node's new address may be another's old one.
+        let text = before.split('"').map(|value| replaced(value, places)).collect::<Vec<_>>().join("\"");
         if text != before {
             write_text(&path, &text)?;
         }
     }
     Ok(())
+}
+
+/// A value of `node.toml` with its new address, if it is one at which the node listens or one that it dials.
+fn replaced(value: &str, places: &BTreeMap<SocketAddr, SocketAddr>) -> String {
+    let dialled = |address: &SocketAddr| format!("/ip4/{}/tcp/{}/", address.ip(), address.port());
+    let new = match value.parse::<SocketAddr>() {
+        // The user may have opened the port to other machines.
+        Ok(own) => places
+            .get(&(Ipv4Addr::LOCALHOST, own.port()).into())
+            .map(|to| SocketAddr::new(own.ip(), to.port()).to_string()),
+        Err(_) => {
+            places.iter().find_map(|(from, to)| Some(dialled(to) + value.strip_prefix(&dialled(from))?))
+        }
+    };
+    new.unwrap_or_else(|| value.to_owned())
 }
 
 fn apply(endpoints: &mut Endpoints, network: &mut Network, places: &BTreeMap<SocketAddr, SocketAddr>) {

@@ -1,26 +1,31 @@
 //! Runs one node as a process: starts it detached, checks whether it is ready, and sends it signals.
 
-use std::ffi::OsStr;
+use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 pub use rustix::process::Signal;
-use rustix::process::{Pid, WaitOptions, kill_process, test_kill_process, waitpid};
+use rustix::process::{Pid, WaitOptions, kill_process, waitpid};
 use synod_api::client::{self, HttpError, Patience, Url, http};
 use synod_api::types::StatusView;
-use synod_node::home::{GENESIS_FILE, PID_FILE, is_locked};
+use synod_node::home::{GENESIS_FILE, LOCK_FILE, is_locked, open_lock};
 
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, file_error};
+use crate::holder;
 
 /// How long a node may take to become ready or to stop.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 /// How long a running node may take to answer.
-const ANSWER: Duration = Duration::from_secs(2);
+pub const ANSWER: Duration = Duration::from_millis(2_500);
+/// How long a process that was killed may still hold its lock.
+const DYING: Duration = Duration::from_secs(10);
+/// The variables that would give all nodes one address. The nodes do not get them.
+pub const LISTEN_VARIABLES: [&str; 4] =
+    ["SYNOD_RPC_LISTEN", "SYNOD_P2P_LISTEN", "SYNOD_WEB_LISTEN", "SYNOD_GETWORK_LISTEN"];
 const POLL: Duration = Duration::from_millis(3);
 
 /// The state of a node's process.
@@ -32,6 +37,8 @@ pub enum State {
     Starting(i32),
     /// The process is ready.
     Ready(i32),
+    /// The process does not answer: it is paused, or hangs.
+    Unresponsive(i32),
 }
 
 /// Starts the node of `endpoint` with the binary `synod`. It keeps running after this process ends.
@@ -55,14 +62,19 @@ pub fn start_with(synod: &Path, endpoint: &Endpoint, arguments: &[&str]) -> Resu
     std::fs::create_dir_all(&logs).map_err(|source| file_error(&logs, source))?;
     let errors = logs.join("stderr.log");
     let stderr = std::fs::File::create(&errors).map_err(|source| file_error(&errors, source))?;
-    Command::new(synod)
+    let lock = open_lock(&endpoint.folder).map_err(|source| file_error(&endpoint.folder, source))?;
+    let mut command = Command::new(synod);
+    for variable in LISTEN_VARIABLES {
+        command.env_remove(variable);
+    }
+    command
         .arg("node")
         .arg("--config")
         .arg(endpoint.folder.join("node.toml"))
         .arg("--log-file")
         .arg(log_file(endpoint))
         .args(arguments)
-        .stdin(Stdio::null())
+        .stdin(lock)
         .stdout(Stdio::null())
         .stderr(stderr)
         .process_group(0)
@@ -83,7 +95,8 @@ pub fn wait_ready(child: &mut Child, endpoint: &Endpoint) -> Result<(), TestnetE
     let begun = Instant::now();
     loop {
         // The node writes its pid once it listens. Until then, another program may answer at its address.
-        let listens = running_pid(endpoint).is_some_and(|pid| u32::try_from(pid) == Ok(child.id()));
+        let listens =
+            holder::listening(&endpoint.folder).is_some_and(|pid| u32::try_from(pid) == Ok(child.id()));
         if listens && is_up(endpoint) {
             return Ok(());
         }
@@ -99,48 +112,72 @@ pub fn wait_ready(child: &mut Child, endpoint: &Endpoint) -> Result<(), TestnetE
 
 /// The state of the node's process.
 pub fn state(endpoint: &Endpoint) -> State {
-    match running_pid(endpoint) {
-        None => State::Stopped,
-        Some(pid) if is_up(endpoint) => State::Ready(pid),
-        Some(pid) => State::Starting(pid),
+    let Some(pid) = running_pid(endpoint) else { return State::Stopped };
+    let begun = Instant::now();
+    if is_paused(pid) {
+        State::Unresponsive(pid)
+    } else if is_up(endpoint) {
+        State::Ready(pid)
+    } else if begun.elapsed() >= ANSWER {
+        State::Unresponsive(pid)
+    } else {
+        State::Starting(pid)
     }
 }
 
-/// The id of the node's process if it runs: the one in its pid file, if that process was started on its folder.
+/// The id of the node's process, if it runs.
 pub fn running_pid(endpoint: &Endpoint) -> Option<i32> {
-    let text = std::fs::read_to_string(endpoint.folder.join(PID_FILE)).ok()?;
-    let pid: i32 = text.trim().parse().ok()?;
-    (exists(pid) && runs_on(Path::new("/proc"), pid, &endpoint.folder)).then_some(pid)
+    holder::find(&endpoint.folder)
 }
 
-/// Whether a process is the node of `folder`. This needs a check: the system reuses process ids, and a copied folder
-/// contains the pid file of the original node.
+/// The same for a command that must stop the node. `None` means that no process uses its folder.
 ///
-/// `processes` is `/proc`. Where that cannot be read, the folder's lock must be held. A node removes a stale pid file when
-/// it takes the lock, so the file then names the holder.
-fn runs_on(processes: &Path, pid: i32, folder: &Path) -> bool {
-    let process = processes.join(pid.to_string());
-    let Ok(line) = std::fs::read(process.join("cmdline")) else { return is_locked(folder) };
-    // An editor or a pager may have a file of the folder among its arguments, too.
-    if !line.split(|byte| *byte == 0).skip(1).any(|argument| argument == b"node") {
-        return false;
+/// # Errors
+/// [`TestnetError::NotStopped`], or the lock cannot be read.
+pub(crate) fn stoppable_pid(endpoint: &Endpoint) -> Result<Option<i32>, TestnetError> {
+    let (lock, begun) = (endpoint.folder.join(LOCK_FILE), Instant::now());
+    if let Some(denied) =
+        std::fs::File::open(&lock).err().filter(|error| error.kind() == ErrorKind::PermissionDenied)
+    {
+        return Err(file_error(&lock, denied));
     }
-    let Ok(folder) = folder.canonicalize() else { return false };
-    let here = std::fs::read_link(process.join("cwd")).unwrap_or_default();
-    let arguments = line.split(|byte| *byte == 0).filter(|argument| !argument.is_empty()).skip(1);
-    let mut paths = arguments.map(|argument| {
-        let path = argument.rsplit(|byte| *byte == b'=').next().unwrap_or(argument);
-        here.join(OsStr::from_bytes(path))
-    });
-    paths.any(|path| path.canonicalize().is_ok_and(|path| path.starts_with(&folder))) || here == folder
+    let problem = loop {
+        match running_pid(endpoint) {
+            Some(pid) if holder::probe(pid) == Err(rustix::io::Errno::PERM) => {
+                break format!("its process {pid} belongs to another user; run this command as that user");
+            }
+            Some(pid) => return Ok(Some(pid)),
+            None if !is_locked(&endpoint.folder) => return Ok(None),
+            None if begun.elapsed() < DYING => std::thread::sleep(20 * POLL),
+            None => {
+                break format!(
+                    "another program, or a node of another user or container, holds {}; end it first",
+                    lock.display()
+                );
+            }
+        }
+    };
+    Err(TestnetError::NotStopped { name: endpoint.name.clone(), problem })
+}
+
+/// Whether the node must be started. A process that does not listen yet is killed: the command that started it has ended.
+///
+/// # Errors
+/// [`TestnetError::Paused`], and as [`stop`].
+pub(crate) fn needs_start(endpoint: &Endpoint) -> Result<bool, TestnetError> {
+    match holder::listening(&endpoint.folder) {
+        Some(pid) if is_paused(pid) => Err(TestnetError::Paused { name: endpoint.name.clone(), pid }),
+        Some(_) => Ok(false),
+        None => stop(endpoint, true).map(|_| true),
+    }
 }
 
 /// Stops the node, with SIGKILL if `kill` is set, and waits until it is gone. Returns false if it was not running.
 ///
 /// # Errors
-/// [`TestnetError::Slow`].
+/// [`TestnetError::NotStopped`], [`TestnetError::Slow`].
 pub fn stop(endpoint: &Endpoint, kill: bool) -> Result<bool, TestnetError> {
-    let Some(pid) = running_pid(endpoint) else { return Ok(false) };
+    let Some(pid) = stoppable_pid(endpoint)? else { return Ok(false) };
     end(pid, kill);
     wait_gone(endpoint, pid)?;
     Ok(true)
@@ -189,13 +226,22 @@ pub fn wait_gone(endpoint: &Endpoint, pid: i32) -> Result<(), TestnetError> {
 }
 
 fn exists(pid: i32) -> bool {
-    Pid::from_raw(pid).is_some_and(|pid| test_kill_process(pid).is_ok())
+    holder::probe(pid).is_ok()
 }
 
 /// Whether a process has ended but has not been reaped by its parent yet (in tests, this process).
 fn is_zombie(pid: i32) -> bool {
+    is_in_state(pid, 'Z')
+}
+
+/// Whether a signal has stopped the process.
+pub fn is_paused(pid: i32) -> bool {
+    is_in_state(pid, 'T')
+}
+
+fn is_in_state(pid: i32, letter: char) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit(')').next().is_some_and(|rest| rest.trim_start().starts_with('Z'))
+    stat.rsplit(')').next().is_some_and(|rest| rest.trim_start().starts_with(letter))
 }
 
 /// The processor time that a process has used, in user and system mode; none if there is no such process.
@@ -226,8 +272,9 @@ pub fn is_ready(endpoint: &Endpoint) -> bool {
 /// Whether the node itself is up: it is ready, or only waits for the other members. A node that waits for room on its
 /// disk is not.
 fn is_up(endpoint: &Endpoint) -> bool {
+    let begun = Instant::now();
     is_ready(endpoint)
-        || status(endpoint).is_some_and(|status| {
+        || ANSWER.checked_sub(begun.elapsed()).and_then(|left| status(endpoint, left)).is_some_and(|status| {
             let concerns = &status.concerns;
             status.syncing.is_none()
                 && concerns.iter().any(|concern| concern.stops)
@@ -237,13 +284,13 @@ fn is_up(endpoint: &Endpoint) -> bool {
 
 /// Whether the node is ready and reports no problem with itself or its committee.
 pub fn is_calm(endpoint: &Endpoint) -> bool {
-    status(endpoint).is_some_and(|status| status.ready && status.concerns.is_empty())
+    status(endpoint, ANSWER).is_some_and(|status| status.ready && status.concerns.is_empty())
 }
 
 /// The node's answer to `synod_status`.
-fn status(endpoint: &Endpoint) -> Option<StatusView> {
+fn status(endpoint: &Endpoint, within: Duration) -> Option<StatusView> {
     let call = client::request(1, "synod_status", serde_json::json!([]));
-    let body = http::post(&Url::parse(&endpoint.rpc).ok()?, &call, Patience::of(ANSWER)).ok()?;
+    let body = http::post(&endpoint.with_token(&endpoint.rpc).ok()?, &call, Patience::of(within)).ok()?;
     client::answer(&body).ok()?.ok()
 }
 
@@ -307,6 +354,7 @@ mod tests {
             getwork: None,
             p2p: ([127, 0, 0, 1], 0).into(),
             peer_id: String::new(),
+            token: None,
         }
     }
 
@@ -319,22 +367,5 @@ mod tests {
         let pid = i32::try_from(child.id()).unwrap();
         wait_gone(&endpoint, pid).unwrap();
         assert!(!exists(pid));
-    }
-
-    #[test]
-    fn a_stale_pid_file_never_names_a_stranger_as_the_node() {
-        let (folder, processes) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let (folder, processes) = (folder.path(), processes.path());
-        assert!(!runs_on(processes, 7, folder), "nothing is known of the process, and the lock is free");
-        let lock = std::fs::File::create(folder.join("lock")).unwrap();
-        lock.lock().unwrap();
-        assert!(runs_on(processes, 7, folder));
-
-        std::fs::create_dir(processes.join("7")).unwrap();
-        for (command, is_node) in [("synod\0node\0--config", true), ("tail\0-f", false)] {
-            let line = format!("{command}\0{}\0", folder.join("lock").display());
-            std::fs::write(processes.join("7/cmdline"), line).unwrap();
-            assert_eq!(runs_on(processes, 7, folder), is_node, "{command}");
-        }
     }
 }

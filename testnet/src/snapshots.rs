@@ -28,7 +28,7 @@ use crate::exchange::{Exchange, sync};
 use crate::folder::{Endpoints, Folder, SNAPSHOTS, file_error, read_json, write_json};
 use crate::network::{Started, Testnet};
 use crate::plan::MOST_NODES;
-use crate::{process, starting};
+use crate::process;
 
 const DESCRIPTION: &str = "snapshot.json";
 /// The version of the snapshots' form. Nodes check the form of their own files when they start.
@@ -83,8 +83,8 @@ impl Testnet {
         }
         let stopped = stopped_nodes(&endpoints);
         let saved = self
-            .stop_every(&folder, false)
-            .and_then(|()| self.copy_out(name, &endpoints, scope))
+            .stop_all(&folder, false)
+            .and_then(|_| self.copy_out(name, &endpoints, scope))
             .and_then(|snapshot| {
                 let snapshots = self.root().join(SNAPSHOTS);
                 std::fs::create_dir_all(&snapshots).map_err(|source| file_error(&snapshots, source))?;
@@ -140,6 +140,7 @@ impl Testnet {
         let snapshot = self.described(name, Some(&endpoints.genesis_hash))?;
         let new = self.paths_in(&place, scope.beside);
         self.demand_whole(&snapshot, &new)?;
+        endpoints.nodes.iter().try_for_each(|node| process::stoppable_pid(node).map(drop))?;
         demand_space(&place)?;
 
         // The present chain goes on until the copy is complete.
@@ -161,8 +162,8 @@ impl Testnet {
         paths.sort();
         paths.dedup();
         let restored = self
-            .stop_every(&folder, false)
-            .and_then(|()| exchange.begin(&paths))
+            .stop_all(&folder, false)
+            .and_then(|_| exchange.begin(&paths))
             .and_then(|()| self.start_all(&folder, false, &[]));
         match restored {
             Ok(started) => {
@@ -170,7 +171,7 @@ impl Testnet {
                 Ok((snapshot, started))
             }
             Err(error) => {
-                self.stop_every(&folder, true)?;
+                self.stop_all(&folder, true)?;
                 exchange.undo()?;
                 self.start_again(&folder, &endpoints, &stopped)?;
                 Err(TestnetError::NotRestored(Box::new(error)))
@@ -204,16 +205,9 @@ impl Testnet {
             if folder.endpoints().is_ok_and(|endpoints| stopped_nodes(&endpoints).is_empty()) {
                 return exchange.complete();
             }
-            self.stop_every(folder, true)?;
+            self.stop_all(folder, true)?;
         }
         exchange.undo()
-    }
-
-    /// Stops all nodes, those included that are still starting and have no pid file yet: no process may write to a
-    /// folder that is copied or moved.
-    fn stop_every(&self, folder: &Folder, kill: bool) -> Result<(), TestnetError> {
-        self.stop_all(folder, kill)?;
-        starting::kill(&folder.nodes_at_hand())
     }
 
     /// All snapshots, the oldest first. Those that this version cannot read come as errors, after the others.
@@ -336,7 +330,8 @@ impl Testnet {
     /// The paths below `base` that make up the network, relative to it.
     fn paths_in(&self, base: &Path, beside: &[PathBuf]) -> Vec<PathBuf> {
         let nodes = (0..MOST_NODES).map(|index| format!("node{index}"));
-        let own = NETWORK_FILES.into_iter().map(str::to_owned).chain(nodes);
+        let own =
+            NETWORK_FILES.into_iter().chain([synod_node::test_time::FILE]).map(str::to_owned).chain(nodes);
         let own = own.map(|name| self.folder_name().join(name));
         own.chain(beside.iter().cloned()).filter(|path| base.join(path).exists()).collect()
     }
@@ -351,7 +346,7 @@ impl Testnet {
 const NETWORK_FILES: [&str; 3] = [GENESIS_FILE, "endpoints.json", "network.json"];
 
 fn stopped_nodes(endpoints: &Endpoints) -> Vec<String> {
-    let stopped = endpoints.nodes.iter().filter(|node| process::running_pid(node).is_none());
+    let stopped = endpoints.nodes.iter().filter(|node| crate::holder::listening(&node.folder).is_none());
     stopped.map(|node| node.name.clone()).collect()
 }
 

@@ -41,6 +41,11 @@ impl Access {
         given(self.rpc_token_file.as_ref()).is_some()
     }
 
+    /// That file.
+    pub(crate) fn token_file(&self) -> Option<PathBuf> {
+        given(self.rpc_token_file.as_ref())
+    }
+
     /// The URL with its token and its authorities. A token in the URL wins over the file.
     ///
     /// # Errors

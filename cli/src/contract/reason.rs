@@ -45,6 +45,11 @@ impl Reason {
         Self { name: None, arguments: Value::Null, text: format!("it was stopped: {}", shown(why)) }
     }
 
+    /// The reason of a transaction without revert data that the node cannot run again.
+    pub(crate) fn untraced(why: &str) -> Self {
+        Self { name: None, arguments: Value::Null, text: format!("unknown: {}", shown(why)) }
+    }
+
     /// Decodes a reason that the ledger itself gives.
     pub(crate) fn of_ledger(output: &[u8]) -> Self {
         built_in(output).unwrap_or_else(|| unknown(output))

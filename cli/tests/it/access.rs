@@ -109,6 +109,36 @@ fn a_wrong_token_gets_nothing() {
 }
 
 #[test]
+#[ignore = "long tier"]
+fn soaks_and_attacks_send_the_token_of_each_node() {
+    let (net, _) = Net::up(&["--no-sync"]);
+    let path = |name: &str| net.0.path().join(name).display().to_string();
+    let line = |node: usize| {
+        let made = net.json(&[
+            "node",
+            "token",
+            "alice",
+            "--config",
+            &path(&format!("testnet/node{node}/node.toml")),
+        ]);
+        format!("{} {}\n", net.rpc(node), made["token"].as_str().unwrap())
+    };
+    let tokens = path("tokens");
+    std::fs::write(&tokens, String::from_iter((0..4).map(line))).unwrap();
+    for line in [
+        "down",
+        "up",
+        "soak --kills 1 --pause 1 --outage 1",
+        "attack --all --only censor --for 1s",
+        "attack --split --force",
+    ] {
+        net.json(
+            &["testnet", "--rpc-token-file", &tokens].into_iter().chain(line.split(' ')).collect::<Vec<_>>(),
+        );
+    }
+}
+
+#[test]
 fn a_test_network_is_watched_and_joined_with_a_token() {
     let node = Guarded::new();
     std::fs::write(node.file("alice.token"), &node.token).unwrap();
@@ -116,11 +146,10 @@ fn a_test_network_is_watched_and_joined_with_a_token() {
         |words: &[&str]| node.run(&[words, &["--rpc-token-file", &node.file("alice.token")]].concat());
     with_token(&["validator", "set", "closed=true", "--yes"]).json();
     let height = |status: Ran, node: usize| status.json()["nodes"][node]["height"].as_u64();
-    let tip = height(with_token(&["testnet", "status"]), 0);
-    assert!(tip > Some(0) && height(node.run(&["testnet", "status"]), 0).is_none());
+    let tip = with_token(&["chain", "status"]).json()["head"]["height"].as_u64();
+    node.net.until("the reason", || node.run(&["testnet", "status"]).stdout.contains("demands a token"));
     for line in [&["testnet", "soak"][..], &["testnet", "attack", "0", "silent"]] {
-        let refusal = with_token(line).error(1);
-        assert!(refusal["hint"].as_str().unwrap().contains(&node.file("node.toml")), "{refusal}");
+        assert_eq!(node.run(line).error_code(1), "unauthorized");
     }
 
     let unlisted = support::ran(node.net.synod(&["testnet", "join"]));

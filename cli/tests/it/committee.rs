@@ -232,4 +232,5 @@ fn fewer_than_four_members_are_refused_with_the_arithmetic() {
     let home = support::Home::new();
     let refused = home.run(&["testnet", "up", "--nodes", "3", "--json"]);
     assert!(refused.code != 0 && refused.stderr.contains("3·1 + 1 = 4"), "{refused:?}");
+    assert!(refused.stderr.contains("--ordering paxos"), "{refused:?}");
 }

@@ -44,7 +44,7 @@ fn a_name_never_means_two_addresses() {
 
     // An earlier release does not know contacts, and may give the name to a key.
     home.run(&["wallet", "new", "alice", "--json"]).json();
-    assert_eq!(add("alice", OTHER).error_code(1), "name_taken");
+    assert_eq!(add("alice", OTHER).error_code(2), "name_taken");
     let keys = home.folder().join("wallet/keys");
     std::fs::rename(keys.join("alice.json"), keys.join("landlord.json")).unwrap();
     assert_eq!(home.run(&["wallet", "balance", "landlord", "--json"]).error_code(2), "ambiguous_name");

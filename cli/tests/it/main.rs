@@ -13,6 +13,7 @@ mod changes;
 mod committee;
 mod consortium;
 mod contacts;
+mod developer;
 mod docs;
 mod epaxos;
 mod epochs;
@@ -43,5 +44,7 @@ mod tokens;
 mod tools;
 mod treasurer;
 mod verify;
+#[cfg(target_os = "linux")]
+mod walk;
 mod years;
 mod zab;

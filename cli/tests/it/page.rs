@@ -223,6 +223,20 @@ fn books_are_kept(net: &Net, browser: &mut Browser) {
     let id = send("odd", "10")["id"].as_str().unwrap().to_owned();
     browser.look(&format!("void (location.hash = '#/tx/{id}')"));
     browser.until_text("9 of 10 arrived");
+    let halted = net.synod(&[
+        "contract",
+        "deploy",
+        "0xfe",
+        "--from",
+        "dev8",
+        "--gas-limit",
+        "60000",
+        "--force",
+        "--json",
+    ]);
+    let halted: Value = serde_json::from_slice(&halted.stdout).unwrap();
+    browser.look(&format!("void (location.hash = '#/tx/' + {})", halted["id"]));
+    browser.until_text("invalid opcode");
     search(browser, "bob");
     net.json(&[
         "contract",

@@ -1,7 +1,11 @@
-//! `synod mine` works for a fake node that checks every solution.
+//! `synod mine` works for a fake node that checks every solution, and reports what a real chain took.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
+use crate::support::net::Net;
 use crate::support::node::FakeNode;
 use crate::support::{Home, ran};
 
@@ -37,4 +41,61 @@ fn ctrl_c_ends_the_miner_with_its_sum() {
     let mined = ran(child.wait_with_output().unwrap());
     assert_eq!(mined.code, 0, "{mined:?}");
     assert_eq!(lines(&mined.stdout).last().unwrap()["event"], "stopped");
+}
+
+#[test]
+fn a_miner_waits_for_a_clock_that_was_set_back_and_says_so() {
+    let (net, _) =
+        Net::up(&["--ordering", "pow", "--nodes", "1", "--mine", "0", "--spacing", "1", "--no-sync"]);
+    let mine = ["mine", "--to", "dev5", "--blocks", "1"];
+    let status = || net.json(&["chain", "status"]);
+    let tomorrow = status()["clock"].as_u64().map(|now| now + 86_400_000);
+    net.json(&["testnet", "fault", "clock", "+24h", "0"]);
+    net.until("the wrong clock", || status()["clock"].as_u64() >= tomorrow);
+    assert!(net.synod(&mine).status.success());
+    let height = net.head(0).0;
+    net.json(&["testnet", "fault", "heal"]);
+    net.until("the concern", || status()["concerns"][0]["code"] == "chain_time");
+    let illness = ran(net.synod(&["doctor", "--json"])).error(1);
+
+    let mut miner = Command::new(env!("CARGO_BIN_EXE_synod"));
+    let mut miner = miner
+        .args(mine)
+        .env_clear()
+        .env("SYNOD_HOME", net.0.path())
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut said = BufReader::new(miner.stderr.take().unwrap()).lines();
+    assert!(said.any(|line| line.unwrap().contains("no block can be made for another")));
+    let advice = illness["hint"].as_str().unwrap().split('`').nth(1).unwrap();
+    net.json(&advice.split(' ').skip(1).collect::<Vec<_>>());
+    assert!(miner.wait().unwrap().success() && net.head(0).0 > height);
+}
+
+#[test]
+fn the_manuals_reorganisation_and_deadline_work() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1", "--no-sync"]);
+    let page = include_str!("../../../docs/ethereum.md");
+    let blocks = page.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap());
+    let mut tips = None;
+    for line in blocks.flat_map(str::lines) {
+        let words = line.split(" #").next().unwrap().split_whitespace().skip(1);
+        let own = |word: &str| {
+            ["8545", "8546"]
+                .iter()
+                .position(|port| *port == word)
+                .map_or(word.to_owned(), |node| net.rpc(node))
+        };
+        let words: Vec<String> = words.map(own).collect();
+        if line.contains("heal") {
+            tips = Some((net.head(0), net.head(1)));
+        }
+        let output = net.synod(&words.iter().map(String::as_str).collect::<Vec<_>>());
+        assert!(output.status.success(), "{line}: {output:?}");
+    }
+    let (short, long) = tips.unwrap();
+    assert!(short.0 >= 2 && long.0 >= 4 && short != long);
+    net.until("the reorganisation", || net.head(0) == long);
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::carry;
 use super::nodes::Nodes;
@@ -19,6 +19,8 @@ use crate::plan::Link;
 const LINE_LIMIT: usize = 64 * 1024;
 /// How long a client may take to send its command.
 const PATIENCE: Duration = Duration::from_secs(2);
+/// How often the proxy checks that the network's folder is there.
+const FOLDER_PAUSE: Duration = Duration::from_millis(200);
 
 /// Everything that can have a fault.
 struct Keeper {
@@ -28,7 +30,7 @@ struct Keeper {
     nodes: Option<Nodes>,
 }
 
-/// Runs the proxy until it gets the command to stop. `listening` gets its address for commands.
+/// Runs the proxy until it gets the command to stop, or its folder is gone. `listening` gets its address for commands.
 ///
 /// # Errors
 /// When a port is taken.
@@ -58,6 +60,11 @@ pub async fn serve(
                 let (stream, _) = accepted?;
                 // If a client goes away, its command still counts.
                 if keeper.obey(stream).await.unwrap_or(false) {
+                    return Ok(());
+                }
+            }
+            () = sleep(FOLDER_PAUSE), if keeper.nodes.is_some() => {
+                if keeper.nodes.as_ref().is_some_and(Nodes::release_if_gone) {
                     return Ok(());
                 }
             }

@@ -3,10 +3,12 @@
 //! Only processes that run on a folder of this network get a signal.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use synod_node::faults::{FILE, Switches};
+use synod_node::home;
 
 use super::Effect;
 use super::table::NodeState;
@@ -22,6 +24,8 @@ const NOTICED: Duration = Duration::from_millis(300);
 pub struct Nodes {
     synod: PathBuf,
     root: PathBuf,
+    /// The network's lock, which is open and not held.
+    lock: Option<File>,
     /// The processes that were stopped.
     paused: BTreeMap<usize, i32>,
     down: BTreeSet<usize>,
@@ -35,10 +39,20 @@ impl Nodes {
         Self {
             synod: synod.to_owned(),
             root: root.to_owned(),
+            lock: home::open_lock(root).ok(),
             paused: BTreeMap::new(),
             down: BTreeSet::new(),
             switches: BTreeMap::new(),
         }
+    }
+
+    /// Whether the network's folder was deleted or moved. Paused nodes then continue, so that they notice it, too.
+    pub(super) fn release_if_gone(&self) -> bool {
+        let is_gone = self.lock.as_ref().is_some_and(|lock| home::is_gone(&self.root, lock));
+        for pid in self.paused.values().filter(|pid| is_gone && process::is_paused(**pid)) {
+            process::signal(*pid, Signal::CONT);
+        }
+        is_gone
     }
 
     /// Ends all faults, but leaves nodes down that were killed.

@@ -21,7 +21,7 @@ use synod_types::Height;
 pub use self::committee::{CommitteeReport, leads};
 use crate::client::Client;
 use crate::error::TestnetError;
-use crate::folder::{file_error, read_endpoints};
+use crate::folder::file_error;
 use crate::load::{Acknowledged, Load};
 use crate::network::Testnet;
 
@@ -81,9 +81,8 @@ pub async fn soak(
 ) -> Result<SoakReport, TestnetError> {
     let state = testnet.root().join("soak.json");
     let mut report = resume(&state, options);
-    let nodes = read_endpoints(testnet.root())?.nodes;
-    let clients =
-        nodes.iter().map(|node| Client::new(&node.name, &node.rpc)).collect::<Result<Vec<_>, _>>()?;
+    let nodes = testnet.endpoints()?.nodes;
+    let clients = nodes.iter().map(Client::of).collect::<Result<Vec<_>, _>>()?;
     let has_committee = clients[0].status().await?.ordering != "pow";
     let rule = if has_committee { Acknowledged::Settled } else { Acknowledged::Deep };
     let mut soak = Soak {

@@ -9,7 +9,7 @@ use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Position, U256};
 
-use super::ago;
+use super::status::block_age;
 use crate::client::Settle;
 use crate::commands::wallet::payment::finality_words;
 use crate::context::{Context, has_committee};
@@ -37,27 +37,33 @@ struct Shown {
     block: BlockView,
     #[serde(skip)]
     has_committee: bool,
+    #[serde(skip)]
+    ahead_ms: u64,
 }
 
 impl Block {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let node = context.node()?;
         let block = node.block(self.reference, self.full).settle()?;
-        let has_committee = has_committee(&node.status().settle()?);
-        context.output.result(&Shown { block, has_committee });
+        let status = node.status().settle()?;
+        context.output.result(&Shown {
+            block,
+            has_committee: has_committee(&status),
+            ahead_ms: status.ahead_ms(),
+        });
         Ok(())
     }
 }
 
 impl fmt::Display for Shown {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { block, has_committee } = self;
+        let Self { block, has_committee, ahead_ms } = self;
         let commitment = &block.commitment;
         let depth = match block.depth {
             0 => "not on the best chain".to_owned(),
             depth => finality_words(depth, block.settled, *has_committee),
         };
-        writeln!(formatter, "block {}, {depth}, {}", block.height, ago(block.time))?;
+        writeln!(formatter, "block {}, {depth}, {}", block.height, block_age(block.time, *ahead_ms))?;
         writeln!(formatter, "  hash     {}", block.hash)?;
         writeln!(formatter, "  parent   {}", block.header.parent)?;
         if *has_committee {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use serde::Serialize;
@@ -48,7 +47,7 @@ impl fmt::Display for Shown {
             (None, false) => status.reason.clone().unwrap_or_else(|| "starting".to_owned()),
         };
         row!(formatter, "{} on {}, {}", status.name, Network::from(status).title(), ready)?;
-        row!(formatter, "  head     block {}, {}", head.height, ago(head.time))?;
+        row!(formatter, "  head     block {}, {}", head.height, block_age(head.time, status.ahead_ms()))?;
         row!(formatter, "           {}", head.hash)?;
         if status.ordering == "pow" {
             let (safe, settled) = (status.safe_height, status.settled_height);
@@ -185,9 +184,14 @@ fn exchanges(facts: &BTreeMap<String, String>) -> String {
     )
 }
 
-/// How long ago a block's time is, in words.
+/// How long ago a block's time is, on a network whose time was moved by `ahead_ms`.
+pub(super) fn block_age(time: UnixMillis, ahead_ms: u64) -> String {
+    ago(UnixMillis(time.0.saturating_sub(ahead_ms)))
+}
+
+/// How long ago a time of this machine is, in words.
 pub(crate) fn ago(time: UnixMillis) -> String {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    let now = crate::date::now().seconds();
     match now.checked_sub(time.seconds()) {
         None => format!("{} s in the future", time.seconds() - now),
         Some(seconds @ 0..120) => format!("{seconds} s ago"),

@@ -13,8 +13,11 @@ use synod_types::{TransactionId, U256};
 use crate::client::{Node, Settle};
 use crate::commands::wallet::payment::{finality_words, parse_id};
 use crate::context::{Context, has_committee};
+use crate::contract::book::Directory;
+use crate::contract::reason::Reason;
 use crate::failure::{Failure, Outcome};
 use crate::output::row;
+use crate::wallet::names::Names;
 use crate::wallet::network::Network;
 use crate::wallet::outbox::Outbox;
 
@@ -29,11 +32,13 @@ pub(crate) struct Tx {
     id: TransactionId,
 }
 
-/// The node's answer, unchanged in JSON.
+/// The node's answer, unchanged in JSON, and why the transaction failed.
 #[derive(Debug, Serialize)]
 struct Shown {
     #[serde(flatten)]
     view: TransactionStatusView,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failure: Option<Reason>,
     #[serde(skip)]
     has_committee: bool,
 }
@@ -46,7 +51,8 @@ impl Tx {
         if view.status == TransactionStatus::Unknown {
             return Err(self.missing(context, &node, &status, view.replaced_by)?);
         }
-        context.output.result(&Shown { view, has_committee: has_committee(&status) });
+        let failure = why_failed(&view, &node, &Names::on(context.home()?, &Network::from(&status)));
+        context.output.result(&Shown { view, failure, has_committee: has_committee(&status) });
         Ok(())
     }
 
@@ -106,9 +112,20 @@ impl Tx {
     }
 }
 
+/// Why a transaction failed in its block. Without revert data, only a trace tells.
+fn why_failed(view: &TransactionStatusView, node: &Node, names: &Names) -> Option<Reason> {
+    let output = &view.receipt.as_ref().filter(|receipt| !receipt.succeeded)?.output;
+    let stopped = match output.is_empty().then(|| node.trace(view.id).settle()).transpose() {
+        Ok(trace) => trace.and_then(|trace| trace.reason),
+        Err(failure) => return Some(Reason::untraced(&failure.to_string())),
+    };
+    let contract = view.transaction.as_ref().and_then(|transaction| transaction.to);
+    Some(Directory { names, book: names.book() }.reason(output, stopped.as_deref(), contract, None))
+}
+
 impl fmt::Display for Shown {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { view, has_committee } = self;
+        let Self { view, failure, has_committee } = self;
         match (view.status, view.height, view.depth) {
             (TransactionStatus::Included, Some(height), Some(depth)) => {
                 let how_deep = finality_words(depth, view.settled, *has_committee);
@@ -127,6 +144,9 @@ impl fmt::Display for Shown {
             let outcome = if receipt.succeeded { "succeeded" } else { "FAILED; the fee was still paid" };
             let each = format_gwei(U256::from(receipt.effective_fee));
             row!(formatter, "  outcome  {outcome}")?;
+            if let Some(reason) = failure {
+                row!(formatter, "  reason   {reason}")?;
+            }
             row!(
                 formatter,
                 "  fee      {} SYN ({} gas at {each} gwei)",

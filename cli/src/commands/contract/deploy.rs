@@ -51,8 +51,8 @@ pub(crate) struct Deploy {
 struct Deployed {
     #[serde(flatten)]
     paid: Paid,
-    /// The contract's address, even before a block includes its creation.
-    contract: String,
+    /// The contract's address, even before a block includes its creation; `None` if that failed.
+    contract: Option<String>,
     name: Option<String>,
     events: Vec<EventLine>,
     reason: Option<Reason>,
@@ -109,7 +109,7 @@ impl Deploy {
         }
         let verdict = done.verdict();
         done.reporter.report(&Deployed {
-            contract: format_address(&address),
+            contract: done.reason.is_none().then(|| format_address(&address)),
             name: done.reason.is_none().then(|| known.to_string()),
             paid: done.paid,
             events: done.events,
@@ -145,7 +145,10 @@ fn address_of(record: &Record) -> Address {
 
 impl fmt::Display for Deployed {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}\n  contract {}", self.paid, self.contract)?;
+        write!(formatter, "{}", self.paid)?;
+        if let Some(contract) = &self.contract {
+            write!(formatter, "\n  contract {contract}")?;
+        }
         if let Some(name) = &self.name {
             write!(formatter, ", called {name}")?;
         }

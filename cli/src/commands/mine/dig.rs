@@ -44,6 +44,8 @@ pub(super) struct Dig<'a> {
     template: Option<(usize, Box<TemplateView>)>,
     /// The node of the last template.
     node: Option<usize>,
+    /// Why each node gives no template, as last reported, without the figures.
+    reported: Vec<String>,
     network_rate: Option<u64>,
     found: u64,
     stale: u64,
@@ -68,6 +70,7 @@ impl<'a> Dig<'a> {
             jobs: 0,
             template: None,
             node: None,
+            reported: vec![String::new(); nodes.len()],
             network_rate: None,
             found: 0,
             stale: 0,
@@ -97,6 +100,7 @@ impl<'a> Dig<'a> {
             return Ok(());
         }
         self.jobs += 1;
+        self.reported[node].clear();
         // If a template is searched again after a stale solution, the search continues with new extra nonces.
         let first = self.first_extra_nonce + self.jobs * EXTRA_NONCES;
         self.miner.search(job(&template, JobId(self.jobs), first)?);
@@ -117,11 +121,18 @@ impl<'a> Dig<'a> {
         }
         self.miner.clear();
         self.template = None;
+        let hint = if let CallError::Refused(refusal) = &error { refusal.hint.clone() } else { None };
         let reason = Failure::from(error).to_string();
+        let kind = if hint.is_some() {
+            reason.replace(|letter: char| letter.is_ascii_digit(), "")
+        } else {
+            "silent".to_owned()
+        };
         self.progress.say(format!("{reason}; waiting"));
         // Reported once, not at every attempt.
-        if self.node.take().is_some() {
-            self.tell_node(None, Some(reason));
+        if self.node.take().is_some() || self.reported[node] != kind {
+            self.reported[node] = kind;
+            self.tell_node(None, Some(hint.map_or(reason.clone(), |hint| format!("{reason}; {hint}"))));
         }
         Ok(())
     }

@@ -60,10 +60,11 @@ impl Mine {
                 session.status.ordering
             );
             let hint = match session.network.testnet {
-                true => {
-                    "payments become final without mining; for a network with mining: synod testnet reset --only && synod testnet up --ordering pow"
-                }
-                false => "payments become final without mining; members earn the tips",
+                true => format!(
+                    "payments become final without mining; for a mined network, {}",
+                    super::testnet::anew("--ordering pow")
+                ),
+                false => "payments become final without mining; members earn the tips".to_owned(),
             };
             return Err(Failure::failed("no_mining", message).hint(hint));
         }

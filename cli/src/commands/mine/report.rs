@@ -111,7 +111,7 @@ impl Display for NodeChanged {
         }
         match &self.node {
             Some(node) => write!(formatter, "mining for {node}"),
-            None => write!(formatter, "waiting for a node"),
+            None => write!(formatter, "waiting for a template"),
         }
     }
 }
@@ -139,7 +139,7 @@ impl Display for Going {
         }
         match &self.node {
             Some(node) => write!(formatter, ", {node}"),
-            None => write!(formatter, ", waiting for a node"),
+            None => write!(formatter, ", waiting for a template"),
         }
     }
 }

@@ -19,7 +19,7 @@ use super::payer::payer;
 use crate::client::{Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::count;
+use crate::output::{count, shown};
 use crate::progress::bar;
 use crate::wallet::accounts;
 use crate::wallet::draft;
@@ -117,7 +117,11 @@ fn wait(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     }
     let progress = context.output.progress(bar(0, blocks, "block"));
     loop {
-        let height = session.node.status().settle()?.head.height.0;
+        let status = session.node.status().settle()?;
+        if let Some(ahead) = status.concerns.iter().find(|concern| concern.code == "chain_time") {
+            return Err(Failure::failed("chain_time", shown(&ahead.sentence)).hint(shown(&ahead.hint)));
+        }
+        let height = status.head.height.0;
         if height >= begin + blocks {
             return Ok(height);
         }

@@ -1,6 +1,7 @@
 //! `synod testnet`: runs a local network of real nodes.
 //!
-//! - [`up`]: starts and resets the network.
+//! - [`up`]: starts and resets the network, with its [`flags`].
+//! - [`time`]: moves its time forward.
 //! - [`nodes`]: shows, stops and starts its nodes.
 //! - [`logs`]: shows their logs.
 //! - [`fault`]: breaks its links and nodes on purpose.
@@ -15,23 +16,26 @@ mod blocks;
 mod browser;
 mod faucet;
 mod fault;
+mod flags;
 mod logs;
 pub(crate) mod names;
 mod nodes;
 mod payer;
 mod snapshot;
 mod soak;
+mod time;
 mod up;
 
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use synod_node::config::Config;
+use synod_api::client::Url;
 use synod_testnet::error::TestnetError;
-use synod_testnet::folder::read_endpoints;
 use synod_testnet::network::Testnet;
 
 pub(crate) use self::attack::kinds;
+pub(crate) use self::flags::anew;
+use crate::client::CallError;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 
@@ -52,6 +56,7 @@ pub(crate) enum TestnetCommand {
     Snapshot(snapshot::Snapshot),
     Restore(snapshot::Restore),
     Mine(blocks::Mine),
+    Time(time::Time),
     Faucet(faucet::Faucet),
     /// Break links and nodes on purpose, for a time or until healed
     #[command(subcommand)]
@@ -76,7 +81,7 @@ impl TestnetCommand {
         let testnet = testnet(context)?;
         match self {
             Self::Up(up) => {
-                up.run(&testnet, context)?;
+                fault::name_ended(&testnet, context, || up.run(&testnet, context))?;
                 attack::remind(&testnet, context);
                 Ok(())
             }
@@ -90,10 +95,11 @@ impl TestnetCommand {
             Self::Snapshot(snapshot) => snapshot.run(&testnet, context),
             Self::Restore(restore) => restore.run(&testnet, context),
             Self::Mine(mine) => mine.run(context),
+            Self::Time(time) => time.run(&testnet, context),
             Self::Faucet(faucet) => faucet.run(context),
             Self::Fault(fault) => fault.run(&testnet, context),
-            Self::Attack(attack) => attack.run(without_tokens(&testnet)?, context),
-            Self::Soak(soak) => soak.run(without_tokens(&testnet)?, context),
+            Self::Attack(attack) => attack.run(admitted(&testnet, context)?, context),
+            Self::Soak(soak) => soak.run(admitted(&testnet, context)?, context),
             Self::Proxy { root } => fault::run_proxy(&root),
         }
     }
@@ -103,21 +109,26 @@ fn testnet(context: &Context) -> Outcome<Testnet> {
     let synod = std::env::current_exe().map_err(|error| {
         Failure::failed("system", format!("cannot find the path of this program: {error}"))
     })?;
-    Ok(Testnet::new(&synod, &context.home()?.testnet()))
+    let testnet = Testnet::new(&synod, &context.home()?.testnet());
+    let (Some(file), Ok(endpoints)) = (context.access.token_file(), testnet.endpoints()) else {
+        return Ok(testnet);
+    };
+    // A wrong file is reported by the commands that need an answer. `down` must work without.
+    let tokens = endpoints.nodes.into_iter().filter_map(|node| {
+        let url = context.access.apply(Url::parse(&node.rpc).ok()?).ok()?;
+        Some((node.name, url.credentials()?.clone()))
+    });
+    Ok(testnet.with_tokens(file, tokens.collect()))
 }
 
-/// Refuses a network with a node that demands tokens. Attacks and soaks send none.
-fn without_tokens(testnet: &Testnet) -> Outcome<&Testnet> {
-    let nodes = read_endpoints(testnet.root()).map_err(failure)?.nodes;
-    let mut settings = nodes.iter().map(|node| node.folder.join("node.toml"));
-    match settings.find(|file| Config::read(file).is_ok_and(|config| config.rpc.tokens_file.is_some())) {
-        None => Ok(testnet),
-        Some(file) => Err(Failure::failed("unauthorized", "a node demands tokens, and this command sends none")
-            .hint(format!(
-                "remove `tokens_file` from {} and the other nodes' settings; then: synod testnet down && synod testnet up",
-                file.display()
-            ))),
+/// Refuses to begin an attack or a soak if a node does not admit this command.
+fn admitted<'a>(testnet: &'a Testnet, context: &Context) -> Outcome<&'a Testnet> {
+    for answer in nodes::ask_all(&testnet.endpoints().map_err(failure)?.nodes, nodes::PATIENCE, context)? {
+        if let Err(CallError::Denied(failure)) = answer {
+            return Err(failure);
+        }
     }
+    Ok(testnet)
 }
 
 /// Turns a network's error into a command's failure.
@@ -130,8 +141,12 @@ pub(super) fn failure(error: TestnetError) -> Failure {
         TestnetError::NotRunning => {
             Failure::failed("not_running", message).hint("start it with `synod testnet up`")
         }
-        TestnetError::NoProxy => Failure::failed("no_proxy", message)
-            .hint("make a new one (this deletes its chain): synod testnet reset --only && synod testnet up --faults"),
+        TestnetError::NoProxy => Failure::failed("no_proxy", message).hint(anew("--faults")),
+        TestnetError::Committee(_) => Failure::failed("testnet", message)
+            .hint("with --ordering paxos, zab or pow, even a single node runs"),
+        TestnetError::NotStopped { .. } => Failure::failed("not_stopped", message),
+        TestnetError::Paused { .. } => Failure::failed("paused", message),
+        TestnetError::TooFar(_) => Failure::usage("too_far", message),
         TestnetError::Rpc { .. } => Failure::new(Exit::Unreachable, "unreachable", message),
         TestnetError::Died { ref tail, .. } if tail.contains("cannot listen on") => {
             Failure::failed("node_died", message)

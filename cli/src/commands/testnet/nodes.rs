@@ -1,22 +1,28 @@
 //! Shows, stops and starts the nodes of a local network.
 
 use std::fmt;
+use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::StatusView;
+use synod_node::home::is_locked;
 use synod_testnet::folder::{Endpoint, read_endpoints};
 use synod_testnet::network::{NodeStatus, Testnet};
+use synod_testnet::process::{self, ANSWER};
 
 use super::browser::AddedChain;
 use super::failure;
-use crate::client::Node;
+use super::fault::name_ended;
 use crate::client::locate::Located;
+use crate::client::{CallError, Node};
 use crate::commands::validator::admit_local_node;
 use crate::context::Context;
-use crate::failure::Outcome;
-use crate::output::count;
-use synod_api::client::Url;
+use crate::failure::{Failure, Outcome};
+use crate::output::{count, shown};
+
+/// How long a node may take to answer a command that acts on the answer.
+pub(super) const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Show the state of every node
 #[derive(Debug, Args)]
@@ -60,9 +66,19 @@ pub(crate) struct Down {
 
 impl Status {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
-        let nodes = testnet.status().map_err(failure)?.into_iter().map(|node| Row::new(node, context));
-        let nodes = nodes.collect::<Outcome<_>>()?;
-        let ethereum_chain = AddedChain::of(&read_endpoints(testnet.root()).map_err(failure)?);
+        let endpoints = testnet.endpoints().map_err(failure)?;
+        let (states, answers) = std::thread::scope(|scope| {
+            let states = scope.spawn(|| testnet.status());
+            let answers = ask_all(&endpoints.nodes, ANSWER, context);
+            (states.join().expect("asking does not panic"), answers)
+        });
+        let nodes = states
+            .map_err(failure)?
+            .into_iter()
+            .zip(answers?)
+            .map(|(node, answer)| Row::new(node, answer))
+            .collect();
+        let ethereum_chain = AddedChain::of(&endpoints);
         context.output.result(&Rows { nodes, ethereum_chain });
         Ok(())
     }
@@ -117,8 +133,9 @@ impl Join {
 
 impl Down {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
-        let stopped = testnet.down(self.kill).map_err(failure)?;
-        context.output.result(&Done::new(&stopped, "stopped"));
+        let (stopped, ended_faults) =
+            name_ended(testnet, context, || testnet.down(self.kill).map_err(failure))?;
+        context.output.result(&Done { ended_faults, ..Done::new(&stopped, "stopped") });
         Ok(())
     }
 }
@@ -137,26 +154,63 @@ struct Row {
     height: Option<u64>,
     block_hash: Option<String>,
     peers: Option<u64>,
+    /// Why a running node has no figures, or takes no payments.
+    reason: Option<String>,
 }
 
 impl Row {
-    fn new(node: NodeStatus, context: &Context) -> Outcome<Self> {
-        let told = if node.pid.is_some() { status_of(&node.endpoint, context)? } else { None };
-        let (height, block_hash, peers) = match told {
-            Some(told) => {
-                (Some(told.head.height.0), Some(told.head.hash.to_string()), Some(told.peers as u64))
+    fn new(node: NodeStatus, answer: Result<StatusView, CallError>) -> Self {
+        let (told, reason) = match answer {
+            _ if node.state == "stopped" => (None, None),
+            Ok(mut told) => {
+                let reason = told.reason.take();
+                (Some(told), reason)
             }
-            None => (None, None, None),
+            Err(CallError::Denied(denied)) => {
+                (None, Some(format!("{denied}; {}", denied.next_step().unwrap_or_default())))
+            }
+            Err(error) => (None, Some(Failure::from(error).to_string())),
         };
-        Ok(Self { node, height, block_hash, peers })
+        let head = told.as_ref().map(|told| &told.head);
+        let (height, block_hash) = head.map(|head| (head.height.0, head.hash.to_string())).unzip();
+        Self { node, height, block_hash, peers: told.map(|told| told.peers.into()), reason }
     }
 }
 
-/// A node's status, if it answers.
-fn status_of(node: &Endpoint, context: &Context) -> Outcome<Option<StatusView>> {
-    let Ok(url) = Url::parse(&node.rpc) else { return Ok(None) };
-    let located = Located { url, how_to_start: String::new() }.with(&context.access)?;
-    Ok(Node::new(located).status().ok())
+/// A client for a node of the local network.
+pub(super) fn client(node: &Endpoint) -> Outcome<Node> {
+    located(node).map(Node::new)
+}
+
+fn located(node: &Endpoint) -> Outcome<Located> {
+    let url = node.with_token(&node.rpc).map_err(|problem| Failure::failed("endpoints_damaged", problem))?;
+    Ok(Located { url, how_to_start: format!("start it with `synod testnet start {}`", node.name) })
+}
+
+/// Asks all running nodes for their status at once. At the address of a stopped one, another network may answer.
+///
+/// # Errors
+/// When the file of tokens cannot be used.
+pub(super) fn ask_all(
+    nodes: &[Endpoint],
+    within: Duration,
+    context: &Context,
+) -> Outcome<Vec<Result<StatusView, CallError>>> {
+    let ask = |node: &Endpoint| {
+        let client = Node::new(located(node)?.with(&context.access)?);
+        let problem = match process::running_pid(node) {
+            Some(pid) if process::is_paused(pid) => {
+                "its process is paused; `synod testnet fault heal pause` ends such a fault"
+            }
+            None if !is_locked(&node.folder) => "it is stopped",
+            _ => return Ok(client.status_within(within)),
+        };
+        Ok(Err(CallError::Unreachable(Failure::failed("not_running", problem))))
+    };
+    std::thread::scope(|scope| {
+        let asked: Vec<_> = nodes.iter().map(|node| scope.spawn(move || ask(node))).collect();
+        asked.into_iter().map(|one| one.join().expect("asking does not panic")).collect()
+    })
 }
 
 /// The nodes that answer, each with its status.
@@ -167,23 +221,29 @@ pub(super) fn statuses(
     nodes: impl IntoIterator<Item = Endpoint>,
     context: &Context,
 ) -> Outcome<Vec<(Endpoint, StatusView)>> {
-    let ask = |node: Endpoint| Ok(status_of(&node, context)?.map(|status| (node, status)));
-    nodes.into_iter().map(ask).filter_map(Result::transpose).collect()
+    let nodes: Vec<Endpoint> = nodes.into_iter().collect();
+    let answers = ask_all(&nodes, PATIENCE, context)?;
+    Ok(nodes.into_iter().zip(answers).filter_map(|(node, answer)| Some((node, answer.ok()?))).collect())
 }
 
 impl fmt::Display for Rows {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let column = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
+        let width = if self.nodes.iter().any(|row| row.node.state == "unresponsive") { 16 } else { 9 };
         for row in &self.nodes {
             let height = column(row.height.map(|height| height.to_string()));
             let peers = column(row.peers.map(|peers| count(peers, "peer")));
             let pid = column(row.node.pid.map(|pid| pid.to_string()));
             let NodeStatus { endpoint, state, .. } = &row.node;
+            let state = if *state == "unresponsive" { "does not answer" } else { state };
             writeln!(
                 formatter,
-                "{:<7} {state:<9} block {height:<8} {peers:<9} pid {pid:<8} {}",
+                "{:<7} {state:<width$} block {height:<8} {peers:<9} pid {pid:<8} {}",
                 endpoint.name, endpoint.rpc
             )?;
+            if let Some(reason) = &row.reason {
+                writeln!(formatter, "        {}", shown(reason))?;
+            }
         }
         self.ethereum_chain.as_ref().map_or(Ok(()), |chain| write!(formatter, "{chain}"))
     }
@@ -194,11 +254,13 @@ impl fmt::Display for Rows {
 pub(super) struct Done {
     nodes: Vec<String>,
     state: &'static str,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ended_faults: Vec<String>,
 }
 
 impl Done {
     pub(super) fn new(nodes: &[String], state: &'static str) -> Self {
-        Self { nodes: nodes.to_vec(), state }
+        Self { nodes: nodes.to_vec(), state, ended_faults: Vec::new() }
     }
 }
 

@@ -2,12 +2,13 @@
 
 use synod_api::types::AccountView;
 use synod_testnet::accounts::dev_accounts;
+use synod_types::rules::Who;
 
 use crate::client::Settle;
 use crate::context::Session;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// The number of an account that `fits`, of `dev0` to `dev9` in the order of `numbers`.
+/// The number of an account that may send and `fits`, of `dev0` to `dev9` in the order of `numbers`.
 ///
 /// # Errors
 /// When this is no test network, or no account fits.
@@ -21,11 +22,24 @@ pub(super) fn payer(
         return Err(Failure::failed("no_testnet", message).hint("make one: synod testnet up"));
     }
     let accounts = dev_accounts();
+    let mut unlisted = None;
     for number in numbers {
         let Some((_, address)) = accounts.get(usize::from(number)) else { continue };
-        if fits(&session.node.account(*address).settle()?) {
-            return Ok(number);
+        if !fits(&session.node.account(*address).settle()?) {
+            continue;
         }
+        // A node of an earlier release has no rules, and lets everybody send.
+        match session.node.rules(Some(*address), None) {
+            Ok(rules) if rules.settings.senders == Who::Listed && rules.accounts.is_empty() => {
+                unlisted.get_or_insert(number)
+            }
+            _ => return Ok(number),
+        };
+    }
+    if let Some(number) = unlisted {
+        let message = "only listed accounts may send here, and none of dev0 to dev9 that could pay is listed";
+        return Err(Failure::new(Exit::Refused, "not_permitted", message)
+            .hint(format!("list one: synod validator allow account dev{number}")));
     }
     Err(Failure::new(
         Exit::Refused,

@@ -13,6 +13,7 @@ use synod_testnet::snapshots::{Scope, Snapshot as Saved};
 use synod_types::UnixMillis;
 
 use super::failure;
+use super::fault::name_ended;
 use super::nodes::Done;
 use super::up::tell_moved;
 use crate::client::interrupt;
@@ -64,10 +65,11 @@ impl Snapshot {
         }
         let Some(name) = self.name else { return list(testnet, context) };
         let beside = beside(testnet, context)?;
-        let progress = context.output.progress("copying the nodes' files");
-        let saved = testnet.save(&name, &scope(&beside)).map_err(failure)?;
-        drop(progress);
-        context.output.result(&Made { saved });
+        let (saved, ended_faults) = name_ended(testnet, context, || {
+            let _progress = context.output.progress("copying the nodes' files");
+            testnet.save(&name, &scope(&beside)).map_err(failure)
+        })?;
+        context.output.result(&Made { saved, ended_faults });
         Ok(())
     }
 }
@@ -75,11 +77,12 @@ impl Snapshot {
 impl Restore {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let beside = beside(testnet, context)?;
-        let progress = context.output.progress("going back");
-        let (saved, started) = testnet.restore(&self.name, &scope(&beside)).map_err(failure)?;
-        drop(progress);
+        let ((saved, started), ended_faults) = name_ended(testnet, context, || {
+            let _progress = context.output.progress("going back");
+            testnet.restore(&self.name, &scope(&beside)).map_err(failure)
+        })?;
         tell_moved(context, &started);
-        context.output.result(&Restored { saved, ready_ms: started.ready_ms });
+        context.output.result(&Restored { saved, ready_ms: started.ready_ms, ended_faults });
         Ok(())
     }
 }
@@ -144,6 +147,8 @@ struct Row {
 struct Made {
     #[serde(flatten)]
     saved: Saved,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ended_faults: Vec<String>,
 }
 
 /// The result of going back.
@@ -152,6 +157,8 @@ struct Restored {
     #[serde(flatten)]
     saved: Saved,
     ready_ms: u64,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ended_faults: Vec<String>,
 }
 
 impl fmt::Display for List {

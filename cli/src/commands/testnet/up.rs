@@ -2,281 +2,179 @@
 //! it.
 
 use std::fmt;
+use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use synod_node::config::{CommitteeConfig, Span};
 use synod_node::miner::{Kernel, measure};
-use synod_testnet::folder::Endpoints;
+use synod_testnet::folder::{Endpoints, Folder};
 use synod_testnet::network::{Started, Testnet};
-use synod_testnet::plan::{MINERS, Options};
-use synod_testnet::ports::Moved;
-use synod_types::ForkName;
-use synod_types::committee::usual_members;
-use synod_types::genesis::{CHAIN_ID_LIMIT, Ordering};
-use synod_types::rules::Consortium;
+use synod_testnet::plan::{MINERS, Options, Plan};
+use synod_testnet::ports::{self, Moved};
+use synod_testnet::process::LISTEN_VARIABLES;
 
 use super::failure;
-use super::nodes::{Done, statuses};
-use crate::choice::{forks, orderings};
+use super::flags::Flags;
+use super::nodes::{Done, client, statuses};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
 
 /// How long the mining kernel is measured to set a new network's first target.
 const CALIBRATION: Duration = Duration::from_millis(200);
-
-/// The distance from a node's RPC port to its getwork port, so that two networks do not share the latter.
-const GETWORK_OFFSET: u16 = 9332 - 8545;
-
-/// The hint for a user who wants to mine on a test network that a committee orders.
-const ANEW_WITH_MINING: &str =
-    "make a new one (this deletes its chain): synod testnet reset --only && synod testnet up --ordering pow";
+/// The hint for flags of miners on a new network with a committee.
+const TO_MINE: &str = "add --ordering pow";
 
 /// Start the network, or those of its nodes that are not running
+///
+/// An existing network takes other ports while it is stopped. It refuses all other flags that it does not meet; `synod
+/// testnet reset` takes them.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --heartbeat 2s\n  synod testnet up --chain-id 31337\n  synod testnet up --closed --free\n  synod testnet up --faults"
 )]
 pub(crate) struct Up {
-    /// Number of nodes [default: 4, or 3 under paxos and zab]
-    #[arg(long)]
-    nodes: Option<usize>,
-    /// The protocol that orders the transactions [default: pbft]
-    #[arg(long, value_parser = orderings())]
-    ordering: Option<Ordering>,
-    /// Under proof of work: mining threads per node; 0 turns mining off [default: 1]
-    #[arg(long)]
-    mine: Option<usize>,
-    /// Under proof of work: seconds between blocks [default: 2]
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=3600))]
-    spacing: Option<u32>,
-    /// Under a committee: make an empty block when none came for so long, such as 2s [default: never]
-    #[arg(long, value_name = "TIME", value_parser = heartbeat)]
-    heartbeat: Option<Span>,
-    /// The chain's id; templates of Ethereum's tools expect 31337 [default: random]
-    #[arg(long, value_parser = clap::value_parser!(u64).range(1..CHAIN_ID_LIMIT))]
-    chain_id: Option<u64>,
-    /// The fork of Ethereum's virtual machine [default: osaka]
-    #[arg(long, value_parser = forks())]
-    fork: Option<ForkName>,
-    /// Under a committee: let only members and listed nodes connect
-    #[arg(long)]
-    closed: bool,
-    /// Under a committee: charge no fees
-    #[arg(long)]
-    free: bool,
-    /// Under a committee: let `synod validator mint` make money
-    #[arg(long)]
-    mintable: bool,
-    /// Show native transactions to Ethereum's tools as type 2; Go's client and `cast run` need it
-    #[arg(long)]
-    native_as_type_2: bool,
-    /// Run all links through a proxy, so that `synod testnet fault` can cut them
-    #[arg(long)]
-    faults: bool,
-    /// Derive the keys and the genesis' salt from this seed, to get the same ones again
-    #[arg(long)]
-    seed: Option<u64>,
-    /// The first RPC port to try
-    #[arg(long, default_value_t = 8545)]
-    rpc_port: u16,
-    /// The first peer port to try
-    #[arg(long, default_value_t = 30300)]
-    p2p_port: u16,
-    /// The first port to try for metrics and health checks
-    #[arg(long, default_value_t = 9100)]
-    web_port: u16,
-    /// Under proof of work: the first port to try for getwork miners, such as minerd and cpuminer-opt [default: 9332,
-    /// shifted like --rpc-port from 8545]
-    #[arg(long)]
-    getwork_port: Option<u16>,
-    /// Never sync to disk; this is faster, but a power cut can lose the chain
-    #[arg(long)]
-    no_sync: bool,
+    #[command(flatten)]
+    flags: Flags,
 }
 
-/// Delete the network and its snapshots, and start a new one with the same options
+/// Delete the network and its snapshots, and start a new one
+///
+/// It takes the flags of `synod testnet up`. In place of their defaults, the new network keeps the options of the old one,
+/// except its seed.
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  synod testnet reset\n  synod testnet reset --only")]
+#[command(
+    after_help = "Examples:\n  synod testnet reset\n  synod testnet reset --ordering pow --faults\n  synod testnet reset --only"
+)]
 pub(crate) struct Reset {
     /// Only delete the network
-    #[arg(long)]
+    #[arg(long, conflicts_with = "Flags")]
     only: bool,
-    /// Derive the keys and the genesis' salt from this seed, to get the same ones again
-    #[arg(long)]
-    seed: Option<u64>,
-}
-
-fn heartbeat(text: &str) -> Result<Span, String> {
-    let heartbeat = text.parse()?;
-    CommitteeConfig::heartbeat_problem(heartbeat).map_or(Ok(heartbeat), Err)
+    #[command(flatten)]
+    flags: Flags,
 }
 
 impl Up {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
-        let existing = testnet.options().ok();
-        if let Some(existing) = &existing {
-            self.check_kind(existing.ordering)?;
-        }
-        self.check(existing.as_ref().map(|existing| existing.ordering))?;
         let progress = context.output.progress("measuring this machine, starting nodes");
-        let mut started = testnet.up(&self.options(existing.is_some())).map_err(failure)?;
-        if !started.created && !started.endpoints.has_miners() {
-            started.endpoints.ordering = present_ordering(&started.endpoints, context)?;
-            self.check_ordering(testnet, &started)?;
+        let (existing, before) = (testnet.options().ok(), testnet.endpoints().ok());
+        let options = match &existing {
+            Some(made) => self.fit(testnet, made)?,
+            None => prepared(&self.flags, self.flags.first())?,
+        };
+        let mut started = testnet.up(&options).map_err(failure)?;
+        if !started.created {
+            let made = testnet.options().map_err(failure)?;
+            if existing.is_none() {
+                // Another command has made the network meanwhile.
+                self.fit(testnet, &made)?;
+            }
+            if let Err(refusal) = self.check_committee(&made, &mut started.endpoints, context) {
+                stop_again(testnet, &started)?;
+                return Err(refusal);
+            }
         }
         drop(progress);
-        let ignored =
-            existing.map(|existing| self.ignored(&existing, &started.endpoints)).unwrap_or_default();
-        if !started.created && !ignored.is_empty() {
-            context.output.warning(format_args!(
-                "the existing network keeps its options, so {} had no effect; to make a new one, delete it with `synod testnet reset --only`",
-                ignored.join(", ")
-            ));
+        for (old, new) in before.iter().flat_map(|before| &before.nodes).zip(&started.endpoints.nodes) {
+            if old.rpc != new.rpc && started.moved.iter().all(|moved| moved.name != new.name) {
+                context.output.note(format_args!("{} has moved from {} to {}", new.name, old.rpc, new.rpc));
+            }
         }
-        tell_moved(context, &started);
-        context.output.result(&Ready::new(testnet, started));
+        report(&self.flags, started, context);
         Ok(())
     }
 
-    /// Refuses to start a mined network when `--ordering` names a committee's protocol, and the reverse.
-    fn check_kind(&self, first: Ordering) -> Outcome<()> {
-        let Some(wanted) = self.ordering.filter(|wanted| wanted.has_committee() != first.has_committee())
-        else {
-            return Ok(());
+    /// Checks the flags against an existing network, and gives it their ports.
+    fn fit(&self, testnet: &Testnet, made: &Options) -> Outcome<Options> {
+        let (flags, wanted) = (&self.flags, self.flags.over(made));
+        if wanted.ordering.has_committee() != made.ordering.has_committee() {
+            let message =
+                format!("the existing network was made with {}, not with {}", made.ordering, wanted.ordering);
+            let hint = format!("start it as it is with `synod testnet up`, or {}", flags.anew(made));
+            return Err(Failure::failed("other_ordering", message).hint(hint));
+        }
+        let to_mine = match flags.ordering {
+            None => format!("{} --ordering pow", flags.anew(made).trim_end()),
+            Some(_) => super::anew("--ordering pow"),
         };
-        let message = format!("the existing network was made with {first}, not with {wanted}");
-        let hint = format!("start it as it is with `synod testnet up`, or {}", anew_with(wanted));
-        Err(Failure::failed("other_ordering", message).hint(hint))
+        flags.check(made.ordering, &to_mine)?;
+        let endpoints = Folder::lock(testnet.root()).and_then(|folder| folder.endpoints());
+        // The start mends an interrupted restore, and reports other damage.
+        let Ok(endpoints) = endpoints else { return Ok(wanted) };
+        flags.demand_met(made, &endpoints)?;
+        if testnet.set_ports(&wanted).map_err(failure)? {
+            return Ok(wanted);
+        }
+        // The command that started the network may be repeated while its port is still taken.
+        let is_lost = |(kind, _, port, _): &Missed| {
+            ports::first_ports(made)[*kind] == *port
+                && TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_err()
+        };
+        let Some((_, flag, port, has)) = missed(flags, &endpoints).find(|one| !is_lost(one)) else {
+            return Ok(wanted);
+        };
+        let all: Vec<String> =
+            flags.ports().into_iter().flatten().map(|(flag, port)| format!("{flag} {port}")).collect();
+        Err(Failure::failed(
+            "other_options",
+            format!("the network runs on port {has}, so it cannot take {flag} {port}"),
+        )
+        .hint(format!("this keeps its chain: synod testnet down && synod testnet up {}", all.join(" "))))
     }
 
-    /// Stops the nodes that were just started if the committee's ordering is not the one that `--ordering` names. A
-    /// committee can change its ordering, so only its running nodes know it.
-    fn check_ordering(&self, testnet: &Testnet, started: &Started) -> Outcome<()> {
-        let present = &started.endpoints.ordering;
-        let Some(wanted) = self.ordering.filter(|wanted| wanted.name() != present) else { return Ok(()) };
-        if started.started.len() == started.endpoints.nodes.len() {
-            testnet.down(false).map_err(failure)?;
-        } else {
-            for name in &started.started {
-                testnet.stop(name, false).map_err(failure)?;
+    /// Refuses an ordering or a rule that the committee does not have. It can change them, so only its running nodes know.
+    /// Without an answer the genesis counts.
+    fn check_committee(&self, made: &Options, endpoints: &mut Endpoints, context: &Context) -> Outcome<()> {
+        if endpoints.has_miners() {
+            return Ok(());
+        }
+        let (mut closed, mut free, mut fork) =
+            (made.consortium.closed, made.consortium.free, made.fork.unwrap_or_default());
+        let told = statuses(endpoints.nodes.clone(), context)?;
+        if let Some((node, status)) = told.into_iter().max_by_key(|(_, status)| status.head.height) {
+            endpoints.ordering = status.ordering;
+            if let Ok(rules) = client(&node)?.rules(None, None) {
+                (closed, free, fork) = (rules.settings.closed, rules.settings.free, rules.settings.fork);
             }
         }
-        let message = format!("the existing network is ordered by {present}, not by {wanted}");
-        Err(Failure::failed("other_ordering", message).hint(format!(
-            "start it with `synod testnet up`, then change its ordering with `synod validator order {wanted}`; or {}",
-            anew_with(wanted)
-        )))
-    }
-
-    fn options(&self, exists: bool) -> Options {
-        let ordering = self.ordering();
-        let mining_threads = if ordering.has_committee() { 0 } else { self.mine.unwrap_or(1) };
-        // An existing network already has its target.
-        let hash_rate = if exists || mining_threads == 0 { 1e6 } else { hash_rate() };
-        Options {
-            nodes: self.nodes.unwrap_or_else(|| usual_members(ordering)),
-            ordering,
-            mining_threads,
-            seed: self.seed,
-            rpc_port: self.rpc_port,
-            p2p_port: self.p2p_port,
-            web_port: self.web_port,
-            getwork_port: self.getwork_port.unwrap_or(self.rpc_port.wrapping_add(GETWORK_OFFSET)),
-            sync: !self.no_sync,
-            faults: self.faults,
-            hash_rate,
-            spacing_seconds: self.spacing.unwrap_or(2),
-            roomy: false,
-            heartbeat: self.heartbeat.unwrap_or_default(),
-            chain_id: self.chain_id,
-            fork: Some(self.fork.unwrap_or(ForkName::NEWEST)),
-            native_as_type_2: self.native_as_type_2,
-            consortium: Consortium {
-                closed: self.closed,
-                free: self.free,
-                mintable: self.mintable,
-                ..Consortium::default()
-            },
-        }
-    }
-
-    fn ordering(&self) -> Ordering {
-        self.ordering.unwrap_or(Ordering::Pbft)
-    }
-
-    /// Refuses flags of the other kind of ordering. `existing` is the ordering of the network that is there.
-    fn check(&self, existing: Option<Ordering>) -> Outcome<()> {
-        let ordering = existing.unwrap_or_else(|| self.ordering());
-        if self.heartbeat.is_some() && !ordering.has_committee() {
-            let message = "--heartbeat needs a committee, but this network is mined";
-            return Err(Failure::usage("no_committee", message)
-                .hint("miners make empty blocks anyway; --spacing sets how often"));
-        }
-        if (self.closed || self.free || self.mintable) && !ordering.has_committee() {
-            let message = "--closed, --free and --mintable need a committee, but this network is mined";
-            return Err(Failure::usage("no_committee", message));
-        }
-        let hint = match existing {
-            None => "add --ordering pow",
-            Some(_) => ANEW_WITH_MINING,
+        let (flags, present) = (&self.flags, &endpoints.ordering);
+        let refuse = |code, problem: String, change: String| {
+            Err(Failure::failed(code, format!("the existing network {problem}"))
+                .hint(format!("start it with `synod testnet up`{change}; or {}", flags.anew(made))))
         };
-        let mined = [("--mine", self.mine.is_some()), ("--spacing", self.spacing.is_some())];
-        match mined.into_iter().find(|(_, given)| *given) {
-            Some((flag, _)) if ordering.has_committee() => Err(Failure::usage(
-                "no_mining",
-                format!("{flag} needs proof of work, but a committee orders this network"),
-            )
-            .hint(hint)),
-            _ => Ok(()),
+        if let Some(wanted) = flags.ordering.filter(|wanted| wanted.name() != present) {
+            let change = format!(", then change its ordering with `synod validator order {wanted}`");
+            return refuse("other_ordering", format!("is ordered by {present}, not by {wanted}"), change);
+        }
+        if let Some(wanted) = flags.fork.filter(|wanted| *wanted != fork) {
+            return refuse(
+                "other_options",
+                format!("runs without --fork {wanted} (it has {fork})"),
+                String::new(),
+            );
+        }
+        match [("closed", flags.closed && !closed), ("free", flags.free && !free)]
+            .into_iter()
+            .find(|rule| rule.1)
+        {
+            Some((rule, _)) => refuse(
+                "other_options",
+                format!("runs without --{rule}"),
+                format!(", then run `synod validator set {rule}=true`"),
+            ),
+            None => Ok(()),
         }
     }
+}
 
-    /// The flags that have no effect on an existing network.
-    fn ignored(&self, existing: &Options, endpoints: &Endpoints) -> Vec<String> {
-        let mut ignored = Vec::new();
-        if let Some(nodes) = self.nodes.filter(|nodes| *nodes != existing.nodes) {
-            ignored.push(format!("--nodes {nodes} (it has {})", existing.nodes));
-        }
-        if let Some(mine) = self.mine.filter(|mine| *mine != existing.mining_threads) {
-            ignored.push(format!("--mine {mine} (it has {})", existing.mining_threads));
-        }
-        if let Some(spacing) = self.spacing.filter(|spacing| *spacing != existing.spacing_seconds) {
-            ignored.push(format!("--spacing {spacing} (it has {})", existing.spacing_seconds));
-        }
-        if let Some(heartbeat) = self.heartbeat.filter(|heartbeat| *heartbeat != existing.heartbeat) {
-            ignored.push(format!("--heartbeat {heartbeat} (committee.heartbeat in each node.toml sets it)"));
-        }
-        if let Some(id) = self.chain_id.filter(|id| *id != endpoints.chain_id) {
-            ignored.push(format!("--chain-id {id} (it has {})", endpoints.chain_id));
-        }
-        // Earlier releases stored no fork.
-        let has = existing.fork.unwrap_or_default();
-        if let Some(fork) = self.fork.filter(|fork| *fork != has) {
-            ignored.push(format!("--fork {fork} (it has {has})"));
-        }
-        let first = &existing.consortium;
-        for (rule, is_new) in [("closed", self.closed && !first.closed), ("free", self.free && !first.free)] {
-            ignored.extend(is_new.then(|| format!("--{rule} (`synod validator set {rule}=true` sets it)")));
-        }
-        ignored.extend((self.mintable && !first.mintable).then(|| "--mintable".to_owned()));
-        if self.native_as_type_2 && !existing.native_as_type_2 {
-            ignored.push("--native-as-type-2 (rpc.native_as_type_2 in each node.toml sets it)".to_owned());
-        }
-        if self.faults && !existing.faults {
-            ignored.push("--faults".to_owned());
-        }
-        if let Some(seed) = self.seed.filter(|seed| Some(*seed) != existing.seed) {
-            ignored.push(format!("--seed {seed}"));
-        }
-        if self.no_sync && existing.sync {
-            ignored.push("--no-sync".to_owned());
-        }
-        ignored
+/// Stops the nodes that this command has started.
+fn stop_again(testnet: &Testnet, started: &Started) -> Outcome<()> {
+    if started.started.len() == started.endpoints.nodes.len() {
+        return testnet.down(false).map(drop).map_err(failure);
     }
+    started.started.iter().try_for_each(|name| testnet.stop(name, false).map(drop).map_err(failure))
 }
 
 impl Reset {
@@ -286,21 +184,58 @@ impl Reset {
             context.output.result(&Done::new(&["the network".to_owned()], "deleted"));
             return Ok(());
         }
-        // Read the options first: if that fails, the network must not be deleted.
-        let mut options = testnet.options().map_err(failure)?;
+        // The network is deleted only if a new one can be made.
+        let old = testnet.options().map_err(failure)?;
+        let options = self.flags.over(&old);
+        self.flags.check(options.ordering, TO_MINE)?;
+        Plan::new(&options).map_err(failure)?;
         testnet.remove().map_err(failure)?;
-        options.seed = self.seed;
-        options.fork.get_or_insert(ForkName::NEWEST);
-        let progress = context.output.progress("starting a new chain");
-        if options.mining_threads > 0 {
-            options.hash_rate = hash_rate();
+        if !options.ordering.has_committee() && !old.consortium.is_default() {
+            context.output.warning("a mined network cannot keep --closed, --free and --mintable");
         }
-        let started = testnet.up(&options).map_err(failure)?;
+        let progress = context.output.progress("starting a new chain");
+        let started = testnet.up(&prepared(&self.flags, options)?).map_err(failure)?;
         drop(progress);
-        tell_moved(context, &started);
-        context.output.result(&Ready::new(testnet, started));
+        report(&self.flags, started, context);
         Ok(())
     }
+}
+
+/// Checks the options of a new network, and adds this machine's hash rate if its nodes mine.
+fn prepared(flags: &Flags, mut options: Options) -> Outcome<Options> {
+    flags.check(options.ordering, TO_MINE)?;
+    if options.mining_threads > 0 {
+        options.hash_rate = measure(Kernel::best(), 1, CALIBRATION).per_second();
+    }
+    Ok(options)
+}
+
+/// A port's kind, its flag, the wanted port, and the one that the first node has.
+type Missed = (usize, &'static str, u16, u16);
+
+/// The flags whose ports the first node does not have.
+fn missed(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = Missed> {
+    let has = endpoints.nodes.first().map(ports::of_node).unwrap_or_default();
+    flags.ports().into_iter().enumerate().filter_map(move |(kind, given)| {
+        let ((flag, port), has) = (given?, has[kind]?.port());
+        (port != has && port != 0).then_some((kind, flag, port, has))
+    })
+}
+
+/// Prints the result, and where it differs from what the user asked for.
+fn report(flags: &Flags, started: Started, context: &Context) {
+    for variable in LISTEN_VARIABLES {
+        if std::env::var_os(variable).is_some_and(|value| !value.is_empty()) {
+            context.output.warning(format_args!(
+                "{variable} is for a single node, so a test network does not use it; flags such as --rpc-port set its ports"
+            ));
+        }
+    }
+    for (_, flag, port, has) in missed(flags, &started.endpoints) {
+        context.output.warning(format_args!("{flag} {port} is taken, so node0 has port {has}"));
+    }
+    tell_moved(context, &started);
+    context.output.result(&Ready { started });
 }
 
 /// Tells the user which nodes have new ports, because other programs use the old ones.
@@ -310,38 +245,11 @@ pub(super) fn tell_moved(context: &Context, started: &Started) {
     }
 }
 
-/// The ordering at the node that is furthest ahead, or that of the genesis if no node answers.
-fn present_ordering(endpoints: &Endpoints, context: &Context) -> Outcome<String> {
-    let told = statuses(endpoints.nodes.clone(), context)?.into_iter().map(|(_, status)| status);
-    let furthest = told.max_by_key(|status| status.head.height);
-    Ok(furthest.map_or_else(|| endpoints.ordering.clone(), |status| status.ordering))
-}
-
-fn anew_with(ordering: Ordering) -> String {
-    format!(
-        "make a new one (this deletes its chain): synod testnet reset --only && synod testnet up --ordering {ordering}"
-    )
-}
-
-/// The hash rate of one thread on this machine.
-fn hash_rate() -> f64 {
-    measure(Kernel::best(), 1, CALIBRATION).per_second()
-}
-
 /// The network is up.
 #[derive(Serialize)]
 struct Ready {
     #[serde(flatten)]
     started: Started,
-    #[serde(skip)]
-    has_committee: bool,
-}
-
-impl Ready {
-    fn new(testnet: &Testnet, started: Started) -> Self {
-        let has_committee = testnet.options().is_ok_and(|options| options.ordering.has_committee());
-        Self { started, has_committee }
-    }
 }
 
 impl fmt::Display for Ready {
@@ -359,7 +267,7 @@ impl fmt::Display for Ready {
         for node in &endpoints.nodes {
             writeln!(formatter, "  {:<7} {:<24} page {}", node.name, node.rpc, node.web)?;
         }
-        if !self.has_committee {
+        if endpoints.has_miners() {
             miners(formatter, endpoints)?;
         }
         accounts(formatter, endpoints)?;

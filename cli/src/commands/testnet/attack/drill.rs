@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use synod_node::attack::Attack;
 use synod_testnet::accounts::DEV_ACCOUNTS;
-use synod_testnet::folder::{Endpoint, read_endpoints};
+use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 use synod_testnet::soak::leads;
 
@@ -63,7 +63,7 @@ pub(super) fn run(
 
 /// The node that leads now.
 fn leader(testnet: &Testnet) -> Outcome<Endpoint> {
-    let nodes = read_endpoints(testnet.root()).map_err(failure)?.nodes;
+    let nodes = testnet.endpoints().map_err(failure)?.nodes;
     let ask = |node: &Endpoint| {
         let client = client(node).ok()?;
         let (_, leader) = leads(&client.status().ok()?.facts)?;
@@ -78,7 +78,7 @@ fn leader(testnet: &Testnet) -> Outcome<Endpoint> {
 }
 
 fn attack(testnet: &Testnet, liar: &Endpoint, kind: Attack, length: Duration) -> Outcome<Drill> {
-    let nodes = read_endpoints(testnet.root()).map_err(failure)?.nodes;
+    let nodes = testnet.endpoints().map_err(failure)?.nodes;
     let mut others: Vec<&Endpoint> = nodes.iter().filter(|node| node.name != liar.name).collect();
     let witness = Witness::new(testnet, liar)?;
     begin(testnet, liar, kind)?;

@@ -2,10 +2,9 @@
 
 use synod_api::types::CommitteeView;
 use synod_node::attack::Attack;
-use synod_node::config::Config;
 use synod_node::driver::is_lying;
 use synod_node::home;
-use synod_testnet::folder::{Endpoint, read_endpoints};
+use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 use synod_testnet::process;
 use synod_types::committee::fault_model;
@@ -21,12 +20,12 @@ use crate::failure::{Exit, Failure, Outcome};
 /// The reason, before anything has changed.
 pub(super) fn check(testnet: &Testnet, liar: &Endpoint, force: bool) -> Outcome<CommitteeView> {
     let damaged = |error: String| Failure::failed("damaged", error);
-    let config = Config::read(&liar.folder.join("node.toml")).map_err(|error| damaged(error.to_string()))?;
+    let config = liar.settings().map_err(|error| damaged(error.to_string()))?;
     let genesis = home::read_genesis(&liar.folder).map_err(|error| damaged(error.to_string()))?;
     Attack::check(&config, &genesis)
         .map_err(|refused| Failure::new(Exit::Refused, "no_attack", refused.to_string()))?;
 
-    let nodes = read_endpoints(testnet.root()).map_err(failure)?.nodes;
+    let nodes = testnet.endpoints().map_err(failure)?.nodes;
     let others: Vec<Endpoint> = nodes.into_iter().filter(|node| node.name != liar.name).collect();
     let ask = |node: &Endpoint| client(node).ok()?.validators().ok();
     let Some(committee) = others.iter().find_map(ask) else {

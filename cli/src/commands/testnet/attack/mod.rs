@@ -18,17 +18,16 @@ use clap::builder::PossibleValue;
 use serde::Serialize;
 use synod_node::attack::Attack;
 use synod_node::driver::has_lied;
-use synod_testnet::folder::{Endpoint, read_endpoints};
+use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
 
 use self::witness::{Seen, Witness};
 use super::failure;
+use super::nodes::client;
 use crate::choice::{Choice, one_of};
-use crate::client::locate::Located;
-use crate::client::{CallError, Node, Settle, interrupt};
+use crate::client::{CallError, Settle, interrupt};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use synod_api::client::Url;
 
 /// How long each kind lasts with `--all`.
 const EACH: Duration = Duration::from_secs(5);
@@ -109,20 +108,13 @@ impl AttackCommand {
 
 /// Names the members that run without a vote, because they have lied.
 pub(super) fn remind(testnet: &Testnet, context: &Context) {
-    let nodes = read_endpoints(testnet.root()).map(|endpoints| endpoints.nodes).unwrap_or_default();
+    let nodes = testnet.endpoints().map(|endpoints| endpoints.nodes).unwrap_or_default();
     for Endpoint { name, .. } in nodes.iter().filter(|node| has_lied(&node.folder)) {
         context.output.warning(format_args!(
             "{name} was made to lie (`synod testnet attack`), so it follows without a vote; give it a new one \
              with `synod validator rejoin {name}`"
         ));
     }
-}
-
-/// A client for a node of the local network.
-fn client(node: &Endpoint) -> Outcome<Node> {
-    let url = Url::parse(&node.rpc).map_err(|problem| Failure::failed("endpoints_damaged", problem))?;
-    let how_to_start = format!("start it with `synod testnet start {}`", node.name);
-    Ok(Node::new(Located { url, how_to_start }))
 }
 
 /// Restarts a node as a member that lies. A node without a vote has nothing to lie with, so it restarts as it was.

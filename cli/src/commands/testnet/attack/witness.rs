@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Serialize;
+use synod_api::client::{Patience, http};
 use synod_api::types::EvidenceView;
 use synod_node::attack::Attack;
-use synod_testnet::folder::{Endpoint, read_endpoints};
+use synod_testnet::folder::Endpoint;
 use synod_testnet::network::Testnet;
-use synod_testnet::process::{http_get, log_file};
+use synod_testnet::process::{ANSWER, log_file};
 use synod_testnet::soak::leads;
 use synod_types::B256;
 
@@ -75,7 +76,7 @@ impl Witness {
     /// # Errors
     /// When there is no network.
     pub(super) fn new(testnet: &Testnet, liar: &Endpoint) -> Outcome<Self> {
-        let nodes = read_endpoints(testnet.root()).map_err(failure)?.nodes;
+        let nodes = testnet.endpoints().map_err(failure)?.nodes;
         let others: Vec<Endpoint> = nodes.into_iter().filter(|node| node.name != liar.name).collect();
         Ok(Self { before: Glance::at(&others, &liar.name), liar: liar.name.clone(), others })
     }
@@ -146,7 +147,8 @@ fn is_member(client: &Node, index: u64, name: &str) -> bool {
 }
 
 fn refused(node: &Endpoint) -> Option<u64> {
-    let metrics = http_get(node.web.strip_prefix("http://")?.parse().ok()?, "/metrics").ok()?;
+    let metrics =
+        http::get(&node.with_token(&format!("{}/metrics", node.web)).ok()?, Patience::of(ANSWER)).ok()?;
     metrics.lines().find_map(|line| line.strip_prefix(INVALID)?.trim().parse().ok())
 }
 

@@ -192,6 +192,8 @@ pub(crate) struct Crash {
 }
 
 /// Set the clocks of nodes wrong
+///
+/// To pass a contract's deadline, move the whole network's time with `synod testnet time +7d` instead.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod testnet fault clock +1h 2\n  synod testnet fault clock -90s 0 1 --for 5m"

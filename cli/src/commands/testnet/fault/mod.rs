@@ -14,6 +14,7 @@ mod show;
 mod tests;
 mod units;
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -156,6 +157,26 @@ impl Fault {
             }
         }
     }
+}
+
+/// Runs a step that may stop the process that keeps the faults, and names those that ended with it. Returns their names, too.
+pub(super) fn name_ended<T>(
+    testnet: &Testnet,
+    context: &Context,
+    step: impl FnOnce() -> Outcome<T>,
+) -> Outcome<(T, Vec<String>)> {
+    let active = || -> Option<BTreeSet<String>> {
+        let control = Folder::read_network(testnet.root()).ok()?.proxy(testnet.root())?;
+        Some(proxy::command(control, &Order::Show).ok()?.faults.into_iter().map(|fault| fault.name).collect())
+    };
+    let before = active().unwrap_or_default();
+    let outcome = step();
+    let ended: Vec<String> = before.difference(&active().unwrap_or_default()).cloned().collect();
+    for name in &ended {
+        let advice = if name == "clock" { "; `synod testnet time +1h` moves the time for good" } else { "" };
+        context.output.warning(format_args!("the fault `{name}` has ended{advice}"));
+    }
+    Ok((outcome?, ended))
 }
 
 /// The command that begins a fault of links, or of nodes.

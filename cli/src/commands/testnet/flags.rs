@@ -1,0 +1,259 @@
+//! The flags of `synod testnet up` and `reset`. Each is obeyed or refused.
+
+use clap::Args;
+use synod_node::config::{CommitteeConfig, Span};
+use synod_testnet::folder::Endpoints;
+use synod_testnet::plan::Options;
+use synod_types::ForkName;
+use synod_types::committee::{Quorums, fault_model, usual_members};
+use synod_types::genesis::{CHAIN_ID_LIMIT, Ordering};
+use synod_types::rules::Consortium;
+
+use crate::choice::{forks, orderings};
+use crate::failure::{Failure, Outcome};
+
+/// The distance from a node's RPC port to its getwork port, so that two networks do not share the latter.
+const GETWORK_OFFSET: u16 = 9332 - 8545;
+
+#[derive(Debug, Args)]
+pub(super) struct Flags {
+    /// Number of nodes [default: 4, or 3 under paxos and zab]
+    #[arg(long)]
+    nodes: Option<usize>,
+    /// The protocol that orders the transactions [default: pbft]
+    #[arg(long, value_parser = orderings())]
+    pub(super) ordering: Option<Ordering>,
+    /// Under proof of work: mining threads per node; 0 turns mining off [default: 1]
+    #[arg(long)]
+    mine: Option<usize>,
+    /// Under proof of work: seconds between blocks [default: 2]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=3600))]
+    spacing: Option<u32>,
+    /// Under a committee: make an empty block when none came for so long, such as 2s [default: never]
+    #[arg(long, value_name = "TIME", value_parser = heartbeat)]
+    heartbeat: Option<Span>,
+    /// The chain's id; templates of Ethereum's tools expect 31337 [default: random]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..CHAIN_ID_LIMIT))]
+    chain_id: Option<u64>,
+    /// The fork of Ethereum's virtual machine [default: osaka]
+    #[arg(long, value_parser = forks())]
+    pub(super) fork: Option<ForkName>,
+    /// Under a committee: let only members and listed nodes connect
+    #[arg(long)]
+    pub(super) closed: bool,
+    /// Under a committee: charge no fees
+    #[arg(long)]
+    pub(super) free: bool,
+    /// Under a committee: let `synod validator mint` make money
+    #[arg(long)]
+    mintable: bool,
+    /// Show native transactions to Ethereum's tools as type 2; Go's client and `cast run` need it
+    #[arg(long)]
+    native_as_type_2: bool,
+    /// Run all links through a proxy, so that `synod testnet fault` can cut them
+    #[arg(long)]
+    faults: bool,
+    /// Derive the keys and the genesis' salt from this seed, to get the same ones again
+    #[arg(long)]
+    seed: Option<u64>,
+    /// The first RPC port to try [default: 8545]
+    #[arg(long)]
+    rpc_port: Option<u16>,
+    /// The first peer port to try [default: 30300]
+    #[arg(long)]
+    p2p_port: Option<u16>,
+    /// The first port to try for metrics and health checks [default: 9100]
+    #[arg(long)]
+    web_port: Option<u16>,
+    /// Under proof of work: the first port to try for getwork miners, such as minerd and cpuminer-opt [default: 9332,
+    /// shifted like --rpc-port from 8545]
+    #[arg(long)]
+    getwork_port: Option<u16>,
+    /// Never sync to disk; this is faster, but a power cut can lose the chain
+    #[arg(long)]
+    no_sync: bool,
+}
+
+fn heartbeat(text: &str) -> Result<Span, String> {
+    let heartbeat = text.parse()?;
+    CommitteeConfig::heartbeat_problem(heartbeat).map_or(Ok(heartbeat), Err)
+}
+
+impl Flags {
+    /// The options of a first network.
+    pub(super) fn first(&self) -> Options {
+        let ordering = self.ordering.unwrap_or(Ordering::Pbft);
+        self.over(&Options {
+            nodes: usual_members(ordering),
+            ordering,
+            mining_threads: 1,
+            seed: None,
+            rpc_port: 8545,
+            p2p_port: 30300,
+            web_port: 9100,
+            getwork_port: 9332,
+            sync: true,
+            faults: false,
+            hash_rate: 1e6,
+            spacing_seconds: 2,
+            roomy: false,
+            heartbeat: Span::default(),
+            chain_id: None,
+            fork: None,
+            native_as_type_2: false,
+            consortium: Consortium::default(),
+        })
+    }
+
+    /// The options of a network that replaces `old`. Those without a flag stay, as far as the ordering allows. The seed
+    /// does not stay, so that the chain is a new one.
+    pub(super) fn over(&self, old: &Options) -> Options {
+        let ordering = self.ordering.unwrap_or(old.ordering);
+        let has_enough = fault_model(ordering).is_none_or(|model| Quorums::new(old.nodes, model).is_ok());
+        let rpc_port = self.rpc_port.unwrap_or(old.rpc_port);
+        let getwork_port = match old.getwork_port.wrapping_sub(old.rpc_port) {
+            GETWORK_OFFSET => rpc_port.wrapping_add(GETWORK_OFFSET),
+            _ => old.getwork_port,
+        };
+        let options = Options {
+            nodes: self.nodes.unwrap_or(if has_enough { old.nodes } else { usual_members(ordering) }),
+            ordering,
+            mining_threads: self.mine.unwrap_or(if old.ordering.has_committee() {
+                1
+            } else {
+                old.mining_threads
+            }),
+            seed: self.seed,
+            rpc_port,
+            p2p_port: self.p2p_port.unwrap_or(old.p2p_port),
+            web_port: self.web_port.unwrap_or(old.web_port),
+            getwork_port: self.getwork_port.unwrap_or(getwork_port),
+            sync: old.sync && !self.no_sync,
+            faults: old.faults || self.faults,
+            hash_rate: 1e6,
+            spacing_seconds: self.spacing.unwrap_or(old.spacing_seconds),
+            roomy: old.roomy,
+            heartbeat: self.heartbeat.unwrap_or(old.heartbeat),
+            chain_id: self.chain_id.or(old.chain_id),
+            fork: self.fork.or(old.fork).or(Some(ForkName::NEWEST)),
+            native_as_type_2: old.native_as_type_2 || self.native_as_type_2,
+            consortium: Consortium {
+                closed: old.consortium.closed || self.closed,
+                free: old.consortium.free || self.free,
+                mintable: old.consortium.mintable || self.mintable,
+                ..old.consortium.clone()
+            },
+        };
+        match ordering.has_committee() {
+            true => Options { mining_threads: 0, ..options },
+            false => Options { heartbeat: Span::default(), consortium: Consortium::default(), ..options },
+        }
+    }
+
+    /// Refuses flags of the other kind of ordering. `to_mine` is the hint for a user who wants proof of work.
+    pub(super) fn check(&self, ordering: Ordering, to_mine: &str) -> Outcome<()> {
+        if self.heartbeat.is_some() && !ordering.has_committee() {
+            let message = "--heartbeat needs a committee, but this network is mined";
+            return Err(Failure::usage("no_committee", message)
+                .hint("miners make empty blocks anyway; --spacing sets how often"));
+        }
+        if (self.closed || self.free || self.mintable) && !ordering.has_committee() {
+            let message = "--closed, --free and --mintable need a committee, but this network is mined";
+            return Err(Failure::usage("no_committee", message));
+        }
+        let mined = [("--mine", self.mine.is_some()), ("--spacing", self.spacing.is_some())];
+        match mined.into_iter().find(|(_, given)| *given) {
+            Some((flag, _)) if ordering.has_committee() => Err(Failure::usage(
+                "no_mining",
+                format!("{flag} needs proof of work, but a committee orders this network"),
+            )
+            .hint(to_mine)),
+            _ => Ok(()),
+        }
+    }
+
+    /// The given ports with their flags, in the order of [`synod_testnet::ports::first_ports`].
+    pub(super) fn ports(&self) -> [Option<(&'static str, u16)>; 4] {
+        let ports = [
+            ("--rpc-port", self.rpc_port),
+            ("--p2p-port", self.p2p_port),
+            ("--web-port", self.web_port),
+            ("--getwork-port", self.getwork_port),
+        ];
+        ports.map(|(flag, port)| Some((flag, port?)))
+    }
+
+    /// Refuses flags that an existing network does not meet, of those that its committee cannot change.
+    pub(super) fn demand_met(&self, made: &Options, endpoints: &Endpoints) -> Outcome<()> {
+        let mut present = Options { chain_id: Some(endpoints.chain_id), ..made.clone() };
+        // Nodes may have joined, and users edit the settings.
+        if self.nodes != Some(made.nodes) {
+            present.nodes = endpoints.nodes.len();
+        }
+        if let Some(settings) = endpoints.nodes.first().and_then(|node| node.settings().ok()) {
+            present.mining_threads = if settings.mining.enabled { settings.mining.threads } else { 0 };
+            present.heartbeat = settings.committee.heartbeat;
+            present.native_as_type_2 = settings.rpc.native_as_type_2;
+            present.sync = settings.storage.sync;
+        }
+        if made.ordering.has_committee() {
+            (present.ordering, present.fork) = (self.ordering.unwrap_or(made.ordering), self.fork);
+            (present.consortium.closed, present.consortium.free) = (true, true);
+        }
+        let unmet: Vec<String> = self.beyond(&present).into_iter().map(|(flag, has)| flag + &has).collect();
+        if unmet.is_empty() {
+            return Ok(());
+        }
+        Err(Failure::failed(
+            "other_options",
+            format!("the existing network was made without {}", unmet.join(", ")),
+        )
+        .hint(format!("start it as it is with `synod testnet up`, or {}", self.anew(made))))
+    }
+
+    /// The hint for a network with these flags in place of one that was `made` otherwise.
+    pub(super) fn anew(&self, made: &Options) -> String {
+        let flags = self.beyond(&Options { seed: None, ..made.clone() }).into_iter().map(|(flag, _)| flag);
+        let ports = self.ports().into_iter().flatten().map(|(flag, port)| format!("{flag} {port}"));
+        anew(&flags.chain(ports).collect::<Vec<_>>().join(" "))
+    }
+
+    /// The flags that differ from these options, each with a remark on the option. Ports are left out.
+    fn beyond(&self, has: &Options) -> Vec<(String, String)> {
+        fn value<T: PartialEq + std::fmt::Display>(
+            flag: &str,
+            given: Option<T>,
+            has: Option<T>,
+        ) -> Option<(String, String)> {
+            let given = given.filter(|given| Some(given) != has.as_ref())?;
+            Some((format!("{flag} {given}"), has.map(|has| format!(" (it has {has})")).unwrap_or_default()))
+        }
+        let switch =
+            |flag: &str, given: bool, has: bool| (given && !has).then(|| (flag.to_owned(), String::new()));
+        let flags = [
+            value("--ordering", self.ordering, Some(has.ordering)),
+            value("--nodes", self.nodes, Some(has.nodes)),
+            value("--mine", self.mine, (!has.ordering.has_committee()).then_some(has.mining_threads)),
+            value("--spacing", self.spacing, Some(has.spacing_seconds)),
+            value("--heartbeat", self.heartbeat, Some(has.heartbeat)),
+            value("--chain-id", self.chain_id, has.chain_id),
+            // Earlier releases stored no fork.
+            value("--fork", self.fork, Some(has.fork.unwrap_or_default())),
+            value("--seed", self.seed, has.seed),
+            switch("--closed", self.closed, has.consortium.closed),
+            switch("--free", self.free, has.consortium.free),
+            switch("--mintable", self.mintable, has.consortium.mintable),
+            switch("--native-as-type-2", self.native_as_type_2, has.native_as_type_2),
+            switch("--faults", self.faults, has.faults),
+            switch("--no-sync", self.no_sync, !has.sync),
+        ];
+        flags.into_iter().flatten().collect()
+    }
+}
+
+/// The hint for a new network with these flags.
+pub(crate) fn anew(flags: &str) -> String {
+    format!(
+        "make a new one, which keeps the other options and deletes the chain: synod testnet reset {flags}"
+    )
+}

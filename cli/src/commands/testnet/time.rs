@@ -1,0 +1,106 @@
+//! `synod testnet time`: shows the network's time, and moves it forward.
+
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use serde::Serialize;
+use synod_api::types::StatusView;
+use synod_testnet::network::Testnet;
+use synod_testnet::process::PATIENCE;
+use synod_types::UnixMillis;
+
+use super::failure;
+use super::nodes::statuses;
+use crate::client::Settle;
+use crate::context::Context;
+use crate::date;
+use crate::failure::{Failure, Outcome};
+
+/// Move the time of all nodes forward, or show it
+///
+/// Calls see the new time at once, and so does the next block. Moves add up, and stay over `down`. Only `restore` and
+/// `reset` bring back an earlier time, together with its chain.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod testnet time +7d\n  synod testnet time +1h30m\n  synod testnet time"
+)]
+pub(crate) struct Time {
+    /// How far to move it: +90s, +1h, +7d
+    #[arg(allow_hyphen_values = true, value_parser = forward)]
+    by: Option<Duration>,
+}
+
+fn forward(text: &str) -> Result<Duration, &'static str> {
+    crate::duration::any(text).map_err(|_| match text.strip_prefix('-').map(crate::duration::any) {
+        Some(Ok(_)) => {
+            "the time never goes back; `synod testnet restore NAME` brings back a snapshot with its time"
+        }
+        _ => "write a length of time in seconds, minutes, hours or days, such as +90s, +1h30m or +7d",
+    })
+}
+
+impl Time {
+    pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+        let endpoints = testnet.endpoints().map_err(failure)?;
+        let is_own = |status: &StatusView| status.genesis_hash.to_string() == endpoints.genesis_hash;
+        if !context.named_nodes()?.is_empty() && !is_own(&context.node()?.status().settle()?) {
+            return Err(Failure::failed("no_testnet", "that node is not of this home's test network")
+                .hint("only the local test network's time can be moved: leave out --rpc and SYNOD_RPC"));
+        }
+        // A node that does not answer reads the time when it continues.
+        let first_below = |ahead_ms: u64| -> Outcome<Option<String>> {
+            let lags = |status: &StatusView| status.test_time.is_none_or(|time| time.ahead_ms < ahead_ms);
+            let mut told = statuses(endpoints.nodes.clone(), context)?.into_iter();
+            Ok(told.find(|(_, status)| is_own(status) && lags(status)).map(|(node, _)| node.name))
+        };
+        let restart = "start the nodes again: synod testnet down && synod testnet up";
+        if let Some(by) = self.by {
+            if let Some(name) = first_below(0)? {
+                let message = format!("{name} runs an earlier release, whose time cannot be moved");
+                return Err(Failure::failed("old_release", message).hint(restart));
+            }
+            testnet.advance(by).map_err(failure)?;
+        }
+        let (ahead_ms, begun) = (testnet.ahead().map_err(failure)?.as_millis() as u64, Instant::now());
+        while self.by.is_some()
+            && let Some(name) = first_below(ahead_ms)?
+        {
+            if begun.elapsed() > PATIENCE {
+                return Err(Failure::failed(
+                    "too_slow",
+                    format!("the time was moved, but {name} does not follow"),
+                )
+                .hint(restart));
+            }
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        let time = UnixMillis(date::now().0.saturating_add(ahead_ms));
+        context.output.result(&Shown { time, ahead_ms });
+        Ok(())
+    }
+}
+
+#[derive(Serialize)]
+struct Shown {
+    time: UnixMillis,
+    ahead_ms: u64,
+}
+
+impl fmt::Display for Shown {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "the network's time is {},", date::exact(self.time))?;
+        let mut rest = self.ahead_ms;
+        for (unit, ms) in [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)] {
+            if rest >= ms {
+                write!(formatter, " {}{unit}", rest / ms)?;
+            }
+            rest %= ms;
+        }
+        formatter.write_str(if self.ahead_ms == 0 {
+            " as on this machine"
+        } else {
+            " ahead of this machine's"
+        })
+    }
+}

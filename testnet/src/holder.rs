@@ -1,0 +1,85 @@
+//! Finds the process of a node: the one that has the lock of its folder open.
+//!
+//! Neither a path nor a pid file proves that. Folders are renamed and copied, and the system reuses process ids. A node
+//! gets the open lock as its standard input, so it is known from its first instruction on.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use rustix::io::Errno;
+use rustix::process::{Pid, test_kill_process};
+use synod_node::home::{LOCK_FILE, PID_FILE, is_locked};
+
+/// The node that runs on this folder, even if it is still starting or has lost its pid file.
+pub(crate) fn find(folder: &Path) -> Option<i32> {
+    listening(folder).or_else(|| {
+        let lock = identity(&folder.join(LOCK_FILE))?;
+        let processes = fs::read_dir("/proc").ok()?.flatten();
+        let mut pids = processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+        // An import or a backup may have the lock open, too.
+        pids.find(|pid| is_node(*pid) == Some(true) && has_open(*pid, lock) == Some(true))
+    })
+}
+
+/// The same, once it has written its pid file. It does so when it listens.
+pub(crate) fn listening(folder: &Path) -> Option<i32> {
+    let pid = fs::read_to_string(folder.join(PID_FILE)).ok()?.trim().parse().ok().filter(|pid| *pid > 0)?;
+    // The open files are hidden for another user's process, and without `/proc`. But a node removes a stale pid file when
+    // it takes the lock.
+    let by_lock = || probe(pid) != Err(Errno::SRCH) && is_node(pid) != Some(false) && is_locked(folder);
+    has_open(pid, identity(&folder.join(LOCK_FILE))?).unwrap_or_else(by_lock).then_some(pid)
+}
+
+/// Whether a signal would reach the process.
+pub(crate) fn probe(pid: i32) -> Result<(), Errno> {
+    test_kill_process(Pid::from_raw(pid).ok_or(Errno::SRCH)?)
+}
+
+/// The device and the inode of a file, which are the same by every path.
+pub(crate) fn identity(path: &Path) -> Option<(u64, u64)> {
+    fs::metadata(path).ok().map(|file| (file.dev(), file.ino()))
+}
+
+fn has_open(pid: i32, file: (u64, u64)) -> Option<bool> {
+    let open = fs::read_dir(format!("/proc/{pid}/fd")).ok()?.flatten();
+    let mut visible = open.filter_map(|entry| identity(&entry.path())).peekable();
+    visible.peek()?;
+    Some(visible.any(|one| one == file))
+}
+
+fn is_node(pid: i32) -> Option<bool> {
+    let line = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
+    Some(line.split(|byte| *byte == 0).skip(1).any(|argument| argument == b"node"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+    use std::process::{Command, Stdio};
+
+    use super::*;
+
+    #[test]
+    fn only_a_node_with_the_open_lock_is_found_whatever_the_pid_file_says() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        let start = |name: &str, opens: &str| {
+            let mut shell = Command::new("sh");
+            shell.args(["-c", &format!("exec 3>>{opens}; echo; read line"), name]).current_dir(folder);
+            let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+            child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+            child
+        };
+        let (backup, stranger) = (start("backup", LOCK_FILE), start("node", "other"));
+        for pid in [i64::from(stranger.id()), 0, -1] {
+            fs::write(folder.join(PID_FILE), pid.to_string()).unwrap();
+            assert_eq!(find(folder), None);
+        }
+        let node = start("node", LOCK_FILE);
+        assert_eq!((find(folder), listening(folder)), (node.id().try_into().ok(), None));
+        for mut child in [backup, stranger, node] {
+            child.wait().unwrap();
+        }
+    }
+}
