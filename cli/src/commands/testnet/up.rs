@@ -20,7 +20,7 @@ use super::flags::Flags;
 use super::nodes::{Done, client, statuses};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::output::count;
+use crate::output::{count, shell_word};
 
 /// How long the mining kernel is measured to set a new network's first target.
 const CALIBRATION: Duration = Duration::from_millis(200);
@@ -298,8 +298,13 @@ fn binary_folder() -> String {
     let folder = std::env::current_exe().ok().and_then(|exe| exe.parent().map(Path::to_owned));
     let folder = folder.unwrap_or_default();
     let here = std::env::current_dir().unwrap_or_default();
+    // The line has double quotes around it, which a word with quotes of its own must leave.
+    let word = |path: &Path| match shell_word(path.display()) {
+        quoted if quoted.ends_with('\'') => format!("\"{quoted}\""),
+        plain => plain,
+    };
     match folder.strip_prefix(&here) {
-        Ok(relative) if !relative.as_os_str().is_empty() => format!("$PWD/{}", relative.display()),
-        _ => folder.display().to_string(),
+        Ok(relative) if !relative.as_os_str().is_empty() => format!("$PWD/{}", word(relative)),
+        _ => word(&folder),
     }
 }

@@ -7,6 +7,8 @@ import { isDynamic, placeLength } from "./shape.js";
 
 /** More values than this are not shown. Few bytes can name very many. */
 const MOST_VALUES = 2000;
+/** The same for their bytes: many values may point at one long text. */
+const MOST_BYTES = 8 * 1024 * 1024;
 
 /** The values of these shapes. Throws if the bytes are none. */
 export function decode(shapes, bytes) {
@@ -16,6 +18,7 @@ export function decode(shapes, bytes) {
 class Reader {
   #bytes;
   #left = MOST_VALUES;
+  #bytesLeft = MOST_BYTES;
 
   constructor(bytes) {
     this.#bytes = bytes;
@@ -63,6 +66,8 @@ class Reader {
 
   #take(at, length) {
     if (at + length > this.#bytes.length) throw new Error("the bytes end too early");
+    this.#bytesLeft -= length;
+    if (this.#bytesLeft < 0) throw new Error("too many values");
     return this.#bytes.subarray(at, at + length);
   }
 
