@@ -47,6 +47,10 @@ impl TableWriter {
 
     /// Adds an entry. Its key is greater than the last one, and has at most 255 bytes.
     pub(super) fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
+        // A receipt may have megabytes, which a reader of the entries before it must not load.
+        if value.len() >= PAGE_BYTES && !self.levels[0].0.is_empty() {
+            self.close(0);
+        }
         self.add_at(0, key, value);
         if self.buffer.len() < BUFFER_BYTES { Ok(()) } else { self.write() }
     }

@@ -28,16 +28,21 @@ fn no_request_takes_memory_out_of_proportion() {
         let percent: usize = std::env::var("SYNOD_FULLNESS").map_or(10, |text| text.parse().unwrap());
         let most = limits::CALL_MEMORY * (percent + 70) / 170;
         let (mut small, mut faults, mut highest) = (Vec::new(), Vec::new(), (0, String::new()));
-        each_request(percent / 10, |_, run| small.push(run()));
+        // Larger blocks leave the memory, and a read from the index cannot be compared with one from there.
+        if percent == 10 {
+            each_request(1, |_, run| small.push(run()));
+        }
         let mut small = small.into_iter();
         each_request(percent, |name, run| {
-            let tenth = small.next().unwrap().in_all;
-            let is_bounded = |it: Allocated| it.at_once <= most && it.in_all <= 15 * tenth + NOISE;
+            let tenth = small.next().map(|small| small.in_all);
+            let is_bounded = |it: Allocated| {
+                it.at_once <= most && tenth.is_none_or(|tenth| it.in_all <= 15 * tenth + NOISE)
+            };
             let allocated = run();
             highest = highest.clone().max((allocated.at_once >> 20, name.to_owned()));
             // The index may have been written meanwhile.
             if !is_bounded(allocated) && !(0..3).any(|_| is_bounded(run())) {
-                faults.push(format!("{name}: {allocated:?}, and {tenth} in all for a tenth"));
+                faults.push(format!("{name}: {allocated:?}, and {tenth:?} in all for a tenth"));
             }
         });
         println!("the most memory: {} MiB for {}", highest.0, highest.1);
