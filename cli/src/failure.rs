@@ -96,6 +96,13 @@ impl Failure {
         self
     }
 
+    /// The same with the exit code of a wrong command line.
+    #[must_use]
+    pub(crate) fn into_usage(mut self) -> Self {
+        self.0.exit = Exit::Usage;
+        self
+    }
+
     /// The same with an object of details for programs.
     #[must_use]
     pub(crate) fn details(mut self, details: Value) -> Self {

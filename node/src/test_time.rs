@@ -43,7 +43,9 @@ pub(crate) fn view(now: UnixMillis) -> TestTimeView {
 
 /// Reads the file above a node's folder. If it cannot be read, the time stays.
 pub(crate) fn refresh(folder: &Path) {
-    let text = files::read_text(&folder.join("..").join(FILE), LIMIT).ok();
+    // The folder may be a link to another disk, where `..` is another folder.
+    let path = std::path::absolute(folder).ok().map(|folder| folder.with_file_name(FILE));
+    let text = path.and_then(|path| files::read_text(&path, LIMIT).ok());
     if let Some(jump) = text.and_then(|text| serde_json::from_str(&text).ok()) {
         *LAST.write().unwrap_or_else(PoisonError::into_inner) = jump;
     }

@@ -169,8 +169,15 @@ impl Testnet {
     ) -> Result<Started, TestnetError> {
         let mut endpoints = self.add_tokens(folder.endpoints()?);
         Self::end_orphaned_faults(folder)?;
+        // A paused node is an error, but must not keep the others from starting.
+        let mut paused = None;
         for node in &endpoints.nodes {
-            process::needs_start(node)?;
+            match process::needs_start(node) {
+                Err(error) if process::running_pid(node).is_some_and(process::is_paused) => {
+                    paused = Some(error)
+                }
+                needs_start => drop(needs_start?),
+            }
         }
         let begun = Instant::now();
         let (mut started, mut moved) = (Vec::new(), Vec::new());
@@ -186,6 +193,7 @@ impl Testnet {
                 return Err(error);
             }
         }
+        paused.map_or(Ok(()), Err)?;
         started.sort();
         wait_for_each_other(&endpoints, left_out);
         Ok(Started { started, created, ready_ms: milliseconds(begun.elapsed()), moved, endpoints })

@@ -277,6 +277,6 @@ fn failure(error: &KeyFileError, path: &Path) -> Failure {
 }
 
 fn taken(name: &Name) -> Failure {
-    Failure::usage("name_taken", format!("there is already a key called {name}"))
+    Failure::failed("name_taken", format!("there is already a key called {name}"))
         .hint("choose another name; `synod wallet list` shows those in use")
 }

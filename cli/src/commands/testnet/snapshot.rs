@@ -76,12 +76,13 @@ impl Snapshot {
 
 impl Restore {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
-        let beside = beside(testnet, context)?;
+        let (beside, before) = (beside(testnet, context)?, testnet.endpoints().ok());
         let ((saved, started), ended_faults) = name_ended(testnet, context, || {
             let _progress = context.output.progress("going back");
             testnet.restore(&self.name, &scope(&beside)).map_err(failure)
         })?;
         tell_moved(context, &started);
+        super::up::tell_renumbered(context, before.as_ref(), &started);
         context.output.result(&Restored { saved, ready_ms: started.ready_ms, ended_faults });
         Ok(())
     }

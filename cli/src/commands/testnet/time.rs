@@ -7,7 +7,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::types::StatusView;
 use synod_testnet::network::Testnet;
-use synod_testnet::process::PATIENCE;
+use synod_testnet::process::{PATIENCE, running_pid};
 use synod_types::UnixMillis;
 
 use super::failure;
@@ -74,6 +74,21 @@ impl Time {
                 .hint(restart));
             }
             std::thread::sleep(Duration::from_millis(100));
+        }
+        if self.by.is_some() {
+            let confirmed = Vec::from_iter(
+                statuses(endpoints.nodes.clone(), context)?.into_iter().map(|(node, _)| node.name),
+            );
+            for node in endpoints
+                .nodes
+                .iter()
+                .filter(|node| running_pid(node).is_some() && !confirmed.contains(&node.name))
+            {
+                context.output.warning(format_args!(
+                    "{} did not confirm the new time; if it runs an earlier release, {restart}",
+                    node.name
+                ));
+            }
         }
         let time = UnixMillis(date::now().0.saturating_add(ahead_ms));
         context.output.result(&Shown { time, ahead_ms });

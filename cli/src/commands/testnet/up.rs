@@ -77,11 +77,7 @@ impl Up {
             }
         }
         drop(progress);
-        for (old, new) in before.iter().flat_map(|before| &before.nodes).zip(&started.endpoints.nodes) {
-            if old.rpc != new.rpc && started.moved.iter().all(|moved| moved.name != new.name) {
-                context.output.note(format_args!("{} has moved from {} to {}", new.name, old.rpc, new.rpc));
-            }
-        }
+        tell_renumbered(context, before.as_ref(), &started);
         report(&self.flags, started, context);
         Ok(())
     }
@@ -273,6 +269,15 @@ impl fmt::Display for Ready {
         accounts(formatter, endpoints)?;
         writeln!(formatter, "Try: synod wallet new alice && synod wallet send --from dev0 --to alice 12.5")?;
         write!(formatter, "export PATH=\"{}:$PATH\"", binary_folder())
+    }
+}
+
+/// Names the nodes that have another RPC address than `before`, although no other program took theirs.
+pub(super) fn tell_renumbered(context: &Context, before: Option<&Endpoints>, started: &Started) {
+    for (old, new) in before.iter().flat_map(|before| &before.nodes).zip(&started.endpoints.nodes) {
+        if old.rpc != new.rpc && started.moved.iter().all(|moved| moved.name != new.name) {
+            context.output.note(format_args!("{} has moved from {} to {}", new.name, old.rpc, new.rpc));
+        }
     }
 }
 

@@ -97,7 +97,10 @@ impl Add {
         self.label.as_deref().map(Labels::check).transpose()?;
         let name = match names.contact(&self.name)? {
             Some(Account { name: Some(name), address }) if address == account.address => name,
-            _ => free_name(context, &self.name)?,
+            _ => free_name(context, &self.name).map_err(|failure| match failure.code() {
+                "name_taken" => failure.into_usage(),
+                _ => failure,
+            })?,
         };
         contacts::change(&context.wallet()?, |contacts| {
             match *contacts.entry(name.clone()).or_insert(account.address) {

@@ -39,6 +39,7 @@ pub(super) struct Unsigned {
     blobs: Option<Vec<IgnoredAny>>,
     commitments: Option<Vec<IgnoredAny>>,
     proofs: Option<Vec<IgnoredAny>>,
+    max_fee_per_blob_gas: Option<U256>,
     /// Of a transaction that sets accounts' code (EIP-7702).
     authorization_list: Option<Vec<Authorization>>,
 }
@@ -182,11 +183,11 @@ impl Unsigned {
             ("commitments", &self.commitments),
             ("proofs", &self.proofs),
         ];
-        if let Some((name, _)) =
-            of_blobs.iter().find(|(_, list)| list.as_ref().is_some_and(|list| !list.is_empty()))
-        {
+        let listed = of_blobs.iter().find(|(_, list)| list.as_ref().is_some_and(|list| !list.is_empty()));
+        let priced = self.max_fee_per_blob_gas.filter(|fee| !fee.is_zero()).map(|_| "maxFeePerBlobGas");
+        if let Some(name) = listed.map(|(name, _)| *name).or(priced) {
             let refusal = unreadable(EthereumError::Blobs);
-            return Err(Refusal { message: format!("{}; {name} must be empty", refusal.message), ..refusal });
+            return Err(Refusal { message: format!("{}; leave out {name}", refusal.message), ..refusal });
         }
         let is_set = |price: &U128| !price.is_zero();
         let mut others = self.max_fee_per_gas.into_iter().chain(self.max_priority_fee_per_gas).filter(is_set);

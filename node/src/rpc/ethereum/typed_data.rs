@@ -67,7 +67,8 @@ pub(super) fn signing_hash(data: &RawValue) -> Result<B256, Refusal> {
     let usual = USUAL_DOMAIN.iter().filter(|(name, _)| !domain[name].is_null());
     let usual = usual.map(|(name, of)| Member { name: (*name).to_owned(), r#type: (*of).to_owned() });
     types.entry(DOMAIN.to_owned()).or_insert_with(|| usual.collect());
-    let (mut hasher, mut signed) = (Hasher { types: &types, hashes: BTreeMap::new() }, vec![0x19, 1]);
+    let (mut hasher, mut signed) =
+        (Hasher { types: &types, hashes: BTreeMap::new(), within: Vec::new() }, vec![0x19, 1]);
     signed.extend(hasher.of_struct(DOMAIN, &domain).ok_or_else(malformed)?);
     if primary_type != DOMAIN {
         signed.extend(hasher.of_struct(&primary_type, &message).ok_or_else(malformed)?);
@@ -80,15 +81,19 @@ struct Hasher<'a> {
     types: &'a Types,
     /// The hashes of the types so far.
     hashes: BTreeMap<&'a str, B256>,
+    /// The types of the structs around the current value.
+    within: Vec<&'a str>,
 }
 
 impl<'a> Hasher<'a> {
     /// `hashStruct`.
     fn of_struct(&mut self, name: &'a str, value: &Value) -> Option<B256> {
         let (object, mut words) = (value.as_object()?, vec![self.of_type(name)?]);
+        self.within.push(name);
         for member in &self.types[name] {
             words.push(self.word(&member.r#type, object.get(&member.name)?)?);
         }
+        self.within.pop();
         Some(hash_of(&words))
     }
 
@@ -101,7 +106,11 @@ impl<'a> Hasher<'a> {
         }
         if self.types.contains_key(of) {
             // As in MetaMask, `null` ends a recursive struct.
-            return if value.is_null() { Some(B256::ZERO) } else { self.of_struct(of, value) };
+            return if value.is_null() && self.within.contains(&of) {
+                Some(B256::ZERO)
+            } else {
+                self.of_struct(of, value)
+            };
         }
         let value = atomic(of)?.coerce_json(value).ok()?;
         value.as_word().or_else(|| value.as_packed_seq().map(keccak256))
