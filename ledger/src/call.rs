@@ -285,7 +285,8 @@ impl<H: BlockHistory> Reader<H> {
     ) -> Result<At<Option<(B256, Bytes)>>, NoState> {
         let (block, _) = self.block_and_below(at)?;
         let code_hash = block.view.account(address).code_hash;
-        let answer = code_hash.and_then(|hash| Some((*hash, block.view.code(&hash)?)));
+        let read = |hash: B256| block.view.code(&hash).map(|code| (hash, code)).ok_or(NoState::Code(at));
+        let answer = code_hash.map(|hash| read(*hash)).transpose()?;
         Ok(At { height: block.height(), block_hash: block.hash, answer })
     }
 

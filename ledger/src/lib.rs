@@ -51,8 +51,10 @@ pub use call::{At, Bounds, CallError, Watched};
 pub use chain::{AppendError, Built, Extended, Ledger, Refused, RewindError, Rewound};
 pub use epochs::EpochEnd;
 pub use history::{BlockHistory, HistoryError, LoggedHistory, MemoryHistory};
+#[doc(hidden)]
+pub use index::check::{check_accounts, check_tables, indexed_height};
 pub use index::home::SimulatedIndex;
-pub use open::{IndexFound, OpenError, OpenReport, Options, Progress};
+pub use open::{Floor, IndexFound, OpenError, OpenReport, Options, Progress};
 pub use prove::AccountProof;
 pub use reader::{HistoryEntry, Located, NoState, Reader};
 pub use recent::{Executed, Included};

@@ -48,6 +48,24 @@ impl std::fmt::Debug for Progress {
     }
 }
 
+/// The heights up to which the past was given up on purpose. Whatever is missing above them is damage.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Floor {
+    /// Blocks and receipts are kept above this height.
+    pub blocks: Height,
+    /// The state is kept from this height on.
+    pub state: Height,
+}
+
+impl Floor {
+    /// The same, with nothing kept below a height. No state is kept below the blocks.
+    #[must_use]
+    pub fn at_least(self, height: Height) -> Self {
+        let blocks = self.blocks.max(height);
+        Self { blocks, state: self.state.max(blocks) }
+    }
+}
+
 /// How a ledger is run.
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -67,6 +85,8 @@ pub struct Options {
     pub snapshots: Bases,
     /// The snapshot at which the block log begins, if it does not begin at genesis.
     pub base: Option<Base>,
+    /// How far down the tables must reach. Without it, the past begins wherever they do.
+    pub floor: Option<Floor>,
     /// Called with the index's first failure. The index is not used afterwards. The caller must stop the
     /// ledger, and the next start rebuilds the index (STO-5).
     pub on_index_failure: Alarm,
@@ -96,6 +116,7 @@ impl Options {
             cache_bytes: Self::CACHE_BYTES,
             snapshots: Bases::default(),
             base: None,
+            floor: None,
             on_index_failure: Alarm::default(),
             on_progress: Progress::default(),
             seed,
@@ -107,7 +128,7 @@ impl Options {
         Cache { state: 2 * eighth, tree: 3 * eighth, pages: 3 * eighth }
     }
 
-    fn home(&self) -> Option<&dyn Home> {
+    pub(crate) fn home(&self) -> Option<&dyn Home> {
         self.simulated.as_ref().map(|home| home as _).or(self.index.as_ref().map(|home| home as _))
     }
 
@@ -332,7 +353,16 @@ impl<H: BlockHistory> Source<'_, H> {
             },
         )?);
         // A failed read of an account unwinds.
-        let replayed = catch_unwind(AssertUnwindSafe(|| self.replay(Some(&index))));
+        let replayed = catch_unwind(AssertUnwindSafe(|| {
+            let replayed = self.replay(Some(&index))?;
+            self.expect_tables(&index).map(|()| replayed)
+        }));
+        if matches!(replayed, Ok(Err(OpenError::Index(StoreError::Table { .. }))))
+            && index.remove_damaged() == Ok(true)
+        {
+            drop(index);
+            return self.try_index(home);
+        }
         match (replayed, index.failure().cloned()) {
             (Ok(Ok(replayed)), None) => Ok((index, replayed)),
             (Ok(Err(error)), None) => Err((error, false)),

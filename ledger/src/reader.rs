@@ -21,7 +21,7 @@ pub struct Reader<H> {
     history: Arc<Mutex<H>>,
     recent: Arc<RwLock<Recent>>,
     index: Option<Arc<Index>>,
-    options: Arc<Options>,
+    pub(crate) options: Arc<Options>,
 }
 
 impl<H> Clone for Reader<H> {
@@ -58,6 +58,9 @@ pub enum NoState {
         /// The head's height.
         head: Height,
     },
+    /// An account had code then that is not kept. The tables of release 0.3.0 have no old code.
+    #[error("the code that this account had at height {0} is pruned")]
+    Code(Height),
     /// There is no such block yet.
     #[error("there is no block at height {asked} yet: the head is at {head}")]
     Future {
@@ -195,6 +198,18 @@ impl<H: BlockHistory> Reader<H> {
         Ok(())
     }
 
+    /// How many free bytes the compaction of the tables waits for.
+    #[doc(hidden)]
+    pub fn wanted_room(&self) -> Option<u64> {
+        self.index()?.wanted_room()
+    }
+
+    /// The size of the state at the last checkpoint.
+    #[doc(hidden)]
+    pub fn state_bytes(&self) -> u64 {
+        self.index().map_or(0, |index| index.version().bytes())
+    }
+
     pub(crate) fn index(&self) -> Option<&Index> {
         self.index.as_deref()
     }
@@ -230,11 +245,11 @@ impl<H: BlockHistory> Reader<H> {
         self.log_base().max(self.index.as_ref().map_or(Height(0), |index| index.base()))
     }
 
-    fn log_base(&self) -> Height {
+    pub(crate) fn log_base(&self) -> Height {
         self.history.lock().expect(UNPOISONED).base().map_or(Height(0), |base| base.height)
     }
 
-    /// The block with this hash on the current chain.
+    /// The block with this hash on the current chain. While there is a [`Self::damaged_table`], it may miss an old one.
     ///
     /// # Errors
     /// The log failed.
@@ -243,10 +258,9 @@ impl<H: BlockHistory> Reader<H> {
         if let Some(block) = logged {
             return Ok(Some(block).filter(|block| !self.is_pruned(block.height())));
         }
-        // A log may know only its newest blocks by hash. If the index fails, it sounds its alarm.
+        // A log may know only its newest blocks by hash.
         let recent = self.recent_block(hash).map(|block| block.height());
-        let indexed =
-            self.index.iter().filter(|_| recent.is_none()).flat_map(|index| index.heights_of(hash)).flatten();
+        let indexed = self.index.iter().filter(|_| recent.is_none()).flat_map(|index| index.heights_of(hash));
         let is_unlisted = self.index.as_ref().is_none_or(|index| index.base() > Height(0));
         let kept = recent.into_iter().chain(indexed).filter(|height| !self.is_pruned(*height));
         for height in kept.chain(is_unlisted.then_some(Height(0))) {

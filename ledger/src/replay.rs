@@ -15,6 +15,7 @@ use crate::recent::{Executed, Recent, included};
 use crate::snapshot::Base;
 use crate::state::item::changed_by;
 use crate::state::{State, leaves};
+use crate::store::StoreError;
 use crate::trie::{Change, Trie};
 
 /// Everything that a state is made from.
@@ -90,7 +91,8 @@ impl<H: BlockHistory> Source<'_, H> {
         Ok((snapshot.block(), snapshot.load().map_err(OpenError::Base)?))
     }
 
-    /// Leaves the index with a checkpoint on the log's chain, and nothing that has left the chain (STO-4).
+    /// Leaves the index with a checkpoint on the log's chain, and no tables above it (STO-4): a rewind within the
+    /// window would not cut them.
     fn restore(&self, index: &Index) -> Result<IndexFound, OpenError<H::Error>> {
         let log = self.history.height();
         let (shared, found) = match index.fit((self.base(), log), |height| self.hash_at(height))? {
@@ -103,16 +105,19 @@ impl<H: BlockHistory> Source<'_, H> {
         };
         let is_usable = match shared.zip(index.checkpoint()) {
             Some((shared, (height, _))) if height > shared => match self.block_at(shared)? {
-                Some(block) => index.roll_back(&block)?,
+                Some(block) => match index.roll_back(&block) {
+                    Err(StoreError::Table { .. }) => false,
+                    rolled_back => rolled_back?,
+                },
                 None => false,
             },
-            Some((_, (height, hash))) if height >= self.base() => {
+            Some((_, (height, hash))) if height >= self.base().max(index.state_base()) => {
                 height == Height(0) || mutant!("sto-4-branch") || self.hash_at(height)? == hash
             }
             _ => false,
         };
         if is_usable {
-            index.cut_above(shared)?;
+            index.cut_above(Some(index.version().height()))?;
             return Ok(IndexFound::Used { height: index.version().height() });
         }
         self.load_accounts(index, shared).map(|()| found)
@@ -130,7 +135,9 @@ impl<H: BlockHistory> Source<'_, H> {
             match snapshot.fill(&mut update)? {
                 Err(error) => last_error = OpenError::Base(error),
                 Ok(system) => {
-                    index.cut_above(shared.filter(|shared| snapshot.manifest.height() <= *shared))?;
+                    index.cut_above(
+                        Some(snapshot.manifest.height()).filter(|height| Some(*height) <= shared),
+                    )?;
                     return Ok(index.begin_at(update, (&snapshot.block(), system), genesis)?);
                 }
             }
@@ -141,8 +148,18 @@ impl<H: BlockHistory> Source<'_, H> {
         let (mut update, entries) = (index.begin_anew(), genesis_entries(genesis));
         let system = entries.system;
         Index::fill(&mut update, entries)?;
-        index.cut_above(shared)?;
+        index.cut_above(shared.and(Some(Height(0))))?;
         Ok(index.begin_at(update, (self.beginning.block(), system), genesis)?)
+    }
+
+    /// Notes the tables as lost that are missing above the floor, as far down as there is a state to make them from.
+    pub(crate) fn expect_tables(&self, index: &Index) -> Result<(), OpenError<H::Error>> {
+        let Some(floor) = self.options.floor else { return Ok(()) };
+        let lowest = match self.base() {
+            Height(0) => Some(Height(0)),
+            _ => self.snapshots()?.first().map(|snapshot| snapshot.manifest.height()),
+        };
+        Ok(lowest.map_or(Ok(()), |lowest| index.extend_down(floor.at_least(lowest)))?)
     }
 
     /// The snapshots on the log's chain, above which it has all blocks. The lowest comes first.
@@ -219,7 +236,7 @@ fn tree(state: &State, recent: &Recent) -> Trie {
     trie
 }
 
-fn replay_block(
+pub(crate) fn replay_block(
     vm: &mut Vm,
     rules: &Rules,
     state: &mut State,

@@ -151,10 +151,6 @@ fn a_name_is_taken_once_and_a_key_kept_once() {
     let home = Home::new();
     home.run(&["wallet", "new", "--json", "alice"]).json();
     assert_eq!(home.run(&["wallet", "new", "--json", "alice"]).error_code(1), "name_taken");
-    assert_eq!(
-        home.run(&["wallet", "contact", "add", "--json", "alice", "dev1"]).error_code(2),
-        "name_taken"
-    );
     let file = home.run(&["wallet", "export", "alice", "--encrypted"]).stdout;
     let same = home.run_with_input(&["wallet", "import", "--json", "bob"], &file);
     assert_eq!(same.error_code(1), "key_exists");

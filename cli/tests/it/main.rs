@@ -13,6 +13,7 @@ mod changes;
 mod committee;
 mod consortium;
 mod contacts;
+mod damage;
 mod developer;
 mod docs;
 mod epaxos;

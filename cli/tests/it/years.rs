@@ -9,16 +9,16 @@ use synod_api::client::{self, Patience, Url, http};
 use crate::support::net::Net;
 use crate::support::ports;
 
-fn folder(net: &Net, node: usize) -> PathBuf {
+pub(crate) fn folder(net: &Net, node: usize) -> PathBuf {
     net.0.path().join(format!("testnet/node{node}"))
 }
 
-fn text(path: &Path) -> &str {
+pub(crate) fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
 /// The result of a call, or its error.
-fn call(url: &str, method: &str, params: Value) -> Value {
+pub(crate) fn call(url: &str, method: &str, params: Value) -> Value {
     let patience = Patience::of(std::time::Duration::from_secs(60));
     let body = http::post(&Url::parse(url).unwrap(), &client::request(1, method, params), patience);
     let answer = body.map(|body| serde_json::from_slice::<Value>(&body).unwrap());
@@ -76,6 +76,9 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
         call(&pruned, "synod_transaction", json!([paid["id"]])),
     ];
     assert!(asked.iter().all(|answer| answer.to_string().contains("pruned")), "{asked:?}");
+    let number = |method, params| call(&pruned, method, params)["code"].clone();
+    assert_eq!(number("eth_getBlockByNumber", json!(["0x1", false])), 4444);
+    assert_eq!(number("synod_block", json!([1])), -32001);
     let kinds = |url| {
         call(url, "synod_history", json!([payee, null, 1_000, "balance"]))["items"]
             .as_array()
@@ -113,6 +116,8 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
         refused(&net, &["chain", "import", "node2", text(&forged), text(&second)])
             .contains("wrong certificate")
     );
+    assert!(refused(&net, &["chain", "check", text(&forged)]).contains("wrong certificate"));
+    assert_eq!(net.json(&["chain", "check", text(&first)])["is_proven"], true);
     let imported = net.json(&["chain", "import", "node2", text(&second), text(&first)]);
     assert_eq!((&imported["base_height"], &imported["newer"]), (&json!(0), &json!(0)), "{imported}");
     net.json(&["testnet", "start", "2"]);
@@ -123,6 +128,9 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
     // An export that was interrupted goes on, and restores a node that has nothing.
     let length = std::fs::metadata(&second).unwrap().len();
     std::fs::File::options().write(true).open(&second).unwrap().set_len(length - 500).unwrap();
+    assert!(refused(&net, &["chain", "check", text(&second)]).contains("cut short"));
+    let reversed = net.synod(&["chain", "export", "node0", text(&second), "--from", "5", "--to", "2"]);
+    assert_eq!(reversed.status.code(), Some(2));
     let last = net.json(&["chain", "export", "node0", text(&second)])["last"].clone();
     ["blocks", "index", "certificates"]
         .iter()
@@ -182,6 +190,8 @@ fn a_damaged_old_segment_is_found_and_fetched_again_and_nothing_is_cut() {
     std::fs::write(&segment, bytes).unwrap();
     let said = refused(&net, &["chain", "check", text(&bad)]);
     assert!(said.contains("`synod chain block 1`"), "{said}");
+    let exported = net.synod(&["chain", "export", text(&bad), text(&net.0.path().join("archive"))]);
+    assert_eq!(exported.status.code(), Some(6), "{exported:?}");
 
     let (_good, whole, peer) = run(&net, &good, &[]);
     let (_bad, damaged, _) = run(&net, &bad, &["--peer", &peer]);

@@ -41,7 +41,7 @@ pub mod shelf;
 
 pub use error::LogError;
 pub use frames::FrameLog;
-pub use open::{Opened, create, open, open_from, open_with};
+pub use open::{Opened, create, open, open_from, open_with, restore_marker};
 pub use reading::ReadOnlyLog;
 pub use repair::{Damage, DamagedLog};
 pub use scan::{Report, TornTail};

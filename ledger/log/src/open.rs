@@ -248,6 +248,19 @@ fn count_frames<D: Disk>(disk: &D, options: &LogOptions, listing: &Listing) -> R
     }
 }
 
+/// Makes a lost or damaged marker again from the segments. It is only for a log whose content can be had again.
+#[doc(hidden)]
+pub fn restore_marker<D: Disk>(disk: &D, options: &LogOptions) -> Result<(), LogError> {
+    match Marker::read(disk, options.kind) {
+        Ok(Some(marker)) if !is_unfinished(&marker, options.kind) => Ok(()),
+        Ok(_) | Err(LogError::Unreadable { .. }) => {
+            let marker = rebuilt_marker(disk, options, &Listing::read(disk)?)?;
+            Ok(Marker { at_least: marker.floor, ..marker }.write(disk, options.kind)?)
+        }
+        Err(error) => Err(error),
+    }
+}
+
 /// Rebuilds the marker from the first segment.
 pub(super) fn rebuilt_marker<D: Disk>(
     disk: &D,

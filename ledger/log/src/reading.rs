@@ -20,6 +20,7 @@ pub struct ReadOnlyLog<D: Disk> {
     disk: D,
     index: FrameIndex,
     damaged: u64,
+    ends_early: bool,
 }
 
 impl<D: Disk> ReadOnlyLog<D> {
@@ -56,7 +57,13 @@ impl<D: Disk> ReadOnlyLog<D> {
             listing.segments.into_iter().filter(|segment| *segment >= marker.floor_segment).collect();
         let found = scan(&disk, &options, &marker, &kept, visit)?;
         let damaged = found.damage.iter().map(|damage| damage.frames).sum();
-        Ok(Self { disk, index: found.index, damaged })
+        let ends_early = found.index.next() <= marker.at_least;
+        Ok(Self { disk, index: found.index, damaged, ends_early })
+    }
+
+    /// Whether the log was longer when its owner last opened or trimmed it.
+    pub fn ends_early(&self) -> bool {
+        self.ends_early
     }
 
     /// How many damaged frames were left out.

@@ -139,6 +139,9 @@ impl<D: Disk> DamagedLog<D> {
         super::frames::remove_segments(&self.disk, &later)?;
         match open_segment(&self.disk, damage.segment) {
             Err(LogError::Disk(DiskError::NotFound { .. })) => {}
+            Err(LogError::Unreadable { .. }) => {
+                super::frames::remove_segments(&self.disk, &[damage.segment])?
+            }
             segment => blank_from(&segment?, damage.offset, &self.options)?,
         }
         let marker = Marker { at_least: FrameNumber(damage.first.0 - 1), ..self.marker };

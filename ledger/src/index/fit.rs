@@ -65,6 +65,7 @@ impl Index {
         earlier.each(&mut |(name, item)| _ = first.entry(name).or_insert(item))?;
         let mut update = self.accounts.update();
         update.apply(&sorted(first))?;
+        earlier.all_code()?.iter().try_for_each(|(hash, code)| update.add_code(hash, code))?;
         update.publish(block.header, block.commitment.clone()).map(|()| true)
     }
 

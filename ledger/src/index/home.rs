@@ -25,9 +25,30 @@ pub(crate) trait Home {
 
     /// Takes the accounts away, or the whole index. It must be closed.
     fn discard(&self, is_whole: bool) -> io::Result<()>;
+
+    /// A place within it for a second index, in which a damaged table is made again.
+    fn scratch(&self) -> Box<dyn Home>;
+
+    /// Removes that index. It must be closed.
+    fn clear_scratch(&self) -> io::Result<()>;
+
+    /// Its folder on a real disk.
+    fn folder(&self) -> Option<PathBuf>;
 }
 
 impl Home for PathBuf {
+    fn scratch(&self) -> Box<dyn Home> {
+        Box::new(self.join("scratch"))
+    }
+
+    fn clear_scratch(&self) -> io::Result<()> {
+        remove(&self.join("scratch")).and_then(|()| forget_failure(&self.join("scratch")))
+    }
+
+    fn folder(&self) -> Option<PathBuf> {
+        Some(self.clone())
+    }
+
     fn tables(&self) -> Result<(Arc<dyn Files>, Trouble), StoreError> {
         noted_failure(self).map_or(Ok(()), Err)?;
         Ok((Arc::new(On(RealDisk::open(&self.join("past"))?)), Trouble::of(self)))
@@ -38,7 +59,7 @@ impl Home for PathBuf {
         let failed = |error: io::Error| StoreError::Failed(error.to_string());
         let open = |folder: &Path| Versions::open(Arc::new(SledPages::open(folder)?), genesis, cache_bytes);
         noted_failure(&folder).map_or(Ok(()), Err)?;
-        remove(&copy).map_err(failed)?;
+        remove(&copy).and_then(|()| self.clear_scratch()).map_err(failed)?;
         let versions = open(&folder)?;
         let size = std::fs::metadata(folder.join("db")).map_or(0, |file| file.len());
         let is_swollen = |version: &Arc<Version>| size > (version.bytes() * SWOLLEN.0).max(SWOLLEN.1);
@@ -91,6 +112,18 @@ fn copy_version(version: &Version, into: &Versions) -> Result<(), StoreError> {
 pub struct SimulatedIndex(pub SimDisk);
 
 impl Home for SimulatedIndex {
+    fn scratch(&self) -> Box<dyn Home> {
+        Box::new(Self(self.0.folder("scratch")))
+    }
+
+    fn clear_scratch(&self) -> io::Result<()> {
+        self.scratch().discard(true)
+    }
+
+    fn folder(&self) -> Option<PathBuf> {
+        None
+    }
+
     fn tables(&self) -> Result<(Arc<dyn Files>, Trouble), StoreError> {
         Ok((Arc::new(On(self.0.folder("past"))), Trouble::default()))
     }

@@ -11,6 +11,7 @@
 //! | | `a` account, place | |
 //! | | `c` account, place; `t` holder, place | the [`Movement`] |
 //! | state | `o` the name of an entry, height | its value before the block; nothing if it had none |
+//! | | `d` the hash of code, height | the code, if an entry named it before the block and not after it |
 //! | | `y` height | the system record after the block |
 //!
 //! The bits of a place are inverted, so that an account's newest entry comes first.
@@ -22,6 +23,7 @@ use synod_types::{Address, B256, BlockHash, Gas, Height, Receipt, TransactionId,
 use crate::compact::{Input, put_number};
 use crate::movements::{Movement, MovementKind, MovementPlace};
 use crate::recent::Executed;
+use crate::snapshot::named_code;
 use crate::state::item::{Item, Name};
 use crate::state::{StateRead, System};
 
@@ -35,6 +37,7 @@ pub(super) const NAMED: u8 = b'a';
 pub(super) const MONEY: u8 = b'c';
 pub(super) const TOKENS: u8 = b't';
 pub(super) const BEFORE: u8 = b'o';
+pub(super) const CODE: u8 = b'd';
 pub(super) const SYSTEM: u8 = b'y';
 
 const HIGHEST: u64 = (1 << 48) - 1;
@@ -52,7 +55,7 @@ pub(super) fn height_of(key: &[u8]) -> Option<u64> {
         ID | HASH => (9, 0),
         EVENTS => (21, 0),
         NAMED | MONEY | TOKENS => (21, HIGHEST),
-        BEFORE => (key.len().checked_sub(6)?, 0),
+        BEFORE | CODE => (key.len().checked_sub(6)?, 0),
         _ => return None,
     };
     Some(key.get(at..at + 6)?.iter().fold(0, |height, byte| height << 8 | u64::from(*byte)) ^ inverted)
@@ -162,12 +165,22 @@ impl Batch {
         let Some(diff) = &block.diff else { return };
         let accounts = diff.accounts.iter().map(|change| Item::account(change.address, &change.before));
         let records = diff.records.iter().map(|change| Item::record(change.key, change.before));
-        let mut encoded = Vec::new();
+        let (mut encoded, mut released) = (Vec::new(), BTreeSet::new());
         for (name, item) in accounts.chain(records) {
+            released.extend(item.as_ref().and_then(named_code));
             encoded.clear();
             name.write(&mut encoded);
             self.add(BEFORE, &[&encoded, &six(block.height().0)], |value| {
                 item.iter().for_each(|item| item.write_value(value));
+            });
+        }
+        // A snapshot has only the code in use, so the old state keeps the rest.
+        for hash in diff.accounts.iter().filter_map(|change| change.after.code_hash.as_deref()) {
+            released.remove(hash);
+        }
+        for (hash, code) in released.iter().filter_map(|hash| Some((hash, block.view.code(hash)?))) {
+            self.add(CODE, &[hash.as_slice(), &six(block.height().0)], |value| {
+                value.extend_from_slice(&code)
             });
         }
     }

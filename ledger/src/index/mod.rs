@@ -10,18 +10,23 @@
 //!
 //! **The log may go back**: in a deep reorganisation, or while another release had the folder. [`fit`] then takes the
 //! accounts back with the earlier values.
+//!
+//! **A damaged table** fails only the reads that need it, until [`rebuild`] has made it again. [`check`] reads a whole index.
 
+pub(crate) mod check;
 mod files;
 mod fit;
 pub(crate) mod home;
 mod keys;
 mod past;
+mod rebuild;
 mod series;
 mod table;
 #[cfg(test)]
 mod tests;
 pub(crate) mod writer;
 
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -31,7 +36,7 @@ pub(crate) use self::fit::Fit;
 use self::home::Home;
 use self::keys::Batch;
 pub(crate) use self::past::Earlier;
-use self::series::{STEP, Series};
+use self::series::{Compaction, STEP, Series};
 use crate::recent::Executed;
 use crate::state::item::changed_by;
 use crate::state::stored::{Version, Versions};
@@ -39,13 +44,22 @@ use crate::store::{Alarm, StoreError, Trouble};
 
 /// For each new entry, merges may copy this many before the next checkpoint. So they keep up under any load.
 const MERGE_PACE: usize = 8;
+/// Background work leaves this many bytes free: two segments of the block log.
+const RESERVE: u64 = 32 << 20;
+/// After a merge has found no room, none begins for so many steps. A quota does not show in the free space.
+const BACKOFF_STEPS: u64 = 20;
 
 pub(crate) struct Index {
     accounts: Versions,
     receipts: Series,
     state: Series,
-    /// The first failure of the tables.
-    trouble: Arc<Trouble>,
+    /// The first failure of writing the tables.
+    trouble: Trouble,
+    folder: Option<PathBuf>,
+    /// How many bytes the merge needs that waits for room; 0 if none does.
+    wanted_room: AtomicU64,
+    /// For how many more steps no merge begins.
+    backoff: AtomicU64,
     /// Receipts and earlier values below these heights are to be removed.
     floors: [AtomicU64; 2],
     /// Held while the tables are changed.
@@ -66,8 +80,8 @@ impl Index {
         let series = |name| Series::open(name, Arc::clone(&files), genesis).map_err(Broken::Tables);
         let (receipts, state) = (series("receipts")?, series("state")?);
         let accounts = home.accounts(genesis, cache_bytes).map_err(Broken::Accounts)?;
-        let (trouble, floors) = (Arc::new(trouble), Default::default());
-        Ok(Self { accounts, receipts, state, trouble, floors, changing: Mutex::default() })
+        let (folder, (wanted_room, backoff, floors, changing)) = (home.folder(), Default::default());
+        Ok(Self { accounts, receipts, state, trouble, folder, wanted_room, backoff, floors, changing })
     }
 
     /// Sounds the alarm at the first failure (STO-5).
@@ -138,14 +152,34 @@ impl Index {
     pub(crate) fn tidy(&self) -> Result<bool, StoreError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         let (checkpoint, mut has_more) = (self.version().height().0, false);
+        let (backoff, mut wanted) = (self.backoff.load(Ordering::Relaxed), 0);
         for (series, floor) in [&self.receipts, &self.state].into_iter().zip(&self.floors) {
-            has_more |= self.trouble.run(|| {
+            let step = self.trouble.run(|| {
                 series.cut_below(floor.load(Ordering::Relaxed).min(checkpoint.saturating_sub(1)))?;
-                series.merge_step()
+                series.merge_step(&|| if backoff > 0 { 0 } else { self.room() })
             })?;
+            match step {
+                Compaction::Idle => {}
+                Compaction::Working => has_more = true,
+                Compaction::NoRoom(bytes) => wanted = wanted.max(bytes + RESERVE),
+            }
         }
+        let backoff = if wanted > 0 { backoff.checked_sub(1).unwrap_or(BACKOFF_STEPS) } else { 0 };
+        self.backoff.store(backoff, Ordering::Relaxed);
+        self.wanted_room.store(wanted, Ordering::Relaxed);
         self.accounts.sweep()?;
         Ok(has_more)
+    }
+
+    /// How many bytes background work may write.
+    fn room(&self) -> u64 {
+        let disk = self.folder.as_ref().and_then(|folder| rustix::fs::statvfs(folder).ok());
+        disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(RESERVE))
+    }
+
+    /// How many free bytes a merge waits for.
+    pub(crate) fn wanted_room(&self) -> Option<u64> {
+        Some(self.wanted_room.load(Ordering::Relaxed)).filter(|bytes| *bytes > 0)
     }
 
     /// Ends the index, because its writer has panicked.

@@ -1,14 +1,12 @@
 //! Questions to the tables: receipts, histories, events and earlier values.
 
-use std::sync::Arc;
-
 use alloy_primitives::Bloom;
-use synod_types::{Address, BlockHash, Height, Receipt, TransactionId};
+use synod_types::{Address, B256, BlockHash, Bytes, Height, Receipt, TransactionId};
 
 use super::Index;
 use super::keys::{
-    BEFORE, BLOCK, BLOOM, EVENTS, HASH, ID, MONEY, NAMED, RECEIPT, SYSTEM, TOKENS, height_of, place_bytes,
-    read_before, read_movement, read_receipt, short, six,
+    BEFORE, BLOCK, BLOOM, CODE, EVENTS, HASH, ID, MONEY, NAMED, RECEIPT, SYSTEM, TOKENS, height_of,
+    place_bytes, read_before, read_movement, read_receipt, short, six,
 };
 use super::series::{Part, Parts};
 use crate::compact::Input;
@@ -16,7 +14,7 @@ use crate::movements::{Movement, MovementPlace, Movements};
 use crate::reader::Located;
 use crate::state::System;
 use crate::state::item::{Item, Name};
-use crate::store::{StoreError, Trouble};
+use crate::store::StoreError;
 
 const UNREADABLE: StoreError = StoreError::Damaged("an entry of a table");
 
@@ -60,9 +58,11 @@ impl Index {
     pub(crate) fn transaction(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
         let place =
             |key: &[u8], _: &[u8]| Some((Height(height_of(key)?), u32::from_be_bytes(*key.last_chunk()?)));
+        // A damaged table matters only if no other one has the transaction.
+        let mut absent = Ok(None);
         for part in self.receipts.parts().iter().rev() {
             let places = collect([part].into_iter(), (&key(ID, &[short(&id.0)]), &[]), usize::MAX, place);
-            for (height, index) in self.trouble.watch(places)? {
+            for (height, index) in places.map_err(|error| absent = Err(error)).unwrap_or_default() {
                 if let Some(receipt) =
                     self.receipt(height, index)?.filter(|receipt| receipt.transaction == *id)
                 {
@@ -70,7 +70,7 @@ impl Index {
                 }
             }
         }
-        Ok(None)
+        absent
     }
 
     pub(crate) fn receipt(&self, height: Height, index: u32) -> Result<Option<Receipt>, StoreError> {
@@ -88,11 +88,13 @@ impl Index {
         Ok(self.of_block(height, &key(BLOCK, &[&six(height.0)]), same)? == [true])
     }
 
-    /// The heights at which a block with this hash may be.
-    pub(crate) fn heights_of(&self, hash: &BlockHash) -> Result<Vec<Height>, StoreError> {
+    /// The heights at which a block with this hash may be, as far as the tables can be read.
+    pub(crate) fn heights_of(&self, hash: &BlockHash) -> Vec<Height> {
         let (parts, prefix) = (self.receipts.parts(), key(HASH, &[short(&hash.0)]));
-        self.trouble
-            .watch(collect(parts.iter(), (&prefix, &[]), usize::MAX, |key, _| height_of(key).map(Height)))
+        let within = |part| {
+            collect([part].into_iter(), (&prefix, &[]), usize::MAX, |key, _| height_of(key).map(Height))
+        };
+        parts.iter().flat_map(within).flatten().collect()
     }
 
     fn of_block<T>(
@@ -102,17 +104,14 @@ impl Index {
         read: impl Fn(&[u8]) -> Option<T>,
     ) -> Result<Vec<T>, StoreError> {
         let parts = self.receipts.parts();
-        self.trouble.watch(collect(between(&parts, height, height), (prefix, &[]), usize::MAX, |_, value| {
-            read(value)
-        }))
+        collect(between(&parts, height, height), (prefix, &[]), usize::MAX, |_, value| read(value))
     }
 
     /// The bloom filters of the blocks with events in a short range.
     pub(crate) fn blooms(&self, from: Height, to: Height) -> Result<Vec<(Height, Bloom)>, StoreError> {
         let (parts, limit) = (self.receipts.parts(), (to.0 - from.0 + 1) as usize);
         let read = |key: &[u8], value: &[u8]| Some((Height(height_of(key)?), Bloom::try_from(value).ok()?));
-        let mut found =
-            self.trouble.watch(collect(between(&parts, from, to), (&[BLOOM], &six(from.0)), limit, read))?;
+        let mut found = collect(between(&parts, from, to), (&[BLOOM], &six(from.0)), limit, read)?;
         found.retain(|(height, _)| *height <= to);
         Ok(found)
     }
@@ -128,7 +127,7 @@ impl Index {
         let found = collect(between(&parts, from, to), (&prefix, &six(from.0)), limit, |key, _| {
             height_of(key).map(Height)
         });
-        Ok(self.trouble.watch(found)?.into_iter().filter(|height| *height <= to).collect())
+        Ok(found?.into_iter().filter(|height| *height <= to).collect())
     }
 
     /// An account's movements from `last` downwards, at most `limit`.
@@ -145,12 +144,7 @@ impl Index {
         for (_, kind, length) in kinds.into_iter().filter(|(is_wanted, ..)| *is_wanted) {
             let (older, prefix) =
                 (between(&parts, Height(0), last.height).rev(), key(kind, &[account.as_slice()]));
-            found.extend(self.trouble.watch(collect(
-                older,
-                (&prefix, &from[..length]),
-                limit,
-                read_movement,
-            ))?);
+            found.extend(collect(older, (&prefix, &from[..length]), limit, read_movement)?);
         }
         found.sort_unstable_by_key(|movement| std::cmp::Reverse(movement.place));
         found.truncate(limit);
@@ -169,8 +163,7 @@ impl Index {
         };
         let system =
             collect(between(&parts, height, height), (&key(SYSTEM, &[&six(height.0)]), &[]), 1, read);
-        let trouble = Arc::clone(&self.trouble);
-        Ok(self.trouble.watch(system)?.pop().map(|system| Earlier { parts, height, system, trouble }))
+        Ok(system?.pop().map(|system| Earlier { parts, height, system }))
     }
 }
 
@@ -179,7 +172,6 @@ pub(crate) struct Earlier {
     parts: Parts,
     height: Height,
     pub(crate) system: System,
-    trouble: Arc<Trouble>,
 }
 
 impl std::fmt::Debug for Earlier {
@@ -194,7 +186,27 @@ impl Earlier {
         let (mut prefix, next) = (vec![BEFORE], Height(self.height.0 + 1));
         name.write(&mut prefix);
         let found = collect(between(&self.parts, next, LAST), (&prefix, &six(next.0)), 1, read_before);
-        Ok(self.trouble.watch(found)?.pop().map(|(_, item)| item))
+        Ok(found?.pop().map(|(_, item)| item))
+    }
+
+    /// Code that a later block has released.
+    pub(crate) fn code(&self, hash: &B256) -> Result<Option<Bytes>, StoreError> {
+        Ok(self.released(hash.as_slice(), 1)?.pop().map(|(_, code)| code))
+    }
+
+    /// All such code, with its hashes.
+    pub(crate) fn all_code(&self) -> Result<Vec<(B256, Bytes)>, StoreError> {
+        self.released(&[], usize::MAX)
+    }
+
+    fn released(&self, prefix: &[u8], limit: usize) -> Result<Vec<(B256, Bytes)>, StoreError> {
+        let read = |key: &[u8], code: &[u8]| Some((B256::from_slice(key.get(1..33)?), code.to_vec().into()));
+        collect(
+            between(&self.parts, Height(self.height.0 + 1), LAST),
+            (&key(CODE, &[prefix]), &[]),
+            limit,
+            read,
+        )
     }
 
     /// Calls `each` with the value before every later change. The changes of one entry come oldest first.
@@ -209,6 +221,6 @@ impl Earlier {
             }
             Ok(())
         };
-        self.trouble.watch(between(&self.parts, Height(self.height.0 + 1), LAST).try_for_each(&mut read))
+        between(&self.parts, Height(self.height.0 + 1), LAST).try_for_each(&mut read)
     }
 }

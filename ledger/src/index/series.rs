@@ -7,7 +7,11 @@
 //! **Merges stream.** Eight tables of one level become one of the next, so there are some 8 · log8(n) tables. A merge
 //! goes in steps, and those of low levels come first: one that takes an hour holds up no checkpoint. If a crash leaves
 //! both its result and its parts, the next start removes the parts.
+//!
+//! **A damaged or lost table keeps its place.** Reads that meet the damage fail, and merges leave it alone, until
+//! [`super::rebuild`] replaces it.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use synod_types::B256;
@@ -15,6 +19,7 @@ use synod_types::B256;
 use super::files::Files;
 use super::keys::height_of;
 use super::table::{Cursor, Table, TableWriter};
+use crate::disk::DiskError;
 use crate::store::StoreError;
 
 /// How many tables are merged into one. (Few in tests, so that short chains have several levels.)
@@ -25,13 +30,49 @@ pub(super) const STEP: usize = if cfg!(test) { 100 } else { 16 * 1024 };
 /// A table, and the blocks for which it counts.
 #[derive(Clone)]
 pub(super) struct Part {
-    table: Arc<Table>,
+    /// `None` if its file is lost.
+    table: Option<Arc<Table>>,
+    is_damaged: Arc<AtomicBool>,
     pub(super) first: u64,
     pub(super) last: u64,
     level: u8,
 }
 
 impl Part {
+    pub(super) fn new(table: Option<Table>, (first, last, level): (u64, u64, u8)) -> Self {
+        let is_damaged = Arc::new(AtomicBool::new(table.is_none()));
+        Self { table: table.map(Arc::new), is_damaged, first, last, level }
+    }
+
+    pub(super) fn is_damaged(&self) -> bool {
+        self.is_damaged.load(Ordering::Relaxed)
+    }
+
+    /// Marks it as damaged, and returns the error for its reader.
+    pub(super) fn fail(&self) -> StoreError {
+        self.is_damaged.store(true, Ordering::Relaxed);
+        StoreError::Table { first: self.first, last: self.last }
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.table.as_ref().map_or(0, |table| table.bytes)
+    }
+
+    /// Whether a quarter of its table is pruned.
+    fn is_hollow(&self) -> bool {
+        let written = self.table.as_ref().map_or(self.first, |table| table.first);
+        self.first > written && (self.first - written) * 4 >= self.last - written
+    }
+
+    /// Reads every entry, for as long as `goes_on` says so between steps.
+    pub(super) fn verify(&self, goes_on: &dyn Fn() -> bool) -> Result<(), StoreError> {
+        let mut entries = self.seek(&[])?;
+        while entries.entry().is_some() && goes_on() {
+            (0..STEP).try_for_each(|_| entries.advance())?;
+        }
+        Ok(())
+    }
+
     /// The entries that count, from `key` on.
     pub(super) fn seek(&self, key: &[u8]) -> Result<Entries, StoreError> {
         self.seek_within(key, &[])
@@ -39,8 +80,8 @@ impl Part {
 
     /// The same, but it may end at the first key that does not begin with `prefix`.
     pub(super) fn seek_within(&self, key: &[u8], prefix: &[u8]) -> Result<Entries, StoreError> {
-        let heights = self.first..=self.last;
-        let mut entries = Entries { cursor: self.table.seek(key)?, heights, prefix: prefix.to_vec() };
+        let cursor = self.table.as_ref().and_then(|table| table.seek(key).ok()).ok_or_else(|| self.fail())?;
+        let mut entries = Entries { cursor, part: self.clone(), prefix: prefix.to_vec() };
         entries.skip()?;
         Ok(entries)
     }
@@ -49,7 +90,7 @@ impl Part {
 /// Reads the entries of a part.
 pub(super) struct Entries {
     cursor: Cursor,
-    heights: std::ops::RangeInclusive<u64>,
+    part: Part,
     prefix: Vec<u8>,
 }
 
@@ -59,16 +100,16 @@ impl Entries {
     }
 
     pub(super) fn advance(&mut self) -> Result<(), StoreError> {
-        self.cursor.advance()?;
+        self.cursor.advance().map_err(|_| self.part.fail())?;
         self.skip()
     }
 
     fn skip(&mut self) -> Result<(), StoreError> {
         while let Some((key, _)) = self.entry() {
-            if self.heights.contains(&height_of(key).ok_or(StoreError::Damaged("a key in a table"))?) {
+            if (self.part.first..=self.part.last).contains(&height_of(key).ok_or_else(|| self.part.fail())?) {
                 break;
             }
-            self.cursor.advance()?;
+            self.cursor.advance().map_err(|_| self.part.fail())?;
         }
         Ok(())
     }
@@ -84,6 +125,15 @@ pub(super) struct Series {
     parts: RwLock<Parts>,
     /// At most one for each level.
     merges: Mutex<Vec<Merge>>,
+}
+
+/// The result of a step of merging.
+pub(super) enum Compaction {
+    /// There is nothing to merge.
+    Idle,
+    Working,
+    /// The next merge needs this many bytes.
+    NoRoom(u64),
 }
 
 /// A merge that has begun.
@@ -109,20 +159,101 @@ impl Series {
         found.sort_by_key(|((first, last, _), _)| (*first, std::cmp::Reverse(*last)));
         let mut parts: Vec<Part> = Vec::new();
         for ((first, last, level), file) in found {
-            match parts.last() {
-                Some(before) if last <= before.last => series.files.remove(&file)?,
-                Some(before) if first != before.last + 1 => {
-                    return Err(StoreError::Damaged("a table is missing"));
-                }
-                _ => {
-                    let table = Arc::new(Table::open(series.files.open(&file)?, &genesis)?);
-                    parts.push(Part { table, first, last, level });
+            let next = parts.last().map_or(first, |before| before.last + 1);
+            match (first >= next).then(|| series.open_table(&file)) {
+                None | Some(Err(StoreError::Damaged(_))) => series.files.remove(&file)?,
+                Some(table) => {
+                    parts.extend((first > next).then(|| Part::new(None, (next, first - 1, level))));
+                    parts.push(Part::new(Some(table?), (first, last, level)));
                 }
             }
         }
         series.files.sync_folder()?;
         series.change(|all| *all = parts);
         Ok(series)
+    }
+
+    fn open_table(&self, file: &str) -> Result<Table, StoreError> {
+        Table::open(self.files.open(file)?, &self.genesis)
+    }
+
+    /// Marks a part whose file the next start could not open.
+    pub(super) fn check_file(&self, part: &Part) {
+        if self.present(part).is_some_and(|part| self.open_table(&self.name_of(&part)).is_err()) {
+            part.fail();
+        }
+    }
+
+    /// A part with the range that it has now; `None` if it was merged or removed.
+    fn present(&self, part: &Part) -> Option<Part> {
+        self.parts().iter().find(|now| Arc::ptr_eq(&now.is_damaged, &part.is_damaged)).cloned()
+    }
+
+    /// Notes that the tables from a height on are lost, if the series begins above it.
+    pub(super) fn extend_down(&self, height: u64) -> Result<(), StoreError> {
+        let Some(lowest) = self.parts().first().filter(|lowest| lowest.first > height).cloned() else {
+            return Ok(());
+        };
+        // A series that began at a snapshot lacks the entries of its first block.
+        self.cancel_merges()?;
+        self.narrow(&lowest, (lowest.first < lowest.last).then_some((lowest.first + 1, lowest.last)))?;
+        self.change(|parts| parts.insert(0, Part::new(None, (height, lowest.first, lowest.level))));
+        Ok(())
+    }
+
+    /// Removes the files of the damaged tables. Returns whether there were any.
+    pub(super) fn remove_damaged(&self) -> Result<bool, StoreError> {
+        let parts = self.parts();
+        let damaged: Vec<_> = parts.iter().filter(|part| part.is_damaged() && part.table.is_some()).collect();
+        damaged.iter().try_for_each(|part| self.remove(&self.name_of(part)))?;
+        Ok(!damaged.is_empty())
+    }
+
+    /// Copies the entries for a damaged part from another series into a draft. `None` if `goes_on` says no.
+    pub(super) fn draft_from(
+        &self,
+        source: &Self,
+        damaged: &Part,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Result<Option<TableWriter>, StoreError> {
+        let parts = source.parts();
+        let narrowed = parts.iter().map(|part| Part { first: part.first.max(damaged.first), ..part.clone() });
+        let mut merge = self.begin(narrowed.collect(), &self.rebuilt_draft())?;
+        while merge.step()? {
+            if !goes_on() {
+                return Ok(None);
+            }
+        }
+        Ok(Some(merge.output))
+    }
+
+    /// Puts that draft in the part's place, as far as its blocks still count.
+    pub(super) fn install(&self, damaged: &Part, draft: TableWriter) -> Result<(), StoreError> {
+        let Some(old) = self.present(damaged) else { return Ok(()) };
+        self.cancel_merges()?;
+        let new = self.complete(draft, &self.rebuilt_draft(), (old.first, old.last, old.level))?;
+        self.replace(&[old], Some(new));
+        Ok(())
+    }
+
+    pub(super) fn remove_draft(&self) -> Result<(), StoreError> {
+        self.remove(&self.rebuilt_draft())
+    }
+
+    fn rebuilt_draft(&self) -> String {
+        format!("{}.rebuilt", self.name)
+    }
+
+    fn remove(&self, file: &str) -> Result<(), StoreError> {
+        match self.files.remove(file) {
+            Err(DiskError::NotFound { .. }) => Ok(()),
+            removed => Ok(removed?),
+        }
+    }
+
+    pub(super) fn cancel_merges(&self) -> Result<(), StoreError> {
+        let merges = std::mem::take(&mut *self.merges());
+        merges.into_iter().try_for_each(|merge| self.remove(&self.draft_of(&merge.parts)))
     }
 
     pub(super) fn parts(&self) -> Parts {
@@ -154,8 +285,7 @@ impl Series {
     /// Removes the blocks above a height, or all of them.
     pub(super) fn cut_above(&self, height: Option<u64>) -> Result<(), StoreError> {
         while let Some(last) = self.parts().last().filter(|last| Some(last.last) > height) {
-            let merges = std::mem::take(&mut *self.merges());
-            merges.into_iter().try_for_each(|merge| self.files.remove(&self.draft_of(&merge.parts)))?;
+            self.cancel_merges()?;
             self.narrow(
                 last,
                 height.filter(|height| last.first <= *height).map(|height| (last.first, height)),
@@ -180,20 +310,27 @@ impl Series {
     fn narrow(&self, part: &Part, range: Option<(u64, u64)>) -> Result<(), StoreError> {
         let narrowed = range.map(|(first, last)| Part { first, last, ..part.clone() });
         match &narrowed {
-            Some(narrowed) => self.files.rename(&self.name_of(part), &self.name_of(narrowed))?,
-            None => self.files.remove(&self.name_of(part))?,
+            Some(narrowed) => match self.files.rename(&self.name_of(part), &self.name_of(narrowed)) {
+                Err(DiskError::NotFound { .. }) => drop(part.fail()),
+                renamed => renamed?,
+            },
+            None => self.remove(&self.name_of(part))?,
         }
         self.files.sync_folder()?;
         self.replace(std::slice::from_ref(part), narrowed);
         Ok(())
     }
 
-    /// Does one step of the most urgent merge. Returns false if there is none, or the disk has no room for it.
-    pub(super) fn merge_step(&self) -> Result<bool, StoreError> {
+    /// Does one step of the most urgent merge. It begins none that needs more bytes than `room` returns.
+    pub(super) fn merge_step(&self, room: &dyn Fn() -> u64) -> Result<Compaction, StoreError> {
         let mut merges = self.merges();
-        let Some(parts) = self.most_urgent(&merges) else { return Ok(false) };
+        let Some(parts) = self.most_urgent(&merges) else { return Ok(Compaction::Idle) };
         let (draft, begun) =
             (self.draft_of(&parts), merges.iter().position(|merge| merge.parts[0].first == parts[0].first));
+        let bytes = parts.iter().map(Part::bytes).sum();
+        if begun.is_none() && bytes > room() {
+            return Ok(Compaction::NoRoom(bytes));
+        }
         let merge = begun.map_or_else(|| self.begin(parts, &draft), |at| Ok(merges.remove(at)));
         let stepped = merge.and_then(|mut merge| match merge.step()? {
             true => Ok(Some(merge)),
@@ -201,13 +338,11 @@ impl Series {
         });
         match stepped {
             Ok(merge) => merges.extend(merge),
-            Err(StoreError::Full) if self.files.list()?.contains(&draft) => {
-                return Ok(self.files.remove(&draft).map(|()| false)?);
-            }
-            Err(StoreError::Full) => return Ok(false),
+            Err(StoreError::Table { .. }) => self.remove(&draft)?,
+            Err(StoreError::Full) => return self.remove(&draft).map(|()| Compaction::NoRoom(bytes)),
             Err(error) => return Err(error),
         }
-        Ok(true)
+        Ok(Compaction::Working)
     }
 
     /// The parts of the lowest level's merge, begun or not. A first table of which a quarter is pruned is written again.
@@ -215,12 +350,14 @@ impl Series {
         let parts = self.parts();
         let due = |level: &[Part]| {
             let begun = merges.iter().find(|merge| merge.parts[0].level == level[0].level);
-            let Part { table, first, last, .. } = &level[0];
-            let is_hollow = *first > table.first && (first - table.first) * 4 >= last - table.first;
-            let fresh = level.get(..FAN).or_else(|| is_hollow.then(|| &level[..1]));
+            let fresh = level.get(..FAN).or_else(|| level[0].is_hollow().then(|| &level[..1]));
+            let fresh = fresh.filter(|parts| !parts[0].is_damaged());
             begun.map(|merge| &merge.parts[..]).or(fresh).map(<[Part]>::to_vec)
         };
-        parts.chunk_by(|one, other| one.level == other.level).rev().find_map(due)
+        parts
+            .chunk_by(|one, other| one.level == other.level && one.is_damaged() == other.is_damaged())
+            .rev()
+            .find_map(due)
     }
 
     fn begin(&self, parts: Vec<Part>, draft: &str) -> Result<Merge, StoreError> {
@@ -233,16 +370,15 @@ impl Series {
         let merged = self.complete(output, draft, (parts[0].first, parts[parts.len() - 1].last, level))?;
         self.replace(&parts, Some(merged));
         if parts.len() > 1 {
-            parts.iter().try_for_each(|part| self.files.remove(&self.name_of(part)))?;
+            parts.iter().try_for_each(|part| self.remove(&self.name_of(part)))?;
             self.files.sync_folder()?;
         }
         Ok(())
     }
 
     fn complete(&self, output: TableWriter, draft: &str, range: (u64, u64, u8)) -> Result<Part, StoreError> {
-        let (first, last, level) = range;
-        let table = Arc::new(Table::open(output.finish(first, &self.genesis)?, &self.genesis)?);
-        let part = Part { table, first, last, level };
+        let table = Table::open(output.finish(range.0, &self.genesis)?, &self.genesis)?;
+        let part = Part::new(Some(table), range);
         self.files.rename(draft, &self.name_of(&part))?;
         self.files.sync_folder()?;
         Ok(part)
@@ -273,7 +409,7 @@ impl Series {
 }
 
 /// Reads `.FIRST-LAST.LEVEL`.
-fn read_name(name: &str) -> Option<(u64, u64, u8)> {
+pub(super) fn read_name(name: &str) -> Option<(u64, u64, u8)> {
     let (range, level) = name.strip_prefix('.')?.split_once('.')?;
     let (first, last) = range.split_once('-')?;
     let (first, last, level) = (first.parse().ok()?, last.parse().ok()?, level.parse().ok()?);

@@ -136,6 +136,7 @@ pub(super) struct Table {
     top: Vec<u8>,
     /// It has no entries below this height.
     pub(super) first: u64,
+    pub(super) bytes: u64,
 }
 
 impl Table {
@@ -151,7 +152,7 @@ impl Table {
             return Err(StoreError::Damaged("it belongs to another network"));
         }
         let top = read_page(&file, top)?;
-        Ok(Self { file, levels: usize::from(levels), top, first: u64::from_be_bytes(first) })
+        Ok(Self { file, levels: usize::from(levels), top, first: u64::from_be_bytes(first), bytes: end })
     }
 
     /// A cursor at the first entry whose key is not below `key`.

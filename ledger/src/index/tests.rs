@@ -14,8 +14,8 @@ use crate::disk::{Disk, SimDisk};
 use crate::logs::{LogFilter, LogPlace};
 use crate::movements::{MovementKind, MovementPlace, Movements};
 use crate::state::{Record, StateRead};
-use crate::testing::account;
-use crate::{IndexFound, NoState, RewindError};
+use crate::testing::{account, genesis, log_of};
+use crate::{IndexFound, Ledger, NoState, Options, RewindError};
 
 #[test]
 fn every_old_state_receipt_and_history_is_that_of_a_ledger_in_memory() {
@@ -138,6 +138,34 @@ fn lost_accounts_come_from_the_newest_snapshot_and_the_tables_stay() {
     assert_eq!((machine.report.replayed_from, &machine.report.index), (Height(40), &IndexFound::Empty));
     assert_eq!(machine.ledger.reader().state_base(), Height(0));
     machine.compare(&story);
+}
+
+/// With a longer window than before, a rewind would not reach the tables.
+#[test]
+fn sto_4_no_table_reaches_above_the_checkpoint() {
+    let (story, folder) = (Story::new(20, None), tempfile::tempdir().unwrap());
+    let open = |layers| {
+        let options = Options { layers, index: Some(folder.path().join("index")), ..Options::new([1; 32]) };
+        Ledger::open(genesis(), log_of(&story.blocks), options).unwrap().0
+    };
+    open(2).close();
+    std::fs::remove_dir_all(folder.path().join("index/accounts")).unwrap();
+    assert_eq!(open(30).index.as_ref().unwrap().height(), Height(0));
+}
+
+#[test]
+fn a_merge_without_room_writes_nothing() {
+    use super::series::{Compaction, Series};
+    let disk = SimDisk::new(0);
+    let series =
+        Series::open("state", std::sync::Arc::new(super::files::On(disk.clone())), Default::default())
+            .unwrap();
+    (0..3).for_each(|height| series.add((height, height), std::iter::empty()).unwrap());
+    let writes = disk.writes();
+    let Ok(Compaction::NoRoom(bytes)) = series.merge_step(&|| 0) else { panic!("it does not wait") };
+    assert_eq!(disk.writes(), writes);
+    series.merge_step(&|| bytes).unwrap();
+    assert_eq!(series.parts().len(), 1);
 }
 
 #[test]

@@ -180,6 +180,6 @@ fn named(item: &Item) -> Option<(B256, Named)> {
 }
 
 /// The code that a leaf names, for making a snapshot.
-pub(super) fn names(item: &Item) -> Option<B256> {
+pub(crate) fn names(item: &Item) -> Option<B256> {
     named(item).map(|(hash, _)| hash)
 }

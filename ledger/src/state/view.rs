@@ -72,7 +72,7 @@ impl StateRead for View {
 
     fn code(&self, hash: &B256) -> Option<Bytes> {
         let undone = || self.undone_code().find(|(known, _)| known == hash).map(|(_, code)| code.clone());
-        self.maps.code(hash).or_else(undone)
+        self.maps.code(hash).or_else(undone).or_else(|| or_stop(self.earlier.as_ref()?.code(hash)))
     }
 
     fn reward(&self, height: Height) -> Option<Reward> {
@@ -165,6 +165,7 @@ impl View {
             }
         }
         code.extend(self.undone_code().cloned());
+        code.extend(self.earlier.iter().flat_map(|earlier| or_stop(earlier.all_code())));
         let unchanged = copies.into_iter().flatten().filter(|(name, _)| !first.contains_key(name));
         let newer = sorted(unchanged.chain(first.iter().map(|(name, item)| (*name, item.clone()))));
         Frozen { rest, newer, stored, code }

@@ -17,6 +17,14 @@ pub enum StoreError {
     /// A stored value is damaged.
     #[error("the index is damaged ({0}): restart, and it is rebuilt from the block log")]
     Damaged(&'static str),
+    /// A table of the past is damaged or lost. Only the answers that need it fail, until it is made again.
+    #[error("the index of blocks {first} to {last} is damaged, and is being made again")]
+    Table {
+        /// Its first block.
+        first: u64,
+        /// Its last one.
+        last: u64,
+    },
     /// The disk has no room. Nothing is damaged.
     #[error("no space left to write the index: free some space, then continue")]
     Full,

@@ -133,6 +133,7 @@ impl Config {
             warnings
                 .push(format!("rpc.listen {} is reachable from other machines; {danger}", self.rpc.listen));
         }
+        warnings.extend(self.storage.warnings());
         warnings.extend(self.rpc.tokens_file.as_deref().and_then(Tokens::warning));
         warnings
     }

@@ -10,6 +10,8 @@ use synod_ledger::Options;
 use super::{Config, ConfigError, Span};
 
 const DAY_MS: u64 = 86_400_000;
+/// Somebody who writes a smaller number without a unit may mean days.
+const SURELY_BLOCKS: u64 = 1_000;
 
 /// `[storage]`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +37,20 @@ impl Default for StorageConfig {
 }
 
 impl StorageConfig {
+    /// Whether old blocks are removed.
+    pub(crate) fn prunes(&self) -> bool {
+        self.keep.unwrap_or_default() != Keep::Everything
+    }
+
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        [("keep", self.keep), ("keep_state", self.keep_state)].into_iter().filter_map(|(key, keep)| {
+            let Some(Keep::Bare(number)) = keep else { return None };
+            Some(format!(
+                "storage.{key} = {number} means {number} blocks, not days: write \"{number} days\" or \"{number} blocks\""
+            ))
+        })
+    }
+
     /// The size of the cache, in bytes.
     pub fn cache_bytes(&self) -> usize {
         self.cache.map_or(Options::CACHE_BYTES, |size| usize::try_from(size.0).unwrap_or(usize::MAX))
@@ -43,7 +59,7 @@ impl StorageConfig {
 
 impl Config {
     pub(super) fn check_storage(&self) -> Result<(), ConfigError> {
-        let prunes = self.storage.keep.unwrap_or_default() != Keep::Everything;
+        let prunes = self.storage.prunes();
         let (key, problem) = if !(64 << 10..=1 << 40).contains(&(self.storage.cache_bytes() as u64)) {
             ("storage.cache", "must be from 64 KiB to 1 TiB; write it with a unit, such as \"512 MiB\"")
         } else if prunes && self.sync.snapshot_every == 0 {
@@ -73,6 +89,8 @@ pub enum Keep {
     Blocks(u64),
     /// At least the blocks of this time.
     Time(Span),
+    /// As [`Keep::Blocks`], but written as a small number without a unit, which gets a warning.
+    Bare(u64),
 }
 
 impl FromStr for Keep {
@@ -83,6 +101,7 @@ impl FromStr for Keep {
         let days = |days: u64| Some(Self::Time(Span::from_ms(number?.checked_mul(days * DAY_MS)?)));
         let keep = match unit.as_str() {
             "everything" | "all" if number.is_none() => Some(Self::Everything),
+            "" if matches!(number, Some(1..SURELY_BLOCKS)) => number.map(Self::Bare),
             "" | "block" | "blocks" => number.map(Self::Blocks),
             "w" | "week" | "weeks" => days(7),
             "month" | "months" => days(31),
@@ -103,6 +122,7 @@ impl fmt::Display for Keep {
         match self {
             Self::Everything => formatter.write_str("everything"),
             Self::Blocks(blocks) => write!(formatter, "{blocks} blocks"),
+            Self::Bare(blocks) => blocks.fmt(formatter),
             Self::Time(span) if span.ms().is_multiple_of(DAY_MS) => {
                 write!(formatter, "{} days", span.ms() / DAY_MS)
             }
@@ -219,6 +239,13 @@ mod tests {
         {
             assert!(text.parse::<Keep>().is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn a_small_number_without_a_unit_gets_a_warning() {
+        let warnings = |text| toml::from_str::<StorageConfig>(text).unwrap().warnings().count();
+        let written = ["keep = 30", "keep = '30'\nkeep_state = 7", "keep = '30 blocks'", "keep = 100000"];
+        assert_eq!(written.map(warnings), [1, 2, 0, 0]);
     }
 
     #[test]

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 
 use super::recent::Recent;
 use super::storage::history::SharedBlocks;
+use super::storage::jobs::Jobs;
 use crate::rpc::backend::Tips;
 use crate::rpc::changes::BlockTree;
 use crate::rpc::types::Cursor;
@@ -34,6 +35,8 @@ pub(super) struct Chain<D: Disk> {
     settling: Settling,
     /// The last changes of leader, and the last blocks that left the chain.
     pub(super) recent: Recent,
+    /// The background jobs on the stored chain that are failing.
+    pub(super) jobs: Jobs,
 }
 
 /// When a block counts as settled.
@@ -67,6 +70,7 @@ impl<D: Disk> Chain<D> {
             publishing: Mutex::default(),
             settling,
             recent: Recent::default(),
+            jobs: Jobs::default(),
         };
         chain.publish();
         chain

@@ -47,7 +47,10 @@ mod storage;
 mod tip_log;
 
 pub(crate) use answers::trial_limits;
-pub use archive::{ArchiveError, Exported, Imported, Reached, Selection, export_chain, import_chain};
+pub use archive::{
+    ArchiveCheck, ArchiveError, Exported, Imported, Reached, Selection, archive_network, check_archive,
+    export_chain, import_chain,
+};
 #[allow(deprecated)]
 pub use bench::OpaqueMember;
 #[doc(hidden)]

@@ -4,7 +4,7 @@
 //! one.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use synod_consensus_core::Peer;
 use synod_types::Height;
@@ -22,11 +22,30 @@ struct Table {
     names: BTreeMap<Peer, PeerName>,
     heights: BTreeMap<PeerName, Height>,
     last: u64,
+    awaited: Option<Weak<TakesReply>>,
 }
+
+type TakesReply = dyn Fn(PeerName, &[u8]) -> bool + Send + Sync;
 
 impl PeerTable {
     fn table(&self) -> MutexGuard<'_, Table> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Offers `takes` each direct message before ordering gets it, until the result is dropped.
+    pub(super) fn await_reply(
+        &self,
+        takes: impl Fn(PeerName, &[u8]) -> bool + Send + Sync + 'static,
+    ) -> Arc<TakesReply> {
+        let takes: Arc<TakesReply> = Arc::new(takes);
+        self.table().awaited = Some(Arc::downgrade(&takes));
+        takes
+    }
+
+    /// Whether a repair has taken this message as the reply that it waits for.
+    pub(super) fn takes_reply(&self, from: PeerName, data: &[u8]) -> bool {
+        let awaited = self.table().awaited.as_ref().and_then(Weak::upgrade);
+        awaited.is_some_and(|takes| takes(from, data))
     }
 
     /// Numbers a new connection, and returns the number of the one that it replaces, if any.

@@ -12,7 +12,7 @@ pub enum Reason {
     Asked,
     /// A disk failed, or a part of the node has a bug.
     Failed(String),
-    /// A snapshot was fetched: the node restarts from it, in the same process.
+    /// A snapshot was fetched, or the block log must be opened again: the node restarts in the same process.
     Again,
     /// This node's chain is not the one that its committee has certified. A restart does not help.
     Forked(String),
@@ -71,6 +71,11 @@ impl Stop {
     /// Whether the node is stopping.
     pub(super) fn is_stopping(&self) -> bool {
         self.reason.borrow().is_some()
+    }
+
+    /// Waits for a time. Returns false, and at once, if the node is stopping.
+    pub(super) fn sleep(&self, time: std::time::Duration) -> bool {
+        self.receiver.recv_timeout(time).is_err_and(|error| error.is_timeout())
     }
 
     /// Disconnected once the node is stopping, for `select!`.

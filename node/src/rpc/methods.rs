@@ -58,7 +58,9 @@ pub(super) fn register_call<B: Backend>(
     answer: Answering<B>,
 ) -> Result<(), RegisterMethodError> {
     module.register_async_method(method.name, move |params, context, extensions| async move {
-        answer(Call::new(method, &params, &context, &extensions)?).await
+        answer(Call::new(method, &params, &context, &extensions)?)
+            .await
+            .map_err(|refusal| ethereum::numbered(method, refusal))
     })?;
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! A byte in the middle of a node's block log changes while the node is down. After its start the node reports the
-//! damage and the ways to repair it, and serves no blocks. It continues as soon as a peer sends the lost blocks.
+//! A byte in the middle of a node's block log changes while the node is down. After its start the node has cut the log
+//! there, and gives out no work. It continues as soon as a peer sends the lost blocks.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -8,7 +8,6 @@ use std::time::Duration;
 use jsonrpsee_core::client::ClientT;
 use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
 use serde_json::{Value, json};
-use synod_api::client::{Patience, Url, http};
 use synod_node::config::{Config, MiningConfig, P2pConfig, RpcConfig, StorageConfig, WebConfig};
 use synod_node::driver::{Node, Reason};
 use synod_node::identity::write_plain;
@@ -115,13 +114,6 @@ impl Running {
     }
 }
 
-/// The web port's answer to a GET request.
-async fn page(web: SocketAddr, path: &str) -> String {
-    let url = Url::at(web, path);
-    let get = move || http::get(&url, Patience::of(std::time::Duration::from_secs(60)));
-    tokio::task::spawn_blocking(get).await.unwrap().unwrap()
-}
-
 fn height(status: &Value) -> u64 {
     status["head"]["height"].as_u64().unwrap()
 }
@@ -158,27 +150,16 @@ async fn a_flipped_byte_in_the_block_log_is_repaired_from_a_peer() {
 
     let follower = Running::start(&follower_config);
     let damaged = follower.client.status_until(|_| true).await;
-    assert_eq!((&damaged["ready"], height(&damaged)), (&json!(false), 0));
-    let reason = damaged["reason"].as_str().unwrap();
-    assert!(reason.contains("damaged") && reason.contains("none is connected"), "{reason}");
-    for choice in
-        ["start another node", "p2p.peers of node.toml", "--peer", "delete blocks/ and index/", "Keys"]
-    {
-        assert!(reason.contains(choice), "{choice}: {reason}");
-    }
-    let web = follower_config.web.listen;
-    assert!(page(web, "/health").await.starts_with("HTTP/1.1 200"));
-    let ready = page(web, "/ready").await;
-    assert!(ready.starts_with("HTTP/1.1 503") && ready.contains("damaged"), "{ready}");
-    let refused = follower.client.call("synod_block", vec![json!(1)]).await.unwrap_err();
-    assert!(refused.contains("not ready"), "{refused}");
+    assert!(height(&damaged) < height(&before), "{damaged}");
+    assert!(["blocks.aside", "blocks.lost"].iter().all(|name| folder.path().join(name).exists()));
+    let template = || follower.client.call("synod_template", vec![json!(Address::repeat_byte(9))]);
+    assert!(template().await.unwrap_err().contains("no template"));
 
     let second_miner = Running::start(&miner_config);
-    let after = follower.client.status_until(|status| status["ready"] == true).await;
-    while !page(web, "/ready").await.starts_with("HTTP/1.1 200") {
+    let after = follower.client.status_until(|status| height(status) >= height(&before)).await;
+    while template().await.is_err() {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    assert!(height(&after) >= height(&before), "{after}");
     let grown = height(&after) + 1;
     follower.client.status_until(|status| height(status) > grown).await;
     for height in 1..=grown {
@@ -195,7 +176,7 @@ async fn a_flipped_byte_in_the_block_log_is_repaired_from_a_peer() {
     assert!(height(&again) >= grown);
     follower.stop().await;
 
-    // The last remedy that `reason` names: without the two folders the node syncs again, and keeps everything else.
+    // Without the two folders the node syncs again, and keeps everything else.
     flip_a_byte(folder.path());
     for lost in ["blocks", "index"] {
         std::fs::remove_dir_all(folder.path().join(lost)).unwrap();

@@ -6,31 +6,37 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_node::driver::{
-    ArchiveError, Exported, FolderCheck, Imported, NodeError, Selection, check_folder, export_chain,
-    import_chain,
+    ArchiveCheck, ArchiveError, Exported, FolderCheck, Imported, NodeError, Selection, archive_network,
+    check_archive, check_folder, export_chain, import_chain,
 };
-use synod_node::home::{GENESIS_FILE, HomeError};
+use synod_node::home::{GENESIS_FILE, HomeError, read_genesis_file};
 use synod_types::Height;
 
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{count, row};
+use crate::output::{count, row, shell_word};
 use crate::progress::Progress;
 
-/// Read all blocks, certificates and snapshots in a node's folder, and check them
+/// Check a node's folder, or an archive
 ///
-/// It changes nothing, and the node may run. Exit code 6 means that something is damaged.
+/// In a folder it reads everything that a start or an answer needs. It changes nothing, and the node may run. An archive is
+/// checked without a node. Exit code 6 means that something is damaged.
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  synod chain check /var/lib/synod\n  synod chain check node0")]
+#[command(
+    after_help = "Examples:\n  synod chain check /var/lib/synod\n  synod chain check node0\n  synod chain check chain.synod --genesis genesis.json"
+)]
 pub(crate) struct Check {
-    /// The node's folder, or a node of the local network (node0)
+    /// The node's folder, a node of the local network (node0), or an archive
     folder: PathBuf,
+    /// The genesis that proves an archive [default: the one beside it, or that of the local network]
+    #[arg(long, value_name = "FILE")]
+    genesis: Option<PathBuf>,
 }
 
 /// Write a node's settled blocks and their certificates into an archive
 ///
 /// The node may run. If the archive exists, the blocks that it lacks are added: run the same command every night, and
-/// it is a backup of the chain.
+/// it is a backup of the chain. Exit code 6 means that some settled blocks could not be read or proven.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  synod chain export /var/lib/synod chain.synod\n  synod chain export node0 june.synod --after may.synod"
@@ -92,6 +98,8 @@ fn failure(error: &ArchiveError) -> Failure {
         ArchiveError::Unreadable { .. } => Failure::new(Exit::Verification, "unreadable_archive", message),
         ArchiveError::Refused { .. } => Failure::new(Exit::Verification, "block_refused", message),
         ArchiveError::Missing(_) => Failure::failed("blocks_missing", message),
+        ArchiveError::Damaged(_) => Failure::new(Exit::Verification, "unreadable_folder", message),
+        ArchiveError::Incomplete { .. } => Failure::new(Exit::Verification, "incomplete_archive", message),
     }
 }
 
@@ -110,7 +118,14 @@ struct Told<T>(T);
 
 impl Check {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let (folder, progress) = (node_folder(&self.folder, context)?, context.output.progress("checking"));
+        if self.genesis.is_some() || (self.folder.is_file() && !self.folder.ends_with("node.toml")) {
+            return self.archive(context);
+        }
+        let folder = node_folder(&self.folder, context).map_err(|failure| {
+            failure
+                .hint("name the folder with node.toml and genesis.json, a node such as node0, or an archive")
+        })?;
+        let progress = context.output.progress("checking");
         let checked = check_folder(&folder, &|name, done, all| {
             progress.say(format!("checking {name}/, {done} of {all}"));
         });
@@ -123,17 +138,68 @@ impl Check {
                 "a running node mends this from its peers when it reads there: ask it for `synod chain block {block}`, and \
                  check again"
             ),
-            (None, "snapshots/") => "the node replaces it with its next snapshots".to_owned(),
+            (None, "node.toml" | "validator.key") => {
+                "correct the file, or restore it from a backup".to_owned()
+            }
+            (None, "votes/") => {
+                "restart the node; if it is a member, `synod doctor` then says how it gets its vote back"
+                    .to_owned()
+            }
+            (None, "index/accounts/") => format!(
+                "stop the node, run `rm -r {}`, and start it: it makes the accounts again",
+                shell_word(folder.join("index/accounts").display().to_string())
+            ),
             (None, "blocks/" | "certificates/") => {
                 "restart the node: it fetches what is lost from its peers".to_owned()
             }
-            (None, file) if file.starts_with("certificates/") => {
+            (None, file) if file.starts_with("certificates/") && file.ends_with(".seg") => {
                 "nothing needs to be done: later certificates cover these blocks".to_owned()
             }
-            (None, _) => "restart the node: it checks its old segments in the background, and mends this one"
-                .to_owned(),
+            (None, _) => {
+                "restart the node: it checks its files in the background, and mends this one".to_owned()
+            }
         };
         Err(Failure::new(Exit::Verification, "damaged", "the folder is damaged").hint(hint))
+    }
+
+    fn archive(&self, context: &Context) -> Outcome<()> {
+        let path = &self.folder;
+        let network = archive_network(path).map_err(|error| failure(&error))?;
+        let nearby = [path.with_file_name(GENESIS_FILE), context.home()?.testnet().join(GENESIS_FILE)];
+        let genesis = match &self.genesis {
+            Some(file) => Some(
+                read_genesis_file(file).map_err(|error| Failure::usage("bad_genesis", error.to_string()))?,
+            ),
+            None => nearby
+                .iter()
+                .filter_map(|file| read_genesis_file(file).ok())
+                .find(|one| one.hash() == network),
+        };
+        let progress = context.output.progress("checking");
+        let checked =
+            Told(check_archive(path, genesis.as_ref(), &tell(&progress)).map_err(|error| failure(&error))?);
+        drop(progress);
+        if !checked.0.is_proven && checked.0.first <= checked.0.last {
+            context.output.warning(match genesis {
+                Some(_) => "its signatures were not checked, because it begins after a change of the committee",
+                None => "its signatures or its difficulty were not checked: name the network's genesis with --genesis",
+            });
+        }
+        context.output.result(&checked);
+        if checked.0.is_cut {
+            let failure = Failure::new(Exit::Verification, "incomplete_archive", "the archive is cut short");
+            return Err(failure.hint("export into it again, which completes it, or use another copy"));
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Told<ArchiveCheck> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ArchiveCheck { first, last, is_cut, .. } = self.0;
+        let blocks = if last < first { "no blocks".to_owned() } else { format!("blocks {first} to {last}") };
+        let verdict = if is_cut { "the rest is incomplete" } else { "nothing is damaged" };
+        write!(formatter, "checked an archive with {blocks}: {verdict}")
     }
 }
 
@@ -155,12 +221,27 @@ impl fmt::Display for Told<FolderCheck> {
 
 impl Export {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
+        if let Some((from, to)) = self.from.zip(self.to).filter(|(from, to)| from > to) {
+            let failure = Failure::usage("reversed_range", format!("--from {from} is above --to {to}"));
+            return Err(failure.hint(format!("write --from {to} --to {from}")));
+        }
         let (folder, progress) = (node_folder(&self.folder, context)?, context.output.progress("exporting"));
         let selection = Selection { after: self.after, from: self.from.map(Height), to: self.to.map(Height) };
         let is_partial = selection.after.is_some() || selection.from.is_some();
         let exported = export_chain(&folder, &self.archive, &selection, &tell(&progress))
-            .map_err(|error| failure(&error))?;
+            .map_err(|error| match error {
+                ArchiveError::Incomplete { .. } | ArchiveError::Damaged(_) => failure(&error).hint(format!(
+                    "`synod chain check {}` says what to do; export again once the node has caught up, or from another node",
+                    shell_word(self.folder.display().to_string())
+                )),
+                ArchiveError::Refused { .. } => failure(&error).hint("this archive cannot be continued: name a new file"),
+                _ => failure(&error),
+            })?;
         drop(progress);
+        if exported.uncertified > 0 {
+            let blocks = count(exported.uncertified, "newer block");
+            context.output.warning(format!("left out for lack of a certificate in this folder: {blocks}"));
+        }
         if exported.first > Height(1) && !is_partial {
             context.output.warning(format!(
                 "this archive begins at block {}, so it cannot restore a chain alone",
@@ -174,7 +255,7 @@ impl Export {
 
 impl fmt::Display for Told<Exported> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Exported { blocks, first, last, bytes } = self.0;
+        let Exported { blocks, first, last, bytes, .. } = self.0;
         if last < first {
             return write!(formatter, "the archive is empty: this node has no settled block from {first} on");
         }

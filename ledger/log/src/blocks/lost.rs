@@ -1,4 +1,4 @@
-//! Restores lost blocks in a damaged log from peers' copies.
+//! Restores lost blocks in a damaged log from peers' copies. The node uses none of these ways any more.
 //!
 //! **Which blocks are lost** follows from hashes alone. Each block names its parent, from the last good
 //! frame's tip downwards. So the height and hash of the first missing block are known, and the peer that
@@ -44,6 +44,9 @@ pub type FetchedBlocks = BTreeMap<BlockHash, Fetched>;
 impl<D: Disk> DamagedBlockLog<D> {
     /// Walks down the chain from `from` and returns the first block that the log does not hold; `None` when
     /// it holds all of them.
+    #[deprecated(
+        note = "cut a damaged tail with `cut_at_damage`, and mend an old segment with `mend_segment`"
+    )]
     pub fn first_lost(&self, from: Tip) -> Option<Tip> {
         let mut at = from;
         while let Some(below) = self.held_below(at) {
@@ -57,6 +60,9 @@ impl<D: Disk> DamagedBlockLog<D> {
     ///
     /// # Errors
     /// The disk's.
+    #[deprecated(
+        note = "cut a damaged tail with `cut_at_damage`, and mend an old segment with `mend_segment`"
+    )]
     pub fn repair_in_place(&mut self, fetched: &FetchedBlocks) -> Result<bool, BlockLogError> {
         for lost in self.lost().to_vec() {
             let Some(records) = self.lost_records(&lost, fetched)? else { continue };
@@ -73,6 +79,9 @@ impl<D: Disk> DamagedBlockLog<D> {
     ///
     /// # Errors
     /// [`BlockLogError::StillLost`], or the disk's.
+    #[deprecated(
+        note = "cut a damaged tail with `cut_at_damage`, and mend an old segment with `mend_segment`"
+    )]
     pub fn copy_chain<T: Disk>(
         &self,
         into: T,
@@ -87,6 +96,9 @@ impl<D: Disk> DamagedBlockLog<D> {
     ///
     /// # Errors
     /// The disk's.
+    #[deprecated(
+        note = "cut a damaged tail with `cut_at_damage`, and mend an old segment with `mend_segment`"
+    )]
     pub fn copy_before_damage<T: Disk>(
         &self,
         into: T,

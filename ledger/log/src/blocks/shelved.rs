@@ -93,10 +93,16 @@ impl<D: Disk> BlockLog<D> {
 
     /// Calls `each` with the first bytes of every block of the chain from height 1 on, in order.
     pub fn heads(&self, each: &mut dyn FnMut(&Head)) -> Result<(), BlockLogError> {
+        self.heads_from(Height(1), each)
+    }
+
+    /// The same from any height on.
+    pub fn heads_from(&self, from: Height, each: &mut dyn FnMut(&Head)) -> Result<(), BlockLogError> {
         let index = self.view.index();
-        let first = self.older().map_or(1, |_| index.first_height());
-        self.older()
-            .map_or(Ok(()), |older| older.rows(1..first, &mut |_, row| each(&head_of(&row.extra[8..]))))?;
+        let first = self.older().map_or(from.0, |_| index.first_height().max(from.0));
+        if let Some(older) = self.older() {
+            older.rows(from.0..first, &mut |_, row| each(&head_of(&row.extra[8..])))?;
+        }
         let (mut frame, mut payload) = (FrameNumber(0), Vec::new());
         for height in first..index.next_height() {
             let place =
@@ -146,6 +152,16 @@ impl<D: Disk> ReadOnlyBlocks<D> {
     /// How many frames after the seam are damaged.
     pub fn damaged(&self) -> u64 {
         self.frames.damaged()
+    }
+
+    /// See [`ReadOnlyLog::ends_early`].
+    pub fn ends_early(&self) -> bool {
+        self.frames.ends_early()
+    }
+
+    /// The first bytes of a shelved block. A shelf that keeps headers has them for removed blocks, too.
+    pub fn shelved_head(&self, height: Height) -> Result<Head, BlockLogError> {
+        Ok(head_of(&self.older.row(height)?.1.extra[8..]))
     }
 
     /// The heights of the chain.

@@ -2,6 +2,8 @@
 //! hashes down from the last good tip, and are fetched from "peers". Then the log is repaired in place. If a lost block
 //! had left the chain and no peer has it, a copy of the chain replaces the log.
 
+#![allow(deprecated)]
+
 use std::collections::BTreeMap;
 
 use synod_log::blocks::{

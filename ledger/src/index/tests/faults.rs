@@ -94,7 +94,7 @@ fn a_full_disk_at_any_step_loses_nothing() {
 }
 
 #[test]
-fn a_flipped_bit_in_a_table_is_an_error_and_never_an_answer() {
+fn a_flipped_bit_in_a_table_is_never_an_answer_and_the_table_is_made_again() {
     let (story, mut noticed) = (Story::new(20, None), 0);
     for seed in 0..12 {
         let (disk, mut choices) = (SimDisk::new(seed), Choices::new(seed));
@@ -106,7 +106,11 @@ fn a_flipped_bit_in_a_table_is_an_error_and_never_an_answer() {
         assert!(past.flip(name, choices.below(past.bytes(name).unwrap().len() as u64), 4));
         let machine = Machine::start(&disk).unwrap();
         let is_right = catch_unwind(AssertUnwindSafe(|| machine.compare(&story))).is_ok();
-        assert!(is_right || machine.ledger.index_failure().is_some(), "seed {seed}");
+        let reader = machine.ledger.reader();
+        assert!(is_right || reader.damaged_table().is_some(), "seed {seed}");
+        reader.rebuild_table(&|| true).unwrap();
+        machine.compare(&story);
+        assert_eq!((reader.damaged_table(), machine.ledger.index_failure()), (None, None));
         noticed += u32::from(!is_right);
     }
     assert!(noticed > 0);

@@ -24,7 +24,7 @@ const CHAIN_AHEAD_SECONDS: u64 = 60;
 /// How many pairs of nodes a sentence names.
 const PAIRS: usize = 3;
 /// Problems of a node's own machine, which that node names best.
-const OF_A_MACHINE: [&str; 4] = ["disk_full", "disk_low", "disorder", "alone_in_view"];
+const OF_A_MACHINE: [&str; 5] = ["disk_full", "disk_low", "job_failing", "disorder", "alone_in_view"];
 
 /// One node that was asked for its status.
 #[derive(Debug, Clone)]

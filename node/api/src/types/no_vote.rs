@@ -15,7 +15,7 @@ pub enum NoVote {
     NoMember,
     /// It was made to lie, on a test network.
     Lied,
-    /// It has no `votes/`, or one without an owner.
+    /// It has no `votes/`, or one that is damaged or has no owner.
     Missing,
     /// A peer has shown a signature that the folder cannot account for.
     Outdated,
@@ -68,7 +68,7 @@ impl fmt::Display for NoVote {
         formatter.write_str(match self {
             Self::NoMember => "validator.key is not the key of a member",
             Self::Lied => "the member has lied (`synod testnet attack`), so its votes are void",
-            Self::Missing => "the record of promises (votes/) is missing",
+            Self::Missing => "the record of promises (votes/) is missing or damaged",
             Self::Outdated => "the record of promises (votes/) was outdated, as in a restored copy",
             Self::OtherKey => "the record of promises (votes/) was made for another key",
             Self::OtherIncarnation => "the record of promises (votes/) was made for another incarnation",

@@ -252,7 +252,14 @@ where
             replaced_by: None,
             tip_height,
         };
-        if let Some(located) = self.chain.reader().transaction(&id).map_err(refusals::internal)? {
+        let located = match self.chain.reader().transaction(&id) {
+            // One that waits in the pool is in no damaged table. It may also have got its block just now.
+            Err(_) if self.intake.pool.lock().find(id).is_some() => None,
+            located => {
+                located.or_else(|_| self.chain.reader().transaction(&id)).map_err(refusals::internal)?
+            }
+        };
+        if let Some(located) = located {
             let block = self.chain.reader().block_at(located.height).map_err(refusals::internal)?;
             // A reorganisation in between may have put another block there.
             let included = |block: &Block| Some(block.transactions.get(located.index as usize)?.id(genesis));
@@ -607,7 +614,8 @@ impl<D: Disk> NodeBackend<D> {
                         return Ok((block.height(), hash));
                     }
                 }
-                return Err(self.missing(&reference));
+                let damage = self.chain.reader().damaged_table();
+                return Err(damage.map_or_else(|| self.missing(&reference), refusals::internal));
             }
         };
         let is_kept = |_: &BlockHash| height == Height(0) || height >= self.chain.reader().base();

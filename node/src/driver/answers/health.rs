@@ -34,6 +34,8 @@ where
         let waited_ms = oldest.map_or(0, |since| node.clock.wall().0.saturating_sub(since.0));
         let help = "How long the oldest payment has waited that a block could take";
         gauge(encoder, "synod_pool_oldest_seconds", help, waited_ms / 1_000)?;
+        let jobs = node.chain.jobs.seconds().map(|(job, seconds)| ([("task", job)], seconds));
+        gauges(encoder, "synod_job_failing_seconds", "For how long a background job has been failing", jobs)?;
 
         let Some(side) = node.side.committee() else { return Ok(()) };
         members(encoder, &side.view(&node.peers, &node.chain.reader().head()))?;

@@ -26,6 +26,7 @@ pub(super) fn no_block(reference: &BlockReference) -> Refusal {
 pub(super) fn pruned(kept: Height) -> Refusal {
     Refusal::new(ErrorCode::Pruned, format!("pruned: this node keeps blocks from height {kept} on"))
         .hint("ask a node that has the whole chain")
+        .details(serde_json::json!({ "first_height": kept }))
 }
 
 /// The state at a block that left the chain is not kept.
@@ -40,7 +41,7 @@ pub(super) fn not_on_best_chain(hash: BlockHash) -> Refusal {
 /// The state at a height is not kept.
 pub(super) fn no_state(error: NoState) -> Refusal {
     let code = match error {
-        NoState::Pruned { .. } => ErrorCode::Pruned,
+        NoState::Pruned { .. } | NoState::Code(_) => ErrorCode::Pruned,
         NoState::Future { .. } => ErrorCode::NotFound,
         NoState::Unreadable { .. } => return internal(error),
     };

@@ -1,6 +1,7 @@
 //! Answers `synod_status`.
 
 use std::collections::BTreeMap;
+use std::time::Instant;
 
 use synod_ledger::Executed;
 use synod_ledger::disk::Disk;
@@ -130,7 +131,11 @@ where
         let disk = space::free(&self.config.folder).and_then(|free| diagnosis::of_disk(name, free));
         let disorder =
             (faults::disorder() != (0, 0)).then(|| diagnosis::of_disorder(name, faults::disordered()));
-        disk.into_iter().chain(disorder).collect()
+        // No answer names a path (RPC-6).
+        let (folder, mut jobs) =
+            (self.config.folder.join(""), self.chain.jobs.concerns(name, Instant::now()));
+        jobs.iter_mut().for_each(|job| job.sentence = job.sentence.replace(&*folder.to_string_lossy(), ""));
+        disk.into_iter().chain(disorder).chain(jobs).collect()
     }
 
     /// The height that the network has reached, if this node lags: by its ordering's knowledge, or by the word of more

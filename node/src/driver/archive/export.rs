@@ -1,22 +1,34 @@
 //! Writes the settled blocks of a node's folder into an archive. It changes nothing there, so the node may run.
+//!
+//! It proves what it writes as an import does, by links, certificates and work, and executes nothing.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{BufWriter, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use serde::Serialize;
-use synod_consensus_core::committee::Certificate;
+use synod_consensus_core::committee::{Certificate, Succession};
 use synod_ledger::disk::RealDisk;
 use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip};
 use synod_ledger::log::shelf::{Shelf, Summary};
-use synod_types::{Genesis, Height};
+use synod_types::{Block, Genesis, Height};
 
-use super::file::{Archive, BLOCK, CERTIFICATE, Entry, beginning, entry};
+use super::check::End;
+use super::file::{Archive, BLOCK, CERTIFICATE, beginning, entry};
+use super::proving::Prover;
 use super::{ArchiveError, Reached, failed, of_node, refused};
+use crate::driver::committee::epoch_ends::{next_record, stored_ends};
 use crate::driver::committee::old_certificates::all_in;
-use crate::driver::inspect::logs::{read_blocks, read_certificates};
+use crate::driver::inspect::logs::{known_height, read_blocks, read_certificates};
 use crate::home::read_genesis;
+
+/// A running node writes its certificates a moment after its blocks. An export looks for them so often, with this pause.
+const CERTIFICATE_TRIES: u32 = 8;
+const CERTIFICATE_PAUSE: Duration = Duration::from_millis(250);
+/// With more blocks above the last certificate, certificates are lost.
+const UNCERTIFIED: u64 = 16;
 
 /// The blocks to export. By default they are all that the archive lacks.
 #[derive(Debug, Clone, Default)]
@@ -40,6 +52,8 @@ pub struct Exported {
     pub last: Height,
     /// The size of the file.
     pub bytes: u64,
+    /// How many of the newest blocks were left out, because the folder has no certificate for them yet.
+    pub uncertified: u64,
 }
 
 /// Writes an archive, or continues the one at `path`. It is durable when this returns.
@@ -53,12 +67,12 @@ pub fn export_chain(
     reached: Reached<'_>,
 ) -> Result<Exported, ArchiveError> {
     let genesis = read_genesis(folder).map_err(of_node)?;
-    // Certificates first: the blocks that they name are in the log by then.
-    let mut certificates = genesis.ordering.has_committee().then(|| Certified::read(folder)).transpose()?;
-    let (blocks, _) = read_blocks(folder)?;
-    let is_there = path.metadata().is_ok_and(|file| file.len() > 0);
-    let own = is_there.then(|| End::of(path, &genesis)).transpose()?;
-    let other = selection.after.as_ref().map(|after| End::of(after, &genesis)).transpose()?;
+    let mut source =
+        Source::read(folder, &genesis).map_err(|error| ArchiveError::Damaged(error.to_string()))?;
+    let (blocks, is_there) = (&source.blocks, path.metadata().is_ok_and(|file| file.len() > 0));
+    let end_of = |path: &Path| End::of(Archive::open(path, genesis.hash())?, None, reached);
+    let own = is_there.then(|| end_of(path)).transpose()?;
+    let other = selection.after.as_deref().map(end_of).transpose()?;
     let before = own.and_then(|own| own.last).or(other.and_then(|other| other.last));
     let from = before.map_or(selection.from.unwrap_or(blocks.heights().start).max(Height(1)), |last| {
         Height(last.height.0 + 1)
@@ -71,39 +85,29 @@ pub fn export_chain(
             "this archive goes on with block {from}: leave out --from, or name a new file"
         )));
     }
-    check_joins(&blocks, from, before)?;
-    let tip = blocks.heights().end.0.saturating_sub(1);
-    let settled = match &certificates {
-        Some(certificates) => certificates.newest.min(tip),
-        None => tip.saturating_sub(genesis.pow.settled_depth.saturating_sub(1)),
-    };
+    check_joins(blocks, from, before)?;
     let file =
         OpenOptions::new().write(true).create(true).truncate(false).open(path).map_err(failed(path))?;
     file.try_lock().map_err(|_| failed(path)(std::io::Error::other("another export is writing it")))?;
-    let mut out = Output::new(file, own.map_or(0, |own| own.offset), &genesis).map_err(failed(path))?;
-    let (wanted, mut last) = (selection.to.map_or(settled, |to| to.0), Height(from.0 - 1));
-    for height in (from.0..=settled).map(Height) {
-        if last.0 >= wanted {
-            break;
-        }
-        let block = blocks.block_at(height).map_err(of_node)?;
-        out.write(BLOCK, &block.bytes).map_err(failed(path))?;
-        let own = certificates
-            .as_mut()
-            .and_then(|all| all.take(height))
-            .filter(|own| own.statement.block_hash == block.block.hash);
-        own.iter().try_for_each(|own| out.write(CERTIFICATE, &own.to_bytes())).map_err(failed(path))?;
-        if own.is_some() || certificates.is_none() {
-            (last, out.proven) = (height, out.written);
-        }
-        reached("exporting", height, Height(settled.min(wanted)));
+    let mut out = Output::new(file, path, own.map_or(0, |own| own.offset), &genesis).map_err(failed(path))?;
+    let wanted = selection.to.unwrap_or(Height(u64::MAX));
+    let copied = source.copy(from..=wanted, &genesis, &mut out, reached);
+    let last = out.last.unwrap_or(Height(from.0 - 1));
+    let bytes = out.finish().map_err(failed(path))?;
+    let problem = match copied {
+        Err(error @ ArchiveError::File { .. }) => return Err(error),
+        Err(error) => Some(error.to_string()),
+        Ok(()) => source.shortfall(last).filter(|_| last < wanted),
+    };
+    if let Some(problem) = problem {
+        return Err(ArchiveError::Incomplete { last, problem });
     }
-    let bytes = out.finish(path).map_err(failed(path))?;
     Ok(Exported {
         blocks: last.0 + 1 - from.0,
         first: own.and_then(|own| own.first).unwrap_or(from),
         last,
         bytes,
+        uncertified: if last < wanted { source.settled.0.saturating_sub(last.0) } else { 0 },
     })
 }
 
@@ -122,9 +126,15 @@ fn check_joins(
         return Err(ArchiveError::Missing(problem));
     }
     let Some(before) = before else { return Ok(()) };
+    let read = |height| {
+        let problem = |error| format!("block {height} cannot be read: {error}");
+        blocks
+            .block_at(height)
+            .map_err(|error| ArchiveError::Incomplete { last: before.height, problem: problem(error) })
+    };
     let ours = match (heights.contains(&from), heights.contains(&before.height)) {
-        (true, _) => blocks.block_at(from).map_err(of_node)?.parent,
-        (_, true) => blocks.block_at(before.height).map_err(of_node)?.block.hash,
+        (true, _) => read(from)?.parent,
+        (_, true) => read(before.height)?.block.hash,
         _ => before.hash,
     };
     let differs =
@@ -132,64 +142,141 @@ fn check_joins(
     (ours == before.hash).then_some(()).ok_or_else(differs)
 }
 
-/// How far an archive goes.
-#[derive(Clone, Copy)]
-struct End {
-    first: Option<Height>,
-    /// Under a committee, the last block with a certificate.
-    last: Option<Tip>,
-    /// The end of that block's entries.
-    offset: u64,
+/// A node's chain as it was when the export began.
+struct Source {
+    blocks: ReadOnlyBlocks<RealDisk>,
+    certificates: Option<Certified>,
+    ends: Vec<Succession>,
+    /// The last block that may be settled.
+    settled: Height,
+    /// Whether the log has lost blocks above its tip.
+    is_cut: bool,
 }
 
-impl End {
-    fn of(path: &Path, genesis: &Genesis) -> Result<Self, ArchiveError> {
-        let mut archive = Archive::open(path, genesis.hash())?;
-        let (mut end, mut tip) = (Self { first: None, last: None, offset: archive.offset }, None);
-        while let Some(entry) = archive.next()? {
-            if let Entry::Block(block) = &entry {
-                (end.first, tip) = (
-                    end.first.or(Some(block.height())),
-                    Some(Tip { height: block.height(), hash: block.hash() }),
-                );
-            }
-            if matches!(entry, Entry::Certificate(_)) || !genesis.ordering.has_committee() {
-                (end.last, end.offset) = (tip, archive.offset);
+impl Source {
+    fn read(folder: &Path, genesis: &Genesis) -> Result<Self, ArchiveError> {
+        // These first: the blocks that they name are in the log by then.
+        let mut certificates =
+            genesis.ordering.has_committee().then(|| Certified::read(folder)).transpose()?;
+        let known = known_height(folder).0.max(certificates.as_ref().map_or(0, |all| all.newest));
+        let (blocks, _) = read_blocks(folder)?;
+        let tip = blocks.heights().end.0.saturating_sub(1);
+        for _ in 0..CERTIFICATE_TRIES {
+            if let Some(all) = certificates.as_mut().filter(|all| all.newest < tip) {
+                std::thread::sleep(CERTIFICATE_PAUSE);
+                *all = Certified::read(folder)?;
             }
         }
-        Ok(Self { first: end.first.filter(|_| end.last.is_some()), ..end })
+        let unsettled = if certificates.is_some() { 0 } else { genesis.pow.settled_depth.saturating_sub(1) };
+        let is_cut = blocks.damaged() > 0 || blocks.ends_early() || known > tip;
+        let (ends, settled) = (stored_ends(folder, genesis), Height(tip.saturating_sub(unsettled)));
+        Ok(Self { blocks, certificates, ends, settled, is_cut })
+    }
+
+    /// Why an archive that ends at this block lacks settled ones.
+    fn shortfall(&self, last: Height) -> Option<String> {
+        if self.is_cut {
+            let next = self.blocks.heights().end.max(Height(1));
+            return Some(format!("the node's log is damaged, or lacks settled blocks, from block {next} on"));
+        }
+        let certificates = self.certificates.as_ref().filter(|all| all.newest <= self.settled.0)?;
+        let is_lost = last.0 < certificates.newest || self.settled.0 > last.0.saturating_add(UNCERTIFIED);
+        is_lost.then(|| format!("the certificates of the blocks up to {} are missing", self.settled))
+    }
+
+    fn block(&self, height: Height) -> Result<Block, ArchiveError> {
+        let stored = self
+            .blocks
+            .block_at(height)
+            .map_err(|error| refused(height, format!("cannot be read: {error}")))?;
+        Block::from_bytes(&stored.bytes)
+            .map_err(|error| refused(height, format!("cannot be decoded: {error}")))
+    }
+
+    fn prover(&self, from: Height, genesis: &Genesis) -> Result<Prover, ArchiveError> {
+        let first = self.block(from)?;
+        let base = Height(from.0.saturating_sub(first.commitment.position.slot.0));
+        let stored = self.ends.iter().find(|end| end.next.base == base).map(|end| end.next.clone());
+        let prover =
+            Prover::before(&first, Some(genesis), stored.or_else(|| next_record(&self.block(base).ok()?)))?;
+        prover
+            .knows_rules()
+            .then_some(prover)
+            .ok_or_else(|| refused(from, "is of a committee whose record is lost"))
+    }
+
+    /// Writes the settled blocks of a range, and those up to the next certificate.
+    fn copy(
+        &mut self,
+        range: std::ops::RangeInclusive<Height>,
+        genesis: &Genesis,
+        out: &mut Output,
+        reached: Reached<'_>,
+    ) -> Result<(), ArchiveError> {
+        let (from, wanted) = (*range.start(), self.settled.min(*range.end()));
+        if from > wanted {
+            return Ok(());
+        }
+        let mut prover = self.prover(from, genesis)?;
+        while prover.proven < wanted && prover.tip.height < self.settled {
+            let height = Height(prover.tip.height.0 + 1);
+            let block = self.block(height)?;
+            prover.block(&block)?;
+            out.write(BLOCK, &block.to_bytes())?;
+            let of_end =
+                || self.ends.iter().find(|end| end.next.base == height).map(|end| end.certificate.clone());
+            let own = self.certificates.as_mut().and_then(|all| all.take(height)).or_else(of_end);
+            if let Some(own) = own.filter(|own| own.statement.block_hash == prover.tip.hash) {
+                prover.certificate(&own)?;
+                out.write(CERTIFICATE, &own.to_bytes())?;
+            }
+            if prover.proven == height {
+                (out.last, out.proven) = (Some(height), out.written);
+            }
+            reached("exporting", height, wanted);
+        }
+        Ok(())
     }
 }
 
 struct Output {
     file: BufWriter<File>,
+    path: PathBuf,
+    /// The last block that was written and proven.
+    last: Option<Height>,
     written: u64,
     /// The archive is cut here at the end, because no certificate follows the later blocks.
     proven: u64,
 }
 
 impl Output {
-    fn new(mut file: File, offset: u64, genesis: &Genesis) -> std::io::Result<Self> {
+    fn new(mut file: File, path: &Path, offset: u64, genesis: &Genesis) -> std::io::Result<Self> {
         file.set_len(offset)?;
         file.seek(SeekFrom::Start(offset))?;
         if offset == 0 {
             file.write_all(&beginning(genesis.hash()))?;
         }
         let written = file.stream_position()?;
-        Ok(Self { file: BufWriter::with_capacity(1 << 20, file), written, proven: written })
+        Ok(Self {
+            file: BufWriter::with_capacity(1 << 20, file),
+            path: path.to_owned(),
+            last: None,
+            written,
+            proven: written,
+        })
     }
 
-    fn write(&mut self, kind: u8, bytes: &[u8]) -> std::io::Result<()> {
+    fn write(&mut self, kind: u8, bytes: &[u8]) -> Result<(), ArchiveError> {
         let entry = entry(kind, bytes);
         self.written += entry.len() as u64;
-        self.file.write_all(&entry)
+        self.file.write_all(&entry).map_err(failed(&self.path))
     }
 
-    fn finish(self, path: &Path) -> std::io::Result<u64> {
+    fn finish(self) -> std::io::Result<u64> {
         let file = self.file.into_inner()?;
         file.set_len(self.proven)?;
         file.sync_all()?;
-        File::open(std::path::absolute(path)?.parent().unwrap_or(path))?.sync_all()?;
+        File::open(std::path::absolute(&self.path)?.parent().unwrap_or(&self.path))?.sync_all()?;
         Ok(self.proven)
     }
 }

@@ -44,7 +44,7 @@ pub(in crate::driver) fn whole_archive(genesis: B256, entries: &[Entry]) -> Vec<
 }
 
 /// Reads an archive from its beginning.
-pub(super) struct Archive {
+pub(in crate::driver) struct Archive {
     path: PathBuf,
     file: BufReader<File>,
     /// The end of the last whole entry.
@@ -54,13 +54,20 @@ pub(super) struct Archive {
 }
 
 impl Archive {
-    pub(super) fn open(path: &Path, genesis: B256) -> Result<Self, ArchiveError> {
+    pub(in crate::driver) fn open(path: &Path, genesis: B256) -> Result<Self, ArchiveError> {
+        match Self::open_any(path)? {
+            (archive, found) if found == genesis => Ok(archive),
+            (archive, _) => Err(archive.unreadable("this is an archive of another network".to_owned())),
+        }
+    }
+
+    /// Also returns the hash of its genesis.
+    pub(super) fn open_any(path: &Path) -> Result<(Self, B256), ArchiveError> {
         let file = BufReader::with_capacity(1 << 20, File::open(path).map_err(failed(path))?);
         let mut archive = Self { path: path.to_owned(), file, offset: 44, is_cut: false };
-        let (found, expected) = (archive.read(44)?, beginning(genesis));
+        let (found, expected) = (archive.read(44)?, beginning(B256::ZERO));
         let problem = match found.len() {
-            44 if found == expected => return Ok(archive),
-            44 if found[..12] == expected[..12] => "this is an archive of another network",
+            44 if found[..12] == expected[..12] => return Ok((archive, B256::from_slice(&found[12..]))),
             44 if found.starts_with(MAGIC) => "a later version of synod wrote this archive: update synod",
             _ if [&[0x1f, 0x8b][..], &[0x28, 0xb5, 0x2f, 0xfd], b"\xfd7zXZ", b"PK"]
                 .iter()
@@ -74,7 +81,7 @@ impl Archive {
     }
 
     /// The next entry; `None` at the end.
-    pub(super) fn next(&mut self) -> Result<Option<Entry>, ArchiveError> {
+    pub(in crate::driver) fn next(&mut self) -> Result<Option<Entry>, ArchiveError> {
         let head = self.read(5)?;
         let [kind, length @ ..]: [u8; 5] = head[..].try_into().unwrap_or_default();
         let length = u32::from_be_bytes(length) as usize;

@@ -12,7 +12,7 @@ use serde::Serialize;
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::disk::{Folders, RealFolders};
 use synod_ledger::log::blocks::{OpenedBlocks, begin_copy, forget_replaced, replace_by_copy};
-use synod_ledger::{AppendError, Ledger, Reader};
+use synod_ledger::{AppendError, Floor, Ledger, Reader};
 use synod_types::{B256, Block, Genesis, Height};
 
 use super::file::{Archive, Entry};
@@ -24,6 +24,7 @@ use crate::driver::committee::open_certificates;
 use crate::driver::start::{INDEX, INDEX_COPY, NodeError, open_ledger, open_stores};
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::NodeDisk;
+use crate::driver::storage::floor;
 use crate::driver::storage::history::{BLOCKS, SharedBlocks};
 use crate::driver::storage::open::{open_log, open_own_log};
 use crate::home::Home;
@@ -63,7 +64,7 @@ pub fn import_chain(
     let home = Home::open(folder).map_err(of_node)?;
     let (genesis, config) = (home.genesis(), Config::read(&folder.join("node.toml")).map_err(of_node)?);
     let archives = Archives::sorted(paths, genesis.hash())?;
-    let log = whole(open_own_log(&config, genesis, &mut |_| {})?)?;
+    let log = open_own_log(&config, genesis, &mut |_| {})?;
     let stores = open_stores(&config, genesis, log, &Stop::new())?;
     let certificates =
         genesis.ordering.has_committee().then(|| open_certificates(folder, config.storage.sync));
@@ -102,6 +103,7 @@ pub fn import_chain(
     }
     target.commit()?;
     drop((target, own, stores));
+    floor::write(&config.folder, Floor::default())?;
     // The old index goes first. After a crash in between, the next start makes a new one from whichever log it finds.
     folders
         .remove_folder(INDEX)
@@ -113,18 +115,6 @@ pub fn import_chain(
     forget_replaced(&folders, BLOCKS).map_err(of_node)?;
     let height = proven.max(tip);
     Ok(Imported { newer: height.0 - tip.0, older: base.0, height, is_cut, ..Imported::default() })
-}
-
-fn whole(
-    opened: OpenedBlocks<NodeDisk>,
-) -> Result<synod_ledger::log::blocks::BlockLog<NodeDisk>, ArchiveError> {
-    match opened {
-        OpenedBlocks::Whole(log, _) => Ok(log),
-        OpenedBlocks::Damaged(_) => Err(of_node(NodeError::Damaged(
-            "start the node once, which repairs it; or move blocks/ away, and import the whole chain"
-                .to_owned(),
-        ))),
-    }
 }
 
 /// The files, by their first blocks.
@@ -225,7 +215,11 @@ impl Target {
         certificates: Option<Certificates<NodeDisk>>,
     ) -> Result<Self, ArchiveError> {
         let copy = begin_copy(&RealFolders(config.folder.clone()), BLOCKS).map_err(of_node)?;
-        let log = whole(open_log(config, genesis, &copy, &mut |_| {})?)?;
+        let OpenedBlocks::Whole(log, _) = open_log(config, genesis, &copy, &mut |_| {})? else {
+            return Err(of_node(NodeError::Damaged(
+                "a new log cannot be read back: check the disk".to_owned(),
+            )));
+        };
         let (ledger, blocks) = open_ledger(config, genesis, log, INDEX_COPY, |options| options)?;
         Ok(Self::new(ledger, blocks, certificates))
     }

@@ -2,8 +2,10 @@
 //!
 //! - [`mod@file`]: the format.
 //! - [`export`]: writes one from a node's folder, while the node may run.
+//! - [`check`]: reads one without a node.
 //! - [`import`]: reads some into a stopped node's folder. [`proving`] first checks that their blocks are the network's.
 
+mod check;
 mod export;
 pub(super) mod file;
 mod import;
@@ -13,6 +15,7 @@ use std::path::{Path, PathBuf};
 
 use synod_types::Height;
 
+pub use self::check::{ArchiveCheck, archive_network, check_archive};
 pub use self::export::{Exported, Selection, export_chain};
 pub use self::import::{Imported, import_chain};
 use super::start::NodeError;
@@ -53,6 +56,17 @@ pub enum ArchiveError {
     /// Blocks that are needed are not there.
     #[error("{0}")]
     Missing(String),
+    /// The logs in the node's folder cannot be read at all.
+    #[error("{0}")]
+    Damaged(String),
+    /// An export has not reached its last block. What it wrote is proven.
+    #[error("the archive is incomplete, and ends at block {last}: {problem}")]
+    Incomplete {
+        /// The archive's last block.
+        last: Height,
+        /// The problem.
+        problem: String,
+    },
 }
 
 fn failed(path: &Path) -> impl Fn(std::io::Error) -> ArchiveError {

@@ -2,16 +2,17 @@
 
 use std::collections::VecDeque;
 
-use synod_consensus_core::committee::{Certificate, Committee, Succession};
+use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, Succession};
 use synod_consensus_core::pow::header::{MEDIAN_SPAN, check_work, is_too_early, median_time};
-use synod_consensus_core::pow::{HashedHeader, Rules};
-use synod_ledger::execution::committee::record_in_body;
+use synod_consensus_core::pow::{HashedHeader, Rules, Target};
+use synod_ledger::execution::genesis_block;
 use synod_ledger::log::blocks::Tip;
 use synod_ledger::{BlockHistory, Reader};
-use synod_types::{B256, Block, Height, Transaction};
+use synod_types::{B256, Block, Genesis, Height};
 
 use super::{ArchiveError, of_node, refused};
 use crate::driver::clock::Clock;
+use crate::driver::committee::epoch_ends::next_record;
 use crate::driver::start::NodeError;
 
 /// Follows blocks upwards from one that is trusted.
@@ -23,11 +24,12 @@ pub(super) struct Prover {
     by: By,
 }
 
+/// Without the committee or the rules, only the form of a certificate or of the work is checked.
 enum By {
     /// The current committee, and the last block if it ends the epoch.
-    Certificates(Committee, Option<Box<Block>>),
+    Certificates(Option<Committee>, Option<Box<Block>>),
     /// The times of the last blocks, newest first.
-    Work(Box<Rules>, VecDeque<u32>),
+    Work(Option<Box<Rules>>, VecDeque<u32>),
 }
 
 impl Prover {
@@ -39,7 +41,7 @@ impl Prover {
         let header = |height| reader.header_at(Height(height)).map_err(of_node);
         let by = match reader.record_after(&head) {
             Some(record) => {
-                By::Certificates(Committee::new(reader.rules().genesis, record).map_err(of_node)?, None)
+                By::Certificates(Some(Committee::new(reader.rules().genesis, record).map_err(of_node)?), None)
             }
             None => {
                 let first = header(0)?.expect("there is a genesis block");
@@ -48,16 +50,47 @@ impl Prover {
                     .take(MEDIAN_SPAN)
                     .filter_map(|height| header(height).transpose());
                 let times = below.map(|header| Ok(header?.time)).collect::<Result<_, ArchiveError>>()?;
-                By::Work(Box::new(Rules::new(&reader.genesis().pow, &first).map_err(of_node)?), times)
+                By::Work(Some(Box::new(Rules::new(&reader.genesis().pow, &first).map_err(of_node)?)), times)
             }
         };
         Ok(Self { tip: Tip { height: head.height(), hash: head.hash }, proven: head.height(), by })
     }
 
+    /// Begins below any block. `record` is that of its epoch, unless that is the first one.
+    pub(super) fn before(
+        block: &Block,
+        genesis: Option<&Genesis>,
+        record: Option<EpochRecord>,
+    ) -> Result<Self, ArchiveError> {
+        let mut tip = Tip { height: Height(block.height().0.saturating_sub(1)), hash: block.header.parent };
+        let by = match genesis {
+            Some(genesis) if genesis.ordering.has_committee() => {
+                let is_first = block.commitment.position.epoch.0 == 0 || tip.height == Height(0);
+                let record = if is_first { EpochRecord::first(genesis) } else { record };
+                let committee = record.map(|record| Committee::new(genesis.hash(), record));
+                By::Certificates(committee.transpose().map_err(of_node)?, None)
+            }
+            Some(genesis) => {
+                let (first, mut times) = (genesis_block(genesis).header, VecDeque::new());
+                if tip.height == Height(0) {
+                    (tip.hash, times) = (first.hash(), [first.time].into());
+                }
+                By::Work(Some(Box::new(Rules::new(&genesis.pow, &first).map_err(of_node)?)), times)
+            }
+            None if block.header.bits == 0 => By::Certificates(None, None),
+            None => By::Work(None, VecDeque::new()),
+        };
+        Ok(Self { tip, proven: tip.height, by })
+    }
+
+    pub(super) fn knows_rules(&self) -> bool {
+        matches!(self.by, By::Certificates(Some(_), _) | By::Work(Some(_), _))
+    }
+
     /// Takes the block above the tip.
     pub(super) fn block(&mut self, block: &Block) -> Result<(), ArchiveError> {
         let height = block.height();
-        if block.header.parent != self.tip.hash {
+        if block.header.parent != self.tip.hash || self.tip.height.next() != Some(height) {
             return Err(refused(
                 height,
                 "does not follow the block below it: the archive is of another branch",
@@ -71,12 +104,22 @@ impl Prover {
             By::Certificates(_, end) => {
                 *end = (block.commitment.next_committee != B256::ZERO).then(|| Box::new(block.clone()));
             }
-            By::Work(rules, times) => {
-                let (header, median) = (&block.header, median_time(times.make_contiguous()));
-                let checked = check_work(&HashedHeader::new(*header), rules.limit());
-                let checked =
-                    checked.and_then(|_| rules.check_child(header, self.tip.height.0, times[0], median));
-                checked.map_err(|error| refused(height, format!("breaks the rules of mining: {error}")))?;
+            By::Work(None, _) => {
+                if !Target::from_compact(block.header.bits).is_ok_and(|target| target.is_met_by(block.hash()))
+                {
+                    return Err(refused(height, "lacks its proof of work"));
+                }
+                self.proven = height;
+            }
+            By::Work(Some(rules), times) => {
+                let (header, below) = (&block.header, self.tip.height.0);
+                let broken = |error| refused(height, format!("breaks the rules of mining: {error}"));
+                check_work(&HashedHeader::new(*header), rules.limit()).map_err(broken)?;
+                if let Some(parent_time) = times.front().copied() {
+                    let has_median = times.len() == MEDIAN_SPAN || times.len() as u64 > below;
+                    let median = if has_median { median_time(times.make_contiguous()) } else { 0 };
+                    rules.check_child(header, below, parent_time, median).map_err(broken)?;
+                }
                 if is_too_early(header.time, Clock::start().wall().seconds(), rules.future_limit_seconds) {
                     return Err(refused(height, "is from the future: check this machine's clock"));
                 }
@@ -100,15 +143,13 @@ impl Prover {
         if (statement.height, statement.block_hash) != (height, self.tip.hash) {
             return Err(wrong(&"it names another block"));
         }
-        match end.take().map(|block| *block) {
-            None => certificate.verify(committee).map_err(|error| wrong(&error))?,
-            Some(Block { header, commitment, transactions }) => {
-                let next = record_in_body(
-                    transactions.iter().map(Transaction::body),
-                    commitment.next_committee,
-                    height,
-                );
-                let next = next.ok_or_else(|| wrong(&"the block does not name the next committee"))?;
+        match (committee, end.take()) {
+            (None, _) => {}
+            (Some(committee), None) => certificate.verify(committee).map_err(|error| wrong(&error))?,
+            (Some(committee), Some(block)) => {
+                let next = next_record(&block)
+                    .ok_or_else(|| wrong(&"the block does not name the next committee"))?;
+                let Block { header, commitment, .. } = *block;
                 let succession = Succession { header, commitment, certificate: certificate.clone(), next };
                 *committee = succession.follow(committee).map_err(|error| wrong(&error))?;
             }

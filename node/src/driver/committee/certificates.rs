@@ -16,7 +16,9 @@ use crossbeam_channel::{Receiver, Sender, bounded, select};
 use synod_consensus_core::committee::{Certificate, MemberIndex};
 use synod_ledger::disk::{Disk, DiskError, DiskFile};
 use synod_ledger::log::shelf::Shelf;
-use synod_ledger::log::{FrameLog, FrameNumber, LogError, LogOptions, Opened, create, open_from};
+use synod_ledger::log::{
+    FrameLog, FrameNumber, LogError, LogOptions, Opened, create, open_from, restore_marker,
+};
 use synod_types::hash::sha256;
 use synod_types::{Height, codec};
 
@@ -76,8 +78,8 @@ where
     D: Disk + Send + 'static,
     D::File: Send + Sync,
 {
-    /// Opens the folder's log, or makes a new one. A damaged log is cut before the damage or replaced, because
-    /// members sign again.
+    /// Opens the folder's log, or makes a new one. A damaged log is cut before the damage, and the good
+    /// certificates after it are written again.
     ///
     /// # Errors
     /// The disk failed.
@@ -88,13 +90,23 @@ where
     where
         D: Clone,
     {
+        let mut saved = Vec::new();
         let (log, shelf) = loop {
+            if let Err(error @ LogError::Disk(_)) = restore_marker(&disk, &options) {
+                return Err(error);
+            }
             let shelf = open_shelf(disk.clone(), options)?;
             match open_from(disk.clone(), options, Some(shelf.seam()), &mut |_, _| {}) {
                 Ok(Opened::Whole(log, _)) => break (log, shelf),
                 Err(error @ LogError::Disk(_)) => return Err(error),
-                Ok(Opened::Damaged(log)) if shelf.seam() != shelf.floor() => log.cut()?,
-                Ok(Opened::Damaged(_)) | Err(_) => {
+                Ok(Opened::Damaged(log)) => {
+                    let later = (log.damage()[0].first.0..log.span().end.0).map(FrameNumber);
+                    saved.extend(
+                        later.filter_map(|frame| log.read(frame).ok()).flat_map(|good| decode(&good)),
+                    );
+                    log.cut()?;
+                }
+                Err(_) => {
                     for name in disk.list()? {
                         disk.remove(&name)?;
                     }
@@ -121,7 +133,9 @@ where
         let (queue, waiting) = bounded(QUEUE);
         let shared = Arc::new(Mutex::new(store));
         let (shelf, disk) = (Arc::new(shelf), Arc::new(disk));
-        Ok((Self { shared, writing: Arc::default(), shelf, disk, news: Arc::default(), queue }, waiting))
+        let certificates = Self { shared, writing: Arc::default(), shelf, disk, news: Arc::default(), queue };
+        saved.chunks(GROUP).try_for_each(|group| certificates.secure_all(group))?;
+        Ok((certificates, waiting))
     }
 
     /// Starts the writing thread.
@@ -175,11 +189,7 @@ where
             return Ok(false);
         }
         write_signers(&*self.disk, &self.newest_of_each_signer())?;
-        match self.shelf.shelve_next() {
-            // The next start cuts the log there.
-            Err(LogError::Damaged { .. }) => return Ok(false),
-            shelved => shelved?,
-        };
+        self.shelf.shelve_next()?;
         let (seam, mut store) = (self.shelf.seam(), self.store());
         store.frames.retain(|_, frame| *frame >= seam.frame);
         store.log.forget_below(seam.segment);
@@ -417,21 +427,12 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_log_of_certificates_is_begun_anew() {
+    fn a_damaged_log_of_certificates_loses_only_its_damaged_frames() {
         let disk = SimDisk::new(0);
-        written(&disk, &[1, 2]);
+        written(&disk, &[1]);
         written(&disk, &[3]);
-        for name in disk.list().unwrap() {
-            let file = Disk::open(&disk, &name).unwrap();
-            let half = synod_ledger::disk::DiskFile::length(&file).unwrap() / 64;
-            for offset in (0..half).step_by(97) {
-                synod_ledger::disk::DiskFile::write_at(&file, offset, &[0xee]).unwrap();
-            }
-        }
-        match Certificates::open(disk.clone(), options()) {
-            Ok((store, _waiting)) => assert_eq!(store.newest(), None),
-            Err(error) => panic!("{error}"),
-        }
+        assert!(disk.flip("0000000000.seg", 8_192 + 150, 1) && disk.flip("marker", 20, 1));
+        assert_eq!(heights(&Certificates::open(disk.clone(), options()).unwrap().0, 1), Some(3));
         written(&disk, &[4]);
         let (store, _waiting) = Certificates::open(disk, options()).unwrap();
         assert_eq!(store.newest(), Some(at(4)));

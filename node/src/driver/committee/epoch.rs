@@ -132,11 +132,16 @@ where
     /// a certificate is missing.
     pub(super) fn inherit_up_to(&self, height: Height) -> Option<Vec<Succession>> {
         let ends = self.successions(self.records().find(|record| record.base <= height)?.epoch)?;
+        self.inherit(ends.clone());
+        Some(ends)
+    }
+
+    /// Remembers the proven ends of the first epochs.
+    pub(super) fn inherit(&self, ends: Vec<Succession>) {
         let mut inherited = self.inherited.write().unwrap_or_else(PoisonError::into_inner);
         if ends.len() > inherited.len() {
-            *inherited = ends.clone().into();
+            *inherited = ends.into();
         }
-        Some(ends)
     }
 
     /// The records of all epochs, newest first, beginning with that of the next block.
@@ -211,7 +216,12 @@ where
         let later = self.records().filter(|record| record.epoch.0 > 0 && record.epoch <= epoch);
         let mut ends: Vec<Succession> = later.map(prove).collect::<Option<_>>()?;
         ends.reverse();
-        Some(ends)
+        // The records end early if an epoch's last block cannot be read.
+        let is_whole = match ends.first() {
+            Some(first) => first.next.epoch == Epoch(1),
+            None => epoch == Epoch(0) || self.record(Epoch(0)).is_some(),
+        };
+        is_whole.then_some(ends)
     }
 }
 

@@ -18,9 +18,9 @@ use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded, select};
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::Certificate;
-use synod_ledger::AppendError;
 use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::{SnapshotError, Snapshots};
+use synod_ledger::{AppendError, Floor};
 use synod_types::block::HEADER_LENGTH;
 use synod_types::codec::{self, BLOCK_LIMIT};
 use synod_types::{Block, BlockHash, Header, Height};
@@ -35,7 +35,7 @@ use crate::driver::chain::Chain;
 use crate::driver::execution::{Command, ExecutionError};
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
-use crate::driver::storage::past;
+use crate::driver::storage::{floor, past};
 use crate::network::{Demerit, Network, PeerName, Reply};
 
 /// The most headers in one answer.
@@ -45,7 +45,7 @@ const BLOCKS: u32 = 512;
 /// The most bytes of blocks in one answer. A single block may be longer.
 const BLOCKS_BYTES: usize = 4 * 1024 * 1024;
 /// The largest answer.
-pub(super) const ANSWER_LIMIT: usize = 8 * 1024 * 1024;
+pub(in crate::driver) const ANSWER_LIMIT: usize = 8 * 1024 * 1024;
 /// The pause before all peers are asked again.
 const PAUSE: Duration = Duration::from_millis(300);
 /// How many questions may wait. The network limits how many of them come from one peer.
@@ -215,7 +215,7 @@ pub(super) struct Fetching<D: Disk> {
     pub(super) snapshots: Arc<Snapshots<D>>,
     /// The settings that decide about a snapshot.
     pub(super) sync: SyncConfig,
-    /// Whether the node had no blocks at its start.
+    /// Whether the node had neither blocks nor snapshots at its start.
     pub(super) began_empty: bool,
     pub(super) certificates: Certificates<D>,
     /// The node's folder.
@@ -324,10 +324,12 @@ where
         match fetch_snapshot(self, &self.snapshots, self.chain.reader().genesis(), lowest) {
             Ok(Some(manifest)) => {
                 tracing::info!(height = %manifest.height(), "fetched a snapshot: the node restarts from it");
-                let base = self.chain.reader().base();
-                match (from > base).then(|| past::plan_move(&self.folder, base, from)) {
-                    Some(Err(error)) => self.stop.fail(error.to_string()),
-                    _ => self.stop.again(),
+                let base = self.chain.blocks().base_height().unwrap_or_default();
+                let planned = if from > base { past::plan_move(&self.folder, base, from) } else { Ok(()) };
+                let floor = Floor::default().at_least(manifest.height());
+                match planned.and_then(|()| floor::raise(&self.folder, floor)) {
+                    Err(error) => self.stop.fail(error.to_string()),
+                    Ok(()) => self.stop.again(),
                 }
                 true
             }
@@ -476,7 +478,12 @@ fn install(blocks: Vec<Block>, commands: &Sender<Command<Task>>, stop: &Stop) ->
 }
 
 /// A peer's answer, or `None` if there was none.
-pub(super) fn ask(network: &Network, runtime: &Handle, peer: PeerName, question: Question) -> Option<Answer> {
+pub(in crate::driver) fn ask(
+    network: &Network,
+    runtime: &Handle,
+    peer: PeerName,
+    question: Question,
+) -> Option<Answer> {
     match runtime.block_on(network.request(peer, Bytes::from(codec::encode(&question)))) {
         Ok(answer) => {
             let answer = Answer::from_bytes(&answer);

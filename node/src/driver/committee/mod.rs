@@ -22,7 +22,7 @@
 //! - `keys`: this node's validator key, and the next one. `membership`: asks peers who may vote. `seat`: whether this
 //!   node may.
 //! - `certificates`: the proofs that blocks are final. `fetch`: fetches blocks from peers, and serves them.
-//! - `old_certificates`: those in shelved segments. `refetch`: fetches the blocks of a damaged segment again.
+//! - `old_certificates`: those in shelved segments. `epoch_ends`: keeps those that end an epoch, and gets lost ones back.
 //! - `past`: the committee's part in snapshots and pruning. `snapshot_sync`: fetches a snapshot from peers.
 //!   `proof`: proves that a
 //!   snapshot's block is final.
@@ -34,6 +34,7 @@ mod checked;
 pub(super) mod contacts;
 pub(super) mod door;
 pub(super) mod epoch;
+pub(super) mod epoch_ends;
 pub(super) mod evidence;
 mod evidence_sync;
 mod execution;
@@ -52,7 +53,6 @@ mod payload;
 pub(super) mod proof;
 mod readiness;
 mod reads;
-pub(super) mod refetch;
 pub(super) mod seat;
 mod side;
 mod snapshot_sync;

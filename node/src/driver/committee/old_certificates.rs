@@ -34,7 +34,11 @@ fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
 }
 
 /// The lowest certificate from `height` on and below `end`. Damaged ones are left out.
-pub(super) fn lowest<D: Disk>(shelf: &Shelf<D>, height: Height, mut end: u64) -> Option<Certificate> {
+pub(in crate::driver) fn lowest<D: Disk>(
+    shelf: &Shelf<D>,
+    height: Height,
+    mut end: u64,
+) -> Option<Certificate> {
     let (mut best, mut segment) = (None, 0);
     // Heights mostly ascend with the segments, so the first one that reaches the height is mostly the only one to read.
     while let Some(summary) = shelf.summaries(|all| {

@@ -1,4 +1,4 @@
-//! A committee's part in snapshots and pruning: the proof of a snapshot, the ends of epochs, and old certificates.
+//! A committee's part in snapshots and pruning: the proof of a snapshot, and old certificates.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -9,13 +9,9 @@ use synod_types::{B256, Commitment, Height};
 use super::certificates::Certificates;
 use super::epoch::Epochs;
 use super::proof::{LINKS, Proof};
-use crate::driver::archive::file::{Entry, whole_archive};
 use crate::driver::chain::Chain;
 use crate::driver::start::NodeError;
 use crate::driver::storage::disk::NodeDisk;
-
-/// The folder for the last block of each epoch, once the blocks around it are pruned.
-const EPOCHS: &str = "epochs";
 
 #[derive(Clone)]
 pub(in crate::driver) struct CommitteePast {
@@ -47,30 +43,17 @@ impl CommitteePast {
         )
     }
 
-    /// Keeps the epochs' last blocks up to a height, with their certificates. Returns false if one of them is missing.
-    pub(in crate::driver) fn keep_ends(&self, floor: Height) -> Result<bool, NodeError> {
-        let Some(ends) = self.epochs.inherit_up_to(floor) else { return Ok(false) };
-        let (folder, reader) = (self.folder.join(EPOCHS), self.chain.reader());
-        for end in ends.into_iter().filter(|end| end.next.base > reader.base()) {
-            let path = folder.join(format!("{}.synod", end.next.base));
-            let Some(block) = reader.block_at(end.next.base)?.filter(|_| !path.exists()) else { continue };
-            let entries = [Entry::Block(Box::new(block)), Entry::Certificate(end.certificate)];
-            let written = std::fs::create_dir_all(&folder)
-                .and_then(|()| std::fs::File::open(&self.folder)?.sync_all())
-                .and_then(|()| {
-                    synod_files::write::replace(&path, &whole_archive(reader.rules().genesis, &entries))
-                });
-            written.map_err(|error| NodeError::Folder { path, problem: error.to_string() })?;
-        }
-        Ok(true)
+    /// Whether the snapshot that is due at a height must wait for more blocks: up to its certificate, or into the next epoch.
+    pub(in crate::driver) fn is_too_early_for(&self, height: Height) -> bool {
+        let head = self.chain.reader().head();
+        let ends_an_epoch = height == head.height() && head.commitment.next_committee != B256::ZERO;
+        ends_an_epoch
+            || self.certificates.covering(height).is_some_and(|one| one.statement.height > head.height())
     }
 
     /// Removes the segments whose certificates are all below a height.
     pub(in crate::driver) fn remove_below(&self, height: Height) -> Result<(), NodeError> {
-        match self.certificates.remove_below(height) {
-            Err(LogError::Disk(error)) if error.is_no_space() => Ok(()),
-            removed => removed.map_err(NodeError::Certificates),
-        }
+        self.certificates.remove_below(height).map_err(NodeError::Certificates)
     }
 
     /// Shelves a segment of certificates. Returns whether one was due.

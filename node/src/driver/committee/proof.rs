@@ -28,7 +28,7 @@ impl Proof {
     }
 
     /// Reads canonical bytes.
-    pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+    pub(in crate::driver) fn from_bytes(bytes: &[u8]) -> Option<Self> {
         codec::decode::<Self, PROOF_LIMIT>(bytes).ok()
     }
 

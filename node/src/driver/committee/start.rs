@@ -157,7 +157,7 @@ impl<'a> Wiring<'a> {
         let inherited = inherited(&shared.chain, &snapshots, &certificates)?;
         let epochs = Epochs::new(Arc::clone(&shared.chain), certificates.clone(), inherited);
         let (checked, syncs) = (CheckedPayloads::default(), SyncTimes::default());
-        let began_empty = shared.chain.reader().head().height() == Height(0);
+        let began_empty = shared.chain.reader().head().height() == Height(0) && snapshots.newest().is_none();
         Ok(Self {
             config,
             genesis,
@@ -427,7 +427,7 @@ pub(in crate::driver) fn open_certificates(
 }
 
 /// The earlier epochs, for a node that lacks its first blocks. The certificate that proves its newest snapshot
-/// joins this node's own certificates.
+/// joins this node's own certificates. Without a whole proof, they are restored later ([`super::epoch_ends`]).
 pub(in crate::driver) fn inherited(
     chain: &Chain<NodeDisk>,
     snapshots: &Snapshots<NodeDisk>,
@@ -437,8 +437,7 @@ pub(in crate::driver) fn inherited(
     if base == Height(0) {
         return Ok(Vec::new());
     }
-    let is_usable =
-        |manifest: &&Manifest| manifest.height() >= base && chain.is_best(manifest.height(), manifest.hash());
+    let is_usable = |manifest: &&Manifest| chain.is_best(manifest.height(), manifest.hash());
     let read = |manifest: &Manifest| {
         let proof = Proof::from_bytes(&snapshots.proof(manifest.height()).ok()?)?;
         proof.proves(chain.reader().genesis(), manifest.height(), manifest.hash()).then_some(proof)
@@ -446,9 +445,7 @@ pub(in crate::driver) fn inherited(
     let Some(Proof { ends, certificate, .. }) =
         snapshots.manifests().iter().rev().filter(is_usable).find_map(read)
     else {
-        let problem = "blocks/ lacks the first blocks, and no snapshot with a whole proof is left: remove blocks/, index/ and \
-                       snapshots/, and the node syncs again";
-        return Err(NodeError::Damaged(problem.to_owned()));
+        return Ok(Vec::new());
     };
     let is_newer = |newest: &Certificate| newest.statement.height >= certificate.statement.height;
     if !certificates.newest().as_ref().is_some_and(is_newer) {

@@ -22,6 +22,7 @@ use super::survey::SyncTimes;
 use crate::driver::ordering::RecordJournal;
 use crate::driver::start::{NodeError, random};
 use crate::driver::storage::disk::{NodeDisk, open_disk};
+use crate::driver::storage::past::failed;
 use crate::driver::storage::records::DiskRecords;
 
 /// A member's journal in its folder.
@@ -71,6 +72,17 @@ impl Stored {
         let (log, records) =
             DiskRecords::open(open_disk(path, sync)?, LogOptions::votes(Salt(random()?)), |all| all)?;
         Ok(Self { log, records: newest(records) })
+    }
+
+    /// The same; `None` if it is damaged. It then counts as missing, and stays until a rejoin puts it aside (GEN-3).
+    pub(super) fn open_if_whole(path: &Path, sync: bool) -> Result<Option<Self>, NodeError> {
+        match Self::open(path, sync) {
+            Err(NodeError::Records(error)) if error.is_damage() => {
+                tracing::error!(path = %path.display(), "this journal of votes is damaged, and is not used");
+                Ok(None)
+            }
+            opened => opened.map(Some),
+        }
     }
 
     pub(super) fn owner(&self) -> Option<Owner> {
@@ -130,7 +142,12 @@ impl VoteJournal {
 
     /// An empty journal for a node without a vote, in its folder.
     pub(super) fn of_follower(folder: &Path, sync: bool, epoch: Epoch) -> Result<Self, NodeError> {
-        Stored::open(&folder.join(FOLLOWER), sync)?.begin(Owner { incarnation: 0, epoch: Some(epoch) })
+        let path = folder.join(FOLLOWER);
+        let anew =
+            || std::fs::remove_dir_all(&path).map_err(failed(&path)).and_then(|()| Stored::open(&path, sync));
+        Stored::open_if_whole(&path, sync)?
+            .map_or_else(anew, Ok)?
+            .begin(Owner { incarnation: 0, epoch: Some(epoch) })
     }
 }
 

@@ -177,6 +177,7 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
                     current.hand_on(Input::Disconnected(member.peer()));
                 }
             }
+            NetworkEvent::Message { from, data } if self.heights.takes_reply(from, &data) => {}
             NetworkEvent::Message { from, data } => self.direct(from, &data),
             NetworkEvent::Gossip { id, topic: Topic::Blocks, .. } => self.network.report(id, Verdict::Reject),
             NetworkEvent::Gossip { id, topic: Topic::Transactions, from, data } => {
@@ -533,6 +534,16 @@ impl Writer {
 /// Waiting transactions, as a message for one peer.
 pub(in crate::driver) fn waiting_message(batch: Vec<Bytes>) -> Bytes {
     codec::encode(&Wire::Waiting(batch)).into()
+}
+
+/// The message to which a peer in a later epoch answers with the certificate that ended this one.
+pub(super) fn question_for_end(epoch: Epoch, height: Height) -> Vec<u8> {
+    codec::encode(&Wire::Where { epoch, height })
+}
+
+pub(super) fn certificate_in(data: &[u8]) -> Option<Certificate> {
+    let Ok(Wire::Ordering { message, .. }) = codec::decode::<Wire, WIRE_LIMIT>(data) else { return None };
+    message.as_certified().cloned()
 }
 
 fn send(network: &Network, to: PeerName, class: Class, message: &Wire) {

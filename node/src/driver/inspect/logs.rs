@@ -5,24 +5,28 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use synod_consensus_core::committee::Certificate;
-use synod_ledger::disk::RealDisk;
+use synod_ledger::disk::{Disk, RealDisk};
+use synod_ledger::indexed_height;
 use synod_ledger::log::blocks::{BlockLogError, ReadOnlyBlocks, open_shelf};
 use synod_ledger::log::shelf::Shelf;
 use synod_ledger::log::{LogError, LogOptions, ReadOnlyLog, Salt};
 use synod_ledger::snapshot::Snapshots;
-use synod_types::Height;
+use synod_types::{Block, Genesis, Height};
 
+use super::others;
+use crate::driver::committee::epoch_ends::stored_ends;
 use crate::driver::committee::old_certificates;
-use crate::driver::start::NodeError;
+use crate::driver::start::{INDEX, NodeError};
 use crate::driver::storage::history::BLOCKS;
+use crate::driver::storage::snapshots;
 use crate::home::read_genesis;
 
 /// Nothing is written, so nothing needs salt.
-const SALT: Salt = Salt([0; 16]);
+pub(super) const SALT: Salt = Salt([0; 16]);
 
-fn disk(folder: &Path, name: &str) -> Result<RealDisk, NodeError> {
+pub(super) fn disk(folder: &Path, name: &str) -> Result<RealDisk, NodeError> {
     let path = folder.join(name);
-    let problem = "this folder is missing, so the node has never run here".to_owned();
+    let problem = "this folder is missing, so it is lost, or the node has never run here".to_owned();
     RealDisk::open_to_read(&path).map_err(|_| NodeError::Folder { path, problem })
 }
 
@@ -32,6 +36,13 @@ pub(in crate::driver) fn read_blocks(
     let options = LogOptions::blocks(SALT);
     let shelf = open_shelf(disk(folder, BLOCKS)?, options, false).map_err(BlockLogError::from)?;
     Ok((ReadOnlyBlocks::open(disk(folder, BLOCKS)?, options, Arc::clone(&shelf))?, shelf))
+}
+
+/// A height that the chain has reached, by the names of the index's tables and of the snapshots.
+pub(in crate::driver) fn known_height(folder: &Path) -> Height {
+    let names = disk(folder, "snapshots").ok().and_then(|disk| disk.list().ok()).unwrap_or_default();
+    let snapshots = names.iter().filter_map(|name| name.strip_suffix(".manifest")?.parse().ok().map(Height));
+    snapshots.chain(indexed_height(&folder.join(INDEX))).max().unwrap_or_default()
 }
 
 /// The shelf, the certificates after it, and how many of their frames are damaged.
@@ -77,48 +88,95 @@ pub struct Damage {
     pub block: Option<Height>,
 }
 
-/// Reads every block, certificate and snapshot in a node's folder, and checks their hashes. `reached` is told the folder
+impl Damage {
+    pub(super) fn of(file: &str, problem: impl std::fmt::Display) -> Self {
+        Self { file: file.to_owned(), problem: problem.to_string(), block: None }
+    }
+}
+
+/// Reads everything in a node's folder that a start or an answer needs, and checks it. `reached` is told the folder
 /// that is being read, and how many of how many parts are done.
 ///
 /// # Errors
 /// This is not a node's folder, or it cannot be read.
 pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Result<FolderCheck, NodeError> {
     let genesis = read_genesis(folder)?;
-    let (blocks, shelf) = read_blocks(folder)?;
-    let mut damaged = check_log(folder, BLOCKS, &shelf, blocks.damaged(), reached);
-    if genesis.ordering.has_committee() {
-        let (shelf, _, frames) = read_certificates(folder)?;
-        damaged.extend(check_log(folder, "certificates", &shelf, frames, reached));
-    }
-    let mut snapshots = 0;
-    if let Ok(disk) = disk(folder, "snapshots") {
-        let (found, mut errors) =
-            Snapshots::open_to_read(disk, &genesis).map_err(|error| NodeError::Snapshots(error.into()))?;
-        let all = found.manifests();
-        for (done, height) in all.iter().map(|manifest| manifest.height()).enumerate() {
-            reached("snapshots", done, all.len());
-            // A running node may have replaced it meanwhile.
-            errors.extend(
-                found
-                    .verify(height)
-                    .err()
-                    .filter(|_| folder.join(format!("snapshots/{height}.manifest")).exists()),
-            );
+    let known = known_height(folder);
+    let (blocks, shelf) = match read_blocks(folder) {
+        Err(error) if folder.join(INDEX).is_dir() => {
+            let damaged = vec![Damage::of("blocks/", error)];
+            return Ok(FolderCheck { first: Height(1), last: Height(0), snapshots: 0, damaged });
         }
-        damaged.extend(errors.iter().map(|error| Damage {
-            file: "snapshots/".to_owned(),
-            problem: error.to_string(),
-            block: None,
-        }));
-        snapshots = all.len();
+        read => read?,
+    };
+    let (first, last) =
+        (blocks.heights().start.max(Height(1)), Height(blocks.heights().end.0.saturating_sub(1)));
+    let mut damaged = check_log(folder, BLOCKS, &shelf, blocks.damaged(), reached);
+    if blocks.damaged() == 0 && (blocks.ends_early() || known > last) {
+        damaged.push(Damage::of("blocks/", format!("the log ends at block {last}, and was longer")));
     }
-    let heights = blocks.heights();
-    Ok(FolderCheck {
-        first: heights.start.max(Height(1)),
-        last: Height(heights.end.0.saturating_sub(1)),
-        snapshots,
-        damaged,
-    })
+    match genesis.ordering.has_committee().then(|| read_certificates(folder)) {
+        Some(Ok((shelf, tail, frames))) => {
+            damaged.extend(check_log(folder, "certificates", &shelf, frames, reached));
+            let ends = stored_ends(folder, &genesis);
+            let is_certified = |height: Height| {
+                ends.iter().any(|end| end.next.base == height)
+                    || tail.iter().any(|one| one.statement.height == height)
+                    || old_certificates::lowest(&shelf, height, height.0 + 1).is_some()
+            };
+            let lost = epoch_ends(&blocks, last).filter(|end| !is_certified(*end));
+            damaged.extend(lost.map(|end| {
+                Damage::of("certificates/", format!("block {end} ends an epoch, and its certificate is lost"))
+            }));
+        }
+        Some(Err(error)) => damaged.push(Damage::of("certificates/", error)),
+        None => {}
+    }
+    let (snapshots, base) = (check_snapshots(folder, &genesis, &mut damaged, reached)?, Height(first.0 - 1));
+    let lowest = [Height(0)].iter().chain(&snapshots).copied().find(|height| *height >= base);
+    // A start reads the 256 headers below its checkpoint. Those below the log must be in a snapshot.
+    let checkpoint =
+        indexed_height(&folder.join(INDEX)).filter(|height| (base.0..base.0 + 255).contains(&height.0));
+    if lowest.is_none_or(|lowest| checkpoint.is_some_and(|checkpoint| checkpoint < lowest)) {
+        damaged.push(Damage::of(
+            "snapshots/",
+            format!("the log begins at block {first}, and its snapshot is missing"),
+        ));
+    }
+    reached(INDEX, 0, 1);
+    damaged.extend(others::check(folder, &genesis, lowest)?);
+    Ok(FolderCheck { first, last, snapshots: snapshots.len(), damaged })
+}
+
+/// The heights at which the epochs below a block ended, as far down as the log tells.
+fn epoch_ends(blocks: &ReadOnlyBlocks<RealDisk>, from: Height) -> impl Iterator<Item = Height> {
+    let end_below = |height: &Height| {
+        let slot = Block::from_bytes(&blocks.block_at(*height).ok()?.bytes).ok()?.commitment.position.slot;
+        (1..height.0).contains(&slot.0).then(|| Height(height.0 - slot.0))
+    };
+    std::iter::successors(Some(from), end_below).skip(1)
+}
+
+/// Returns the heights of the snapshots, lowest first.
+fn check_snapshots(
+    folder: &Path,
+    genesis: &Genesis,
+    damaged: &mut Vec<Damage>,
+    reached: &dyn Fn(&str, usize, usize),
+) -> Result<Vec<Height>, NodeError> {
+    let Ok(disk) = disk(folder, "snapshots") else { return Ok(Vec::new()) };
+    let (found, errors) =
+        Snapshots::open_to_read(disk, genesis).map_err(|error| NodeError::Snapshots(error.into()))?;
+    damaged.extend(errors.iter().map(|error| Damage::of("snapshots/", error)));
+    let all = found.manifests();
+    for (done, manifest) in all.iter().enumerate() {
+        reached("snapshots", done, all.len());
+        // A running node may have replaced it meanwhile.
+        let is_there = |_: &String| folder.join(format!("snapshots/{}.manifest", manifest.height())).exists();
+        let problem = snapshots::damage(&found, manifest, genesis, true).filter(is_there);
+        damaged.extend(problem.map(|problem| Damage::of("snapshots/", problem)));
+    }
+    Ok(all.iter().map(|manifest| manifest.height()).collect())
 }
 
 fn check_log(

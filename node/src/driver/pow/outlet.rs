@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering as Atomic};
+use std::time::Instant;
 
 use crossbeam_channel::{Sender, TrySendError};
 use synod_consensus_core::Effect;
@@ -13,6 +14,7 @@ use super::miner::OwnMiner;
 use super::wire::{TipBits, Writer};
 use crate::driver::execution::Command;
 use crate::driver::ordering::Outlet;
+use crate::driver::storage::past::LostWork;
 
 /// The outlet of a node under proof of work.
 pub(super) struct PowOutlet {
@@ -26,6 +28,8 @@ pub(super) struct PowOutlet {
     pub(super) tip_bits: TipBits,
     /// How often settled blocks were reversed.
     pub(super) reversals: Arc<AtomicU64>,
+    /// Nothing is mined while this lasts.
+    pub(super) lost_work: Option<LostWork>,
 }
 
 impl PowOutlet {
@@ -61,8 +65,13 @@ impl Outlet<ProofOfWork> for PowOutlet {
             }
             Effect::Start(Job::Search { template }) => self.search(&template),
             Effect::Start(job) => {
-                if let Job::Assemble { bits, .. } = &job {
+                if let Job::Assemble { bits, height, .. } = &job {
                     self.tip_bits.set(*bits);
+                    self.lost_work.take_if(|lost| lost.is_over(*height, Instant::now()));
+                    if self.lost_work.is_some() {
+                        // Ordering asks again every few seconds.
+                        return Ok(());
+                    }
                 }
                 return self.ask(Task::Job(job.clone()), || Effect::Start(job));
             }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crossbeam_channel::{Sender, bounded};
 use synod_consensus_core::pow::{self, History, Limits, ProofOfWork, Record, Rules};
 use synod_consensus_core::{Durable, Input, Replica};
+use synod_ledger::disk::Disk;
 use synod_ledger::log::{LogOptions, Salt};
 use synod_types::Genesis;
 use tokio::sync::watch;
@@ -25,7 +26,8 @@ use crate::driver::start::{
 };
 use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::driver::storage::keeper;
-use crate::driver::storage::records::DiskRecords;
+use crate::driver::storage::past::LostWork;
+use crate::driver::storage::records::{DiskRecords, RecordsError};
 
 /// Starts ordering, the ledger's thread and the miner.
 ///
@@ -37,7 +39,8 @@ pub(in crate::driver) fn start(
     inbox: Inbox<ProofOfWork>,
 ) -> Result<(Running, Workers), NodeError> {
     let Parts { config, genesis, shared, stores, headers, events } = parts;
-    let history = History { chain: headers, undone: stores.blocks.undone()? };
+    // Blocks off the chain that cannot be read come from peers if they are needed.
+    let history = History { chain: headers, undone: stores.blocks.undone().unwrap_or_default() };
     let Recovered { rules, replica, journal } = recover(config, genesis, history, shared.clock)?;
 
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
@@ -58,7 +61,7 @@ pub(in crate::driver) fn start(
         commands: command_queue,
         stop: shared.stop.clone(),
     };
-    let ordering = ordering_thread(shared, &side, replica, journal, inbox);
+    let ordering = ordering_thread(config, shared, &side, replica, journal, inbox);
     let reader = Reader {
         events,
         network: shared.network.clone(),
@@ -96,9 +99,18 @@ fn recover(
     clock: Clock,
 ) -> Result<Recovered, NodeError> {
     let disk = open_disk(&config.folder.join("votes"), config.storage.sync)?;
-    let (journal, records) = DiskRecords::open(disk, LogOptions::votes(Salt(random()?)), |records| {
-        pow::live_records(records, &Limits::default())
-    })?;
+    let options = LogOptions::votes(Salt(random()?));
+    let open =
+        || DiskRecords::open(disk.clone(), options, |records| pow::live_records(records, &Limits::default()));
+    let (journal, records) = match open() {
+        // It only lists refused blocks, and the ledger would refuse them again.
+        Err(error) if error.is_damage() => {
+            tracing::warn!(%error, "votes/ is damaged, and is begun anew");
+            let removed = disk.list().and_then(|names| names.iter().try_for_each(|name| disk.remove(name)));
+            removed.map_err(|error| RecordsError::Log(error.into())).and_then(|()| open())?
+        }
+        opened => opened?,
+    };
     let block = synod_ledger::execution::genesis_block(genesis);
     let rules = pow::Config {
         rules: Rules::new(&genesis.pow, &block.header)?,
@@ -112,6 +124,7 @@ fn recover(
 }
 
 fn ordering_thread(
+    config: &Config,
     shared: &Shared,
     side: &MiningSide,
     replica: Replica<ProofOfWork>,
@@ -128,6 +141,9 @@ fn ordering_thread(
             miner: side.miner.clone(),
             tip_bits: TipBits::default(),
             reversals: Arc::clone(&side.reversals),
+            lost_work: LostWork::read(&config.folder).inspect(|_| {
+                tracing::info!("nothing is mined until the chain has its old height, or for a minute");
+            }),
         },
         inbox,
         clock: shared.clock,

@@ -89,6 +89,7 @@ impl<D: TransactionHandler> Reader<D> {
                     self.hand_on(Input::Disconnected(number));
                 }
             }
+            NetworkEvent::Message { from, data } if self.peers.takes_reply(from, &data) => {}
             NetworkEvent::Message { from, data } => self.direct(from, &data),
             NetworkEvent::Gossip { id, topic: Topic::Blocks, from, data } => {
                 let verdict = self.gossiped_block(from, &data);

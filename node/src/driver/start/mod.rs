@@ -15,6 +15,7 @@
 //! | `fetch`, `serving` | committee | fetch blocks and snapshots from peers, and serve them |
 //! | `snapshots` | always | makes snapshots, and prunes the past below them |
 //! | `shelves` | always | shelves, checks and mends old segments |
+//! | `tables` | always | checks the index's tables, and rebuilds damaged ones |
 //! | `twin` | a lying member of a test network | runs a second node with the member's key |
 //!
 //! The network, the RPC, the web server and the server for miners are tokio tasks. So are the pool sync, the probes
@@ -22,7 +23,8 @@
 //! members' addresses, ask peers for evidence, tell peers this node's height, measure links and disks, and look for a
 //! next key. [`crate::run`] has the threads of the process itself.
 //!
-//! - [`opening`]: opens or repairs the block log. [`stores`]: opens the ledger. [`progress`]: how far these are.
+//! - [`opening`]: opens the block log. [`stores`]: opens the ledger. [`progress`]: how far these are.
+//! - [`recovery`]: fetches what the ledger needs and the folder has lost.
 //! - [`parts`]: what an ordering starts with. [`servers`]: the RPC and the server for miners.
 //! - [`error`]: why a start fails.
 
@@ -31,6 +33,7 @@ mod node;
 mod opening;
 mod parts;
 mod progress;
+mod recovery;
 mod servers;
 mod stores;
 
@@ -39,7 +42,7 @@ use std::sync::Arc;
 use prometheus_client::registry::Registry;
 use synod_consensus_core::pow::Rules;
 use synod_types::genesis::Ordering;
-use synod_types::{Genesis, Header, SecretKey};
+use synod_types::{Genesis, SecretKey};
 
 pub use self::error::NodeError;
 pub use self::node::Node;
@@ -61,14 +64,14 @@ use super::intake::{self, Intake, IntakeWorkers};
 use super::ordering::DemandBoard;
 use super::peers::PeerTable;
 use super::stop::Stop;
-use super::storage::disk::NodeDisk;
+use super::storage::disk::{NodeDisk, rename_durably};
 use crate::attack::Attack;
 use crate::config::Config;
 use crate::faults;
 use crate::home::Home;
 use crate::identity::{self, Password};
 use crate::lean_genesis;
-use crate::mempool::journal::PoolLog;
+use crate::mempool::journal::{JournalError, PoolLog};
 use crate::network::{self, Network};
 use crate::serving::descriptors::Shares;
 use crate::web::WebServer;
@@ -123,10 +126,10 @@ impl Node {
         let startup = Startup::begin(&config, password.as_ref()).await?;
         let (genesis, clock, stop) = (&startup.genesis, startup.clock, startup.stop.clone());
 
-        let (stores, headers) = startup.open_ledger().await?;
+        let keys = startup.validator_keys(password.as_ref())?;
+        let (stores, headers) = startup.open_ledger(&keys).await?;
         let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &headers));
 
-        let keys = startup.validator_keys(password.as_ref())?;
         let mut settings = startup.opening().network()?;
         settings.door = committee::door::at_start(&chain, settings.key.name(), &keys);
         let mut registry = Registry::default();
@@ -186,36 +189,6 @@ impl<'a> Startup<'a> {
         Opening { config, home, genesis, key, web, shares: *shares }
     }
 
-    /// Opens the block log, after a repair if it needs one, and rebuilds the state. Under proof of work it also returns
-    /// the chain's headers.
-    async fn open_ledger(&self) -> Result<(Stores, Vec<Header>), NodeError> {
-        let Self { config, genesis, stop, progress, .. } = self;
-        loop {
-            let log = self.opening().block_log(progress).await?;
-            let shelf = Arc::clone(log.shelf().expect("a node's block log has a shelf"));
-            progress.say("opening the ledger");
-            let opened =
-                stores::replay(config, genesis, log, stop, progress.replaying()).and_then(|stores| {
-                    let headers = if genesis.ordering.has_committee() {
-                        Ok(Vec::new())
-                    } else {
-                        stores.blocks.headers()
-                    };
-                    Ok((stores, headers.map_err(NodeError::Headers)?))
-                });
-            let suspect = opened.as_ref().err().and_then(|_| shelf.take_suspect());
-            let Some(segment) = suspect.filter(|segment| *segment >= shelf.floor().segment) else {
-                progress.say("connecting to peers");
-                return opened;
-            };
-            tracing::error!(
-                segment,
-                "an old segment or its table is damaged, and the start needs it: it is read again"
-            );
-            shelf.unshelve(segment).map_err(|error| NodeError::BlockLog(error.into()))?;
-        }
-    }
-
     /// Opens the keys for votes. A miner has none.
     fn validator_keys(&self, password: Option<&Password>) -> Result<OwnKeys, NodeError> {
         if !self.genesis.ordering.has_committee() {
@@ -232,8 +205,19 @@ impl<'a> Startup<'a> {
         board: DemandBoard,
     ) -> Result<(Intake, IntakeWorkers), NodeError> {
         let Self { config, genesis, stop, .. } = self;
-        let (log, recovered) =
-            PoolLog::open(&config.folder.join("pool.log"), genesis.hash(), config.storage.sync)?;
+        let path = config.folder.join("pool.log");
+        let open = || PoolLog::open(&path, genesis.hash(), config.storage.sync);
+        let (log, recovered) = match open() {
+            // The ledger has shown that this is the chain's own folder.
+            Err(JournalError::OtherChain) if stores.ledger.head().height().0 > 0 => {
+                tracing::warn!(
+                    "the beginning of pool.log is damaged: its transactions must be submitted again"
+                );
+                rename_durably(&path, &path.with_extension("aside"))?;
+                open()?
+            }
+            opened => opened?,
+        };
         let head = stores.ledger.head();
         let limits = config.pool.limits();
         let parts =

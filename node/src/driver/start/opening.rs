@@ -1,9 +1,6 @@
 //! Opens the block log. A repair may need the network and the RPC first, so their settings are here, too.
 
-use std::sync::Arc;
-
-use synod_ledger::disk::RealFolders;
-use synod_ledger::log::blocks::{BlockLog, OpenedBlocks, forget_replaced};
+use synod_ledger::log::blocks::BlockLog;
 use synod_ledger::log::{LogOptions, Salt};
 use synod_types::{Genesis, SecretKey};
 
@@ -13,7 +10,7 @@ use crate::config::Config;
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::history::BLOCKS;
 use crate::driver::storage::open::open_own_log;
-use crate::driver::storage::repair::{Repair, cut};
+use crate::driver::storage::repair::cut;
 use crate::home::Home;
 use crate::network::{NetworkConfig, NetworkKey, NetworkLimits, PeerAddress};
 use crate::rpc::RpcConfig;
@@ -52,33 +49,12 @@ impl Opening<'_> {
         }
     }
 
-    /// Opens the block log. A log that is damaged in its middle is first
-    /// repaired from peers or, under a committee, cut before the damage.
-    pub(super) async fn block_log(self, progress: &Progress) -> Result<BlockLog<NodeDisk>, NodeError> {
-        let (config, has_committee) = (self.config, self.genesis.ordering.has_committee());
-        loop {
-            let options = LogOptions::blocks(Salt(random()?));
-            match open_own_log(config, self.genesis, &mut progress.reading(&config.folder.join(BLOCKS)))? {
-                // A miner's log was read as a whole, and turned out to be whole after all.
-                OpenedBlocks::Whole(log, _) if log.shelf().is_none() => {}
-                OpenedBlocks::Whole(log, report) => {
-                    tracing::info!(?report, "the block log is whole");
-
-                    match has_committee {
-                        true => cut::forget_when_as_high(config, &log, options)?,
-                        false => forget_replaced(&RealFolders(config.folder.clone()), BLOCKS)?,
-                    }
-                    return Ok(log);
-                }
-                OpenedBlocks::Damaged(damaged) if has_committee => {
-                    cut::cut_before_damage(config, damaged, options)?;
-                }
-                OpenedBlocks::Damaged(damaged) => {
-                    Box::pin(Repair { opening: self, options }.run(damaged)).await?;
-                    self.web.show(Arc::default(), progress.readiness());
-                }
-            }
-        }
+    /// Opens the block log.
+    pub(super) fn block_log(self, progress: &Progress) -> Result<BlockLog<NodeDisk>, NodeError> {
+        let log =
+            open_own_log(self.config, self.genesis, &mut progress.reading(&self.config.folder.join(BLOCKS)))?;
+        cut::forget_when_as_high(self.config, &log, LogOptions::blocks(Salt(random()?)))?;
+        Ok(log)
     }
 }
 

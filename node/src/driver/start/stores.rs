@@ -3,15 +3,17 @@
 use std::sync::Arc;
 
 use synod_ledger::history::LoggedHistory;
-use synod_ledger::log::blocks::BlockLog;
-use synod_ledger::snapshot::{Bases, BeginError, Snapshots, begin_above};
-use synod_ledger::{Alarm, IndexFound, Ledger, Options};
+use synod_ledger::log::blocks::{BlockLog, Tip};
+use synod_ledger::snapshot::{Bases, BeginError, SnapshotError, Snapshots};
+use synod_ledger::{Alarm, Floor, IndexFound, Ledger, Options};
 use synod_types::{Genesis, Height};
 
 use super::{NodeError, random};
 use crate::config::Config;
+use crate::driver::clock::Clock;
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
+use crate::driver::storage::floor;
 use crate::driver::storage::history::SharedBlocks;
 
 /// The index's folder, and that of one that an import is making.
@@ -50,8 +52,13 @@ pub(super) fn replay(
     stop: &Stop,
     on_progress: synod_ledger::Progress,
 ) -> Result<Stores, NodeError> {
-    let (snapshots, stop) = (Arc::new(open_snapshots(config, genesis, &mut log)?), stop.clone());
-    let (ledger, blocks) = open_ledger(config, genesis, log, INDEX, |options| Options {
+    let (stored, stop) = (floor::read(&config.folder), stop.clone());
+    let (snapshots, damaged) = open_snapshots(config, genesis)?;
+    begin_at_snapshot(config, genesis, &snapshots, &mut log, stored)?;
+    let blocks = SharedBlocks::new(LoggedHistory::new(log, genesis));
+    let floor = stored.unwrap_or_else(|| floor::allowed(&config.storage, &blocks, Clock::start().wall()));
+    let ledger = open_over(config, genesis, &blocks, INDEX, |options| Options {
+        floor: Some(floor),
         snapshots: Bases::of(&snapshots),
         on_progress,
         // After an error sled's memory may be half changed. Only a restart, which rebuilds the index, is safe
@@ -59,6 +66,12 @@ pub(super) fn replay(
         on_index_failure: Alarm::new(move |error| stop.fail(format!("index/: {error}"))),
         ..options
     })?;
+    let reader = ledger.reader();
+    let lowered =
+        Floor { blocks: floor.blocks.min(reader.base()), state: floor.state.min(reader.state_base()) };
+    floor::write(&config.folder, lowered.at_least(blocks.base_height().unwrap_or_default()))?;
+    // Only now is it sure that the genesis is the right one.
+    damaged.into_iter().try_for_each(|height| snapshots.remove(height)).map_err(BeginError::from)?;
     Ok(Stores { ledger, blocks, snapshots })
 }
 
@@ -71,6 +84,16 @@ pub(in crate::driver) fn open_ledger(
     adjust: impl FnOnce(Options) -> Options,
 ) -> Result<(Ledger<Blocks>, Blocks), NodeError> {
     let blocks = SharedBlocks::new(LoggedHistory::new(log, genesis));
+    Ok((open_over(config, genesis, &blocks, index, adjust)?, blocks))
+}
+
+fn open_over(
+    config: &Config,
+    genesis: &Genesis,
+    blocks: &Blocks,
+    index: &str,
+    adjust: impl FnOnce(Options) -> Options,
+) -> Result<Ledger<Blocks>, NodeError> {
     let options = adjust(Options {
         index: Some(config.folder.join(index)),
         checkpoint_every: CHECKPOINT_BLOCKS,
@@ -82,20 +105,32 @@ pub(in crate::driver) fn open_ledger(
         tracing::warn!(%reason, "the index was unusable, and was made again");
     }
     tracing::info!(?report, "the state is rebuilt");
-    Ok((ledger, blocks))
+    Ok(ledger)
 }
 
-/// Opens the snapshots. A committee's log without blocks begins at the highest one.
+/// Opens the snapshots. Also returns the heights of those whose manifests are damaged.
 fn open_snapshots(
     config: &Config,
     genesis: &Genesis,
-    log: &mut BlockLog<NodeDisk>,
-) -> Result<Snapshots<NodeDisk>, NodeError> {
+) -> Result<(Arc<Snapshots<NodeDisk>>, Vec<Height>), NodeError> {
     let disk = open_disk(&config.folder.join("snapshots"), config.storage.sync)?;
     let (snapshots, damaged) = Snapshots::open(disk, genesis).map_err(BeginError::from)?;
-    for error in damaged {
+    let damaged = damaged.into_iter().filter_map(|error| {
         tracing::warn!(%error, "a snapshot is damaged and is not used");
-    }
+        if let SnapshotError::Untrue { height, .. } = error { Some(height) } else { None }
+    });
+    Ok((Arc::new(snapshots), damaged.collect()))
+}
+
+/// A log without blocks begins at the newest snapshot that is not above the floor, so that all kept blocks are fetched
+/// again. Only a node that prunes may begin higher.
+fn begin_at_snapshot(
+    config: &Config,
+    genesis: &Genesis,
+    snapshots: &Snapshots<NodeDisk>,
+    log: &mut BlockLog<NodeDisk>,
+    floor: Option<Floor>,
+) -> Result<(), NodeError> {
     if config.sync.full_history {
         if let Some(base) = log.base()?.filter(|base| base.height > Height(0)) {
             tracing::warn!(
@@ -104,14 +139,22 @@ fn open_snapshots(
                  `synod chain import`; or remove blocks/, index/ and snapshots/, and the node fetches it"
             );
         }
-        return Ok(snapshots);
+        return Ok(());
     }
-    let has_no_blocks = log.tip().is_none() || log.tip() == log.base()?;
-    if genesis.ordering.has_committee()
-        && has_no_blocks
-        && let Some(begun) = begin_above(&snapshots, log)?
-    {
+    // An earlier release fetched snapshots without a floor.
+    let unknown = Height(if genesis.ordering.has_committee() { u64::MAX } else { 0 });
+    let (floor, tip) =
+        (floor.map_or(unknown, |floor| floor.blocks), log.tip().map_or(Height(0), |tip| tip.height));
+    if floor <= tip || log.tip() != log.base()? {
+        return Ok(());
+    }
+    let mut all = snapshots.manifests();
+    all.retain(|one| one.height() > tip && (one.height() <= floor || config.storage.prunes()));
+    all.sort_by_key(|one| (one.height() > floor, one.height().0.abs_diff(floor.0)));
+    if let Some(begun) = all.iter().find(|one| snapshots.verify(one.height()).is_ok()) {
+        log.restart(Tip { height: begun.height(), hash: begun.hash() })?;
+        log.commit()?;
         tracing::info!(height = %begun.height(), block = %begun.hash(), "this node's chain begins at a snapshot");
     }
-    Ok(snapshots)
+    Ok(())
 }

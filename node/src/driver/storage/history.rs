@@ -61,8 +61,17 @@ impl<D: Disk> SharedBlocks<D> {
     /// # Errors
     /// [`HistoryError`].
     pub fn headers(&self) -> Result<Vec<Header>, HistoryError> {
-        let mut headers = Vec::with_capacity(self.height().0 as usize);
-        self.lock().log().heads(&mut |head| headers.extend(header_of(head)))?;
+        self.headers_after(Vec::new())
+    }
+
+    /// The same, where the first ones are known.
+    pub(in crate::driver) fn headers_after(
+        &self,
+        mut headers: Vec<Header>,
+    ) -> Result<Vec<Header>, HistoryError> {
+        headers.reserve_exact((self.height().0 as usize).saturating_sub(headers.len()));
+        let next = Height(headers.len() as u64 + 1);
+        self.lock().log().heads_from(next, &mut |head| headers.extend(header_of(head)))?;
         Ok(headers)
     }
 

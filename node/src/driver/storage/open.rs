@@ -1,42 +1,59 @@
 //! Opens the block log with its shelf. Only the newest segments are read.
 
 use synod_ledger::disk::{Folders, RealFolders};
+use synod_ledger::indexed_height;
 use synod_ledger::log::blocks::{BlockLog, BlockLogError, OpenedBlocks, finish_replacement, open_shelf};
 use synod_ledger::log::{LogError, LogOptions, Salt};
-use synod_types::Genesis;
+use synod_types::{Genesis, Height};
 
 use super::disk::{NodeDisk, open_disk};
 use super::history::BLOCKS;
-use super::past;
+use super::past::{self, LostWork};
+use super::repair::{cut, segment};
 use crate::config::Config;
 use crate::driver::clock::Clock;
-use crate::driver::start::{INDEX_COPY, NodeError, random};
+use crate::driver::start::{INDEX, INDEX_COPY, NodeError, random};
 
-/// Opens the node's block log, after whatever a crash has left to do. Under a committee it notes if blocks may be lost.
+/// Opens the node's block log, after whatever a crash has left to do. A damaged tail is cut. If blocks may be lost, that is
+/// noted first.
 pub(in crate::driver) fn open_own_log(
     config: &Config,
     genesis: &Genesis,
     shelving: &mut dyn FnMut(u64),
-) -> Result<OpenedBlocks<NodeDisk>, NodeError> {
+) -> Result<BlockLog<NodeDisk>, NodeError> {
     let folders = RealFolders(config.folder.clone());
     finish_replacement(&folders, BLOCKS)?;
     folders.remove_folder(INDEX_COPY).map_err(BlockLogError::from)?;
+    segment::adopt_copy(config, genesis)?;
     past::move_if_planned(&config.folder)?;
-    let note_loss = || match genesis.ordering.has_committee() {
-        true => past::note_loss(&config.folder, Clock::start().wall()),
-        false => Ok(()),
+    let note_loss = |had: Option<Height>| match had.max(indexed_height(&config.folder.join(INDEX))) {
+        _ if genesis.ordering.has_committee() => past::note_loss(&config.folder, Clock::start().wall()),
+        Some(had) => LostWork::note(&config.folder, Clock::start().wall(), had),
+        None => Ok(()),
     };
     // Before opening mends the log: after that, nothing would show the loss.
     if std::fs::read_dir(config.folder.join(BLOCKS)).map_or(true, |mut files| files.next().is_none()) {
-        note_loss()?;
+        note_loss(None)?;
     }
-    let opened = open_log(config, genesis, BLOCKS, shelving)?;
-    match &opened {
-        OpenedBlocks::Whole(_, found)
-            if found.torn.is_none() && found.rolled_back_from.is_none() && !found.marker_rebuilt => {}
-        _ => note_loss()?,
+    loop {
+        match open_log(config, genesis, BLOCKS, shelving)? {
+            OpenedBlocks::Whole(log, report) => {
+                tracing::info!(?report, "the block log is whole");
+                if report.torn.is_some()
+                    || report.rolled_back_from.is_some()
+                    || report.marker_rebuilt
+                    || !report.mended.is_empty()
+                {
+                    note_loss(None)?;
+                }
+                return Ok(log);
+            }
+            OpenedBlocks::Damaged(log) => {
+                note_loss(log.tip().map(|tip| tip.height))?;
+                cut::cut_before_damage(config, log)?;
+            }
+        }
     }
-    Ok(opened)
 }
 
 /// Opens a block log in the node's folder. Full segments that are not shelved yet, as in the folder of an earlier release,
@@ -62,10 +79,5 @@ pub(in crate::driver) fn open_log(
             Err(error) => return Err(BlockLogError::from(error).into()),
         }
     }
-    let is_shelved = shelf.seam() != shelf.floor();
-    match BlockLog::open_shelved(disk.clone(), options, shelf)? {
-        // A miner's repair follows the hashes down from the tip, so it must know every block.
-        OpenedBlocks::Damaged(_) if is_mined && is_shelved => Ok(BlockLog::open(disk, options)?),
-        opened => Ok(opened),
-    }
+    Ok(BlockLog::open_shelved(disk, options, shelf)?)
 }

@@ -1,12 +1,14 @@
-//! What becomes of blocks that leave a committee's block log.
+//! What becomes of blocks that leave the block log.
 //!
 //! - A node that must jump to a snapshot, because no peer has the blocks between, keeps its log in `history/`.
 //! - When blocks are cut or found missing, `blocks.lost` notes the time. The member may have signed them, and must not
-//!   take these signatures for proof that its folder is an older copy.
+//!   take these signatures for proof that its folder is an older copy. A miner notes its old height, too, and waits
+//!   for these blocks before it mines against them.
 
 use std::fs;
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use synod_types::{Height, UnixMillis};
 
@@ -21,12 +23,14 @@ const MOVE: &str = "blocks.move";
 const LOST: &str = "blocks.lost";
 /// A block's time may be this far from a member's clock, in milliseconds.
 const SKEW_MS: u64 = 60_000;
+/// How long a miner waits for the blocks that it has lost.
+const WORK_PATIENCE: Duration = Duration::from_secs(60);
 
-fn failed(path: &Path) -> impl Fn(std::io::Error) -> NodeError {
+pub(in crate::driver) fn failed(path: &Path) -> impl Fn(std::io::Error) -> NodeError {
     move |error| NodeError::Folder { path: path.to_owned(), problem: error.to_string() }
 }
 
-fn write(path: &Path, text: &str) -> Result<(), NodeError> {
+pub(super) fn write(path: &Path, text: &str) -> Result<(), NodeError> {
     synod_files::write::replace(path, text.as_bytes()).map_err(failed(path))
 }
 
@@ -54,7 +58,7 @@ pub(in crate::driver) fn move_if_planned(folder: &Path) -> Result<(), NodeError>
             kept.as_mut_os_string().push("+");
         }
         rename_durably(&blocks, &kept)?;
-        tracing::warn!(kept = %kept.display(), "no peer has the next blocks: this node keeps its own ones aside");
+        tracing::warn!(kept = %kept.display(), "this node begins a new block log, and keeps its old one aside");
     }
     fs::remove_file(&plan).and_then(|()| fs::File::open(folder)?.sync_all()).map_err(failed(&plan))
 }
@@ -67,6 +71,38 @@ pub(in crate::driver) fn has_moved(folder: &Path) -> bool {
 /// Notes that blocks which this node had may be gone.
 pub(in crate::driver) fn note_loss(folder: &Path, now: UnixMillis) -> Result<(), NodeError> {
     write(&folder.join(LOST), &now.0.to_string())
+}
+
+/// A miner's wait for the blocks that it has lost.
+pub(in crate::driver) struct LostWork {
+    path: PathBuf,
+    had: Height,
+    until: Instant,
+}
+
+impl LostWork {
+    /// Notes that the chain had this height.
+    pub(super) fn note(folder: &Path, now: UnixMillis, had: Height) -> Result<(), NodeError> {
+        let had = Self::read(folder).map_or(had, |earlier| earlier.had.max(had));
+        write(&folder.join(LOST), &format!("{} {had}", now.0))
+    }
+
+    /// Begins the wait, if a loss was noted.
+    pub(in crate::driver) fn read(folder: &Path) -> Option<Self> {
+        let path = folder.join(LOST);
+        let had = Height(read(&path).ok()??.split_once(' ')?.1.parse().ok()?);
+        Some(Self { path, had, until: Instant::now() + WORK_PATIENCE })
+    }
+
+    /// Whether a block may be mined at this height. From then on the loss is forgotten.
+    pub(in crate::driver) fn is_over(&self, height: Height, now: Instant) -> bool {
+        let is_over = height > self.had || now >= self.until;
+        if is_over {
+            // If it stays, the next start only waits again.
+            let _kept = fs::remove_file(&self.path);
+        }
+        is_over
+    }
 }
 
 /// Whether the log may end below a block that this member has signed. It does not once its tip is later than the loss,
@@ -105,6 +141,18 @@ mod tests {
         }
         let kept = |name: &str| fs::read_to_string(folder.join(HISTORY).join(name).join("segment")).unwrap();
         assert_eq!([kept("blocks-1-7"), kept("blocks-1-7+")], ["first", "second"]);
+    }
+
+    #[test]
+    fn a_miner_waits_for_its_old_height_but_not_for_ever() {
+        let (folder, begun) = (tempfile::tempdir().unwrap(), Instant::now());
+        for had in [9, 5] {
+            LostWork::note(folder.path(), UnixMillis(1), Height(had)).unwrap();
+        }
+        let wait = LostWork::read(folder.path()).unwrap();
+        assert!(!wait.is_over(Height(9), begun) && wait.is_over(Height(10), begun));
+        assert!(wait.is_over(Height(3), Instant::now() + WORK_PATIENCE));
+        assert!(LostWork::read(folder.path()).is_none());
     }
 
     #[test]

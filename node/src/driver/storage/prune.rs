@@ -1,101 +1,121 @@
 //! Removes the past that `storage.keep` and `storage.keep_state` do not ask for.
 //!
-//! Blocks go only below two snapshots that were read back from the disk and checked (GEN-13). The index forgets first.
-//! From then on the node says that these blocks are pruned. The logs follow, by whole segments, and keep the 256 headers
-//! that contracts in the first kept block could read.
+//! Blocks go only below two snapshots that were read back from the disk and checked (GEN-13). The floor rises first, and the
+//! index follows it. From then on the node says that these blocks are pruned. The logs follow by whole segments. They keep
+//! the 256 headers that contracts in the first kept block could read, and the blocks since the *base snapshot*: the newest one
+//! that is not above the floor. From there the whole index can be made again.
 
-use synod_ledger::snapshot::SnapshotError;
+use synod_ledger::Floor;
 use synod_types::Height;
 
+use super::jobs::Failed;
 use super::snapshots::{HEADERS, Making};
-use crate::config::Keep;
-use crate::driver::start::NodeError;
+use super::{floor, headers};
 
 impl Making {
-    pub(super) fn prune(&mut self) -> Result<(), NodeError> {
-        let wanted = self.last_unwanted(self.keep);
-        let floor = match wanted > self.chain.reader().base() {
-            true => wanted.min(self.second_snapshot()?),
-            false => Height(0),
-        };
-        let reader = self.chain.reader();
-        let (base, state) = (reader.base(), self.last_unwanted(self.keep_state));
-        // Each step renames files, so a step is at least a fiftieth of what is kept.
-        let is_worth = |floor: Height, from: Height| {
-            floor.0.saturating_sub(from.0) * 50 > reader.head().height().0.saturating_sub(floor.0)
-        };
-        let may_go = |floor| self.committee.as_ref().map_or(Ok(true), |committee| committee.keep_ends(floor));
-        let floor = if is_worth(floor, base) && may_go(floor)? { floor } else { Height(0) };
-        let state = if is_worth(state, reader.state_base()) { state } else { Height(0) };
-        if floor.max(state) > Height(0) {
-            reader.forget_below(floor, state);
-        }
-        if self.keep == Keep::Everything || base.0 <= HEADERS {
+    pub(super) fn prune(&mut self) -> Result<(), Failed> {
+        if !self.config.storage.prunes() && self.config.storage.keep_state.is_none() {
             return Ok(());
         }
-        // The index may be ahead of the snapshots, if it was made again from the newest one.
-        let kept = Height(base.min(self.second_snapshot()?).0.saturating_sub(HEADERS));
-        let before = self.chain.blocks().base_height();
-        match self.chain.blocks().shrink(kept) {
-            Err(error) if error.is_no_space() => return Ok(()),
-            shrunk => shrunk?,
-        }
-        if self.chain.blocks().base_height() != before {
-            tracing::info!(pruned = %base, "old blocks were removed");
-        }
-        self.committee.as_ref().map_or(Ok(()), |committee| committee.remove_below(kept))
-    }
-
-    /// The highest settled block that need not be kept; 0 if all must.
-    fn last_unwanted(&self, keep: Keep) -> Height {
-        let (reader, settled) = (self.chain.reader(), self.chain.settled_height());
-        let span = match keep {
-            Keep::Everything => return Height(0),
-            Keep::Blocks(blocks) => {
-                return Height(reader.head().height().0.saturating_sub(blocks)).min(settled);
-            }
-            Keep::Time(span) => span,
+        let allowed = floor::allowed(&self.config.storage, self.chain.blocks(), self.clock.wall());
+        let (reader, usable) = (self.chain.reader().clone(), self.usable());
+        let limit = self.chain.settled_height().min(Height(reader.checkpoint().0.saturating_sub(1)));
+        let second_snapshot = usable.iter().nth_back(1).copied().unwrap_or_default();
+        let unwanted = allowed.blocks.min(limit).min(second_snapshot);
+        // Each step renames files, so a step is at least a fiftieth of what is kept.
+        let step = |from: Height, to: Height| {
+            if to.0.saturating_sub(from.0) * 50 > self.above(to) { to } else { from }
         };
-        // Neither a wrong clock here nor a wrong time in a block is enough to remove anything early.
-        let limit = self.clock.wall().min(reader.head().time()).0.saturating_sub(span.ms()) / 1000;
-        let is_old = |height| {
-            self.chain.header_at(Height(height)).is_some_and(|header| u64::from(header.time) < limit)
-        };
-        let (mut old, mut young) = (reader.base().0, settled.0 + 1);
-        while old + 1 < young {
-            let middle = old.midpoint(young);
-            *(if is_old(middle) { &mut old } else { &mut young }) = middle;
-        }
-        Height(old)
-    }
-
-    /// The height of the second newest snapshot that is whole and on the chain; 0 without two. Damaged ones are removed.
-    fn second_snapshot(&mut self) -> Result<Height, NodeError> {
-        let failed = |error: SnapshotError| NodeError::Snapshots(error.into());
-        let (mut good, all) = (Vec::new(), self.snapshots.manifests());
-        self.verified.retain(|height| all.iter().any(|manifest| manifest.height() == *height));
-        for manifest in
-            all.iter().rev().filter(|manifest| self.chain.is_best(manifest.height(), manifest.hash()))
-        {
-            let height = manifest.height();
-            match self
-                .verified
-                .contains(&height)
-                .then_some(())
-                .map_or_else(|| self.snapshots.verify(height), Ok)
-            {
-                Ok(()) => good.push(height),
-                Err(error @ SnapshotError::Disk(_)) => return Err(failed(error)),
+        let blocks = step(self.floor.blocks, unwanted);
+        let next = Floor { blocks, state: step(self.floor.state, allowed.state.min(limit)).max(blocks) };
+        if self.base_snapshot(blocks).is_none() && self.tried_base.replace(blocks) != Some(blocks) {
+            // Pruning goes on without it, because it may be the only way to get room.
+            match self.make(blocks) {
+                Ok(()) => return Ok(()),
                 Err(error) => {
-                    tracing::warn!(%error, "a snapshot is damaged, and is removed");
-                    self.snapshots.remove(height).map_err(failed)?;
+                    tracing::warn!(%error, "a lost index could not be rebuilt down to block {blocks}")
                 }
             }
-            if good.len() == 2 {
-                break;
+        }
+        if next != self.floor {
+            self.committee.iter().try_for_each(|committee| committee.keep_ends(blocks))?;
+            floor::raise(&self.config.folder, next)?;
+            self.floor = next;
+        }
+        reader.forget_below(next.blocks, next.state);
+        let kept = Height(blocks.min(unwanted).min(reader.base()).0.saturating_sub(HEADERS));
+        self.remove_below(kept.min(self.base_snapshot(blocks).unwrap_or(kept)))?;
+        self.thin_out()
+    }
+
+    /// How many blocks are above a height.
+    fn above(&self, height: Height) -> u64 {
+        self.chain.reader().head().height().0.saturating_sub(height.0)
+    }
+
+    fn log_base(&self) -> Height {
+        self.chain.blocks().base_height().unwrap_or_default()
+    }
+
+    /// The snapshots that are checked and on the log's chain, lowest first.
+    fn usable(&self) -> Vec<Height> {
+        let is_best = |height: &Height| {
+            self.snapshots
+                .manifest(*height)
+                .is_some_and(|manifest| self.chain.is_best(*height, manifest.hash()))
+        };
+        self.verified.range(self.log_base()..).copied().filter(is_best).collect()
+    }
+
+    /// The height of the base snapshot for a floor, or of the genesis, unless it would keep too many blocks.
+    fn base_snapshot(&self, floor: Height) -> Option<Height> {
+        let near = self.config.sync.snapshot_every.saturating_mul(2);
+        let genesis = (self.log_base() == Height(0) && floor.0 <= near).then_some(Height(0));
+        let nearest = self.usable().into_iter().rfind(|height| *height <= floor);
+        nearest.filter(|height| floor.0 - height.0 <= near.max(self.above(floor) / 3)).or(genesis)
+    }
+
+    fn remove_below(&self, kept: Height) -> Result<(), Failed> {
+        let (blocks, before) = (self.chain.blocks(), self.log_base());
+        let lows = blocks.shelf().map(|shelf| {
+            shelf.summaries(|all| all.iter().map(|one| one.low).filter(|low| *low <= kept.0).max())
+        });
+        if let Some(first) = lows.flatten().filter(|first| *first > before.0 + 1) {
+            if self.committee.is_none() {
+                let removed: Option<Vec<_>> =
+                    (before.0 + 1..first).map(|at| self.chain.header_at(Height(at))).collect();
+                headers::write(
+                    &self.config.folder,
+                    before.0,
+                    &removed.ok_or("their headers cannot be read")?,
+                )?;
+            }
+            blocks.shrink(Height(first))?;
+            tracing::info!(pruned = %self.log_base(), "old blocks were removed");
+        }
+        Ok(self.committee.iter().try_for_each(|committee| committee.remove_below(kept))?)
+    }
+
+    /// Removes all snapshots but the two newest, the base snapshot, and the one at which the log begins. A node that prunes
+    /// also keeps one in each quarter of its blocks, as its next base snapshots.
+    pub(super) fn thin_out(&self) -> Result<(), Failed> {
+        let heights: Vec<Height> =
+            self.snapshots.manifests().iter().map(|manifest| manifest.height()).collect();
+        let (floor, base) = (self.floor.blocks, self.base_snapshot(self.floor.blocks));
+        let mut below: Option<Height> = None;
+        for three in heights.windows(3) {
+            let (height, next) = (three[0], three[1]);
+            let is_needed_later = self.config.storage.prunes()
+                && height > floor
+                && below.is_none_or(|below| next.0 - below.0 > self.above(floor) / 4);
+            let may_be_base =
+                height <= floor && base.is_none_or(|base| base <= height) && height > self.log_base();
+            if is_needed_later || may_be_base || height == self.log_base() {
+                below = Some(height);
+            } else {
+                self.snapshots.remove(height)?;
             }
         }
-        self.verified.extend(&good);
-        Ok(good.get(1).copied().unwrap_or(Height(0)))
+        Ok(())
     }
 }

@@ -28,6 +28,13 @@ pub enum RecordsError {
     Undecodable(String),
 }
 
+impl RecordsError {
+    /// Whether the files are damaged, rather than the disk or the version wrong.
+    pub(in crate::driver) fn is_damage(&self) -> bool {
+        matches!(self, Self::Damaged(_) | Self::Log(LogError::Unreadable { .. } | LogError::Exists { .. }))
+    }
+}
+
 /// The open journal.
 #[derive(Debug)]
 pub struct DiskRecords<D: Disk, R> {
@@ -51,6 +58,9 @@ impl<D: Disk + Clone, R: Serialize + DeserializeOwned> DiskRecords<D, R> {
         live: impl FnOnce(Vec<R>) -> Vec<R>,
     ) -> Result<(Self, Vec<R>), RecordsError> {
         let mut log = match open(disk.clone(), options) {
+            Ok(Opened::Whole(_, report)) if report.rolled_back_from.is_some() => {
+                return Err(RecordsError::Damaged("it is shorter than it was".to_owned()));
+            }
             Ok(Opened::Whole(log, _)) => log,
             Ok(Opened::Damaged(damaged)) => {
                 return Err(RecordsError::Damaged(format!("{:?}", damaged.damage())));

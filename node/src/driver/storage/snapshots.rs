@@ -1,20 +1,28 @@
-//! The thread that makes snapshots of the state at settled blocks, and then has the past below them pruned.
+//! The thread that makes snapshots of the state at settled blocks, scrubs them, and has the past below them pruned.
 //!
 //! It reads a frozen state while the ledger continues. A node that executes faster than snapshots are made skips some.
 //! Under proof of work they are only for this node: they give its accounts again if these are lost.
 
 use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use synod_ledger::Floor;
+use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::{MakeError, Manifest, SnapshotError, Snapshots, make_frozen};
-use synod_types::Height;
+use synod_types::{Genesis, Height};
 
 use super::disk::NodeDisk;
-use crate::config::{Config, Keep};
+use super::jobs::{Failed, Job};
+use super::keeper::ROUND_PAUSE;
+use super::{floor, space};
+use crate::config::Config;
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
 use crate::driver::committee::past::CommitteePast;
+use crate::driver::committee::proof::Proof;
+use crate::driver::start::Shared;
 use crate::driver::stop::Stop;
 
 /// How many headers go with a snapshot: contracts above it may ask for their hashes.
@@ -27,11 +35,12 @@ const BLOCK_BYTES: u64 = 1 << 30;
 
 /// The thread's state.
 pub(in crate::driver) struct Making {
-    pub(super) every: u64,
-    pub(super) keep: Keep,
-    pub(super) keep_state: Keep,
+    pub(super) config: Config,
+    pub(super) floor: Floor,
+    /// The last floor at which a base snapshot was tried.
+    pub(super) tried_base: Option<Height>,
     pub(super) snapshots: Arc<Snapshots<NodeDisk>>,
-    /// The snapshots that were read back and checked since the start.
+    /// The snapshots that were read back and checked in this round.
     pub(super) verified: BTreeSet<Height>,
     pub(super) chain: Arc<Chain<NodeDisk>>,
     pub(super) committee: Option<CommitteePast>,
@@ -42,35 +51,85 @@ pub(in crate::driver) struct Making {
 impl Making {
     pub(super) fn new(
         config: &Config,
-        (snapshots, chain): (Arc<Snapshots<NodeDisk>>, Arc<Chain<NodeDisk>>),
+        shared: &Shared,
+        snapshots: Arc<Snapshots<NodeDisk>>,
         committee: Option<CommitteePast>,
-        (clock, stop): (Clock, Stop),
     ) -> Self {
-        let (keep, keep_state) =
-            (config.storage.keep.unwrap_or_default(), config.storage.keep_state.unwrap_or_default());
-        let (every, verified) = (config.sync.snapshot_every, BTreeSet::new());
-        Self { every, keep, keep_state, snapshots, verified, chain, committee, clock, stop }
+        Self {
+            config: config.clone(),
+            floor: floor::read(&config.folder).unwrap_or_default(),
+            tried_base: None,
+            snapshots,
+            verified: BTreeSet::new(),
+            chain: Arc::clone(&shared.chain),
+            committee,
+            clock: shared.clock,
+            stop: shared.stop.clone(),
+        }
     }
 
     pub(super) fn run(mut self) {
-        let mut done = self.snapshots.newest().map_or(Height(0), |newest| newest.height());
-        while self.stop.signal().recv_timeout(PAUSE).is_err_and(|error| error.is_timeout()) {
-            if let Some(due) = self.due(done) {
-                done = due;
-                if let Err(error) = self.one(due) {
-                    return self.stop.fail(format!("snapshots/: {error}"));
-                }
+        let (chain, mut round) = (Arc::clone(&self.chain), Instant::now());
+        while self.stop.sleep(PAUSE) {
+            if round.elapsed() > ROUND_PAUSE {
+                (round, self.verified) = (Instant::now(), BTreeSet::new());
             }
-            if let Err(error) = self.prune() {
-                return self.stop.fail(format!("old blocks cannot be removed: {error}"));
+            chain.jobs.run(Job::SNAPSHOTS, || self.make_due().and(self.scrub()));
+            let is_checked =
+                self.snapshots.manifests().iter().all(|one| self.verified.contains(&one.height()));
+            if is_checked {
+                chain.jobs.run(Job::PRUNING, || self.prune());
             }
         }
     }
 
+    fn make_due(&self) -> Result<(), Failed> {
+        let done = self.snapshots.newest().map_or(Height(0), |newest| newest.height());
+        let Some(due) = self.due(done) else { return Ok(()) };
+        let settled = self.chain.settled_height();
+        if self.committee.as_ref().is_some_and(|committee| committee.is_too_early_for(due)) {
+            return Ok(());
+        }
+        // That block may end an epoch, or its state may be pruned by now.
+        self.make(due).or_else(|error| if settled > due { self.make(settled) } else { Err(error) })?;
+        self.thin_out()
+    }
+
+    /// Reads the snapshots back that are not checked yet. A damaged one is made again from the old state, or removed.
+    fn scrub(&mut self) -> Result<(), Failed> {
+        self.verified.retain(|height| self.snapshots.manifest(*height).is_some());
+        for manifest in self.snapshots.manifests() {
+            let height = manifest.height();
+            if self.verified.contains(&height) || self.stop.is_stopping() {
+                continue;
+            }
+            let Some(problem) = damage(
+                &self.snapshots,
+                &manifest,
+                self.chain.reader().genesis(),
+                self.config.storage.prunes(),
+            ) else {
+                self.verified.insert(height);
+                continue;
+            };
+            tracing::warn!(%problem, "a snapshot is damaged");
+            let Err(error) = self.make(height) else { continue };
+            // Its state may still be good, and the one at which the log begins has the headers below it.
+            let is_useful = matches!(self.snapshots.verify(height), Ok(()) | Err(SnapshotError::Disk(_)))
+                || self.chain.blocks().base_height() == Some(height);
+            if is_useful && height >= self.chain.reader().state_base() {
+                return Err(error);
+            }
+            self.snapshots.remove(height)?;
+        }
+        Ok(())
+    }
+
     /// The height of the next snapshot, if it is settled.
     fn due(&self, done: Height) -> Option<Height> {
+        let every = self.config.sync.snapshot_every;
         let settled = self.chain.settled_height();
-        let regular = Height(settled.0.checked_div(self.every)? * self.every);
+        let regular = Height(settled.0.checked_div(every)? * every);
         let since = self.chain.blocks().shelf()?.summaries(|all| {
             let newer = all.iter().rev().take_while(|segment| segment.low > done.0);
             newer.map(|segment| u64::from(segment.bytes)).sum::<u64>()
@@ -80,41 +139,60 @@ impl Making {
         [regular].into_iter().chain(is_far.then_some(settled)).find(|due| *due > done)
     }
 
-    /// Makes one snapshot, if everything that it needs is here.
-    fn one(&self, height: Height) -> Result<(), MakeError> {
-        let begun = Instant::now();
-        match self.make(height) {
-            None => tracing::debug!(%height, "this block gets no snapshot"),
-            Some(Ok(manifest)) => {
+    /// Makes the snapshot of a block whose state is kept.
+    pub(super) fn make(&self, height: Height) -> Result<(), Failed> {
+        let (reader, begun) = (self.chain.reader(), Instant::now());
+        space::ask_for(&self.config.folder, 2 * reader.state_bytes())?;
+        let block = reader.state_at(height)?;
+        let proof =
+            self.committee.as_ref().map_or(Some(Vec::new()), |committee| committee.proof(&block.commitment));
+        let proof = proof.ok_or("a certificate for its proof is missing")?;
+        let heights = height.0.saturating_sub(HEADERS - 1).max(1)..=height.0;
+        let headers: Option<_> = heights.map(|height| self.chain.header_at(Height(height))).collect();
+        let headers = headers.ok_or(MakeError::Headers)?;
+        // A read of a damaged table unwinds.
+        let state =
+            catch_unwind(AssertUnwindSafe(|| block.view.freeze())).map_err(|_| "its state cannot be read")?;
+        let (commitment, goes_on) = (block.commitment.clone(), || !self.stop.is_stopping());
+        drop(block);
+        match make_frozen(&self.snapshots, reader.genesis(), (&commitment, &state), headers, &proof, &goes_on)
+        {
+            Ok(manifest) => {
                 let (chunks, bytes) = (manifest.chunks().len(), manifest.bytes());
                 tracing::info!(%height, chunks, bytes, took = ?begun.elapsed(), "snapshot made");
             }
-            Some(Err(MakeError::Stopped)) => return Ok(()),
-            Some(Err(MakeError::Snapshot(SnapshotError::Disk(error)))) if error.is_no_space() => {
-                tracing::error!(%height, %error, "the disk is full: no snapshot was made");
-                self.snapshots.remove(height)?;
+            Err(MakeError::Stopped) => {}
+            // Under proof of work, a reorganisation may have come in between.
+            Err(error @ MakeError::Root(_)) if self.committee.is_some() => {
+                self.stop.fail(format!("snapshots/: {error}"))
             }
-            // A reorganisation came in between.
-            Some(Err(MakeError::Root(_) | MakeError::Headers)) if self.committee.is_none() => {
+            Err(error) => {
                 self.snapshots.remove(height)?;
+                return Err(error.into());
             }
-            Some(Err(error)) => return Err(error),
         }
-        Ok(self.snapshots.keep_newest(self.chain.blocks().base_height())?)
+        Ok(())
     }
+}
 
-    fn make(&self, height: Height) -> Option<Result<Manifest, MakeError>> {
-        let reader = self.chain.reader();
-        let block = reader.state_at(height).ok()?;
-        let proof = self
-            .committee
-            .as_ref()
-            .map_or(Some(Vec::new()), |committee| committee.proof(&block.commitment))?;
-        let heights = height.0.saturating_sub(HEADERS - 1).max(1)..=height.0;
-        let headers = heights.map(|height| self.chain.header_at(Height(height))).collect::<Option<_>>()?;
-        let (commitment, state) = (block.commitment.clone(), block.view.freeze());
-        drop(block);
-        let goes_on = || !self.stop.is_stopping();
-        Some(make_frozen(&self.snapshots, reader.genesis(), (&commitment, &state), headers, &proof, &goes_on))
+/// Reads a snapshot and its proof. Returns what is wrong with them. The state root takes much longer than the hashes.
+pub(in crate::driver) fn damage<D: Disk>(
+    snapshots: &Snapshots<D>,
+    manifest: &Manifest,
+    genesis: &Genesis,
+    with_root: bool,
+) -> Option<String> {
+    let height = manifest.height();
+    let is_proven = || {
+        let proof = snapshots.proof(height).ok().and_then(|bytes| Proof::from_bytes(&bytes));
+        proof.is_some_and(|proof| proof.proves(genesis, height, manifest.hash()))
+    };
+    let hashes =
+        || (0..manifest.chunks().len() as u32).try_for_each(|index| snapshots.chunk(height, index).map(drop));
+    match if with_root { snapshots.verify(height) } else { hashes() } {
+        Err(SnapshotError::None(_)) => Some(format!("a chunk of the snapshot at height {height} is missing")),
+        Err(error) => Some(error.to_string()),
+        Ok(()) if !genesis.ordering.has_committee() || is_proven() => None,
+        Ok(()) => Some(format!("the proof of the snapshot at height {height} is damaged")),
     }
 }

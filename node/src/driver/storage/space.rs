@@ -10,6 +10,7 @@ use std::time::Duration;
 use synod_types::SecretKey;
 use tokio::sync::watch;
 
+use super::jobs::Failed;
 use super::repair::RepairBackend;
 use crate::config::Config;
 use crate::driver::start::{NodeError, Opening, random};
@@ -38,6 +39,16 @@ pub(crate) fn free(folder: &Path) -> Option<u64> {
 /// Whether the folder's disk has too little room for a node.
 pub(crate) fn is_full(folder: &Path) -> bool {
     free(folder).is_some_and(|free| free < NEEDED)
+}
+
+/// Checks that a background job can write so many bytes, and leave the node what it needs.
+pub(super) fn ask_for(folder: &Path, bytes: u64) -> Result<(), Failed> {
+    if free(folder).is_some_and(|free| free < bytes + NEEDED) { Err(lack(bytes + NEEDED)) } else { Ok(()) }
+}
+
+/// The failure of a job that waits for so many free bytes.
+pub(super) fn lack(bytes: u64) -> Failed {
+    format!("it waits for {} MB of free space on its disk", bytes.div_ceil(1_000_000)).into()
 }
 
 /// Returns once the disk has room. `reason` is the failure that ended the node.

@@ -43,6 +43,7 @@ mod typed_data;
 
 use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::RpcModule;
+use jsonrpsee::types::ErrorObjectOwned;
 
 use super::backend::Backend;
 use super::context::Context;
@@ -158,6 +159,18 @@ fn at_block(refusal: Refusal) -> Refusal {
         ErrorCode::Pruned => beginning_with("historical state is not available", refusal),
         _ => as_tools_know_it(refusal),
     }
+}
+
+/// The error for a method's refusal. In Ethereum's methods, geth's number for a pruned block tells a tool to ask another node.
+/// Pruned state does not have it.
+pub(super) fn numbered(method: &Method, refusal: Refusal) -> ErrorObjectOwned {
+    let is_block = refusal.code == ErrorCode::Pruned
+        && refusal.details.as_ref().is_some_and(|details| details.get("first_height").is_some());
+    if !is_block || method.name.starts_with("synod_") {
+        return refusal.into();
+    }
+    let message = refusal.message.replacen("pruned", "pruned history unavailable", 1);
+    ErrorObjectOwned::owned(4444, message, Some(refusal.to_data()))
 }
 
 fn beginning_with(words: &str, refusal: Refusal) -> Refusal {

@@ -93,7 +93,7 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
     if is_in_use(&votes) {
         return Ok(MemberMemory::InUse);
     }
-    let owner = Stored::open(&votes, true)?.owner();
+    let owner = Stored::open_if_whole(&votes, true)?.and_then(|stored| stored.owner());
     Ok(owner.map_or(MemberMemory::Missing, |owner| MemberMemory::Of(owner.incarnation)))
 }
 
@@ -119,7 +119,7 @@ pub fn prepare_rejoin(folder: &Path, member: &Member, epoch: Epoch) -> Result<u3
         return Err(RejoinError::HasMemory);
     }
     if let Ok(notes) = files::read_notes(folder)
-        && let Some(owner) = Stored::open(&votes, true)?.owner()
+        && let Some(owner) = Stored::open_if_whole(&votes, true)?.and_then(|stored| stored.owner())
     {
         let memory = Memory::new(owner, notes);
         let facts = Facts { present, next, memory, height: None, shown: BTreeMap::new() };

@@ -237,7 +237,9 @@ impl OwnSeat {
             Err(reason) => return Ok(Err(reason)),
         };
         state.unusable = Some(notes.made_for);
-        let stored = Stored::open(&self.0.folder.join(VOTES), self.0.sync)?;
+        let Some(stored) = Stored::open_if_whole(&self.0.folder.join(VOTES), self.0.sync)? else {
+            return Ok(Err(NoVote::Missing));
+        };
         let Some(owner) = stored.owner() else { return Ok(Err(NoVote::Missing)) };
         (state.memory, state.unusable) = (Some(Memory { owner, notes }), None);
         Ok(Ok((stored, self.facts_of(state, Memory::new(owner, notes)))))

@@ -1,21 +1,16 @@
-//! Cuts a committee's damaged block log before the damage. The missing blocks are fetched again by
-//! certificate.
+//! Cuts a damaged tail of the block log before the damage.
 //!
-//! A committee's chain never rewinds, and certificates cover all its blocks. So a node whose log ends early
-//! just lags, and fetches the missing blocks like any node that was away. The intact beginning is copied into
-//! a new folder, which replaces the log in one step, and the node starts with it at once. Its promises are in
-//! `votes/`, which is not touched. So it votes on nothing at or below the newest certificate that it knew,
-//! and never contradicts its votes above it (GEN-3).
+//! A node whose log ends early just lags, and fetches the missing blocks like any node that was away. A member's promises are
+//! in `votes/`, which is not touched. So it votes on nothing at or below the newest certificate that it knew, and never
+//! contradicts its votes above it (GEN-3).
 //!
-//! A long log is not copied. Its segments from the damaged one on are set aside, and it is cut in place.
-//!
-//! The damaged log is kept as `blocks.aside` until a start finds the new log as high as the old one was.
+//! The tail is kept as `blocks.aside` until a start finds the new log as high as the old one was.
 //! Until then, or after a jump to a snapshot, it may hold blocks that no other node has.
 
 use synod_ledger::disk::RealFolders;
 use synod_ledger::log::LogOptions;
 use synod_ledger::log::blocks::{
-    BlockLog, DamagedBlockLog, OpenedBlocks, Tip, begin_copy, forget_replaced, replace_by_copy, replaced_log,
+    BlockLog, DamagedBlockLog, OpenedBlocks, Tip, forget_replaced, replaced_log,
 };
 
 use crate::config::Config;
@@ -24,31 +19,21 @@ use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::driver::storage::history::BLOCKS;
 use crate::driver::storage::past;
 
-/// Replaces the log with a copy of the chain below the damage.
+/// Sets the segments from the damaged one on aside, and cuts the log there.
 ///
 /// # Errors
 /// The disk failed. The damaged log is still complete, in its place or as `blocks.aside`.
 pub(in crate::driver) fn cut_before_damage(
     config: &Config,
     log: DamagedBlockLog<NodeDisk>,
-    options: LogOptions,
 ) -> Result<(), NodeError> {
     let home = RealFolders(config.folder.clone());
     let (first, had) = (log.lost().first().copied(), height(log.tip()));
     let (at, kept) = (first.map(|lost| lost.at), height(first.and_then(|lost| lost.after)));
-    if let Some((segment, _)) = at.filter(|_| config.folder.join(BLOCKS).join("shelf").exists()) {
-        forget_replaced(&home, BLOCKS)?;
-        set_aside(config, segment).map_err(|error| NodeError::Folder {
-            path: config.folder.join(BLOCKS),
-            problem: error.to_string(),
-        })?;
-        log.cut_at_damage()?;
-    } else {
-        let copy = config.folder.join(begin_copy(&home, BLOCKS)?);
-        log.copy_before_damage(open_disk(&copy, config.storage.sync)?, options)?;
-        drop(log);
-        replace_by_copy(&home, BLOCKS)?;
-    }
+    forget_replaced(&home, BLOCKS)?;
+    set_aside(config, at.map_or(0, |(segment, _)| segment))
+        .map_err(past::failed(&config.folder.join(BLOCKS)))?;
+    log.cut_at_damage()?;
     tracing::error!(
         ?at,
         kept,

@@ -1,0 +1,185 @@
+//! Finds damaged tables and makes them again, while the ledger runs.
+//!
+//! The table's blocks are executed into a scratch index, from the newest snapshot below them or from the genesis. Each of
+//! its checkpoints must give the state root of its block. Its entries then replace the table.
+
+use std::error::Error;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, PoisonError};
+
+use synod_types::{Block, Height};
+use synod_vm::Vm;
+
+use super::home::Home;
+use super::series::{Part, Series};
+use super::writer::Writer;
+use super::{Broken, Index};
+use crate::chain::push;
+use crate::execution::{BLOCK_HASHES, genesis_entries};
+use crate::history::BlockHistory;
+use crate::open::{Floor, Options};
+use crate::reader::Reader;
+use crate::recent::{Executed, Extent, Recent};
+use crate::replay::replay_block;
+use crate::snapshot::SnapshotError;
+use crate::state::State;
+use crate::store::StoreError;
+
+/// The scratch index writes a checkpoint after so much.
+const CHECKPOINT: Extent = Extent { blocks: 1_024, weight: 16 << 20 };
+
+type Failed = Box<dyn Error + Send + Sync>;
+
+impl Index {
+    fn series(&self) -> [&Series; 2] {
+        [&self.receipts, &self.state]
+    }
+
+    /// Every table, with the number of its series.
+    fn tables(&self) -> impl Iterator<Item = (usize, Part)> {
+        let each = self.series().into_iter().enumerate();
+        each.flat_map(|(kind, series)| series.parts().to_vec().into_iter().map(move |part| (kind, part)))
+    }
+
+    pub(crate) fn extend_down(&self, floor: Floor) -> Result<(), StoreError> {
+        let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        self.receipts.extend_down(floor.blocks.0)?;
+        self.state.extend_down(floor.state.0)
+    }
+
+    /// Removes the files of the damaged tables. Returns whether there were any.
+    pub(crate) fn remove_damaged(&self) -> Result<bool, StoreError> {
+        Ok(self.receipts.remove_damaged()? | self.state.remove_damaged()?)
+    }
+}
+
+impl<H: BlockHistory> Reader<H> {
+    /// The error of the reads that need a table which is damaged or lost, if one is known.
+    pub fn damaged_table(&self) -> Option<StoreError> {
+        self.index()?.tables().find(|(_, part)| part.is_damaged()).map(|(_, part)| part.fail())
+    }
+
+    /// Reads all tables, beginning with any one, for as long as `goes_on` says so.
+    #[doc(hidden)]
+    pub fn scrub_tables(&self, first: usize, goes_on: &dyn Fn() -> bool) {
+        let Some(index) = self.index() else { return };
+        let count = index.tables().count();
+        for (kind, part) in (0..count).filter_map(|step| index.tables().nth((first % count + step) % count)) {
+            if part.verify(goes_on).is_ok() {
+                let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
+                index.series()[kind].check_file(&part);
+            }
+        }
+    }
+
+    /// Makes one damaged table again on the caller's thread, unless `goes_on` says no. If no state below it is left, the
+    /// index begins above it from then on.
+    ///
+    /// # Errors
+    /// A block cannot be read, or the disk has no room or has failed. It can be tried again.
+    pub fn rebuild_table(&self, goes_on: &dyn Fn() -> bool) -> Result<(), Box<dyn Error + Send + Sync>> {
+        let (Some(index), Some(home)) = (self.index(), self.options.home()) else { return Ok(()) };
+        let Some((kind, part)) = index.tables().find(|(_, part)| part.is_damaged()) else { return Ok(()) };
+        if index.room() < 2 * (index.version().bytes() + part.bytes()) {
+            return Err(StoreError::Full.into());
+        }
+        // A failed read of an account unwinds.
+        let rebuilt =
+            catch_unwind(AssertUnwindSafe(|| self.rebuild(index, kind, &part, &*home.scratch(), goes_on)));
+        home.clear_scratch()?;
+        index.series()[kind].remove_draft()?;
+        rebuilt.unwrap_or_else(|_| Err("the scratch index cannot be read".into()))
+    }
+
+    fn rebuild(
+        &self,
+        index: &Index,
+        kind: usize,
+        part: &Part,
+        home: &dyn Home,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Result<(), Failed> {
+        let options = Options { cache_bytes: self.options.cache_bytes / 4, ..(*self.options).clone() };
+        let scratch = Index::open(home, self.rules().genesis, options.cache().pages);
+        let scratch = Arc::new(scratch.map_err(|(Broken::Accounts(error) | Broken::Tables(error))| error)?);
+        let series = index.series()[kind];
+        // The first block of a series needs only its hash and its state.
+        let is_lowest = series.span().is_some_and(|(first, _)| first == part.first);
+        let wanted = Height(part.first.saturating_sub(u64::from(!is_lowest)));
+        let start = match self.load_start(&scratch, wanted)? {
+            Some(start) if start.height() <= wanted => start,
+            above => {
+                let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
+                let first = above.map_or(u64::MAX, |start| start.height().0).min(part.last + 1);
+                series.cancel_merges()?;
+                series.cut_below(first)?;
+                return Err(
+                    format!("no snapshot below it is left, so the past begins at block {first}").into()
+                );
+            }
+        };
+        scratch.forget_below(wanted, wanted);
+        self.execute_into(&scratch, start, Height(part.last), &options, goes_on)?;
+        scratch.failure().cloned().map_or(Ok(()), Err)?;
+        if scratch.version().height().0 == part.last
+            && let Some(draft) = series.draft_from(scratch.series()[kind], part, goes_on)?
+        {
+            let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
+            series.install(part, draft)?;
+        }
+        Ok(())
+    }
+
+    /// Loads the newest state up to a height, or else the oldest one above it. Returns its block.
+    fn load_start(&self, scratch: &Index, wanted: Height) -> Result<Option<Block>, Failed> {
+        let (base, genesis) = (self.log_base(), self.genesis());
+        let mut snapshots: Vec<_> = self.options.all_snapshots().map(|one| (one.block(), one)).collect();
+        snapshots
+            .retain(|(block, _)| block.height() >= base && (block.height() <= wanted || base > Height(0)));
+        snapshots.sort_by_key(|(block, _)| (block.height() > wanted, block.height().0.abs_diff(wanted.0)));
+        for (block, snapshot) in snapshots {
+            if self.header_at(block.height())? != Some(block.header) {
+                continue;
+            }
+            let mut update = scratch.begin_anew();
+            match snapshot.fill(&mut update)? {
+                Ok(system) => scratch.begin_at(update, (&block, system), genesis)?,
+                Err(error @ SnapshotError::Disk(_)) => return Err(error.into()),
+                Err(_) => continue,
+            }
+            return Ok(Some(block));
+        }
+        let Some(block) = self.block_at(Height(0))?.filter(|_| base == Height(0)) else { return Ok(None) };
+        let (mut update, entries) = (scratch.begin_anew(), genesis_entries(genesis));
+        let system = entries.system;
+        Index::fill(&mut update, entries)?;
+        scratch.begin_at(update, (&block, system), genesis)?;
+        Ok(Some(block))
+    }
+
+    /// Executes the blocks above `start` up to `last`.
+    fn execute_into(
+        &self,
+        scratch: &Arc<Index>,
+        start: Block,
+        last: Height,
+        options: &Options,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Result<(), Failed> {
+        let (from, missing) = (start.height().0, |height| format!("block {height} is missing"));
+        let mut older = Vec::new();
+        for height in from.saturating_sub(BLOCK_HASHES) + 1..=from {
+            older.push(self.header_at(Height(height))?.ok_or_else(|| missing(height))?.parent);
+        }
+        let mut state = State::over(scratch.version(), options.cache().state)?;
+        let no_window = Extent { blocks: 0, weight: 0 };
+        let mut recent = Recent::new(no_window, Arc::new(Executed::loaded(start, state.view())), older);
+        let (mut writer, mut vm) = (Writer::start(scratch, CHECKPOINT, false), Vm::new());
+        for height in (from + 1..=last.0).take_while(|_| goes_on() && scratch.failure().is_none()) {
+            let block = self.block_at(Height(height))?.ok_or_else(|| missing(height))?;
+            let executed = replay_block(&mut vm, self.rules(), &mut state, &recent, block)?;
+            push(Arc::new(executed), &mut recent, &state, Some((scratch, &mut writer)), options);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,107 @@
+//! Checks the files beside the logs and the snapshots that a start or an answer needs. The node may run meanwhile.
+
+use std::fs;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+
+use synod_ledger::disk::RealDisk;
+use synod_ledger::history::header_of;
+use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip, open_shelf};
+use synod_ledger::log::{LogError, LogOptions, ReadOnlyLog};
+use synod_ledger::{check_accounts, check_tables};
+use synod_types::{B256, Genesis, Height};
+
+use super::logs::{Damage, SALT, disk};
+use crate::config::Config;
+use crate::driver::committee::vote_journal::VOTES;
+use crate::driver::start::{INDEX, Node, NodeError, random};
+use crate::driver::storage::floor::{self, FLOOR};
+use crate::driver::storage::headers::{self, HEADERS};
+use crate::driver::storage::history::BLOCKS;
+use crate::identity::{VALIDATOR_KEY_FILE, address_in};
+
+/// The faults of these files. `lowest` is the oldest state from which tables can be made.
+pub(super) fn check(
+    folder: &Path,
+    genesis: &Genesis,
+    lowest: Option<Height>,
+) -> Result<Vec<Damage>, NodeError> {
+    let mut damaged = check_once(folder, genesis, lowest)?;
+    // A file that the node is changing may look damaged for a moment.
+    for _ in 0..2 {
+        if !damaged.is_empty() {
+            let again = check_once(folder, genesis, lowest)?;
+            damaged.retain(|damage| again.contains(damage));
+        }
+    }
+    Ok(damaged)
+}
+
+fn check_once(folder: &Path, genesis: &Genesis, lowest: Option<Height>) -> Result<Vec<Damage>, NodeError> {
+    let (floor, hash) = (floor::read(folder), genesis.hash());
+    let settings = Config::read(&folder.join("node.toml"))
+        .map_err(NodeError::from)
+        .and_then(|config| Node::check(&config));
+    let faults = [
+        ("node.toml", settings.err().map(|error| error.to_string())),
+        (FLOOR, (floor.is_none() && folder.join(FLOOR).exists()).then(|| "its checksum is wrong".to_owned())),
+        (
+            VALIDATOR_KEY_FILE,
+            address_in(&folder.join(VALIDATOR_KEY_FILE)).err().map(|error| error.to_string()),
+        ),
+        ("votes/", votes(folder)),
+        (HEADERS, if genesis.ordering.has_committee() { None } else { removed_headers(folder) }),
+        ("index/accounts/", accounts(&folder.join(INDEX).join("accounts"), hash)?),
+    ];
+    let faults = faults.into_iter().filter_map(|(file, problem)| Some(Damage::of(file, problem?)));
+    let floor = floor.zip(lowest).map(|(floor, lowest)| floor.at_least(lowest));
+    let tables = check_tables(&folder.join(INDEX), hash, floor).into_iter();
+    Ok(faults
+        .chain(tables.map(|(file, problem)| Damage::of(&format!("index/past/{file}"), problem)))
+        .collect())
+}
+
+fn votes(folder: &Path) -> Option<String> {
+    match ReadOnlyLog::open(disk(folder, VOTES).ok()?, LogOptions::votes(SALT), &mut |_, _| {}) {
+        Ok(log) => (log.damaged() > 0 || log.ends_early()).then(|| "some of its frames are lost".to_owned()),
+        Err(LogError::Missing { .. }) => None,
+        Err(error) => Some(error.to_string()),
+    }
+}
+
+fn removed_headers(folder: &Path) -> Option<String> {
+    let options = LogOptions::blocks(SALT);
+    let shelf = open_shelf(disk(folder, BLOCKS).ok()?, options, true).ok()?;
+    let blocks: ReadOnlyBlocks<RealDisk> =
+        ReadOnlyBlocks::open(disk(folder, BLOCKS).ok()?, options, shelf).ok()?;
+    let first = Some(blocks.heights().start).filter(|first| first.0 > 1)?;
+    let base = Tip { height: Height(first.0 - 1), hash: blocks.block_at(first).ok()?.parent };
+    let (found, stored) =
+        headers::read(folder, base, |height| header_of(&blocks.shelved_head(height).ok()?).ok());
+    let is_whole = headers::reach(&found, base) && (stored == found.len() || !folder.join(HEADERS).exists());
+    (!is_whole).then(|| "the headers of some pruned blocks cannot be read".to_owned())
+}
+
+/// sled has no way to only read, so this reads a copy in the system's folder for temporary files.
+fn accounts(accounts: &Path, genesis: B256) -> Result<Option<String>, NodeError> {
+    let Ok(files) = fs::read_dir(accounts) else { return Ok(None) };
+    let copy = std::env::temp_dir().join(format!("synod-check-{}", u128::from_be_bytes(random()?)));
+    let changed = || fs::metadata(accounts.join("db")).and_then(|file| file.modified()).ok();
+    let (before, mut files) = (changed(), files.flatten().filter(|file| file.path().is_file()));
+    let copied = fs::DirBuilder::new().mode(0o700).create(&copy);
+    let copied = copied.and_then(|()| {
+        files.try_for_each(|file| fs::copy(file.path(), copy.join(file.file_name())).map(drop))
+    });
+    // A copy that was made during a checkpoint may be torn.
+    let is_steady = changed() == before;
+    let problem = copied.map(|()| check_accounts(&copy, genesis).err().filter(|_| is_steady));
+    let _gone = fs::remove_dir_all(&copy);
+    problem.map(|found| found.map(|_| "some accounts cannot be read".to_owned())).map_err(|error| {
+        NodeError::Folder {
+            path: copy,
+            problem: format!(
+                "the accounts cannot be copied here to be read ({error}): set TMPDIR to a folder with room"
+            ),
+        }
+    })
+}

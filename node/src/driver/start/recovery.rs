@@ -1,0 +1,97 @@
+//! Opens the ledger, and first gets back from peers whatever that needs and the folder has lost.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use synod_ledger::execution::genesis_block;
+use synod_ledger::{BlockHistory, LoggedHistory, OpenError};
+use synod_types::{Header, Height};
+
+use super::stores::{self, Stores};
+use super::{NodeError, Startup};
+use crate::driver::committee::keys::OwnKeys;
+use crate::driver::storage::history::SharedBlocks;
+use crate::driver::storage::jobs::Failed;
+use crate::driver::storage::repair::{self, Peers, segment};
+use crate::driver::storage::{headers, past};
+use crate::network::Pass;
+
+impl Startup<'_> {
+    /// Opens the block log and rebuilds the state. Under proof of work it also returns the chain's headers.
+    pub(super) async fn open_ledger(&self, keys: &OwnKeys) -> Result<(Stores, Vec<Header>), NodeError> {
+        let Self { config, genesis, stop, progress, .. } = self;
+        let (mut mended, mut may_move) =
+            (BTreeSet::new(), !config.p2p.peers.is_empty() || genesis.members.len() > 1);
+        loop {
+            let log = self.opening().block_log(progress)?;
+            let (shelf, heights) =
+                (Arc::clone(log.shelf().expect("a node's block log has a shelf")), log.heights());
+            progress.say("opening the ledger");
+            let error = match stores::replay(config, genesis, log, stop, progress.replaying()) {
+                Ok(stores) => match self.headers(&stores, keys).await {
+                    Ok(headers) => {
+                        progress.say("connecting to peers");
+                        return Ok((stores, headers));
+                    }
+                    Err(error) => error,
+                },
+                Err(error) => error,
+            };
+            let suspect = shelf.take_suspect().filter(|segment| mended.insert(*segment));
+            drop(shelf);
+            let lacks_state = matches!(error, NodeError::Ledger(OpenError::NoBase(_) | OpenError::Base(_)));
+            match suspect {
+                Some(segment) => self.mend(segment, keys).await?,
+                None if lacks_state && std::mem::take(&mut may_move) => {
+                    tracing::error!("no whole snapshot fits the block log: the node syncs again");
+                    let [base, tip] =
+                        [heights.start, heights.end].map(|next| Height(next.0.saturating_sub(1)));
+                    past::plan_move(&config.folder, base, tip)?;
+                }
+                None => return Err(error),
+            }
+        }
+    }
+
+    async fn mend(&self, number: u32, keys: &OwnKeys) -> Result<(), NodeError> {
+        let (config, genesis) = (self.config.clone(), self.genesis.clone());
+        let blocks =
+            SharedBlocks::new(LoggedHistory::new(self.opening().block_log(&self.progress)?, &genesis));
+        self.fetch(keys, move |peers| segment::mend(&config, &genesis, &blocks, number, peers).map(drop))
+            .await
+    }
+
+    /// A miner's headers from height 1 on.
+    async fn headers(&self, stores: &Stores, keys: &OwnKeys) -> Result<Vec<Header>, NodeError> {
+        let (blocks, folder) = (&stores.blocks, &self.config.folder);
+        if self.genesis.ordering.has_committee() {
+            return Ok(Vec::new());
+        }
+        let Some(base) = blocks.base() else { return blocks.headers().map_err(NodeError::Headers) };
+        loop {
+            let (removed, stored) = headers::read(folder, base, |height| blocks.header_at(height).ok()?);
+            if headers::reach(&removed, base) {
+                headers::write(folder, stored as u64, &removed[stored..])?;
+                return blocks.headers_after(removed).map_err(NodeError::Headers);
+            }
+            let (folder, genesis) = (folder.clone(), genesis_block(&self.genesis).hash());
+            let fetch = move |peers: &Peers| {
+                let lost = "the headers of its pruned blocks are lost, and no connected peer has sent them";
+                Ok(headers::write(&folder, 0, &peers.headers(genesis, base).ok_or(lost)?)?)
+            };
+            self.fetch(keys, fetch).await?;
+        }
+    }
+
+    async fn fetch(
+        &self,
+        keys: &OwnKeys,
+        attempt: impl Fn(&Peers) -> Result<(), Failed> + Send + Sync + 'static,
+    ) -> Result<(), NodeError> {
+        let mut settings = self.opening().network()?;
+        settings.door.pass = Pass::new(settings.genesis, settings.key.name(), &keys.all());
+        Box::pin(repair::before_start(self.opening(), settings, Arc::new(attempt))).await?;
+        self.web.show(Arc::default(), self.progress.readiness());
+        Ok(())
+    }
+}

@@ -1,0 +1,136 @@
+//! The background jobs that are failing. Each is tried again after a growing pause, and shows in the status and in `/metrics`.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use crate::rpc::types::Concern;
+
+/// A job may fail for this long before the status shows it. It is also the longest pause of a quick job.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Why a job has failed.
+pub(in crate::driver) type Failed = Box<dyn Error + Send + Sync>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::driver) struct Job {
+    /// Its label in `/metrics`.
+    name: &'static str,
+    /// Follows "cannot".
+    task: &'static str,
+    hint: &'static str,
+    patience: Duration,
+}
+
+const ROOM: &str =
+    "free some space if the disk lacks it; the node tries again by itself, and its log says more";
+pub(super) const FETCH_OR_IMPORT: &str = "connect it to a node that has these blocks (p2p.peers of node.toml, or --peer); \
+    without one, stop it, move blocks/ away, and run `synod chain import` with an archive";
+
+impl Job {
+    pub(super) const COMPACTION: Self = Self::new("compaction", "merge its tables", ROOM).urgent();
+    pub(super) const TABLES: Self = Self::new("tables", "rebuild a damaged table", ROOM).urgent();
+    pub(super) const SEGMENTS: Self = Self::new("segments", "mend its old blocks", FETCH_OR_IMPORT).urgent();
+    pub(super) const SEALING: Self = Self::new("sealing", "seal and check its full segments", ROOM);
+    pub(super) const SNAPSHOTS: Self = Self::new("snapshots", "make or check a snapshot", ROOM);
+    pub(super) const PRUNING: Self = Self::new("pruning", "remove old blocks", ROOM);
+    pub(super) const EPOCHS: Self = Self::new(
+        "epochs",
+        "prove its earlier committees",
+        "connect it to a node that has the whole chain; `synod chain peers` shows whom it asks",
+    );
+    const ALL: [Self; 7] = [
+        Self::COMPACTION,
+        Self::TABLES,
+        Self::SEGMENTS,
+        Self::SEALING,
+        Self::SNAPSHOTS,
+        Self::PRUNING,
+        Self::EPOCHS,
+    ];
+
+    const fn new(name: &'static str, task: &'static str, hint: &'static str) -> Self {
+        Self { name, task, hint, patience: PATIENCE }
+    }
+
+    const fn urgent(self) -> Self {
+        Self { patience: Duration::ZERO, ..self }
+    }
+}
+
+#[derive(Debug)]
+struct Failure {
+    reason: String,
+    since: Instant,
+    retry_at: Instant,
+}
+
+#[derive(Debug, Default)]
+pub(in crate::driver) struct Jobs(Mutex<BTreeMap<Job, Failure>>);
+
+impl Jobs {
+    fn failures(&self) -> MutexGuard<'_, BTreeMap<Job, Failure>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Runs a job, unless it pauses after a failure.
+    pub(super) fn run(&self, job: Job, work: impl FnOnce() -> Result<(), Failed>) {
+        let begun = Instant::now();
+        if self.failures().get(&job).is_none_or(|failure| failure.retry_at <= begun) {
+            self.note(job, work(), begun);
+        }
+    }
+
+    /// Notes how a try has ended.
+    pub(super) fn note(&self, job: Job, result: Result<(), Failed>, begun: Instant) {
+        let (mut failures, now) = (self.failures(), Instant::now());
+        let before = failures.remove(&job);
+        let Err(reason) = result.map_err(|error| error.to_string()) else { return };
+        if before.as_ref().is_none_or(|before| before.reason != reason) {
+            tracing::warn!("this node cannot {} now: {reason}", job.task);
+        }
+        let since = before.map_or(now, |before| before.since);
+        let retry_at = now + ((now - since) / 2).min(PATIENCE) + (now - begun);
+        failures.insert(job, Failure { reason, since, retry_at });
+    }
+
+    /// The problems of the node with this name.
+    pub(in crate::driver) fn concerns(&self, name: &str, now: Instant) -> Vec<Concern> {
+        let failures = self.failures();
+        let lasting = failures.iter().filter(|(job, failure)| now - failure.since >= job.patience);
+        let concern = |(job, failure): (&Job, &Failure)| {
+            Concern::new(
+                "job_failing",
+                false,
+                format!("{name} cannot {}: {}", job.task, failure.reason),
+                job.hint,
+            )
+        };
+        lasting.map(concern).collect()
+    }
+
+    /// For how many seconds each job has been failing, rounded up.
+    pub(in crate::driver) fn seconds(&self) -> [(&'static str, u64); 7] {
+        let failures = self.failures();
+        Job::ALL.map(|job| (job.name, failures.get(&job).map_or(0, |one| one.since.elapsed().as_secs() + 1)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_job_shows_once_it_has_failed_for_a_minute_and_until_it_succeeds() {
+        let (jobs, begun) = (Jobs::default(), Instant::now());
+        jobs.run(Job::PRUNING, || Err("the disk".into()));
+        let later = Instant::now() + PATIENCE;
+        jobs.note(Job::PRUNING, Err("no room".into()), begun);
+        assert!(jobs.concerns("anna", begun).is_empty());
+        assert_eq!(jobs.concerns("anna", later)[0].sentence, "anna cannot remove old blocks: no room");
+        assert!(jobs.seconds().iter().all(|(name, seconds)| (*seconds > 0) == (*name == "pruning")));
+        jobs.note(Job::PRUNING, Ok(()), begun);
+        assert!(jobs.concerns("anna", later).is_empty());
+    }
+}
