@@ -195,7 +195,7 @@ fn after_a_fork_doctor_names_the_way_out_and_it_works() {
     net.until("the fork to be named", || doctor(&net).contains("the chain has forked"));
     assert!(!doctor(&net).contains("start it again"));
 
-    for aside in ["blocks", "certificates", "epochs", "evidence", "index", "snapshots", "votes"] {
+    for aside in ["blocks", "certificates", "evidence", "index", "snapshots", "votes"] {
         std::fs::remove_dir_all(folder(&net, 2).join(aside)).unwrap();
     }
     net.json(&["testnet", "start", "2"]);

@@ -135,9 +135,11 @@ fn members_that_only_crash_begin_at_a_snapshot_too() {
             net.pay(0);
         }
         net.until("a snapshot", || status(&net, 0)["snapshot_height"] == json!(8));
-        // The member loses its blocks, certificates and snapshots, and keeps its votes.
+        // The member loses its blocks and certificates, and keeps its votes.
         net.json(&["testnet", "stop", "2"]);
-        lose(&net, 2, &["blocks", "index", "certificates", "snapshots"]);
+        lose(&net, 2, &["blocks", "index", "certificates"]);
+        // With its floor it would fetch all blocks again.
+        std::fs::remove_file(folder(&net, 2).join("floor")).unwrap();
         net.json(&["testnet", "start", "2"]);
         net.until("the snapshot at the third", || base(&net, 2).is_some_and(|base| base >= 8));
         net.agree(&[0, 1, 2]);

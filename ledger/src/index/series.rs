@@ -18,7 +18,7 @@ use synod_types::B256;
 
 use super::files::Files;
 use super::keys::height_of;
-use super::table::{Cursor, Table, TableWriter};
+use super::table::{Cursor, FOREIGN, Table, TableWriter};
 use crate::disk::DiskError;
 use crate::store::StoreError;
 
@@ -161,6 +161,7 @@ impl Series {
         for ((first, last, level), file) in found {
             let next = parts.last().map_or(first, |before| before.last + 1);
             match (first >= next).then(|| series.open_table(&file)) {
+                Some(Err(FOREIGN)) => return Err(FOREIGN),
                 None | Some(Err(StoreError::Damaged(_))) => series.files.remove(&file)?,
                 Some(table) => {
                     parts.extend((first > next).then(|| Part::new(None, (next, first - 1, level))));

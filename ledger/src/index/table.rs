@@ -29,6 +29,7 @@ const FOOTER_BYTES: u32 = 2 + 12 + 8 + 32 + 4;
 const BUFFER_BYTES: usize = if cfg!(test) { 8 * 1024 } else { 256 * 1024 };
 /// A long file is synced on the way, so that its last sync is short.
 const SYNC_BYTES: u64 = 32 << 20;
+pub(super) const FOREIGN: StoreError = StoreError::Damaged("it belongs to another network");
 const MALFORMED: StoreError = StoreError::Damaged("a page of a table");
 
 /// Writes a table.
@@ -149,7 +150,7 @@ impl Table {
             return Err(StoreError::Damaged("a table of another format"));
         };
         if input.0 != genesis.as_slice() {
-            return Err(StoreError::Damaged("it belongs to another network"));
+            return Err(FOREIGN);
         }
         let top = read_page(&file, top)?;
         Ok(Self { file, levels: usize::from(levels), top, first: u64::from_be_bytes(first), bytes: end })

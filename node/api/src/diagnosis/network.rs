@@ -81,7 +81,7 @@ pub fn of_network(witnesses: &[Witness], names: &BTreeMap<String, String>, now: 
 pub fn of_fork(height: u64, sides: &str) -> Concern {
     let sentence = format!("the chain has forked at block {height} or before: {sides}");
     let hint = "a restart does not help. Keep the chain that most members have. At each other member, move blocks/, \
-certificates/, evidence/, index/, snapshots/ and votes/ to a safe place, start it, and run `synod validator rejoin NAME`. \
+certificates/, any epochs/, evidence/, index/, snapshots/ and votes/ to a safe place, start it, and run `synod validator rejoin NAME`. \
 Payments on its branch must be sent again. See \"After a fork\" in docs/recovery.md";
     Concern::new("fork", true, sentence, hint)
 }
