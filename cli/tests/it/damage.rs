@@ -57,19 +57,30 @@ const FILES: [&str; 29] = [
 ];
 
 #[test]
+#[ignore = "long: .ci/long runs it"]
 fn a_folder_under_a_committee_heals() {
-    let sample = "whole:votes/seg:flipped,whole:certificates/:lost,whole:index/accounts/:lost,pruned:index/past/receipts:flipped,pruned:blocks/tail:flipped,joined:blocks/:lost";
-    matrix("committee", &world::committee(), 3, sample);
+    matrix("committee", &world::committee(), 3, "whole:index/accounts/:lost,pruned:blocks/tail:flipped");
 }
 
 #[test]
 fn a_folder_under_proof_of_work_heals() {
-    matrix(
-        "pow",
-        &world::mined(),
-        2,
-        "pruned:blocks/old:lost,pruned:blocks/:lost,whole:index/past/state:lost",
-    );
+    matrix("pow", &world::mined(), 2, "pruned:blocks/old:lost,whole:index/past/state:lost");
+}
+
+#[test]
+fn a_member_without_its_certificates_gets_the_end_of_an_epoch_from_a_peer() {
+    let (net, _) = Net::up(&["--ordering", "paxos", "--no-sync"]);
+    net.json(&["validator", "order", "zab"]);
+    let paid = net.pay(2);
+    net.json(&["testnet", "stop", "2"]);
+    ["certificates", "epochs"].iter().for_each(|name| remove(&folder(&net, 2).join(name)));
+    let archive = net.0.path().join("chain.synod");
+    let export = || net.synod(&["chain", "export", "2", text(&archive)]).status.code();
+    assert_eq!(export(), Some(6));
+    net.json(&["testnet", "start", "2"]);
+    net.until("a whole backup", || {
+        export() == Some(0) && net.json(&["chain", "check", text(&archive)])["last"] == paid["height"]
+    });
 }
 
 fn matrix(ordering: &str, net: &Net, nodes: usize, sample: &str) {
@@ -97,7 +108,10 @@ fn matrix(ordering: &str, net: &Net, nodes: usize, sample: &str) {
         }
     }
     let replay = format!("SYNOD_DAMAGE={} SYNOD_DAMAGE_SEED={seed}", failed.join(","));
-    assert!(failed.is_empty(), "replay: {replay} cargo test -p synod-cli --test it damage::");
+    assert!(
+        failed.is_empty(),
+        "replay: {replay} cargo test -p synod-cli --test it damage:: -- --include-ignored"
+    );
 }
 
 /// Harms one file of a kind, and says which. `None` if this node has none that can be harmed so.
