@@ -53,7 +53,10 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
     let paid = net.pay(0);
     net.json(&["validator", "order", "zab"]);
     let [first, second, forged] = ["first", "second", "forged"].map(|name| net.0.path().join(name));
-    net.until("two certified blocks", || net.json(&["chain", "export", "node0", text(&first)])["last"] == 2);
+    net.until("two certified blocks", || {
+        let said = net.synod(&["chain", "export", "node0", text(&first), "--json"]);
+        serde_json::from_slice::<Value>(&said.stdout).is_ok_and(|said| said["last"] == 2)
+    });
     net.json(&["testnet", "mine", "560"]);
     let (whole, pruned, payee) = (net.rpc(0), net.rpc(2), &paid["to"]);
     let status = |url| call(url, "synod_status", json!([]));

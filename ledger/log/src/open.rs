@@ -88,7 +88,7 @@ pub fn open_from<D: Disk>(
     visit: &mut dyn FnMut(FrameNumber, &[u8]),
 ) -> Result<Opened<D>, LogError> {
     let listing = Listing::read(&disk)?;
-    let (marker, marker_rebuilt) = match Marker::read(&disk, options.kind) {
+    let (mut marker, marker_rebuilt) = match Marker::read(&disk, options.kind) {
         Ok(Some(marker)) => (marker, false),
         Ok(None) | Err(LogError::Unreadable { .. }) if options.kind == LogKind::Blocks => {
             (rebuilt_marker(&disk, &options, &listing)?, true)
@@ -103,6 +103,11 @@ pub fn open_from<D: Disk>(
     let kept: Vec<u32> =
         listing.segments.iter().copied().filter(|segment| *segment >= start.floor_segment).collect();
     let scan = scan(&disk, &options, &start, &kept, visit)?;
+    if options.kind == LogKind::Votes && scan.is_cut_short() {
+        // Once the file is filled up, only the marker tells of the loss (GEN-3).
+        marker.at_least = marker.at_least.max(scan.index.next());
+        marker.write(&disk, options.kind)?;
+    }
     let report = Report {
         frames: scan.frames,
         torn: scan.torn.then_some(TornTail { segment: scan.end.segment, offset: scan.end.offset as u64 }),

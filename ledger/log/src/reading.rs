@@ -47,7 +47,9 @@ impl<D: Disk> ReadOnlyLog<D> {
         visit: &mut dyn FnMut(FrameNumber, &[u8]),
     ) -> Result<Self, LogError> {
         let listing = Listing::read(&disk)?;
-        let marker = match Marker::read(&disk, options.kind) {
+        let stored = Marker::read(&disk, options.kind);
+        let has_marker = matches!(stored, Ok(Some(_)));
+        let marker = match stored {
             Ok(Some(marker)) => marker,
             Ok(None) | Err(LogError::Unreadable { .. }) => rebuilt_marker(&disk, &options, &listing)?,
             Err(error) => return Err(error),
@@ -57,11 +59,12 @@ impl<D: Disk> ReadOnlyLog<D> {
             listing.segments.into_iter().filter(|segment| *segment >= marker.floor_segment).collect();
         let found = scan(&disk, &options, &marker, &kept, visit)?;
         let damaged = found.damage.iter().map(|damage| damage.frames).sum();
-        let ends_early = found.index.next() <= marker.at_least;
+        let may_lack_votes = options.kind == crate::LogKind::Votes && (!has_marker || found.is_cut_short());
+        let ends_early = found.index.next() <= marker.at_least || may_lack_votes;
         Ok(Self { disk, index: found.index, damaged, ends_early })
     }
 
-    /// Whether the log was longer when its owner last opened or trimmed it.
+    /// Whether the log was longer when its owner last opened or trimmed it. For votes it is enough that nobody can tell.
     pub fn ends_early(&self) -> bool {
         self.ends_early
     }

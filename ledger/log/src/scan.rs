@@ -59,6 +59,15 @@ pub(super) struct Scan {
     pub(super) torn: bool,
 }
 
+impl Scan {
+    /// Whether the file in which the log ends was cut short. No crash does that, so frames may be lost.
+    pub(super) fn is_cut_short(&self) -> bool {
+        self.mends
+            .iter()
+            .any(|mend| matches!(mend, Mend::Lengthen { segment, .. } if *segment >= self.end.segment))
+    }
+}
+
 /// Something to mend in a segment once the log is known to be whole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mend {

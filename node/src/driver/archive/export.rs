@@ -22,7 +22,7 @@ use super::{ArchiveError, Reached, failed, of_node, refused};
 use crate::driver::committee::epoch_ends::{next_record, stored_ends};
 use crate::driver::committee::old_certificates::all_in;
 use crate::driver::inspect::logs::{known_height, read_blocks, read_certificates};
-use crate::home::read_genesis;
+use crate::home::{is_locked, read_genesis};
 
 /// A running node writes its certificates a moment after its blocks. An export looks for them so often, with this pause.
 const CERTIFICATE_TRIES: u32 = 8;
@@ -97,7 +97,11 @@ pub fn export_chain(
     let problem = match copied {
         Err(error @ ArchiveError::File { .. }) => return Err(error),
         Err(error) => Some(error.to_string()),
-        Ok(()) => source.shortfall(last).filter(|_| last < wanted),
+        Ok(()) => {
+            let uncovered =
+                || (wanted <= source.settled).then(|| format!("no certificate covers block {wanted}"));
+            source.shortfall(last).or_else(uncovered).filter(|_| last < wanted)
+        }
     };
     if let Some(problem) = problem {
         return Err(ArchiveError::Incomplete { last, problem });
@@ -155,11 +159,19 @@ struct Source {
 
 impl Source {
     fn read(folder: &Path, genesis: &Genesis) -> Result<Self, ArchiveError> {
-        // These first: the blocks that they name are in the log by then.
+        // These first, so that the blocks that they name are in the log.
         let mut certificates =
             genesis.ordering.has_committee().then(|| Certified::read(folder)).transpose()?;
         let known = known_height(folder).0.max(certificates.as_ref().map_or(0, |all| all.newest));
-        let (blocks, _) = read_blocks(folder)?;
+        let mut blocks = read_blocks(folder)?.0;
+        for _ in 0..CERTIFICATE_TRIES {
+            // A running node may be writing, and a follower stores a certificate before its block.
+            if is_locked(folder) && (blocks.damaged() > 0 || blocks.heights().end.0.saturating_sub(1) < known)
+            {
+                std::thread::sleep(CERTIFICATE_PAUSE);
+                blocks = read_blocks(folder)?.0;
+            }
+        }
         let tip = blocks.heights().end.0.saturating_sub(1);
         for _ in 0..CERTIFICATE_TRIES {
             if let Some(all) = certificates.as_mut().filter(|all| all.newest < tip) {

@@ -179,6 +179,17 @@ mod tests {
     const OWNER: Owner = Owner { incarnation: 0, epoch: Some(Epoch(0)) };
 
     #[test]
+    fn a_journal_whose_file_was_cut_short_is_not_used_at_any_later_start() {
+        let folder = tempfile::tempdir().unwrap();
+        drop(Stored::open(folder.path(), false).unwrap().begin(OWNER).unwrap());
+        let file = std::fs::File::options().write(true).open(folder.path().join("0000000000.seg")).unwrap();
+        file.set_len(file.metadata().unwrap().len() / 2).unwrap();
+        for _ in 0..2 {
+            assert!(Stored::open_if_whole(folder.path(), false).unwrap().is_none());
+        }
+    }
+
+    #[test]
     fn a_crash_while_a_large_memory_is_written_again_loses_no_promise() {
         let folder = tempfile::tempdir().unwrap();
         let open = || Stored::open(folder.path(), false).unwrap();

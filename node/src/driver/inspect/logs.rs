@@ -169,11 +169,12 @@ fn check_snapshots(
         Snapshots::open_to_read(disk, genesis).map_err(|error| NodeError::Snapshots(error.into()))?;
     damaged.extend(errors.iter().map(|error| Damage::of("snapshots/", error)));
     let all = found.manifests();
+    let state_base = crate::driver::storage::floor::read(folder).unwrap_or_default().state;
     for (done, manifest) in all.iter().enumerate() {
         reached("snapshots", done, all.len());
         // A running node may have replaced it meanwhile.
         let is_there = |_: &String| folder.join(format!("snapshots/{}.manifest", manifest.height())).exists();
-        let problem = snapshots::damage(&found, manifest, genesis, true).filter(is_there);
+        let problem = snapshots::damage(&found, manifest, genesis, true, state_base).filter(is_there);
         damaged.extend(problem.map(|problem| Damage::of("snapshots/", problem)));
     }
     Ok(all.iter().map(|manifest| manifest.height()).collect())

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use synod_ledger::execution::genesis_block;
+use synod_ledger::snapshot::SnapshotError;
 use synod_ledger::{BlockHistory, LoggedHistory, OpenError};
 use synod_types::{Header, Height};
 
@@ -39,7 +40,8 @@ impl Startup<'_> {
             };
             let suspect = shelf.take_suspect().filter(|segment| mended.insert(*segment));
             drop(shelf);
-            let lacks_state = matches!(error, NodeError::Ledger(OpenError::NoBase(_) | OpenError::Base(_)));
+            let lacks_state = matches!(error, NodeError::Ledger(OpenError::NoBase(_) | OpenError::Base(_)))
+                && !matches!(error, NodeError::Ledger(OpenError::Base(SnapshotError::Disk(_))));
             match suspect {
                 Some(segment) => self.mend(segment, keys).await?,
                 None if lacks_state && std::mem::take(&mut may_move) => {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use synod_ledger::history::LoggedHistory;
 use synod_ledger::log::blocks::{BlockLog, Tip};
-use synod_ledger::snapshot::{Bases, BeginError, SnapshotError, Snapshots};
-use synod_ledger::{Alarm, Floor, IndexFound, Ledger, Options};
+use synod_ledger::snapshot::{Bases, BeginError, SnapshotError, Snapshots, Untrue};
+use synod_ledger::{Alarm, Floor, IndexFound, Ledger, OpenError, Options};
 use synod_types::{Genesis, Height};
 
 use super::{NodeError, random};
@@ -115,6 +115,11 @@ fn open_snapshots(
 ) -> Result<(Arc<Snapshots<NodeDisk>>, Vec<Height>), NodeError> {
     let disk = open_disk(&config.folder.join("snapshots"), config.storage.sync)?;
     let (snapshots, damaged) = Snapshots::open(disk, genesis).map_err(BeginError::from)?;
+    // A wrong genesis.json must not make all snapshots count as damaged, and be removed.
+    let is_foreign = |error: &_| matches!(error, SnapshotError::Untrue { reason: Untrue::OtherNetwork, .. });
+    if snapshots.newest().is_none() && damaged.iter().any(is_foreign) {
+        return Err(NodeError::Ledger(OpenError::OtherNetwork));
+    }
     let damaged = damaged.into_iter().filter_map(|error| {
         tracing::warn!(%error, "a snapshot is damaged and is not used");
         if let SnapshotError::Untrue { height, .. } = error { Some(height) } else { None }

@@ -42,6 +42,8 @@ pub(in crate::driver) struct Making {
     pub(super) snapshots: Arc<Snapshots<NodeDisk>>,
     /// The snapshots that were read back and checked in this round.
     pub(super) verified: BTreeSet<Height>,
+    /// Those that are damaged, and could not be made again at the last attempt.
+    unmended: BTreeSet<Height>,
     pub(super) chain: Arc<Chain<NodeDisk>>,
     pub(super) committee: Option<CommitteePast>,
     pub(super) clock: Clock,
@@ -61,6 +63,7 @@ impl Making {
             tried_base: None,
             snapshots,
             verified: BTreeSet::new(),
+            unmended: BTreeSet::new(),
             chain: Arc::clone(&shared.chain),
             committee,
             clock: shared.clock,
@@ -75,8 +78,9 @@ impl Making {
                 (round, self.verified) = (Instant::now(), BTreeSet::new());
             }
             chain.jobs.run(Job::SNAPSHOTS, || self.make_due().and(self.scrub()));
-            let is_checked =
-                self.snapshots.manifests().iter().all(|one| self.verified.contains(&one.height()));
+            // One that waits for room to be made again must not keep the pruning from making room.
+            let is_tried = |height| self.verified.contains(&height) || self.unmended.contains(&height);
+            let is_checked = self.snapshots.manifests().iter().all(|one| is_tried(one.height()));
             if is_checked {
                 chain.jobs.run(Job::PRUNING, || self.prune());
             }
@@ -98,6 +102,8 @@ impl Making {
     /// Reads the snapshots back that are not checked yet. A damaged one is made again from the old state, or removed.
     fn scrub(&mut self) -> Result<(), Failed> {
         self.verified.retain(|height| self.snapshots.manifest(*height).is_some());
+        let mut outcome = Ok(());
+        self.unmended.clear();
         for manifest in self.snapshots.manifests() {
             let height = manifest.height();
             if self.verified.contains(&height) || self.stop.is_stopping() {
@@ -108,6 +114,7 @@ impl Making {
                 &manifest,
                 self.chain.reader().genesis(),
                 self.config.storage.prunes(),
+                self.chain.reader().state_base(),
             ) else {
                 self.verified.insert(height);
                 continue;
@@ -115,14 +122,17 @@ impl Making {
             tracing::warn!(%problem, "a snapshot is damaged");
             let Err(error) = self.make(height) else { continue };
             // Its state may still be good, and the one at which the log begins has the headers below it.
-            let is_useful = matches!(self.snapshots.verify(height), Ok(()) | Err(SnapshotError::Disk(_)))
-                || self.chain.blocks().base_height() == Some(height);
-            if is_useful && height >= self.chain.reader().state_base() {
-                return Err(error);
+            let is_base = self.chain.blocks().base_height() == Some(height);
+            if matches!(self.snapshots.verify(height), Ok(()) | Err(SnapshotError::Disk(_)))
+                || (is_base && height >= self.chain.reader().state_base())
+            {
+                self.unmended.insert(height);
+                outcome = Err(error);
+            } else {
+                self.snapshots.remove(height)?;
             }
-            self.snapshots.remove(height)?;
         }
-        Ok(())
+        outcome
     }
 
     /// The height of the next snapshot, if it is settled.
@@ -176,11 +186,13 @@ impl Making {
 }
 
 /// Reads a snapshot and its proof. Returns what is wrong with them. The state root takes much longer than the hashes.
+/// Below `state_base` it cannot be made again, and serves to rebuild the index, for which it needs no proof.
 pub(in crate::driver) fn damage<D: Disk>(
     snapshots: &Snapshots<D>,
     manifest: &Manifest,
     genesis: &Genesis,
     with_root: bool,
+    state_base: Height,
 ) -> Option<String> {
     let height = manifest.height();
     let is_proven = || {
@@ -192,7 +204,7 @@ pub(in crate::driver) fn damage<D: Disk>(
     match if with_root { snapshots.verify(height) } else { hashes() } {
         Err(SnapshotError::None(_)) => Some(format!("a chunk of the snapshot at height {height} is missing")),
         Err(error) => Some(error.to_string()),
-        Ok(()) if !genesis.ordering.has_committee() || is_proven() => None,
+        Ok(()) if !genesis.ordering.has_committee() || height < state_base || is_proven() => None,
         Ok(()) => Some(format!("the proof of the snapshot at height {height} is damaged")),
     }
 }

@@ -15,7 +15,7 @@ use synod_ledger::log::blocks::{
 
 use crate::config::Config;
 use crate::driver::start::NodeError;
-use crate::driver::storage::disk::{NodeDisk, open_disk};
+use crate::driver::storage::disk::{NodeDisk, open_disk, rename_durably};
 use crate::driver::storage::history::BLOCKS;
 use crate::driver::storage::past;
 
@@ -27,10 +27,9 @@ pub(in crate::driver) fn cut_before_damage(
     config: &Config,
     log: DamagedBlockLog<NodeDisk>,
 ) -> Result<(), NodeError> {
-    let home = RealFolders(config.folder.clone());
     let (first, had) = (log.lost().first().copied(), height(log.tip()));
     let (at, kept) = (first.map(|lost| lost.at), height(first.and_then(|lost| lost.after)));
-    forget_replaced(&home, BLOCKS)?;
+    keep_earlier_aside(config)?;
     set_aside(config, at.map_or(0, |(segment, _)| segment))
         .map_err(past::failed(&config.folder.join(BLOCKS)))?;
     log.cut_at_damage()?;
@@ -42,6 +41,15 @@ pub(in crate::driver) fn cut_before_damage(
          the others from peers; until they are here, the damaged log is kept as blocks.aside"
     );
     Ok(())
+}
+
+/// Gives an earlier `blocks.aside` a number. It may hold the only copy of good blocks, as after a kill during a cut.
+pub(super) fn keep_earlier_aside(config: &Config) -> Result<(), NodeError> {
+    let aside = config.folder.join(format!("{BLOCKS}.aside"));
+    let free = (1..u32::MAX)
+        .map(|number| aside.with_added_extension(number.to_string()))
+        .find(|path| !path.exists());
+    free.filter(|_| aside.is_dir()).map_or(Ok(()), |free| rename_durably(&aside, &free))
 }
 
 /// Puts a copy of the damaged segment, and all later ones, into `blocks.aside`.

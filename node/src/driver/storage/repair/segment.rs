@@ -74,6 +74,10 @@ pub(in crate::driver) fn mend(
         }
         Err(error) => return Err(error.into()),
     };
+    // The copy goes on from the segment before, which must be whole.
+    if segment > 0 && matches!(mend(config, genesis, blocks, segment - 1, peers)?, Mended::InCopy) {
+        return Ok(Mended::InCopy);
+    }
     let mut fetch = |height| {
         let header =
             blocks.header_at(height).ok().flatten().or_else(|| lost_headers.get(&height).copied())?;
@@ -104,6 +108,7 @@ pub(in crate::driver) fn adopt_copy(config: &Config, genesis: &Genesis) -> Resul
         tracing::warn!(%error, "the mended copy of the block log cannot be used, and is made again");
         return home.remove_folder(MENDED).map_err(|error| NodeError::BlockLog(error.into()));
     }
+    super::cut::keep_earlier_aside(config)?;
     rename_durably(&mended, &config.folder.join(begin_copy(&home, BLOCKS)?))?;
     replace_by_copy(&home, BLOCKS)?;
     Ok(forget_replaced(&home, BLOCKS)?)
