@@ -5,6 +5,8 @@
 //! `SYNOD_DAMAGE` names the cells by any part of their names (`all` for every one), and `SYNOD_DAMAGE_SEED` chooses other
 //! files and bytes. Without them a sample runs.
 
+#![allow(clippy::print_stdout)]
+
 mod world;
 
 use std::fs;

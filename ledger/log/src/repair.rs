@@ -140,7 +140,7 @@ impl<D: Disk> DamagedLog<D> {
         match open_segment(&self.disk, damage.segment) {
             Err(LogError::Disk(DiskError::NotFound { .. })) => {}
             Err(LogError::Unreadable { .. }) => {
-                super::frames::remove_segments(&self.disk, &[damage.segment])?
+                super::frames::remove_segments(&self.disk, &[damage.segment])?;
             }
             segment => blank_from(&segment?, damage.offset, &self.options)?,
         }

@@ -180,7 +180,7 @@ impl Batch {
         }
         for (hash, code) in released.iter().filter_map(|hash| Some((hash, block.view.code(hash)?))) {
             self.add(CODE, &[hash.as_slice(), &six(block.height().0)], |value| {
-                value.extend_from_slice(&code)
+                value.extend_from_slice(&code);
             });
         }
     }

@@ -33,7 +33,7 @@ impl Making {
             match self.make(blocks) {
                 Ok(()) => return Ok(()),
                 Err(error) => {
-                    tracing::warn!(%error, "a lost index could not be rebuilt down to block {blocks}")
+                    tracing::warn!(%error, "a lost index could not be rebuilt down to block {blocks}");
                 }
             }
         }

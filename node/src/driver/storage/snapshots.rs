@@ -174,7 +174,7 @@ impl Making {
             Err(MakeError::Stopped) => {}
             // Under proof of work, a reorganisation may have come in between.
             Err(error @ MakeError::Root(_)) if self.committee.is_some() => {
-                self.stop.fail(format!("snapshots/: {error}"))
+                self.stop.fail(format!("snapshots/: {error}"));
             }
             Err(error) => {
                 self.snapshots.remove(height)?;

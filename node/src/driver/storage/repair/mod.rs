@@ -29,6 +29,8 @@ use crate::web::ReadyView;
 
 const RETRY: Duration = Duration::from_secs(1);
 
+type Attempt = dyn Fn(&Peers) -> Result<(), Failed> + Send + Sync;
+
 /// Connects to peers, serves them nothing, and calls `attempt` until it succeeds.
 ///
 /// # Errors
@@ -36,7 +38,7 @@ const RETRY: Duration = Duration::from_secs(1);
 pub(in crate::driver) async fn before_start(
     opening: Opening<'_>,
     settings: NetworkConfig,
-    attempt: Arc<dyn Fn(&Peers) -> Result<(), Failed> + Send + Sync>,
+    attempt: Arc<Attempt>,
 ) -> Result<(), NodeError> {
     let Opening { config, home, genesis, web, .. } = opening;
     home.write_pid()?;
