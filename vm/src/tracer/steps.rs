@@ -67,6 +67,8 @@ pub struct StepTracer {
     has_return_data: bool,
     records: Vec<StepRecord>,
     bytes: usize,
+    /// How many more bytes of memory and returned data may be recorded.
+    data_left: usize,
     omitted: u64,
     /// The running frames, lowest first.
     frames: Vec<Frame>,
@@ -90,6 +92,7 @@ impl StepTracer {
             has_return_data: false,
             records: Vec::new(),
             bytes: 0,
+            data_left: usize::MAX,
             omitted: 0,
             frames: Vec::new(),
         }
@@ -99,6 +102,12 @@ impl StepTracer {
     #[must_use]
     pub fn with_return_data(self, has_return_data: bool) -> Self {
         Self { has_return_data, ..self }
+    }
+
+    /// Limits the recorded memory and returned data of all steps together.
+    #[must_use]
+    pub fn with_data_limit(self, bytes: usize) -> Self {
+        Self { data_left: bytes, ..self }
     }
 
     /// The steps in order.
@@ -157,14 +166,19 @@ impl Tracer for StepTracer {
         let stack = if self.options.stack { step.stack } else { &[] };
         let memory = if self.options.memory { step.memory } else { &[] };
         let return_data = if self.has_return_data { step.return_data } else { &[] };
-        let bytes = size_of::<StepRecord>() + size_of_val(stack) + memory.len() + return_data.len();
-        if self.records.len() >= self.options.steps || bytes > self.options.bytes - self.bytes {
+        let data = memory.len() + return_data.len();
+        let bytes = size_of::<StepRecord>() + size_of_val(stack) + data;
+        if self.records.len() >= self.options.steps
+            || bytes > self.options.bytes - self.bytes
+            || data > self.data_left
+        {
             // Nothing is recorded after a gap.
             self.options.steps = self.records.len();
             self.omitted += 1;
             return;
         }
         self.bytes += bytes;
+        self.data_left -= data;
         frame.last = Some(self.records.len());
         self.records.push(StepRecord {
             depth: step.depth,

@@ -155,7 +155,7 @@ pub(super) fn receipt_of<B: Backend>(
     let Some((block, receipts)) = executed(backend, BlockReference::Height(height))? else { return Ok(None) };
     // After a reorganisation, another transaction may be there.
     let is_there = receipts.get(index as usize).is_some_and(|receipt| receipt.transaction == id);
-    Ok(is_there.then(|| receipt::of_transaction(&block, &receipts, index, Style::of(backend))).flatten())
+    Ok(is_there.then(|| receipt::of_transaction(&block, receipts, index, Style::of(backend))).flatten())
 }
 
 pub(super) async fn receipts<B: Backend>(mut call: Call<'_, B>) -> Answer {
@@ -163,12 +163,12 @@ pub(super) async fn receipts<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let style = Style::of(call.backend());
     let Some(at) = at.made(call.backend()) else {
         let of_next =
-            move |(block, receipts): (Block, Vec<Receipt>)| receipt::of_block(&block, None, &receipts, style);
+            move |(block, receipts): (Block, Vec<Receipt>)| receipt::of_block(&block, None, receipts, style);
         return call.execute(move |backend| backend.pending_block().map(of_next)).await;
     };
     call.read(move |backend| {
         let executed = executed(backend, at)?;
-        Ok(executed.map(|(block, receipts)| receipt::of_block(&block, Some(block.hash()), &receipts, style)))
+        Ok(executed.map(|(block, receipts)| receipt::of_block(&block, Some(block.hash()), receipts, style)))
     })
     .await
 }

@@ -133,7 +133,7 @@ fn steps<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> 
             steps: wanted.min(STEPS),
             bytes: STEPS_BYTES,
         };
-        StepTracer::new(recorded).with_return_data(return_data)
+        StepTracer::new(recorded).with_return_data(return_data).with_data_limit(struct_logs::DATA_BYTES)
     };
     subject.run(backend, tracer, |execution, steps| {
         if steps.omitted() > 0 && steps.records().len() < wanted {

@@ -1,8 +1,8 @@
 //! Receipts and events, as Ethereum's tools read them.
 
 use alloy_primitives::{Address, B256, Bloom, Bytes, U64, U128};
-use serde::Serialize;
-use synod_ledger::logs::{FoundLog, LogPlace};
+use serde::{Serialize, Serializer};
+use synod_ledger::logs::FoundLog;
 use synod_types::receipt::logs_bloom;
 use synod_types::{Block, BlockHash, Height, Log, Receipt, TransactionId};
 
@@ -75,6 +75,29 @@ impl From<&FoundLog> for LogAnswer {
     }
 }
 
+/// A receipt's events. Each gets its long form only as it is written, since they may be too many for an answer.
+#[derive(Debug, PartialEq, Eq)]
+struct Logs {
+    /// An empty event in the place of the first.
+    first: LogAnswer,
+    logs: Vec<Log>,
+}
+
+impl Logs {
+    fn iter(&self) -> impl Iterator<Item = LogAnswer> {
+        self.logs.iter().cloned().enumerate().map(|(index, Log { address, topics, data })| {
+            let log_index = self.first.log_index + U64::from(index);
+            LogAnswer { address, topics, data, log_index, ..self.first }
+        })
+    }
+}
+
+impl Serialize for Logs {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.iter())
+    }
+}
+
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ReceiptAnswer {
@@ -89,7 +112,7 @@ pub(super) struct ReceiptAnswer {
     gas_used: U64,
     effective_gas_price: U128,
     contract_address: Option<Address>,
-    logs: Vec<LogAnswer>,
+    logs: Logs,
     logs_bloom: Bloom,
     status: U64,
     /// The revert data, as in Besu's receipts.
@@ -108,52 +131,54 @@ impl ReceiptAnswer {
 pub(super) fn of_block(
     block: &Block,
     hash: Option<BlockHash>,
-    receipts: &[Receipt],
+    receipts: Vec<Receipt>,
     style: Style,
 ) -> Vec<ReceiptAnswer> {
-    places(receipts).filter_map(|place| answer(block, hash.unwrap_or_default(), &place, style)).collect()
+    places(receipts).filter_map(|place| answer(block, hash.unwrap_or_default(), place, style)).collect()
 }
 
 /// The receipt of one transaction of a block.
 pub(super) fn of_transaction(
     block: &Block,
-    receipts: &[Receipt],
+    receipts: Vec<Receipt>,
     index: u32,
     style: Style,
 ) -> Option<ReceiptAnswer> {
-    answer(block, block.hash(), &places(receipts).nth(index as usize)?, style)
+    answer(block, block.hash(), places(receipts).nth(index as usize)?, style)
 }
 
 /// A receipt, and how much gas and how many events come before it in its block.
-struct Place<'a> {
-    receipt: &'a Receipt,
+struct Place {
+    receipt: Receipt,
     index: u32,
     gas_before: u64,
     logs_before: u32,
 }
 
-fn places(receipts: &[Receipt]) -> impl Iterator<Item = Place<'_>> {
+fn places(receipts: Vec<Receipt>) -> impl Iterator<Item = Place> {
     let (mut gas_before, mut logs_before) = (0, 0);
     (0..).zip(receipts).map(move |(index, receipt)| {
         let place = Place { receipt, index, gas_before, logs_before };
-        gas_before += receipt.gas_used.0;
-        logs_before += receipt.logs.len() as u32;
+        gas_before += place.receipt.gas_used.0;
+        logs_before += place.receipt.logs.len() as u32;
         place
     })
 }
 
-fn answer(block: &Block, block_hash: BlockHash, place: &Place<'_>, style: Style) -> Option<ReceiptAnswer> {
-    let Place { receipt, index, gas_before, logs_before } = *place;
+fn answer(block: &Block, block_hash: BlockHash, place: Place, style: Style) -> Option<ReceiptAnswer> {
+    let Place { receipt, index, gas_before, logs_before } = place;
     let transaction = block.transactions.get(index as usize)?;
-    let log = |(log_index, log): (u32, &Log)| {
-        LogAnswer::from(&FoundLog {
-            place: LogPlace { height: block.height(), index: log_index },
-            block_hash,
-            time: block.time(),
-            transaction: receipt.transaction,
-            transaction_index: index,
-            log: log.clone(),
-        })
+    let first = LogAnswer {
+        address: Address::ZERO,
+        topics: Vec::new(),
+        data: Bytes::new(),
+        block_hash: block_hash.0,
+        block_number: U64::from(block.height().0),
+        block_timestamp: U64::from(block.time().seconds()),
+        transaction_hash: receipt.transaction,
+        transaction_index: U64::from(index),
+        log_index: U64::from(logs_before),
+        removed: false,
     };
     Some(ReceiptAnswer {
         r#type: style.type_of(transaction),
@@ -167,8 +192,8 @@ fn answer(block: &Block, block_hash: BlockHash, place: &Place<'_>, style: Style)
         gas_used: U64::from(receipt.gas_used.0),
         effective_gas_price: U128::from(receipt.effective_fee),
         contract_address: receipt.created,
-        logs: (logs_before..).zip(&receipt.logs).map(log).collect(),
-        logs_bloom: logs_bloom(std::slice::from_ref(receipt)),
+        logs_bloom: logs_bloom(std::slice::from_ref(&receipt)),
+        logs: Logs { first, logs: receipt.logs },
         status: U64::from(u8::from(receipt.succeeded)),
         revert_reason: (!receipt.succeeded && !receipt.output.is_empty()).then(|| receipt.output.clone()),
     })
@@ -222,16 +247,16 @@ mod tests {
     #[test]
     fn gas_and_events_are_counted_from_the_blocks_first_transaction_on() {
         let (block, receipts) = block();
-        let all = of_block(&block, Some(block.hash()), &receipts, STYLE);
+        let all = of_block(&block, Some(block.hash()), receipts.clone(), STYLE);
         let gas: Vec<u64> = all.iter().map(|one| one.cumulative_gas_used.to()).collect();
         assert_eq!(gas, [21_000, 42_001, 63_003]);
-        let logs = all.iter().flat_map(|one| &one.logs);
+        let logs = all.iter().flat_map(|one| one.logs.iter());
         let numbers: Vec<(u64, u64)> =
             logs.map(|log| (log.transaction_index.to(), log.log_index.to())).collect();
         assert_eq!(numbers, [(1, 0), (2, 1), (2, 2)]);
         for (index, one) in (0..).zip(&all) {
-            assert_eq!(of_transaction(&block, &receipts, index, STYLE).as_ref(), Some(one));
+            assert_eq!(of_transaction(&block, receipts.clone(), index, STYLE).as_ref(), Some(one));
         }
-        assert_eq!(of_transaction(&block, &receipts, 3, STYLE), None);
+        assert_eq!(of_transaction(&block, receipts, 3, STYLE), None);
     }
 }

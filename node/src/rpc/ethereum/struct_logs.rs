@@ -12,6 +12,8 @@ use crate::rpc::types::{ErrorCode, Refusal};
 
 /// The longest text. An answer may have 16 MiB.
 const BYTES: usize = 15 * 1024 * 1024;
+/// The most memory and returned data that it holds, at two digits for a byte.
+pub(super) const DATA_BYTES: usize = BYTES / 2;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -134,6 +136,17 @@ mod tests {
         assert_eq!((&first["refund"], &last["refund"]), (&0.into(), &19_900.into()));
         assert_eq!((&first["returnData"], &last["returnData"]), (&"0x".into(), &"0x00".into()));
         assert!(logs.iter().all(|step| step.get("stack").is_none() && step.get("storage").is_none()));
+    }
+
+    #[test]
+    fn recording_ends_at_the_limit_of_data() {
+        // Three steps write a word of memory, and four more follow.
+        let code = hex::decode("5f5f525b5b5b00").unwrap();
+        let call = Transaction { data: code.into(), gas_limit: 200_000, ..Transaction::default() };
+        let options = StepOptions { stack: true, memory: true, steps: 100, bytes: 1 << 20 };
+        let mut steps = StepTracer::new(options).with_data_limit(64);
+        Vm::new().call_traced(&World::default(), &Block::default(), &call, 200_000, &mut steps).unwrap();
+        assert_eq!((steps.records().len(), steps.omitted()), (5, 2));
     }
 
     #[test]
