@@ -174,7 +174,7 @@ impl Testnet {
         for node in &endpoints.nodes {
             match process::needs_start(node) {
                 Err(error) if process::running_pid(node).is_some_and(process::is_paused) => {
-                    paused = Some(error)
+                    paused = Some(error);
                 }
                 needs_start => drop(needs_start?),
             }
