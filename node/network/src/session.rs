@@ -149,11 +149,12 @@ impl Session {
     async fn converse(&self, stream: Stream, ending: &mut Ending) -> End {
         let (reader, writer) = stream.split();
         let shutdown = ending.shutdown.clone();
-        tokio::select! {
+        let end = tokio::select! {
             end = self.read(reader) => end,
             end = self.write(writer, shutdown) => end,
             end = ending.after_farewell() => end,
-        }
+        };
+        if *ending.shutdown.borrow() { End::Shutdown } else { end }
     }
 
     async fn read(&self, mut stream: impl AsyncRead + Unpin) -> End {
@@ -222,7 +223,9 @@ impl Session {
             if leaving && self.link.outbox.len() == 0 {
                 // The connection is closed next, so an error changes nothing.
                 let _ = stream.close().await;
-                return End::Shutdown;
+                // A connection that closes now can lose what the peer has not read. So the session lasts until the peer
+                // ends its side, or `FAREWELL` has passed.
+                return std::future::pending().await;
             }
         }
     }
