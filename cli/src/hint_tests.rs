@@ -69,7 +69,9 @@ fn faults_in(synod: &Command, owner: &Command, text: &str) -> Vec<String> {
         }
     }
     if !OTHER_PROGRAMS.iter().any(|program| text.contains(program)) {
-        let owner = if text.contains("synod ") { synod } else { owner };
+        // One flag and its value are a part of a command that is put together elsewhere.
+        let is_part = text.starts_with("--") && text.split(' ').count() == 2;
+        let owner = if is_part || text.contains("synod ") { synod } else { owner };
         faults.extend(
             flags(text).filter(|flag| !has_flag(owner, flag)).map(|flag| format!("--{flag} in {text:?}")),
         );
