@@ -66,7 +66,7 @@ impl Driver {
             outbound: connection.outbound,
             is_old,
             hello: Hello::ours(self.genesis),
-            door: self.door.clone(),
+            policy: self.policy.clone(),
             admitted: self.admitted.0.clone(),
             clocks: self.clocks,
             to_node: self.to_node.clone(),
@@ -120,20 +120,22 @@ impl Driver {
     }
 
     /// Applies a new list.
-    pub(super) fn on_door(&mut self) {
-        let is_closed = self.door.borrow().guests.is_some();
+    pub(super) fn on_policy(&mut self) {
+        let is_closed = self.policy.borrow().guests.is_some();
         let was_closed = std::mem::replace(&mut self.swarm.behaviour_mut().gossip.is_closed, is_closed);
         if is_closed && !was_closed {
             // Their gossip was not held back.
             self.drop_peers(|link, _| !link.is_up());
         }
-        self.drop_misplaced(Instant::now());
+        self.enforce_policy(Instant::now());
     }
 
-    /// Drops the peers that the door would now treat otherwise. Those that may come back are dialled again, or dial.
-    fn drop_misplaced(&mut self, now: Instant) {
-        let door = self.door.borrow().clone();
-        self.drop_peers(|link, is_held| link.is_misplaced(&door, now) || (link.is_guide() && !is_held));
+    /// Drops the peers that the policy would now treat otherwise. Those that may come back are dialled again, or dial.
+    fn enforce_policy(&mut self, now: Instant) {
+        let policy = self.policy.borrow().clone();
+        self.drop_peers(|link, is_held| {
+            link.has_lost_role(&policy, now) || (link.is_sync_only() && !is_held)
+        });
     }
 
     fn drop_peers(&mut self, must_go: impl Fn(&Link, bool) -> bool) {
@@ -195,7 +197,7 @@ impl Driver {
     /// hello are closed, and peers that gossiped too much are charged for it.
     pub(super) fn round(&mut self, now: Instant) {
         self.charge_eager_gossip();
-        self.drop_misplaced(now);
+        self.enforce_policy(now);
         let (mut out, mut silent, mut greeted) = (Vec::new(), Vec::new(), Vec::new());
         for (name, peer) in self.peers.all() {
             peer.standing = (peer.standing + ROUND.as_secs_f64()).min(0.0);
@@ -203,7 +205,7 @@ impl Driver {
             let gossip = &mut self.swarm.behaviour_mut().gossip.gossip;
             gossip.set_application_score(&id, peer.standing);
             let score = gossip.peer_score(&id).unwrap_or(peer.standing);
-            peer.link.mark(peer.standing, score);
+            peer.link.set_scores(peer.standing, score);
             if score <= OUT && peer.connection.is_some() {
                 out.push((*name, score));
             }

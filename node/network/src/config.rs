@@ -3,8 +3,8 @@
 //! A test network differs only in its clocks: the first heartbeat, back-offs, timeouts and bans are short. So
 //! four processes on one machine form a mesh within 100 ms and recover within a second.
 
-use super::door::Door;
 use super::endpoint::Endpoint;
+use super::handshake::AdmissionPolicy;
 use super::name::{NetworkKey, PeerAddress, PeerName};
 use alloy_primitives::B256;
 use std::net::SocketAddr;
@@ -34,7 +34,7 @@ pub struct NetworkConfig {
     /// Peers that strangers cannot crowd out: the committee's members.
     pub reserved: Vec<PeerName>,
     /// Whom it admits at first ([`Network::admit`](super::Network::admit)).
-    pub door: Door,
+    pub door: AdmissionPolicy,
     /// The bounds on connections, queues and messages.
     pub limits: NetworkLimits,
     /// Uses short clocks, for networks on one machine.

@@ -5,8 +5,8 @@
 //! tasks may wait for room there; gossip is delivered only when there is room.
 
 use super::config::{Clocks, LearntPeer, NetworkLimits};
-use super::door::Door;
 use super::event::{Budget, EventSender};
+use super::handshake::AdmissionPolicy;
 use super::health::is_damage;
 use super::kind::{Demerit, GossipId, Subject, Topic, Verdict};
 use super::link::{Link, Links};
@@ -63,7 +63,7 @@ pub(super) struct Driver {
     pub(super) to_node: EventSender,
     pub(super) metrics: Metrics,
     pub(super) commands: mpsc::Receiver<Command>,
-    pub(super) door: watch::Receiver<Door>,
+    pub(super) policy: watch::Receiver<AdmissionPolicy>,
     /// The peers that sessions have admitted.
     pub(super) admitted: (mpsc::Sender<PeerName>, mpsc::Receiver<PeerName>),
     pub(super) shutdown: watch::Receiver<bool>,
@@ -95,7 +95,7 @@ impl Driver {
                     Some(command) => self.on_command(command),
                     None => break,
                 },
-                Ok(()) = self.door.changed() => self.on_door(),
+                Ok(()) = self.policy.changed() => self.on_policy(),
                 Some(peer) = self.admitted.1.recv() => self.swarm.behaviour_mut().gossip.release(peer.peer_id()),
                 Some(ended) = self.sessions.join_next() => {
                     if let Ok(ended) = ended {
@@ -128,7 +128,7 @@ impl Driver {
                 peer.end_session();
             }
         }
-        let farewell = async {
+        let draining = async {
             while !self.sessions.is_empty() {
                 tokio::select! {
                     _ = self.sessions.join_next() => {}
@@ -136,7 +136,7 @@ impl Driver {
                 }
             }
         };
-        let _ = timeout(CLOSING, farewell).await;
+        let _ = timeout(CLOSING, draining).await;
         let connected: Vec<PeerId> = self.swarm.connected_peers().copied().collect();
         for peer in connected {
             // An error means that the connection is closed already.
@@ -193,7 +193,7 @@ impl Driver {
     fn open(&mut self, peer: PeerName, opening: Opening) {
         let is_about_catching_up =
             matches!(opening.subject, Subject::Sync | Subject::Membership | Subject::Seats);
-        let may_hear = |link: &Link| link.is_up() && (is_about_catching_up || !link.is_guide());
+        let may_hear = |link: &Link| link.is_up() && (is_about_catching_up || !link.is_sync_only());
         let row = self.peers.find(&peer).filter(|row| may_hear(&row.link));
         if let Some(connection) = row.and_then(|row| row.connection) {
             self.swarm.behaviour_mut().streams.open(peer.peer_id(), connection.id, opening);
@@ -306,7 +306,7 @@ impl Driver {
     }
 
     fn serve(&mut self, name: PeerName, subject: Subject, stream: Stream) {
-        let Some(link) = self.links.find(&name).filter(|link| link.is_up() && !link.is_guide()) else {
+        let Some(link) = self.links.find(&name).filter(|link| link.is_up() && !link.is_sync_only()) else {
             return;
         };
         let patience = self.limits.request_timeout;

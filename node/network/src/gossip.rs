@@ -13,7 +13,7 @@
 
 use super::config::{Clocks, KIB, VERDICT_TIME};
 use super::kind::{OUT, Topic};
-use super::throttle::Sieve;
+use super::throttle::TopicFilter;
 use alloy_primitives::B256;
 use libp2p::gossipsub::{
     Behaviour, Config, ConfigBuilder, MaxCountSubscriptionFilter, Message, MessageAuthenticity, MessageId,
@@ -25,7 +25,7 @@ use std::time::Duration;
 use synod_types::hash::sha256;
 
 /// The gossip behaviour. It accepts our topics only.
-pub(super) type Gossip = Behaviour<Sieve, MaxCountSubscriptionFilter<WhitelistSubscriptionFilter>>;
+pub(super) type Gossip = Behaviour<TopicFilter, MaxCountSubscriptionFilter<WhitelistSubscriptionFilter>>;
 
 /// The most that good behaviour can earn.
 const EARNED_CAP: f64 = 5.0;
@@ -47,7 +47,7 @@ pub(super) fn gossip(genesis: &B256, testnet: bool, registry: &mut Registry) -> 
         MessageAuthenticity::Anonymous,
         config,
         filter,
-        Sieve::new(genesis),
+        TopicFilter::new(genesis),
     )?
     .with_metrics(registry.sub_registry_with_prefix("gossipsub"), MetricsConfig::default());
     gossip.with_peer_score(scores(genesis, Clocks::of(testnet)), thresholds())?;

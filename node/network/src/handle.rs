@@ -1,10 +1,11 @@
 //! The node's handle to the network. It is cheap to clone. Only `request` and `shutdown` wait.
 
 use super::config::{LearntPeer, MESSAGE_LIMIT, REQUEST_LIMIT};
-use super::door::{Door, Guests, Pass};
 use super::driver::Command;
 use super::error::{GossipError, RequestError};
+use super::handshake::{AdmissionPolicy, Allowlist};
 use super::health::SHORT;
+use super::key_proof::KeyProof;
 use super::kind::{Class, Demerit, GossipId, Subject, Topic, Verdict};
 use super::link::{LinkInfo, Links, PeerInfo};
 use super::metrics::{Carrier, Metrics};
@@ -33,7 +34,7 @@ pub(super) struct Shared {
     pub(super) links: Arc<Links>,
     pub(super) commands: mpsc::Sender<Command>,
     pub(super) genesis: B256,
-    pub(super) door: watch::Sender<Door>,
+    pub(super) policy: watch::Sender<AdmissionPolicy>,
     pub(super) asking: Semaphore,
     pub(super) patience: Duration,
     pub(super) metrics: Metrics,
@@ -85,12 +86,12 @@ impl Network {
     /// Queues a direct message. It arrives after those that were sent to this peer before. Returns whether it
     /// was queued. Otherwise it was dropped and counted: it was too long, the peer is unknown, the queue is
     /// full of more important messages, or the link is down and it is not a vote. Queued messages may still
-    /// be lost with the link, so protocols repeat what they need. A [guide](Self::is_guide) gets nothing.
+    /// be lost with the link, so protocols repeat what they need. A [sync-only peer](Self::is_sync_only) gets nothing.
     pub fn send(&self, peer: PeerName, class: Class, data: Bytes) -> bool {
-        !self.is_guide(peer) && self.send_to_any(peer, class, data)
+        !self.is_sync_only(peer) && self.send_to_any(peer, class, data)
     }
 
-    /// As [`Network::send`], but a guide gets it, too. Only for saying how far this node is.
+    /// As [`Network::send`], but a sync-only peer gets it, too. Only for saying how far this node is.
     pub fn send_to_any(&self, peer: PeerName, class: Class, data: Bytes) -> bool {
         let metrics = &self.0.metrics;
         if data.is_empty() || data.len() > MESSAGE_LIMIT {
@@ -220,20 +221,26 @@ impl Network {
     }
 
     /// Admits only these peers from now on, or everybody. The connections of all others end.
-    pub fn admit(&self, epoch: Epoch, guests: Option<Guests>) {
-        self.0.door.send_modify(|door| (door.epoch, door.guests) = (epoch, guests));
+    pub fn admit(&self, epoch: Epoch, allowlist: Option<Allowlist>) {
+        self.0.policy.send_modify(|policy| (policy.epoch, policy.guests) = (epoch, allowlist));
     }
 
     /// Proves these validator keys to each peer that connects from now on.
     pub fn prove(&self, keys: &[SecretKey]) {
-        let pass = Pass::new(self.0.genesis, self.0.name, keys);
-        self.0.door.send_modify(|door| door.pass = pass);
+        let proof = KeyProof::new(self.0.genesis, self.0.name, keys);
+        self.0.policy.send_modify(|policy| policy.pass = proof);
     }
 
     /// Whether a peer of a closed network is not admitted, and connected only because it claims a later epoch. This node
     /// may fetch from it. It must take nothing from it that does not prove itself.
+    pub fn is_sync_only(&self, peer: PeerName) -> bool {
+        self.0.links.find(&peer).is_some_and(|link| link.is_sync_only())
+    }
+
+    /// The earlier name of [`Network::is_sync_only`].
+    #[deprecated(note = "use `is_sync_only`")]
     pub fn is_guide(&self, peer: PeerName) -> bool {
-        self.0.links.find(&peer).is_some_and(|link| link.is_guide())
+        self.is_sync_only(peer)
     }
 
     /// Whether a peer is connected.

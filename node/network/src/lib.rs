@@ -12,7 +12,7 @@
 //!
 //! | on the wire | what |
 //! |---|---|
-//! | `/synod/<8 hex of genesis>/vote/3`, or `…/vote/1` with an older peer | the direct stream: a hello, a pass (`door`), then frames (`frame`, `session`). Only the first carries [`Network::send_new`]. |
+//! | `/synod/<8 hex of genesis>/vote/3`, or `…/vote/1` with an older peer | the direct stream: a hello, a key proof (`handshake`), then frames (`frame`, `session`). Only the first carries [`Network::send_new`]. |
 //! | `/synod/<8 hex of genesis>/sync/1`, `…/pool/1`, `…/members/1`, `…/readiness/1`, `…/membership/1`, `…/probe/1` | one request and its answer, by [`Subject`] (`request`) |
 //! | `/synod/<8 hex of genesis>/batch/1`, `…/block/1` | gossip topics (`gossip`) |
 //!
@@ -25,7 +25,7 @@
 //! peer that breaks the framing is dropped and banned for a while. So is one that collects too many demerits
 //! ([`Network::demote`]) or ruins its gossip score.
 //!
-//! In a closed network, only members and listed nodes get past the hello (`door`).
+//! In a closed network, only members and listed nodes get past the hello (`handshake`).
 //!
 //! **Not built yet.** Unknown peers are not discovered, so there is no protection against eclipse attacks
 //! (P2P-11): a public node with fewer than three configured peers prints a warning. There is no alarm when
@@ -41,7 +41,6 @@ pub mod bucket;
 mod config;
 #[doc(hidden)]
 pub mod disorder;
-mod door;
 mod driver;
 mod endpoint;
 mod error;
@@ -50,7 +49,9 @@ mod frame;
 mod gate;
 mod gossip;
 mod handle;
+mod handshake;
 mod health;
+mod key_proof;
 mod kind;
 mod link;
 #[doc(hidden)]
@@ -74,13 +75,24 @@ mod tests;
 mod throttle;
 
 pub use config::{LearntPeer, MESSAGE_LIMIT, NetworkConfig, NetworkLimits, REQUEST_LIMIT, RESPONSE_LIMIT};
-pub use door::{Door, Guests, Pass};
 pub use endpoint::Endpoint;
 pub use error::{AddressError, GossipError, NetworkError, RequestError};
 pub use event::{NetworkEvent, NetworkEvents, Reply};
 pub use handle::Network;
+pub use handshake::{AdmissionPolicy, Allowlist};
 pub use health::LinkHealth;
+pub use key_proof::KeyProof;
 pub use kind::{Class, Demerit, GossipId, Subject, Topic, Verdict};
 pub use link::{LinkInfo, PeerInfo};
 pub use name::{NetworkKey, PeerAddress, PeerName};
 pub use start::start;
+
+/// The earlier name of [`AdmissionPolicy`].
+#[deprecated(note = "use `AdmissionPolicy`")]
+pub type Door = AdmissionPolicy;
+/// The earlier name of [`Allowlist`].
+#[deprecated(note = "use `Allowlist`")]
+pub type Guests = Allowlist;
+/// The earlier name of [`KeyProof`].
+#[deprecated(note = "use `KeyProof`")]
+pub type Pass = KeyProof;

@@ -3,12 +3,12 @@
 
 use super::bucket::Bucket;
 use super::config::NetworkLimits;
-use super::door::{Door, Entry, GUIDE_PATIENCE};
 use super::event::Waiting;
+use super::handshake::{AdmissionPolicy, Outcome, SYNC_ONLY_TIMEOUT};
 use super::health::{Health, LinkHealth};
 use super::kind::Topic;
 use super::name::PeerName;
-use super::outbox::{Crowd, Outbox};
+use super::outbox::{Outbox, SharedQuota};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -68,7 +68,7 @@ pub(super) struct Link {
     pub(super) health: Health,
     bucket: Mutex<Bucket>,
     live: Mutex<Option<Live>>,
-    marks: Mutex<Marks>,
+    scores: Mutex<Scores>,
     /// The topics that the peer is subscribed to, one bit each.
     topics: watch::Sender<u8>,
 }
@@ -80,31 +80,36 @@ struct Live {
     agent: String,
     since: Instant,
     is_old: bool,
-    entry: Entry,
+    outcome: Outcome,
     /// When it last answered a question.
     answered_at: Instant,
 }
 
 #[derive(Clone, Copy, Default)]
-struct Marks {
+struct Scores {
     standing: f64,
     score: f64,
 }
 
 impl Link {
-    /// A peer's link. A stranger's queue also counts towards the limit of `crowd`.
-    pub(super) fn new(name: PeerName, trusted: bool, limits: &NetworkLimits, crowd: &Arc<Crowd>) -> Self {
-        let crowd = (!trusted).then(|| Arc::clone(crowd));
+    /// A peer's link. A stranger's queue also counts towards the limit of `quota`.
+    pub(super) fn new(
+        name: PeerName,
+        trusted: bool,
+        limits: &NetworkLimits,
+        quota: &Arc<SharedQuota>,
+    ) -> Self {
+        let quota = (!trusted).then(|| Arc::clone(quota));
         Self {
             name,
             trusted: AtomicBool::new(trusted),
-            outbox: Outbox::new(limits.outbox_messages, limits.outbox_bytes, crowd),
+            outbox: Outbox::new(limits.outbox_messages, limits.outbox_bytes, quota),
             waiting: Waiting::default(),
             serving: Arc::new(Semaphore::new(limits.serving.0)),
             health: Health::default(),
             bucket: Mutex::new(Bucket::new(limits.request_burst, limits.requests_per_second, Instant::now())),
             live: Mutex::default(),
-            marks: Mutex::default(),
+            scores: Mutex::default(),
             topics: watch::Sender::new(0),
         }
     }
@@ -116,32 +121,41 @@ impl Link {
     /// Trusts the peer from now on, because it turned out to be a member.
     pub(super) fn trust(&self) {
         self.trusted.store(true, Ordering::Relaxed);
-        self.outbox.leave_crowd();
+        self.outbox.leave_quota();
     }
 
-    pub(super) fn up(&self, address: SocketAddr, outbound: bool, agent: String, is_old: bool, entry: Entry) {
-        let (is_guide, since) = (entry.guides_to.is_some(), Instant::now());
-        *lock(&self.live) = Some(Live { address, outbound, agent, since, is_old, entry, answered_at: since });
+    pub(super) fn up(
+        &self,
+        address: SocketAddr,
+        outbound: bool,
+        agent: String,
+        is_old: bool,
+        outcome: Outcome,
+    ) {
+        let (is_sync_only, since) = (outcome.sync_only_epoch.is_some(), Instant::now());
+        *lock(&self.live) =
+            Some(Live { address, outbound, agent, since, is_old, outcome, answered_at: since });
         // Votes wait while a link is down, and the peer may have lost its place since.
-        while is_guide && self.outbox.try_next().is_some() {}
+        while is_sync_only && self.outbox.try_next().is_some() {}
         self.outbox.open();
         self.health.is_back();
     }
 
-    /// Whether the peer is connected only to help this node catch up (`door`).
-    pub(super) fn is_guide(&self) -> bool {
-        lock(&self.live).as_ref().is_some_and(|live| live.entry.guides_to.is_some())
+    /// Whether the peer is connected only to help this node catch up (`handshake`).
+    pub(super) fn is_sync_only(&self) -> bool {
+        lock(&self.live).as_ref().is_some_and(|live| live.outcome.sync_only_epoch.is_some())
     }
 
     pub(super) fn answered(&self, now: Instant) {
         lock(&self.live).iter_mut().for_each(|live| live.answered_at = now);
     }
 
-    /// Whether the peer is connected, and would not get its present place at this door.
-    pub(super) fn is_misplaced(&self, door: &Door, now: Instant) -> bool {
+    /// Whether the peer is connected, and would not get its present role under this policy.
+    pub(super) fn has_lost_role(&self, policy: &AdmissionPolicy, now: Instant) -> bool {
         lock(&self.live).as_ref().is_some_and(|live| {
-            let is_idle = now.saturating_duration_since(live.answered_at) > GUIDE_PATIENCE;
-            !door.upholds(self.name, &live.entry) || (live.entry.guides_to.is_some() && is_idle)
+            let is_idle = now.saturating_duration_since(live.answered_at) > SYNC_ONLY_TIMEOUT;
+            !policy.keeps_role(self.name, &live.outcome)
+                || (live.outcome.sync_only_epoch.is_some() && is_idle)
         })
     }
 
@@ -195,14 +209,14 @@ impl Link {
         lock(&self.bucket).charge(tokens);
     }
 
-    pub(super) fn mark(&self, standing: f64, score: f64) {
-        *lock(&self.marks) = Marks { standing, score };
+    pub(super) fn set_scores(&self, standing: f64, score: f64) {
+        *lock(&self.scores) = Scores { standing, score };
     }
 
     fn info(&self) -> Option<PeerInfo> {
         let live = lock(&self.live);
         let live = live.as_ref()?;
-        let marks = *lock(&self.marks);
+        let scores = *lock(&self.scores);
         Some(PeerInfo {
             name: self.name,
             address: live.address,
@@ -210,10 +224,10 @@ impl Link {
             trusted: self.is_trusted(),
             agent: live.agent.clone(),
             connected_for: live.since.elapsed(),
-            standing: marks.standing,
-            score: marks.score,
+            standing: scores.standing,
+            score: scores.score,
             queued: self.outbox.len(),
-            keys: live.entry.keys.clone(),
+            keys: live.outcome.keys.clone(),
         })
     }
 }

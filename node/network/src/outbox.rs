@@ -21,7 +21,7 @@ pub(super) struct Outbox {
     pushed: Notify,
     message_limit: usize,
     byte_limit: usize,
-    crowd: Option<Arc<Crowd>>,
+    quota: Option<Arc<SharedQuota>>,
     /// Whether the shared limit no longer applies.
     has_left: AtomicBool,
 }
@@ -33,12 +33,12 @@ const FLOOR: usize = 256 * KIB;
 /// Counts what waits for all strangers together, so that many peers that ask and do not read cannot fill a
 /// whole queue each.
 #[derive(Debug)]
-pub(super) struct Crowd {
+pub(super) struct SharedQuota {
     bytes: AtomicUsize,
     limit: usize,
 }
 
-impl Crowd {
+impl SharedQuota {
     pub(super) fn new(limit: usize) -> Self {
         Self { bytes: AtomicUsize::new(0), limit }
     }
@@ -51,20 +51,20 @@ impl Crowd {
 /// The bytes of one message that waits for a stranger. They are given back when it is written or dropped.
 #[derive(Debug)]
 pub(super) struct Share {
-    crowd: Arc<Crowd>,
+    quota: Arc<SharedQuota>,
     bytes: usize,
 }
 
 impl Share {
-    fn of(crowd: &Arc<Crowd>, bytes: usize) -> Self {
-        crowd.bytes.fetch_add(bytes, Ordering::Relaxed);
-        Self { crowd: Arc::clone(crowd), bytes }
+    fn of(quota: &Arc<SharedQuota>, bytes: usize) -> Self {
+        quota.bytes.fetch_add(bytes, Ordering::Relaxed);
+        Self { quota: Arc::clone(quota), bytes }
     }
 }
 
 impl Drop for Share {
     fn drop(&mut self) {
-        self.crowd.bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.quota.bytes.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }
 
@@ -92,18 +92,18 @@ pub(super) struct Pushed {
 
 impl Outbox {
     /// A queue with these limits. A stranger's queue also counts towards the shared limit.
-    pub(super) fn new(message_limit: usize, byte_limit: usize, crowd: Option<Arc<Crowd>>) -> Self {
+    pub(super) fn new(message_limit: usize, byte_limit: usize, quota: Option<Arc<SharedQuota>>) -> Self {
         let (state, pushed, has_left) = (Mutex::default(), Notify::new(), AtomicBool::new(false));
-        Self { state, pushed, message_limit, byte_limit, crowd, has_left }
+        Self { state, pushed, message_limit, byte_limit, quota, has_left }
     }
 
     /// The peer is no longer a stranger.
-    pub(super) fn leave_crowd(&self) {
+    pub(super) fn leave_quota(&self) {
         self.has_left.store(true, Ordering::Relaxed);
     }
 
-    fn crowd(&self) -> Option<&Arc<Crowd>> {
-        self.crowd.as_ref().filter(|_| !self.has_left.load(Ordering::Relaxed))
+    fn quota(&self) -> Option<&Arc<SharedQuota>> {
+        self.quota.as_ref().filter(|_| !self.has_left.load(Ordering::Relaxed))
     }
 
     /// Queues a message, and makes room for it if needed.
@@ -111,8 +111,9 @@ impl Outbox {
         let mut state = self.lock();
         let mut dropped = Vec::new();
         let is_modest = state.bytes + message.len() <= FLOOR;
-        let crowded = !is_modest && self.crowd().is_some_and(|crowd| !crowd.has_room_for(message.len()));
-        if ((crowded || !state.up) && class != Class::Vote) || message.len() > self.byte_limit {
+        let is_over_quota =
+            !is_modest && self.quota().is_some_and(|quota| !quota.has_room_for(message.len()));
+        if ((is_over_quota || !state.up) && class != Class::Vote) || message.len() > self.byte_limit {
             return Pushed { queued: false, dropped: vec![class] };
         }
         while state.queue.len() >= self.message_limit || state.bytes + message.len() > self.byte_limit {
@@ -123,7 +124,7 @@ impl Outbox {
             dropped.push(state.remove(victim));
         }
         state.bytes += message.len();
-        let share = self.crowd().map(|crowd| Share::of(crowd, message.len()));
+        let share = self.quota().map(|quota| Share::of(quota, message.len()));
         state.queue.push_back((class, Outgoing { data: message, _share: share }));
         drop(state);
         self.pushed.notify_one();
@@ -253,8 +254,8 @@ mod tests {
     fn p2p_8_what_waits_for_all_strangers_is_bounded_until_it_is_written() {
         const LONG: usize = 2 * FLOOR;
         let long = || Bytes::from(vec![1; LONG]);
-        let crowd = Arc::new(Crowd::new(2 * LONG));
-        let strangers = [0, 1].map(|_| Outbox::new(9, 9 * LONG, Some(Arc::clone(&crowd))));
+        let quota = Arc::new(SharedQuota::new(2 * LONG));
+        let strangers = [0, 1].map(|_| Outbox::new(9, 9 * LONG, Some(Arc::clone(&quota))));
         strangers.iter().for_each(Outbox::open);
         assert!(strangers[0].push(Block, long()).queued);
         assert!(strangers[1].push(Block, long()).queued);
@@ -267,13 +268,13 @@ mod tests {
         drop(strangers[1].try_next());
         assert!(strangers[0].push(Block, long()).queued);
         drop(strangers);
-        assert_eq!(crowd.bytes.load(Ordering::Relaxed), 0);
+        assert_eq!(quota.bytes.load(Ordering::Relaxed), 0);
     }
 
     #[test]
     fn p2p_8_a_crowd_that_does_not_read_keeps_no_other_stranger_from_ordinary_blocks() {
-        let crowd = Arc::new(Crowd::new(FLOOR));
-        let [hog, other] = [0, 1].map(|_| Outbox::new(9, 9 * FLOOR, Some(Arc::clone(&crowd))));
+        let quota = Arc::new(SharedQuota::new(FLOOR));
+        let [hog, other] = [0, 1].map(|_| Outbox::new(9, 9 * FLOOR, Some(Arc::clone(&quota))));
         hog.open();
         other.open();
         assert!(hog.push(Block, vec![0; FLOOR].into()).queued);

@@ -16,7 +16,7 @@ use super::endpoint::Endpoint;
 use super::link::{Link, Links};
 use super::lookup::Source;
 use super::name::{PeerAddress, PeerName};
-use super::outbox::Crowd;
+use super::outbox::SharedQuota;
 use libp2p::swarm::ConnectionId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
@@ -69,7 +69,7 @@ pub(super) struct Dialling {
     cap: Duration,
     /// The node with the larger name waits this much longer, so that two nodes rarely dial each other at the
     /// same moment.
-    courtesy: Duration,
+    stagger: Duration,
 }
 
 /// A dial that is due.
@@ -101,7 +101,7 @@ pub(super) struct Peers {
     limits: NetworkLimits,
     clocks: Clocks,
     jitter: Jitter,
-    crowd: Arc<Crowd>,
+    quota: Arc<SharedQuota>,
 }
 
 impl Peers {
@@ -116,9 +116,9 @@ impl Peers {
     ) -> Self {
         let reserved = reserved.iter().copied().collect();
         let (rows, limits) = (BTreeMap::new(), limits.clone());
-        let crowd = Arc::new(Crowd::new(limits.outbox_bytes_of_strangers));
+        let quota = Arc::new(SharedQuota::new(limits.outbox_bytes_of_strangers));
         let mut peers =
-            Self { local, rows, reserved, links, limits, clocks, jitter: Jitter::default(), crowd };
+            Self { local, rows, reserved, links, limits, clocks, jitter: Jitter::default(), quota };
         for address in configured {
             let fresh = peers.dialling(address.name, Source::Configuration);
             let dialling = peers.row(address.name, true).dialling.get_or_insert(fresh);
@@ -131,8 +131,8 @@ impl Peers {
 
     /// The first dial of a peer.
     fn dialling(&self, name: PeerName, source: Source) -> Dialling {
-        let courtesy = if self.local < name { Duration::ZERO } else { 2 * self.clocks.redial_first };
-        let (due, cap) = (Some(Instant::now() + courtesy), self.redial_cap(&name));
+        let stagger = if self.local < name { Duration::ZERO } else { 2 * self.clocks.redial_first };
+        let (due, cap) = (Some(Instant::now() + stagger), self.redial_cap(&name));
         Dialling {
             endpoints: Vec::new(),
             source,
@@ -141,7 +141,7 @@ impl Peers {
             refused_pause: Duration::ZERO,
             due,
             cap,
-            courtesy,
+            stagger,
         }
     }
 
@@ -196,7 +196,7 @@ impl Peers {
     fn row(&mut self, name: PeerName, configured: bool) -> &mut Peer {
         let trusted = configured || self.reserved.contains(&name);
         self.rows.entry(name).or_insert_with(|| {
-            let link = Arc::new(Link::new(name, trusted, &self.limits, &self.crowd));
+            let link = Arc::new(Link::new(name, trusted, &self.limits, &self.quota));
             self.links.insert(Arc::clone(&link));
             Peer { link, connection: None, leaving: Vec::new(), running: None, dialling: None, standing: 0.0 }
         })
@@ -369,7 +369,7 @@ impl Dialling {
         self.failures = self.failures.saturating_add(1);
         // Between half and the whole wait, so that two nodes that lost each other do not keep dialling at the
         // same moments.
-        self.due = Some(now + self.courtesy + doubled.mul_f64(0.5 + unit / 2.0));
+        self.due = Some(now + self.stagger + doubled.mul_f64(0.5 + unit / 2.0));
     }
 }
 

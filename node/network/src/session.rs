@@ -1,16 +1,16 @@
 //! One peer's direct messages over one connection: the hello, then frames both ways until one side ends it.
 //!
 //! A session is one task. It announces the peer (`Connected`) only after three things: both hellos were
-//! valid and the [`door`] let it in, gossip reaches the peer, and the peer's earlier session, if any, has reported `Disconnected`. So
+//! valid and the [`handshake`] let it in, gossip reaches the peer, and the peer's earlier session, if any, has reported `Disconnected`. So
 //! the node sees each peer's events in a clear order. While the node has no room for events, the session
 //! stops reading. The peer's own queue then fills, and drops by class. A session also ends after a longer
 //! silence, because a link through a stalled proxy or to a frozen machine gives no other sign.
 
 use super::config::{Clocks, KIB, MESSAGE_LIMIT};
 use super::disorder::{Disorder, Message};
-use super::door::{self, Door, Entry};
 use super::event::{Budget, EventSender, NetworkEvent};
 use super::frame::{self, FrameError, Hello, HelloError};
+use super::handshake::{self, AdmissionPolicy, Outcome};
 use super::link::Link;
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
@@ -26,7 +26,7 @@ use tokio::time::{sleep, timeout};
 /// Small messages that wait are sent together, up to about this many bytes.
 const GATHER: usize = 64 * KIB;
 /// How long a session may take at shutdown to send what is queued.
-const FAREWELL: Duration = Duration::from_millis(500);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Everything that a session needs.
 pub(super) struct Session {
@@ -36,7 +36,7 @@ pub(super) struct Session {
     /// Whether the stream has the name of older releases.
     pub(super) is_old: bool,
     pub(super) hello: Hello,
-    pub(super) door: watch::Receiver<Door>,
+    pub(super) policy: watch::Receiver<AdmissionPolicy>,
     /// Tells the driver that the peer is admitted, so that it may gossip.
     pub(super) admitted: mpsc::Sender<PeerName>,
     pub(super) clocks: Clocks,
@@ -84,7 +84,7 @@ impl Session {
             theirs = self.greet(&mut stream) => theirs,
             end = ending.now() => return end,
         };
-        let (theirs, entry) = match theirs {
+        let (theirs, outcome) = match theirs {
             Ok(theirs) => theirs,
             Err(end) => return end,
         };
@@ -92,7 +92,7 @@ impl Session {
             // An error also means that the earlier session has ended.
             let _ = earlier.await;
         }
-        self.link.up(self.address, self.outbound, theirs.agent, self.is_old, entry);
+        self.link.up(self.address, self.outbound, theirs.agent, self.is_old, outcome);
         let end = self.announced(stream, &mut ending).await;
         self.fall_silent();
         drop(self.over);
@@ -108,17 +108,18 @@ impl Session {
     }
 
     /// Exchanges hellos, and waits for the peer's gossip subscriptions. So after `Connected`, the peer can be
-    /// reached in every way, unless it is only a guide.
-    async fn greet(&self, stream: &mut Stream) -> Result<(Hello, Entry), End> {
+    /// reached in every way, unless it is sync-only.
+    async fn greet(&self, stream: &mut Stream) -> Result<(Hello, Outcome), End> {
         let theirs = self.hello.exchange(stream, self.clocks.hello).await?;
-        let peer = (self.hello.genesis, self.link.name, self.is_old);
-        let entry = door::enter(stream, &self.door, peer, self.clocks.hello).await?;
-        if entry.guides_to.is_some() {
-            return Ok((theirs, entry));
+        let (genesis, peer) = (self.hello.genesis, self.link.name);
+        let outcome =
+            handshake::exchange(stream, &self.policy, genesis, peer, self.is_old, self.clocks.hello).await?;
+        if outcome.sync_only_epoch.is_some() {
+            return Ok((theirs, outcome));
         }
         self.admitted.send(self.link.name).await.map_err(|_| End::Shutdown)?;
         match timeout(self.clocks.hello, self.link.reachable_by_gossip()).await {
-            Ok(()) => Ok((theirs, entry)),
+            Ok(()) => Ok((theirs, outcome)),
             Err(_) => Err(End::NoGossip),
         }
     }
@@ -152,7 +153,7 @@ impl Session {
         let end = tokio::select! {
             end = self.read(reader) => end,
             end = self.write(writer, shutdown) => end,
-            end = ending.after_farewell() => end,
+            end = ending.after_drain() => end,
         };
         if *ending.shutdown.borrow() { End::Shutdown } else { end }
     }
@@ -224,7 +225,7 @@ impl Session {
                 // The connection is closed next, so an error changes nothing.
                 let _ = stream.close().await;
                 // A connection that closes now can lose what the peer has not read. So the session lasts until the peer
-                // ends its side, or `FAREWELL` has passed.
+                // ends its side, or `DRAIN_TIMEOUT` has passed.
                 return std::future::pending().await;
             }
         }
@@ -278,10 +279,10 @@ impl Ending {
     }
 
     /// The same, but a shutdown leaves the writer some time to send what is queued.
-    async fn after_farewell(&mut self) -> End {
+    async fn after_drain(&mut self) -> End {
         let end = self.now().await;
         if matches!(end, End::Shutdown) {
-            sleep(FAREWELL).await;
+            sleep(DRAIN_TIMEOUT).await;
         }
         end
     }

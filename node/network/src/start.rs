@@ -61,7 +61,7 @@ pub(super) async fn start_with(
     let (sender, commands) = mpsc::channel(COMMANDS);
     let (leave, shutdown) = watch::channel(false);
     let (running, over) = watch::channel(());
-    let (set_door, door) = watch::channel(config.door);
+    let (set_policy, policy) = watch::channel(config.door);
     let budget = || Budget::new(limits.waiting_bytes);
     let driver = Driver {
         swarm,
@@ -73,7 +73,7 @@ pub(super) async fn start_with(
         to_node,
         metrics: metrics.clone(),
         commands,
-        door,
+        policy,
         admitted: mpsc::channel(ADMITTED),
         shutdown,
         sessions: JoinSet::new(),
@@ -94,7 +94,7 @@ pub(super) async fn start_with(
         links,
         commands: sender,
         genesis: config.genesis,
-        door: set_door,
+        policy: set_policy,
         asking: Semaphore::new(ASKING),
         patience: limits.request_timeout,
         metrics,

@@ -5,7 +5,7 @@
 //! on topics without a subscriber here, until they leave its history. Both grow as fast as a peer can write.
 //! Two limits prevent that:
 //!
-//! - [`Sieve`] refuses messages on other topics, and those that are too long for their topic, before libp2p
+//! - [`TopicFilter`] refuses messages on other topics, and those that are too long for their topic, before libp2p
 //!   remembers anything of them.
 //! - [`Throttle`] accepts only so much gossip from one peer, and only so many messages from all strangers
 //!   together. The rest is dropped on arrival. Gossip without messages (subscriptions, mesh control) counts
@@ -62,17 +62,17 @@ impl Share {
 
 /// Accepts messages on our topics, within their limits.
 #[derive(Clone, Debug)]
-pub(super) struct Sieve {
+pub(super) struct TopicFilter {
     limits: [(TopicHash, usize); 2],
 }
 
-impl Sieve {
+impl TopicFilter {
     pub(super) fn new(genesis: &B256) -> Self {
         Self { limits: Topic::ALL.map(|topic| (topic.topic(genesis).hash(), topic.limit())) }
     }
 }
 
-impl DataTransform for Sieve {
+impl DataTransform for TopicFilter {
     fn inbound_transform(&self, raw: RawMessage) -> io::Result<Message> {
         let limit = self.limits.iter().find(|(topic, _)| *topic == raw.topic).map(|(_, limit)| *limit);
         match limit {
@@ -101,12 +101,12 @@ struct Cost {
 }
 
 /// How much a peer may still send, and how much more a stranger may send in vain before it is blamed.
-struct Books {
+struct Allowance {
     share: Bucket,
     patience: Bucket,
 }
 
-impl Books {
+impl Allowance {
     fn new(share: Share, now: Instant) -> Self {
         Self { share: share.bucket(now), patience: HONEST.bucket(now) }
     }
@@ -117,7 +117,7 @@ pub(super) struct Throttle {
     pub(super) gossip: Gossip,
     trusted: HashSet<PeerId>,
     /// One for each connected peer that has sent something.
-    shares: HashMap<PeerId, Books>,
+    shares: HashMap<PeerId, Allowance>,
     strangers: Bucket,
     /// How often each stranger exceeded all limits since the last round.
     eager: BTreeMap<PeerId, u32>,
@@ -163,17 +163,17 @@ impl Throttle {
     fn admit(&mut self, peer: PeerId, cost: Cost, now: Instant) -> bool {
         let trusted = self.trusted.contains(&peer);
         let share = if trusted { HONEST } else { STRANGER };
-        let books = self.shares.entry(peer).or_insert_with(|| Books::new(share, now));
-        let mut passes = books.share.take(now);
+        let allowance = self.shares.entry(peer).or_insert_with(|| Allowance::new(share, now));
+        let mut passes = allowance.share.take(now);
         if passes {
-            books.share.charge(cost.own - 1);
+            allowance.share.charge(cost.own - 1);
             if !trusted && cost.messages > 0 {
                 passes = self.strangers.take(now);
                 if passes {
                     self.strangers.charge(cost.messages - 1);
                 }
             }
-        } else if !trusted && !books.patience.take(now) {
+        } else if !trusted && !allowance.patience.take(now) {
             *self.eager.entry(peer).or_default() += 1;
         }
         self.dropped += u64::from(!passes);
@@ -299,12 +299,12 @@ mod tests {
 
     #[test]
     fn p2p_2_nothing_is_kept_of_other_topics_and_of_what_is_too_long() {
-        let sieve = Sieve::new(&GENESIS);
+        let filter = TopicFilter::new(&GENESIS);
         for topic in Topic::ALL {
             let hash = topic.topic(&GENESIS).hash();
-            assert!(sieve.inbound_transform(raw(hash.clone(), topic.limit())).is_ok());
-            assert!(sieve.inbound_transform(raw(hash, topic.limit() + 1)).is_err());
-            assert!(sieve.inbound_transform(raw(topic.topic(&B256::ZERO).hash(), 1)).is_err());
+            assert!(filter.inbound_transform(raw(hash.clone(), topic.limit())).is_ok());
+            assert!(filter.inbound_transform(raw(hash, topic.limit() + 1)).is_err());
+            assert!(filter.inbound_transform(raw(topic.topic(&B256::ZERO).hash(), 1)).is_err());
         }
     }
 

@@ -3,7 +3,7 @@
 use synod_types::{Epoch, SecretKey};
 
 use super::*;
-use crate::{Door, Guests, Pass};
+use crate::{AdmissionPolicy, Allowlist, KeyProof};
 
 fn name(seed: u8) -> PeerName {
     NetworkKey::from_bytes([seed; 32]).name()
@@ -13,15 +13,19 @@ fn validator(seed: u8) -> SecretKey {
     SecretKey::from_seed(&[100 + seed; 32])
 }
 
-fn guests(members: &[u8], nodes: &[u8]) -> Option<Guests> {
+fn allowlist(members: &[u8], nodes: &[u8]) -> Option<Allowlist> {
     let keys = members.iter().map(|seed| validator(*seed).public()).collect();
-    Some(Guests { keys, nodes: nodes.iter().copied().map(name).collect() })
+    Some(Allowlist { keys, nodes: nodes.iter().copied().map(name).collect() })
 }
 
-async fn node(seed: u8, epoch: u64, guests: Option<Guests>, dials: &[&Node]) -> Node {
-    let door = Door { epoch: Epoch(epoch), guests, pass: Pass::new(GENESIS, name(seed), &[validator(seed)]) };
+async fn node(seed: u8, epoch: u64, list: Option<Allowlist>, dials: &[&Node]) -> Node {
+    let policy = AdmissionPolicy {
+        epoch: Epoch(epoch),
+        guests: list,
+        pass: KeyProof::new(GENESIS, name(seed), &[validator(seed)]),
+    };
     let peers = dials.iter().flat_map(|node| node.network.addresses()).collect();
-    launch(NetworkConfig { door, ..configuration(seed, peers) }).await
+    launch(NetworkConfig { door: policy, ..configuration(seed, peers) }).await
 }
 
 impl Node {
@@ -41,13 +45,14 @@ impl Node {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_and_listed_nodes_get_in_and_a_denied_node_is_dropped() {
-    let mut member = node(1, 0, guests(&[1, 2], &[3]), &[]).await;
-    let mut other = node(2, 0, guests(&[1, 2], &[3]), &[&member]).await;
-    let mut listed = node(3, 0, guests(&[1, 2], &[3]), &[&member]).await;
-    // Neither an open door of its own nor a member's pass helps a stranger.
-    let pass = Pass::new(GENESIS, name(2), &[validator(2)]);
-    let door = Door { pass, ..Door::default() };
-    let stranger = launch(NetworkConfig { door, ..configuration(4, member.network.addresses()) }).await;
+    let mut member = node(1, 0, allowlist(&[1, 2], &[3]), &[]).await;
+    let mut other = node(2, 0, allowlist(&[1, 2], &[3]), &[&member]).await;
+    let mut listed = node(3, 0, allowlist(&[1, 2], &[3]), &[&member]).await;
+    // Neither an open policy of its own nor a member's proof helps a stranger.
+    let pass = KeyProof::new(GENESIS, name(2), &[validator(2)]);
+    let policy = AdmissionPolicy { pass, ..AdmissionPolicy::default() };
+    let stranger =
+        launch(NetworkConfig { door: policy, ..configuration(4, member.network.addresses()) }).await;
     stranger.refused().await;
     member.connected_to(2).await;
     for hearer in [&mut other, &mut listed] {
@@ -58,7 +63,7 @@ async fn members_and_listed_nodes_get_in_and_a_denied_node_is_dropped() {
         assert_eq!(hearer.gossip().await.2, Bytes::from_static(b"batch"));
     }
 
-    member.network.admit(Epoch(1), guests(&[1, 2], &[]));
+    member.network.admit(Epoch(1), allowlist(&[1, 2], &[]));
     member.disconnected(name(3)).await;
     listed.refused().await;
     assert!(member.network.is_connected(name(2)));
@@ -68,11 +73,11 @@ async fn members_and_listed_nodes_get_in_and_a_denied_node_is_dropped() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_with_an_old_list_fetches_from_an_unknown_peer_and_gives_it_nothing() {
-    let mut ahead = node(5, 3, guests(&[5], &[1]), &[]).await;
-    let mut behind = node(1, 0, guests(&[2], &[1]), &[&ahead]).await;
+    let mut ahead = node(5, 3, allowlist(&[5], &[1]), &[]).await;
+    let mut behind = node(1, 0, allowlist(&[2], &[1]), &[&ahead]).await;
     ahead.connected_to(1).await;
     behind.connected_to(1).await;
-    assert!(behind.network.is_guide(name(5)));
+    assert!(behind.network.is_sync_only(name(5)));
 
     let question = Bytes::from_static(b"blocks");
     assert!(ahead.network.request(name(1), question.clone()).await.is_err());
@@ -84,16 +89,16 @@ async fn a_node_with_an_old_list_fetches_from_an_unknown_peer_and_gives_it_nothi
     assert!(matches!(ahead.event().await, NetworkEvent::Message { data, .. } if data == b"where"[..]));
     let serving = async {
         let NetworkEvent::Request { reply, .. } = ahead.event().await else {
-            panic!("gossip reached the guide")
+            panic!("gossip reached the sync-only peer")
         };
         reply.send(Bytes::from_static(b"here"));
     };
     let (answer, ()) = tokio::join!(behind.network.request(name(5), question), serving);
     assert_eq!(answer.unwrap(), Bytes::from_static(b"here"));
 
-    // Once it has caught up, it knows the peer. No gossip and no request of the guide has reached it.
-    behind.network.admit(Epoch(3), guests(&[5], &[1]));
+    // Once it has caught up, it knows the peer. No gossip and no request of the sync-only peer has reached it.
+    behind.network.admit(Epoch(3), allowlist(&[5], &[1]));
     assert!(matches!(behind.event().await, NetworkEvent::Disconnected { .. }));
     behind.connected_to(1).await;
-    assert!(!behind.network.is_guide(name(5)));
+    assert!(!behind.network.is_sync_only(name(5)));
 }

@@ -15,9 +15,9 @@ use synod_ledger::Executed;
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, BlockHash, Genesis, Height, Slot};
 
+use super::allowlist;
 use super::certificates::Certificates;
 use super::checked::CheckedPayloads;
-use super::door;
 use super::epoch::{Current, Epochs, Now};
 use super::seat::inquiry::Inquired;
 use super::seat::{Opened, OwnSeat};
@@ -109,7 +109,7 @@ impl Beginner {
         journal.syncs = self.syncs.clone();
         let (reader, before) = (self.chain.reader(), self.block_within(has_ended));
         let rules = reader.rules_after(&before);
-        self.network.admit(committee.epoch(), door::guests(&rules, &before, committee.record()));
+        self.network.admit(committee.epoch(), allowlist::of_epoch(&rules, &before, committee.record()));
         let validity = Payloads {
             signatures: Arc::clone(&self.intake.signatures),
             demand: Arc::clone(&self.intake.demand),

@@ -11,21 +11,18 @@ use alloy_primitives::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::Certificate;
-use synod_types::signature::{self, Signature};
 use synod_types::{B256, Height, PublicKey, SecretKey, codec};
 
 use super::epoch::Known;
 use super::outlook::{Outlook, Seen};
 use super::seat::{Offer, OwnSeat};
-use crate::network::{Network, PeerName, RequestError, Subject};
+use crate::network::{KeyProof, Network, PeerName, RequestError, Subject};
 use crate::rpc::types::CandidateView;
 
 /// The domain tag of a key's proof.
 const TAG: &[u8] = b"synod/candidate/v1";
 /// The longest answer: a certificate of the largest committee for each of its members.
 const ANSWER_LIMIT: usize = 512 * 1024;
-/// A node has a present and a next key.
-const KEYS: usize = 2;
 /// The most members of a committee.
 const MEMBERS: usize = 64;
 /// How long a peer may take.
@@ -46,8 +43,7 @@ enum Question {
 /// A node that could vote.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Candidate {
-    /// Each key, and its signature of the node's name.
-    keys: Vec<(PublicKey, Signature)>,
+    keys: KeyProof,
     /// The height of its tip.
     height: Height,
 }
@@ -55,16 +51,7 @@ struct Candidate {
 impl Candidate {
     /// This node, which its peers know as `name`.
     fn own(keys: &[SecretKey], genesis: B256, name: PeerName, height: Height) -> Self {
-        let signed = signed_bytes(genesis, name);
-        Self { keys: keys.iter().map(|key| (key.public(), key.sign(&signed))).collect(), height }
-    }
-
-    /// The keys that the peer has proved to have.
-    fn proven(&self, genesis: B256, name: PeerName) -> impl Iterator<Item = PublicKey> {
-        let signed = signed_bytes(genesis, name);
-        let valid =
-            self.keys.iter().take(KEYS).filter(move |(key, proof)| signature::verify(key, &signed, proof));
-        valid.map(|(key, _)| *key)
+        Self { keys: KeyProof::with_tag(TAG, genesis, name, keys), height }
     }
 }
 
@@ -84,7 +71,7 @@ impl Seats {
 
     /// The keys that the node has proved to have. Those without a journal are errors.
     pub(super) fn proven(&self, genesis: B256, name: PeerName) -> Vec<Result<CandidateView, PublicKey>> {
-        let keys: Vec<PublicKey> = self.node.proven(genesis, name).collect();
+        let keys = self.node.keys.proven(TAG, genesis, name);
         let view = |(&key, offer): (&PublicKey, &Offer)| {
             let incarnation = match offer {
                 Offer::None => return Err(key),
@@ -96,10 +83,6 @@ impl Seats {
         };
         keys.iter().zip(&self.offers).map(view).collect()
     }
-}
-
-fn signed_bytes(genesis: B256, name: PeerName) -> Vec<u8> {
-    [TAG, genesis.as_slice(), name.as_bytes()].concat()
 }
 
 /// The answer to a peer. `None` when the question is malformed.
@@ -129,7 +112,7 @@ pub(super) async fn ask_seats(network: &Network, peer: PeerName) -> Result<Seats
         match ask(network, peer, Question::Seats).await {
             Err(RequestError::Unsupported) => Ok(Seats {
                 node: ask(network, peer, Question::Keys).await?,
-                offers: vec![Offer::Unknown; KEYS],
+                offers: vec![Offer::Unknown; KeyProof::KEYS],
             }),
             answer => answer,
         }
@@ -158,22 +141,4 @@ async fn ask<T: Serialize + DeserializeOwned>(
     let asking = network.request_about(peer, subject, codec::encode(&question).into());
     let answer = tokio::time::timeout(PATIENCE, asking).await.unwrap_or(Err(RequestError::TimedOut))?;
     codec::decode::<T, ANSWER_LIMIT>(&answer).map_err(|error| RequestError::Broken(error.to_string()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_proof_of_a_key_counts_only_for_the_peer_and_the_network_that_it_names() {
-        let (key, name, other) =
-            (SecretKey::from_seed(&[1; 32]), PeerName::from_bytes([2; 32]), PeerName::from_bytes([3; 32]));
-        let candidate = Candidate {
-            keys: vec![(key.public(), key.sign(&signed_bytes(B256::ZERO, name)))],
-            height: Height(1),
-        };
-        assert_eq!(candidate.proven(B256::ZERO, name).collect::<Vec<_>>(), [key.public()]);
-        assert_eq!(candidate.proven(B256::ZERO, other).count(), 0);
-        assert_eq!(candidate.proven(B256::repeat_byte(1), name).count(), 0);
-    }
 }

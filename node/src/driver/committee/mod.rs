@@ -18,7 +18,7 @@
 //! - `evidence`: proof of members' faults, on disk. `evidence_sync`: asks peers for theirs.
 //! - `reads`: reads that see everything that was final before them. `readiness`: whether the members can change the
 //!   ordering.
-//! - `door`: whom a closed network admits. `outlook`: what a change of the rules would meet at this node.
+//! - `allowlist`: whom a closed network admits. `outlook`: what a change of the rules would meet at this node.
 //! - `keys`: this node's validator key, and the next one. `membership`: asks peers who may vote. `seat`: whether this
 //!   node may.
 //! - `certificates`: the proofs that blocks are final. `fetch`: fetches blocks from peers, and serves them.
@@ -28,11 +28,11 @@
 //!   snapshot's block is final.
 //! - `side`: answers the RPC's questions about the committee. `start`: starts all of these.
 
+pub(super) mod allowlist;
 mod begin;
 pub(super) mod certificates;
 mod checked;
 pub(super) mod contacts;
-pub(super) mod door;
 pub(super) mod epoch;
 pub(super) mod epoch_ends;
 pub(super) mod evidence;

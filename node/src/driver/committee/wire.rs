@@ -289,7 +289,7 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
                 }
             }
             Ok(Wire::Where { epoch, height }) => self.located(from, epoch, height, &current),
-            Ok(Wire::Waiting(_)) if self.network.is_guide(from) => {}
+            Ok(Wire::Waiting(_)) if self.network.is_sync_only(from) => {}
             Ok(Wire::Waiting(batch)) => self.transactions.pushed(from, batch),
             Ok(Wire::Claims(claims)) => current.members.claimed(from, claims),
             Ok(Wire::Urge(transaction)) => {

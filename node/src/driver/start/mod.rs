@@ -131,7 +131,7 @@ impl Node {
         let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &headers));
 
         let mut settings = startup.opening().network()?;
-        settings.door = committee::door::at_start(&chain, settings.key.name(), &keys);
+        settings.door = committee::allowlist::at_start(&chain, settings.key.name(), &keys);
         let mut registry = Registry::default();
         let (network, events) = network::start(settings, &mut registry).await?;
 

@@ -15,7 +15,7 @@ use crate::driver::storage::history::SharedBlocks;
 use crate::driver::storage::jobs::Failed;
 use crate::driver::storage::repair::{self, Peers, segment};
 use crate::driver::storage::{headers, past};
-use crate::network::Pass;
+use crate::network::KeyProof;
 
 impl Startup<'_> {
     /// Opens the block log and rebuilds the state. Under proof of work it also returns the chain's headers.
@@ -91,7 +91,7 @@ impl Startup<'_> {
         attempt: impl Fn(&Peers) -> Result<(), Failed> + Send + Sync + 'static,
     ) -> Result<(), NodeError> {
         let mut settings = self.opening().network()?;
-        settings.door.pass = Pass::new(settings.genesis, settings.key.name(), &keys.all());
+        settings.door.pass = KeyProof::new(settings.genesis, settings.key.name(), &keys.all());
         Box::pin(repair::before_start(self.opening(), settings, Arc::new(attempt))).await?;
         self.web.show(Arc::default(), self.progress.readiness());
         Ok(())

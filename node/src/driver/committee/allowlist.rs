@@ -11,11 +11,11 @@ use synod_types::committee::EpochRecord;
 use super::keys::OwnKeys;
 use crate::driver::chain::Chain;
 use crate::driver::storage::disk::NodeDisk;
-use crate::network::{Door, Guests, Pass, PeerName};
+use crate::network::{AdmissionPolicy, Allowlist, KeyProof, PeerName};
 
 /// Whom the epoch of `record` admits; `None` for everybody. `rules` and `block` are of that epoch.
-pub(super) fn guests(rules: &Rules, block: &Executed, record: &EpochRecord) -> Option<Guests> {
-    rules.closed.then(|| Guests {
+pub(super) fn of_epoch(rules: &Rules, block: &Executed, record: &EpochRecord) -> Option<Allowlist> {
+    rules.closed.then(|| Allowlist {
         nodes: Register::of(&block.view)
             .nodes
             .into_values()
@@ -25,13 +25,17 @@ pub(super) fn guests(rules: &Rules, block: &Executed, record: &EpochRecord) -> O
     })
 }
 
-/// The door with which the network starts, before any epoch has begun.
-pub(in crate::driver) fn at_start(chain: &Chain<NodeDisk>, name: PeerName, keys: &OwnKeys) -> Door {
+/// The policy with which the network starts, before any epoch has begun.
+pub(in crate::driver) fn at_start(
+    chain: &Chain<NodeDisk>,
+    name: PeerName,
+    keys: &OwnKeys,
+) -> AdmissionPolicy {
     let (reader, head) = (chain.reader(), chain.reader().head());
-    let Some(record) = reader.record_after(&head) else { return Door::default() };
+    let Some(record) = reader.record_after(&head) else { return AdmissionPolicy::default() };
     let (guests, pass) = (
-        guests(&reader.rules_after(&head), &head, &record),
-        Pass::new(reader.rules().genesis, name, &keys.all()),
+        of_epoch(&reader.rules_after(&head), &head, &record),
+        KeyProof::new(reader.rules().genesis, name, &keys.all()),
     );
-    Door { epoch: record.epoch, guests, pass }
+    AdmissionPolicy { epoch: record.epoch, guests, pass }
 }
