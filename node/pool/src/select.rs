@@ -4,15 +4,22 @@
 //! can fill many blocks. If not everything fits, blocks therefore alternate between two orders. By *weight*, an ordinary
 //! payment passes any number of heavier transactions. By *age*, the sender that has waited longest comes first, while
 //! the block is still empty, so heavy transactions never starve. Urged senders come first in both (GEN-16).
+//!
+//! A payment cannot pass the payloads that are in flight. So heavy transactions may fill only a few of them.
 
+use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use synod_types::{UnixMillis, VerifiedTransaction};
+use synod_consensus_core::committee::Pickup;
+use synod_types::{Gas, UnixMillis, VerifiedTransaction};
 
 use super::queue::{Entry, Queue};
 use super::turns::is_mutant;
 use super::{BlockRoom, Offers, Pool, Waits};
+
+/// A transaction that declares more gas is heavy.
+const HEAVY_GAS: Gas = Gas(1_000_000);
 
 impl Pool {
     /// Transactions for the next block at this base fee, in the order in which they run.
@@ -43,9 +50,35 @@ impl Pool {
         room: BlockRoom,
         base_fee: u128,
     ) -> Vec<VerifiedTransaction> {
-        let may_enter = |entry: &Entry| entry.max_fee >= base_fee && waits.is_over(entry, now);
+        let heavy_blocks = if waits.pickup == Pickup::AtOnce { 2 } else { 1 };
+        // Half a block is enough to keep a second transaction of that size out, so it counts as a whole one.
+        let most_gas = room.gas.0.saturating_mul(heavy_blocks) - room.gas.0 / 2;
+        let takes_heavy =
+            LazyCell::new(|| self.heavy_gas(offers) <= most_gas || is_mutant("pbft-19-heavy-in-flight"));
+        // Members time the urged senders and the first in line, so those never wait for this limit.
+        let first = self
+            .in_line()
+            .filter_map(|queue| queue.executable().next())
+            .filter(|entry| entry.max_fee >= base_fee);
+        let exempt = LazyCell::new(|| {
+            first.take(self.turns.urged.len() + 1).map(|entry| entry.id).collect::<Vec<_>>()
+        });
+        let may_enter = |entry: &Entry| {
+            entry.max_fee >= base_fee
+                && waits.is_over(entry, now)
+                && (entry.transaction.body().gas_limit <= HEAVY_GAS
+                    || *takes_heavy
+                    || exempt.contains(&entry.id))
+        };
         // Several payloads are made on one tip, so its height cannot number them.
         self.select_numbered(offers.begun, offers, room, may_enter)
+    }
+
+    /// The gas that the heavy transactions in flight declare.
+    fn heavy_gas(&self, offers: &Offers) -> u64 {
+        let in_flight = self.in_line().flat_map(Queue::executable).filter(|entry| offers.has(entry.id));
+        let declared = in_flight.map(|entry| entry.transaction.body().gas_limit);
+        declared.filter(|gas| *gas > HEAVY_GAS).fold(0, |sum, gas| sum.saturating_add(gas.0))
     }
 
     /// Selects for the block or payload with this number. Odd ones go by weight.

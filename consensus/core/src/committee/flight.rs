@@ -63,6 +63,11 @@ impl Flight {
         self.sent.get(&digest).map(|sent| sent.at)
     }
 
+    /// When this member proposed its newest undecided payload.
+    pub(crate) fn last_sent(&self) -> Option<Time> {
+        self.sent.values().map(|sent| sent.at).max()
+    }
+
     /// Notes a decision. A quick one raises the budget, and a slow one lowers it, by half at most.
     pub(crate) fn decided(&mut self, digest: B256, target_ms: u64, limits: &Limits, now: Time) {
         let Some(sent) = self.sent.remove(&digest) else { return };

@@ -175,7 +175,8 @@ impl Rules for EPaxos {
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.open.values().filter_map(Instance::due).min().filter(|_| self.takes_part())
+        let recoveries = self.open.values().filter_map(Instance::due);
+        recoveries.chain(self.seal_waits_until(self.now)).min().filter(|_| self.takes_part())
     }
 
     /// A seal or a recovery may be due.

@@ -2,7 +2,7 @@
 //! EPX-34).
 
 use alloy_primitives::B256;
-use synod_types::Slot;
+use synod_types::{Slot, mutant};
 
 use super::graph::{components, largest_cut};
 use super::messages::{Command, Cut, Id, Kind, Phase};
@@ -96,7 +96,7 @@ impl EPaxos {
             return;
         }
         let since = *self.unsealed_since.get_or_insert(cx.now());
-        if !self.takes_part() || self.own_open(Kind::Seal) > 0 {
+        if !self.takes_part() || self.own_open(Kind::Seal) > 0 || self.seal_waits_until(cx.now()).is_some() {
             return;
         }
         let turn = self.turns().position(|member| Some(member) == self.common.me()).unwrap_or(0) as u64;
@@ -104,6 +104,15 @@ impl EPaxos {
         if self.is_next(cx.now()) || cx.now().ms_since(since) >= wait_ms {
             self.submit(Kind::Seal, Command::Seal(cut), cx);
         }
+    }
+
+    /// The end of the seal's wait for this member's uncommitted payloads. It waits if all of them should be committed within
+    /// half a round trip, because they would wait longer for the next seal. So under steady load it never waits.
+    pub(super) fn seal_waits_until(&self, now: Time) -> Option<Time> {
+        let (since, half_ms) = (self.unsealed_since?, self.common.pace.distance_ms()? / 2);
+        let is_close = since.ms_since(self.common.flight.last_sent()?) >= half_ms;
+        Some(since.plus_ms(half_ms))
+            .filter(|until| is_close && now < *until && !mutant!("gen-15-seal-never-waits"))
     }
 
     /// The members in turn, from the one after the last sealer.

@@ -11,7 +11,7 @@ use super::stage::{Members, Stage, ballot, payload, reach, value};
 use super::*;
 use crate::committee::rules::Rules as _;
 use crate::committee::stage::body;
-use crate::committee::{Event, Fault, History, Job, Outcome, Payload};
+use crate::committee::{Event, Fault, History, Job, Outcome, Payload, Reach, Surroundings};
 use crate::protocol::{Input, Peer};
 
 fn anything(_: u8, _: u8, _: &Message) -> bool {
@@ -410,5 +410,42 @@ fn what_is_out_of_bounds_or_another_s_is_refused() {
     assert!(
         stage.is_refused(2, accept.clone()) && !stage.is_refused(0, accept),
         "the lowest ballot is the coordinator's"
+    );
+}
+
+/// Members are 300 ms apart, there and back. Returns the first seal after two payloads, `gap_ms` apart, and how long it
+/// has waited.
+fn first_seal(gap_ms: u64, is_answered: bool) -> (Command, u64) {
+    let mut stage = Members::new(3).0.remove(0);
+    let members = [1, 2].map(|member| Reach::new(MemberIndex(member), 300)).to_vec();
+    stage.step(Input::Done(Outcome::Measured(Surroundings { sync_ms: 0, members })));
+    stage.offer(&body("one"));
+    stage.pass_ms(gap_ms);
+    stage.offer(&body("two"));
+    stage.pass_ms(300 - gap_ms);
+    let answer =
+        |number| Message::PreAccepted { id: payload(number, 0), deps: reach(vec![number - 1, 0, 0]) };
+    stage.hear(1, answer(1));
+    for waited_ms in (0..300).step_by(10) {
+        if waited_ms == gap_ms && is_answered {
+            stage.hear(1, answer(2));
+        }
+        if let Some(seal) = stage.remembered(messages::Id { kind: Kind::Seal, ..payload(1, 0) }).value {
+            return (seal.command, waited_ms);
+        }
+        stage.pass_ms(10);
+    }
+    panic!("no seal within a round trip");
+}
+
+#[test]
+fn gen_15_a_seal_waits_half_a_round_trip_at_most_for_the_payload_just_behind() {
+    let sealing = |payloads| Command::Seal(reach(vec![payloads, 0, 0]));
+    assert_eq!(first_seal(70, true), (sealing(2), 70));
+    assert_eq!(first_seal(70, false), (sealing(1), 150));
+    assert_eq!(first_seal(200, true), (sealing(1), 0));
+    assert_eq!(
+        synod_types::mutant::with("gen-15-seal-never-waits", || first_seal(70, true)),
+        (sealing(1), 0)
     );
 }

@@ -166,3 +166,27 @@ fn gen_16_an_urged_transaction_weighs_nothing_but_those_behind_it_do() {
         [heavy(3, 0), heavy(3, 1), of(2, 0)].map(|terms| verified(&terms))
     );
 }
+
+#[test]
+fn pbft_19_heavy_transactions_fill_two_payloads_in_flight_and_hold_back_no_payment_or_urged_sender() {
+    holds_unless("pbft-19-heavy-in-flight", || {
+        let whole = |sender| Terms { gas: 2_000_000, ..of(sender, 0) };
+        let (mut leader, mut offers) = (Member::new((1..30).map(whole)), Offers::default());
+        let mut in_flight = |leader: &Member| {
+            let room = BlockRoom { gas: Gas(2_000_000), ..ROOM };
+            let payload = || {
+                let only = leader.pool.select_beyond(&offers, room, TIP.base_fee).pop()?;
+                offers.begin(only.id().0, [(only.id(), 0)]);
+                Some(only)
+            };
+            std::iter::from_fn(payload).collect::<Vec<_>>()
+        };
+        let first = in_flight(&leader);
+        leader.hear(&of(30, 0), 100);
+        leader.pool.urged(1, &verified(&whole(9)), NOW, &leader.accounts).unwrap();
+        let second = in_flight(&leader);
+        leader.execute(&first, 200);
+        [first, second, in_flight(&leader)].concat()
+            == [whole(1), whole(2), whole(9), of(30, 0), whole(3)].map(|terms| verified(&terms))
+    });
+}
