@@ -3,22 +3,7 @@
 
 use crate::committee::strain;
 use crate::mutants::{Caught, Mutant, caught_by, running};
-use synod_consensus_core::drills::fast_paxos as drills;
-
-/// A deliberate bug that the drill of this name catches.
-macro_rules! drilled {
-    ($id:literal, $meaning:literal, $rule:literal, $drill:ident) => {
-        Mutant {
-            id: $id,
-            meaning: $meaning,
-            caught: Caught::Drill {
-                rule: $rule,
-                place: concat!("synod_consensus::drills::fast_paxos::", stringify!($drill)),
-                holds: drills::$drill,
-            },
-        }
-    };
-}
+use synod_consensus_core::drills::fast_paxos;
 
 /// All of them.
 pub const MUTANTS: &[Mutant] = &[
@@ -32,33 +17,48 @@ pub const MUTANTS: &[Mutant] = &[
         "GEN-15",
         strain::small_payloads_overlap::<synod_consensus_core::fast_paxos::FastPaxos>
     ),
-    drilled!("fpx-1-majority", "a majority decides in a fast round", "FPX-1", two_of_three_decide_nothing),
-    drilled!(
+    caught_by!(
+        "fpx-1-majority",
+        "a majority decides in a fast round",
+        "FPX-1",
+        fast_paxos::two_of_three_decide_nothing
+    ),
+    caught_by!(
         "fpx-3-any-everywhere",
         "slots that somebody voted in are open to all",
         "FPX-3",
-        only_what_nobody_reports_is_open
+        fast_paxos::only_what_nobody_reports_is_open
     ),
-    drilled!("fpx-4-votes-twice", "a member votes for all that it hears", "FPX-4", one_vote_for_each_round),
+    caught_by!(
+        "fpx-4-votes-twice",
+        "a member votes for all that it hears",
+        "FPX-4",
+        fast_paxos::one_vote_for_each_round
+    ),
     running("fpx-4-forget-vote", "votes are not written down"),
-    drilled!(
+    caught_by!(
         "fpx-5-fewest",
         "a leader proposes what fewest voted for",
         "FPX-5",
-        what_may_be_chosen_is_proposed_again
+        fast_paxos::what_may_be_chosen_is_proposed_again
     ),
-    drilled!("fpx-6-mixed-rounds", "votes of two rounds are counted together", "FPX-6", rounds_do_not_add_up),
-    drilled!(
+    caught_by!(
+        "fpx-6-mixed-rounds",
+        "votes of two rounds are counted together",
+        "FPX-6",
+        fast_paxos::rounds_do_not_add_up
+    ),
+    caught_by!(
         "fpx-8-any-quorum",
         "members end a collision by the votes of any quorum",
         "FPX-8",
-        members_pick_from_all_votes
+        fast_paxos::members_pick_from_all_votes
     ),
-    drilled!(
+    caught_by!(
         "fpx-12-waits-for-ever",
         "a member waits for the first payload that it heard of, even if nobody has it",
         "FPX-12",
-        the_no_op_replaces_a_missing_payload
+        fast_paxos::the_no_op_replaces_a_missing_payload
     ),
     caught_by!(
         "fpx-13-stays-open",

@@ -6,206 +6,216 @@
 use crate::committee::strain;
 use crate::mutants::{Caught, Mutant, caught_by, running};
 use synod_consensus_core::drills::pace;
-use synod_consensus_core::drills::pbft as drills;
+use synod_consensus_core::drills::pbft;
 use synod_consensus_core::pbft::Pbft;
-
-/// A deliberate bug that the drill of this name catches.
-macro_rules! drilled {
-    ($id:literal, $meaning:literal, $rule:literal, $drill:ident) => {
-        Mutant {
-            id: $id,
-            meaning: $meaning,
-            caught: Caught::Drill {
-                rule: $rule,
-                place: concat!("synod_consensus::drills::pbft::", stringify!($drill)),
-                holds: drills::$drill,
-            },
-        }
-    };
-}
 
 /// All of them.
 pub const MUTANTS: &[Mutant] = &[
     running("gen-1-send-before-persist", "effects leave before the records of their step are durable"),
     running("gen-2-forget-prepared", "prepared certificates are not written down"),
     running("gen-2-forget-left", "leaving a view is not written down"),
-    drilled!(
+    caught_by!(
         "gen-2-forget-begun",
         "the start of a view is not written down",
         "GEN-2",
-        a_restart_knows_the_view
+        pbft::a_restart_knows_the_view
     ),
     running("gen-4-retry-fsync", "a replica goes on after a failed sync, and believes the next one"),
     running("gen-7-other-ballot", "prepares of other views and digests are counted"),
-    drilled!("gen-7-duplicate-signer", "one signer fills a certificate", "PBFT-15", one_signer_is_no_quorum),
-    drilled!("gen-8-no-retransmit", "lost messages are not repeated", "GEN-8", what_is_pending_is_said_again),
-    drilled!("gen-9-keep-all", "slots are kept until they are executed", "GEN-9", a_laggard_keeps_little),
+    caught_by!(
+        "gen-7-duplicate-signer",
+        "one signer fills a certificate",
+        "PBFT-15",
+        pbft::one_signer_is_no_quorum
+    ),
+    caught_by!(
+        "gen-8-no-retransmit",
+        "lost messages are not repeated",
+        "GEN-8",
+        pbft::what_is_pending_is_said_again
+    ),
+    caught_by!(
+        "gen-9-keep-all",
+        "slots are kept until they are executed",
+        "GEN-9",
+        pbft::a_laggard_keeps_little
+    ),
     running("gen-13-start-counts-nothing", "the journal's length counts from 0 after each start"),
-    drilled!(
+    caught_by!(
         "gen-13-drop-executed-bodies",
         "a journal that begins anew drops payloads that are executed but not certified",
         "GEN-13",
-        the_last_copy_of_a_body_is_kept
+        pbft::the_last_copy_of_a_body_is_kept
     ),
-    drilled!(
+    caught_by!(
         "gen-13-body-was-journalled",
         "a payload counts as written although the journal began anew without it",
         "GEN-13",
-        a_body_left_out_is_written_again
+        pbft::a_body_left_out_is_written_again
     ),
-    drilled!(
+    caught_by!(
         "demand-newer-word-lost",
         "a proposal is subtracted from a newer report of what waits in the pool",
         "GEN-8",
-        a_word_of_the_pool_stands
+        pbft::a_word_of_the_pool_stands
     ),
-    drilled!("cry-4-no-epoch", "signed bytes do not name the epoch", "CRY-4", epochs_are_told_apart),
-    drilled!("read-of-fewer", "a read counts fewer answers than a quorum", "A3", reads_hear_a_quorum),
-    drilled!(
+    caught_by!("cry-4-no-epoch", "signed bytes do not name the epoch", "CRY-4", pbft::epochs_are_told_apart),
+    caught_by!("read-of-fewer", "a read counts fewer answers than a quorum", "A3", pbft::reads_hear_a_quorum),
+    caught_by!(
         "read-of-a-learner",
         "a read counts the answer of a member without a vote",
         "GEN-3",
-        reads_hear_only_those_who_vote
+        pbft::reads_hear_only_those_who_vote
     ),
-    drilled!(
+    caught_by!(
         "read-of-another-epoch",
         "a read counts the answers of another epoch's members",
         "A3",
-        reads_hear_only_their_own_epoch
+        pbft::reads_hear_only_their_own_epoch
     ),
     running("sto-1-ack-before-sync", "a block counts as executed before its sync"),
-    drilled!(
+    caught_by!(
         "pbft-1-quorum-2f+1",
         "a quorum is 2f + 1 even among six members",
         "PBFT-1",
-        quorums_share_an_honest_member
+        pbft::quorums_share_an_honest_member
     ),
     running("pbft-2-vote-without-body", "a member votes for a digest without its payload"),
     running("pbft-2-forget-accepted", "accepted proposals are not written down"),
-    drilled!(
+    caught_by!(
         "pbft-2-two-digests",
         "a second proposal for a slot is accepted, so one view has two certificates",
         "PBFT-2",
-        one_proposal_for_each_slot
+        pbft::one_proposal_for_each_slot
     ),
     running("pbft-3-primary-prepares", "the primary's own prepare is counted"),
     running("pbft-3-commit-short", "one commit fewer than a quorum decides"),
     running("delivered-out-of-order", "slots are executed in the order in which they are decided"),
-    drilled!(
+    caught_by!(
         "pbft-5-drop-above-window",
         "proposals above the window are dropped, not kept",
         "PBFT-5",
-        proposals_above_the_window_wait
+        pbft::proposals_above_the_window_wait
     ),
-    drilled!(
+    caught_by!(
         "pbft-6-vote-between-views",
         "a member still votes after it has left a view",
         "PBFT-6",
-        nobody_votes_between_views
+        pbft::nobody_votes_between_views
     ),
     running("pbft-7-carry-nothing", "a VIEW-CHANGE contains no certificates"),
-    drilled!(
+    caught_by!(
         "pbft-7-unchecked",
         "certificates in view changes are not checked",
         "PBFT-7",
-        forged_certificates_are_refused
+        pbft::forged_certificates_are_refused
     ),
-    drilled!(
+    caught_by!(
         "pbft-7-no-anchor",
         "votes are outside the window of the checkpoint that a restart finds",
         "PBFT-7",
-        a_lost_certificate_loses_no_vote
+        pbft::a_lost_certificate_loses_no_vote
     ),
     running("pbft-8-min-s-own", "a new view starts from one member's checkpoint, not the highest"),
-    drilled!("pbft-8-lower-view", "the certificate of the lower view wins", "PBFT-8", highest_view_wins),
-    drilled!(
+    caught_by!(
+        "pbft-8-lower-view",
+        "the certificate of the lower view wins",
+        "PBFT-8",
+        pbft::highest_view_wins
+    ),
+    caught_by!(
         "pbft-8-verify-o-off",
         "a new view's proposals are not checked",
         "PBFT-8",
-        new_views_follow_from_their_view_changes
+        pbft::new_views_follow_from_their_view_changes
     ),
-    drilled!(
+    caught_by!(
         "pbft-8-restart-proposes",
         "after a restart, an old acceptance replaces the view's proposal",
         "PBFT-8",
-        a_restart_keeps_what_a_view_proposes
+        pbft::a_restart_keeps_what_a_view_proposes
     ),
     running("pbft-9-no-null", "gaps are not filled with empty payloads"),
-    drilled!(
+    caught_by!(
         "pbft-10-bodies-first",
         "a view does not begin while a payload is missing",
         "PBFT-10",
-        a_missing_body_holds_no_view_up
+        pbft::a_missing_body_holds_no_view_up
     ),
-    drilled!(
+    caught_by!(
         "pbft-10-body-not-delivered",
         "a slot whose payload comes after the commits is not executed",
         "PBFT-10",
-        a_body_that_comes_after_the_commits_is_delivered
+        pbft::a_body_that_comes_after_the_commits_is_delivered
     ),
-    drilled!(
+    caught_by!(
         "pbft-11-not-again",
         "members do not vote again for executed slots in the next view",
         "PBFT-11",
-        what_is_executed_is_voted_for_again
+        pbft::what_is_executed_is_voted_for_again
     ),
-    drilled!("pbft-12-join-off", "a member does not join f + 1 others", "PBFT-12", f_plus_one_take_one_along),
-    drilled!(
+    caught_by!(
+        "pbft-12-join-off",
+        "a member does not join f + 1 others",
+        "PBFT-12",
+        pbft::f_plus_one_take_one_along
+    ),
+    caught_by!(
         "pbft-13-eager-timer",
         "a view's timer starts before a quorum wants it",
         "PBFT-13",
-        a_lone_wish_goes_no_further
+        pbft::a_lone_wish_goes_no_further
     ),
-    drilled!(
+    caught_by!(
         "pbft-14-show-nothing",
         "members in a lower view get no help",
         "PBFT-14",
-        whoever_is_behind_is_shown_the_view
+        pbft::whoever_is_behind_is_shown_the_view
     ),
     running("certified-not-fetched", "missing certified blocks are not fetched"),
-    drilled!(
+    caught_by!(
         "pbft-16-trust-links",
         "votes are believed without their signatures",
         "PBFT-16",
-        votes_are_signed
+        pbft::votes_are_signed
     ),
-    drilled!(
+    caught_by!(
         "pbft-17-window-last",
         "signatures of useless votes are checked",
         "PBFT-17",
-        what_comes_to_nothing_costs_nothing
+        pbft::what_comes_to_nothing_costs_nothing
     ),
-    drilled!(
+    caught_by!(
         "pbft-17-duplicates-last",
         "a repeated vote's signature is checked again",
         "PBFT-17",
-        a_repeated_vote_costs_nothing
+        pbft::a_repeated_vote_costs_nothing
     ),
-    drilled!(
+    caught_by!(
         "pbft-17-serve-all",
         "a payload is sent as often as it is asked for",
         "PBFT-17",
-        bodies_are_sent_within_a_share
+        pbft::bodies_are_sent_within_a_share
     ),
-    drilled!(
+    caught_by!(
         "pbft-18-patient",
         "a primary may leave a transaction out for ever",
         "PBFT-18",
-        censors_are_left
+        pbft::censors_are_left
     ),
-    drilled!("pbft-18-no-lull", "an idle primary is replaced", "PBFT-18", lulls_are_excused),
-    drilled!("pbft-20-unlimited", "the back-off has no cap", "PBFT-20", back_off_is_capped),
-    drilled!(
+    caught_by!("pbft-18-no-lull", "an idle primary is replaced", "PBFT-18", pbft::lulls_are_excused),
+    caught_by!("pbft-20-unlimited", "the back-off has no cap", "PBFT-20", pbft::back_off_is_capped),
+    caught_by!(
         "pbft-20-no-reset",
         "the back-off stays after a committed block",
         "PBFT-20",
-        progress_ends_the_back_off
+        pbft::progress_ends_the_back_off
     ),
-    drilled!(
+    caught_by!(
         "pbft-24-content",
         "members wait for ever for the certificate of a block that they executed",
         "PBFT-24",
-        a_view_without_certificates_is_left
+        pbft::a_view_without_certificates_is_left
     ),
     caught_by!(
         "gen-14-fixed-timeout",

@@ -2,23 +2,8 @@
 
 use crate::committee::strain;
 use crate::mutants::{Caught, Mutant, caught_by, running};
-use synod_consensus_core::drills::zab as drills;
+use synod_consensus_core::drills::zab;
 use synod_consensus_core::zab::Zab;
-
-/// A deliberate bug that the drill of this name catches.
-macro_rules! drilled {
-    ($id:literal, $meaning:literal, $rule:literal, $drill:ident) => {
-        Mutant {
-            id: $id,
-            meaning: $meaning,
-            caught: Caught::Drill {
-                rule: $rule,
-                place: concat!("synod_consensus::drills::zab::", stringify!($drill)),
-                holds: drills::$drill,
-            },
-        }
-    };
-}
 
 /// All of them. A four-digit number in a name is that of the bug report for ZooKeeper.
 pub const MUTANTS: &[Mutant] = &[
@@ -28,151 +13,156 @@ pub const MUTANTS: &[Mutant] = &[
     running("sto-1-ack-before-sync", "a block counts as executed before its sync"),
     running("zab-1-epoch-without-end", "a leader continues although its counter is used up"),
     running("zab-2-worst-history", "the member with the worst history is elected"),
-    drilled!(
+    caught_by!(
         "zab-2-lead-though-behind",
         "a leader continues although one of its quorum has a better history",
         "ZAB-2",
-        a_leader_that_is_behind_gives_way
+        zab::a_leader_that_is_behind_gives_way
     ),
-    drilled!(
+    caught_by!(
         "zab-2845-election-from-memory",
         "proposals that were not logged count as history in the election",
         "ZAB-2",
-        a_vote_speaks_of_the_log
+        zab::a_vote_speaks_of_the_log
     ),
     running("zab-3-forget-accepted", "acceptedEpoch is not written down"),
-    drilled!(
+    caught_by!(
         "zab-3-ack-epoch-twice",
         "two leaders get an ACK-E for one epoch that counts",
         "ZAB-3",
-        an_epoch_is_promised_once
+        zab::an_epoch_is_promised_once
     ),
-    drilled!(
+    caught_by!(
         "zab-3911-ack-before-sync",
         "a proposal is acknowledged before the log is synced",
         "ZAB-4",
-        acknowledgements_wait_for_the_journal
+        zab::acknowledgements_wait_for_the_journal
     ),
-    drilled!(
+    caught_by!(
         "zab-4646-ack-leader-before-sync",
         "ACK-LD leaves before the history is synced",
         "ZAB-4",
-        acknowledgements_wait_for_the_journal
+        zab::acknowledgements_wait_for_the_journal
     ),
-    drilled!(
+    caught_by!(
         "zab-4643-epoch-before-log",
         "currentEpoch is written before the history",
         "ZAB-4",
-        the_log_comes_before_the_epoch
+        zab::the_log_comes_before_the_epoch
     ),
-    drilled!(
+    caught_by!(
         "zab-4685-ack-before-ack-leader",
         "proposals are acknowledged before the history is taken over",
         "ZAB-4",
-        no_proposal_is_acknowledged_before_the_history
+        zab::no_proposal_is_acknowledged_before_the_history
     ),
     running("zab-4-commit-before-synced", "a COMMIT counts for a log that is not the leader's yet"),
     running("certified-not-fetched", "the blocks that SNAP names are not fetched"),
-    drilled!(
+    caught_by!(
         "zab-5-leader-forgets-epoch",
         "the leader counts itself before its epoch is written",
         "ZAB-5",
-        a_leader_remembers_its_epoch
+        zab::a_leader_remembers_its_epoch
     ),
-    drilled!(
+    caught_by!(
         "zab-6-forward-at-ack-leader",
         "a follower is sent proposals from its ACK-LD on, not from NEWLEADER on",
         "ZAB-6",
-        who_was_sent_the_history_is_sent_what_follows
+        zab::who_was_sent_the_history_is_sent_what_follows
     ),
-    drilled!(
+    caught_by!(
         "zab-6-commit-of-the-history",
         "a late COMMIT-LD names only the initial history",
         "ZAB-6",
-        who_joins_late_is_told_how_far_the_leader_is
+        zab::who_joins_late_is_told_how_far_the_leader_is
     ),
-    drilled!("zab-7-gap-accepted", "a proposal that leaves a gap is logged", "ZAB-7", a_hole_is_not_skipped),
+    caught_by!(
+        "zab-7-gap-accepted",
+        "a proposal that leaves a gap is logged",
+        "ZAB-7",
+        zab::a_hole_is_not_skipped
+    ),
     running("zab-8-forget-truncation", "TRUNC is not written down"),
-    drilled!(
+    caught_by!(
         "zab-8-truncate-below-commit",
         "TRUNC removes committed transactions",
         "ZAB-8",
-        what_is_committed_stays
+        zab::what_is_committed_stays
     ),
-    drilled!(
+    caught_by!(
         "zab-8-late-truncation",
         "a late TRUNC removes transactions that were acknowledged in the same epoch",
         "ZAB-8",
-        a_late_truncation_cuts_nothing
+        zab::a_late_truncation_cuts_nothing
     ),
-    drilled!(
+    caught_by!(
         "zab-5094-memory-kept",
         "a history that was only partly taken over stays in memory",
         "ZAB-8",
-        half_a_history_is_dropped
+        zab::half_a_history_is_dropped
     ),
-    drilled!(
+    caught_by!(
         "zab-4712-intake-goes-on",
         "waiting proposals are logged after the member has left the role",
         "ZAB-9",
-        a_role_that_was_left_logs_nothing
+        zab::a_role_that_was_left_logs_nothing
     ),
-    drilled!(
+    caught_by!(
         "zab-4712-vote-while-writing",
         "a vote leaves before the log that it describes is durable",
         "ZAB-9",
-        a_vote_waits_for_the_writer
+        zab::a_vote_waits_for_the_writer
     ),
     running("zab-10-forget-logged", "the log is not written down"),
     running("zab-10-ack-without-body", "a digest is acknowledged without its payload"),
     running("zab-10-one-fewer", "one acknowledgement fewer than a quorum commits"),
-    drilled!(
+    caught_by!(
         "zab-10-no-step-down",
         "a leader that no quorum follows continues",
         "ZAB-10",
-        a_leader_without_followers_steps_down
+        zab::a_leader_without_followers_steps_down
     ),
-    drilled!(
+    caught_by!(
         "zab-late-supporter",
         "a late member waits for votes of members that already follow the leader",
         "ZAB-2",
-        whoever_looks_late_follows_who_gathers
+        zab::whoever_looks_late_follows_who_gathers
     ),
-    drilled!(
+    caught_by!(
         "zab-left-behind",
         "a member waits for a leader for ever, although all others are in the committee's next epoch",
         "GEN-8",
-        whoever_is_left_behind_fetches
+        zab::whoever_is_left_behind_fetches
     ),
-    drilled!(
+    caught_by!(
         "zab-silence-like-attempts",
         "a lost leader is waited for as long as for an attempt after many failed ones",
         "GEN-8",
-        a_silent_leader_is_given_up_soon
+        zab::a_silent_leader_is_given_up_soon
     ),
-    drilled!(
+    caught_by!(
         "zab-early-end-doubles",
         "an attempt that another member ends at once doubles the next timeout",
         "GEN-8",
-        what_ends_early_doubles_nothing
+        zab::what_ends_early_doubles_nothing
     ),
-    drilled!(
+    caught_by!(
         "zab-outdated-discovery",
         "a member gathers promises for an epoch although others have accepted a later one",
         "ZAB-3",
-        an_outdated_epoch_is_given_up
+        zab::an_outdated_epoch_is_given_up
     ),
-    drilled!(
+    caught_by!(
         "zab-8-cut-off-and-not-free",
         "a payload that was cut off the log counts as proposed for ever",
         "GEN-8",
-        what_is_cut_off_is_free_again
+        zab::what_is_cut_off_is_free_again
     ),
-    drilled!(
+    caught_by!(
         "delivered-past-the-end",
         "slots after the epoch's last are executed",
         "MPX-10",
-        slots_after_the_last_are_void
+        zab::slots_after_the_last_are_void
     ),
     caught_by!(
         "gen-18-alive-is-enough",
