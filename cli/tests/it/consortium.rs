@@ -8,13 +8,6 @@ use crate::support::net::Net;
 /// Init code of a contract that does nothing.
 const EMPTY_CONTRACT: &str = "0x60015ff3";
 
-#[track_caller]
-fn refused(net: &Net, line: &[&str]) -> Value {
-    let output = net.synod(&[line, &["--json"]].concat());
-    assert!(!output.status.success(), "{output:?}");
-    serde_json::from_slice::<Value>(&output.stderr).unwrap()["error"].clone()
-}
-
 /// Runs the command at the end of a hint.
 #[track_caller]
 fn follow(net: &Net, hint: &str) {
@@ -80,10 +73,7 @@ fn a_stranger_and_a_denied_node_get_nothing_and_pass_nothing_on() {
     follow(&net, &hint);
     net.agree(&[0, 4]);
     let other = synod_types::rules::NodeId([7; 32]).to_string();
-    assert_eq!(
-        refused(&net, &["validator", "allow", "node", "guest", "--peer", &other])["code"],
-        "name_taken"
-    );
+    assert_eq!(net.error(&["validator", "allow", "node", "guest", "--peer", &other])["code"], "name_taken");
     net.json(&["validator", "deny", "node", "guest"]);
     shut_out(&net, 4);
     // A node that joins is listed by itself, and as a member it needs no entry.
@@ -99,11 +89,11 @@ fn a_stranger_and_a_denied_node_get_nothing_and_pass_nothing_on() {
 fn an_unlisted_sender_gets_nothing_and_a_listed_one_needs_no_money() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--free", "--mintable"]);
     net.json(&["wallet", "send", "--from", "dev1", "--to", "dev2", "all"]);
-    assert_eq!(refused(&net, &["validator", "set", "free=false", "--from", "dev1"])["code"], "no_way_back");
+    assert_eq!(net.error(&["validator", "set", "free=false", "--from", "dev1"])["code"], "no_way_back");
     // The account that carries the change is not listed.
     net.json(&["validator", "set", "senders=listed"]);
     let pay = ["wallet", "send", "--from", "dev1", "--to", "dev2", "0"];
-    let refusal = refused(&net, &pay);
+    let refusal = net.error(&pay);
     assert_eq!(refusal["code"], "not_permitted", "{refusal}");
     follow(&net, refusal["hint"].as_str().unwrap());
     assert_eq!(net.json(&pay)["fee"], "0");
@@ -111,7 +101,7 @@ fn an_unlisted_sender_gets_nothing_and_a_listed_one_needs_no_money() {
     let code = net.0.path().join("empty.bin");
     std::fs::write(&code, EMPTY_CONTRACT).unwrap();
     let deploy = ["contract", "deploy", code.to_str().unwrap(), "--from", "dev1"];
-    let refusal = refused(&net, &deploy);
+    let refusal = net.error(&deploy);
     follow(&net, refusal["hint"].as_str().unwrap_or_else(|| panic!("{refusal}")));
     net.json(&deploy);
 
@@ -129,7 +119,7 @@ fn an_unlisted_sender_gets_nothing_and_a_listed_one_needs_no_money() {
     let late = ["wallet", "send", "--from", "dev1", "--to", "dev2", "1", "--wait", "submitted"];
     net.json(&late);
     let id = net.json(&[&late[..], &["--again"]].concat())["id"].as_str().unwrap().to_owned();
-    assert_eq!(refused(&net, &["wallet", "bump", &id])["code"], "no_fees");
+    assert_eq!(net.error(&["wallet", "bump", &id])["code"], "no_fees");
     let cancel = net.json(&["wallet", "cancel", &id, "--wait", "submitted"]);
     let status = crate::support::ask(&net.rpc(0), "synod_transaction", json!([cancel["id"]])).unwrap();
     assert_eq!(

@@ -9,13 +9,6 @@ fn committee() -> Net {
     Net::up(&[]).0
 }
 
-#[track_caller]
-fn refused(net: &Net, arguments: &[&str], code: i32) -> String {
-    let output = net.synod(&[arguments, &["--json"]].concat());
-    assert_eq!(output.status.code(), Some(code), "{output:?}");
-    String::from_utf8(output.stderr).unwrap()
-}
-
 #[test]
 fn members_come_and_go_and_proofs_lead_over_every_epoch() {
     let net = committee();
@@ -28,7 +21,7 @@ fn members_come_and_go_and_proofs_lead_over_every_epoch() {
     assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(4)), "{added}");
     net.until_fact(4, "votes", "true");
     net.pay(0);
-    assert!(refused(&net, &["validator", "add", "4"], 2).contains("is a member already"));
+    assert_eq!(net.refuses(&["validator", "add", "4"], "is a member already")["exit"], 2);
 
     // The first primary leaves. Any three of the four remaining members can continue, including the new one.
     let removed = net.json(&["validator", "remove", "0"]);
@@ -39,10 +32,7 @@ fn members_come_and_go_and_proofs_lead_over_every_epoch() {
     let rpc = net.rpc(2);
     net.pay(2);
     net.agree(&[0, 2, 3, 4]);
-    assert!(
-        refused(&net, &["validator", "remove", "4", "--rpc", &rpc], 3).contains("3·1 + 1 = 4"),
-        "three are no committee"
-    );
+    assert_eq!(net.refuses(&["validator", "remove", "4", "--rpc", &rpc], "3·1 + 1 = 4")["exit"], 3);
 
     // A member that was down at the end of an epoch catches up, and votes in the current one.
     let again = net.json(&["validator", "add", "0", "--rpc", &rpc]);
@@ -80,7 +70,9 @@ fn members_come_and_go_and_proofs_lead_over_every_epoch() {
         let mut proof_of_it = whole.clone();
         change(proof_of_it["epochs"].as_array_mut().unwrap());
         std::fs::write(&proof, proof_of_it.to_string()).unwrap();
-        refused(&net, &verify, 6)
+        let error = net.error(&verify);
+        assert_eq!(error["exit"], 6);
+        error.to_string()
     };
     let lacking = tampered(&|epochs| drop(epochs.pop()));
     assert!(lacking.contains("not one of epoch 2"), "{lacking}");
@@ -102,7 +94,7 @@ fn members_come_and_go_and_proofs_lead_over_every_epoch() {
 fn a_member_that_lost_its_disk_votes_again_once_the_committee_took_it_back() {
     let net = committee();
     net.pay(0);
-    assert!(refused(&net, &["validator", "rejoin", "3"], 3).contains("still has its votes"));
+    assert_eq!(net.refuses(&["validator", "rejoin", "3"], "still has its votes")["exit"], 3);
     net.json(&["testnet", "stop", "3", "--kill"]);
     let folder = net.0.path().join("testnet/node3");
     for lost in ["votes", "blocks", "certificates", "index", "follower"] {
@@ -141,11 +133,11 @@ fn a_change_goes_round_as_a_file_until_a_quorum_approves_it() {
     let node = |index: usize| net.0.path().join(format!("testnet/node{index}")).display().to_string();
     let proposed = net.json(&["validator", "add", "4", "--out", &file, "--member", &node(0)]);
     assert_eq!((&proposed["approvals"], &proposed["quorum"]), (&json!(1), &json!(3)), "{proposed}");
-    assert!(refused(&net, &["validator", "submit", &file], 3).contains("too_few_approvals"));
-    assert!(refused(&net, &["validator", "sign", &file, "--member", &node(4)], 1).contains("no member"));
+    assert_eq!(net.refuses(&["validator", "submit", &file], "too_few_approvals")["exit"], 3);
+    assert_eq!(net.refuses(&["validator", "sign", &file, "--member", &node(4)], "no member")["exit"], 1);
     let proposal = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, proposal.replace("node4", "mallory")).unwrap();
-    assert!(refused(&net, &["validator", "sign", &file, "--member", &node(1)], 3).contains("signature"));
+    assert_eq!(net.refuses(&["validator", "sign", &file, "--member", &node(1)], "signature")["exit"], 3);
     std::fs::write(&file, proposal).unwrap();
     net.json(&["validator", "sign", &file, "--member", &node(2), "--member", &node(3)]);
 
@@ -157,14 +149,14 @@ fn a_change_goes_round_as_a_file_until_a_quorum_approves_it() {
     net.until("the others to be missed", || {
         net.json(&["chain", "status"])["concerns"][0]["code"] == "no_quorum"
     });
-    let stuck = refused(&net, &[&submit[..], &["--timeout", "1", "--force"]].concat(), 5);
-    assert!(stuck.contains("no quorum") && !stuck.contains("bump"), "{stuck}");
+    let stuck = net.refuses(&[&submit[..], &["--timeout", "1", "--force"]].concat(), "no quorum");
+    assert!(stuck["exit"] == 5 && !stuck.to_string().contains("bump"), "{stuck}");
     net.json(&["testnet", "up"]);
     net.until_fact(0, "epoch", "1");
     let changed = net.json(&submit);
     assert_eq!(changed["resumed"], true, "{changed}");
     assert_eq!((&changed["epoch"], &changed["approvals"]), (&json!(1), &json!(3)), "{changed}");
-    assert!(refused(&net, &["validator", "submit", &file], 3).contains("was made already"));
+    assert_eq!(net.refuses(&["validator", "submit", &file], "was made already")["exit"], 3);
 }
 
 #[test]

@@ -19,14 +19,6 @@ fn balance(net: &Net, account: &str) -> u128 {
     told["accounts"][0]["spendable"].as_str().unwrap().parse::<u128>().unwrap() / SYN
 }
 
-#[track_caller]
-fn refused(net: &Net, arguments: &[&str]) -> (String, String) {
-    let output = net.synod(&[arguments, &["--json"]].concat());
-    assert!(!output.status.success(), "{output:?}");
-    let error = serde_json::from_slice::<Value>(&output.stderr).unwrap()["error"].clone();
-    (error["code"].as_str().unwrap().to_owned(), error["message"].as_str().unwrap().to_owned())
-}
-
 #[test]
 fn a_network_goes_back_to_its_snapshot_as_a_whole_or_not_at_all() {
     let (net, started) = Net::up(&[]);
@@ -37,11 +29,11 @@ fn a_network_goes_back_to_its_snapshot_as_a_whole_or_not_at_all() {
         (&saved["height"], &saved["nodes"]),
         (&json!(1), &json!(["node0", "node1", "node2", "node3"]))
     );
-    assert_eq!(refused(&net, &["testnet", "snapshot", "funded"]).0, "name_taken");
+    assert_eq!(net.error(&["testnet", "snapshot", "funded"])["code"], "name_taken");
     for name in ["a/b", "..", "", "Upper", &"a".repeat(65)] {
-        assert_eq!(refused(&net, &["testnet", "snapshot", name]).0, "bad_name", "{name}");
+        assert_eq!(net.error(&["testnet", "snapshot", name])["code"], "bad_name", "{name}");
     }
-    assert_eq!(refused(&net, &["testnet", "restore", "fundde"]).0, "no_snapshot");
+    assert_eq!(net.error(&["testnet", "restore", "fundde"])["code"], "no_snapshot");
 
     // A payment, a contract, and blocks on an idle committee, all after the snapshot.
     let pay = |to: &str| net.json(&["wallet", "send", "--from", "dev1", "--to", to, "7", "--yes"]);
@@ -66,12 +58,13 @@ fn a_network_goes_back_to_its_snapshot_as_a_whole_or_not_at_all() {
     let settings = snapshots.join("later/testnet/node1/node.toml");
     let good = std::fs::read_to_string(&settings).unwrap();
     std::fs::write(&settings, good.replace("listen", "listne")).unwrap();
-    let (code, message) = refused(&net, &["testnet", "restore", "later"]);
-    assert!(code == "not_restored" && message.contains("listne"), "{code}: {message}");
+    assert_eq!(net.refuses(&["testnet", "restore", "later"], "listne")["code"], "not_restored");
     assert_eq!((net.head(0).0, balance(&net, "dev5")), (6, 1_000_007));
     std::fs::remove_dir_all(snapshots.join("later/testnet/node1")).unwrap();
-    let (code, message) = refused(&net, &["testnet", "restore", "later"]);
-    assert!(code == "snapshot_unusable" && message.contains("node1 is missing"), "{code}: {message}");
+    assert_eq!(
+        net.refuses(&["testnet", "restore", "later"], "node1 is missing")["code"],
+        "snapshot_unusable"
+    );
 
     let restored = net.json(&["testnet", "restore", "funded"]);
     assert_eq!(restored["height"], 1);

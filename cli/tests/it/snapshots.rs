@@ -38,13 +38,6 @@ fn lose(net: &Net, node: usize, folders: &[&str]) {
     }
 }
 
-#[track_caller]
-fn refused(net: &Net, node: usize, arguments: &[&str]) -> Value {
-    let output = net.synod(&[arguments, &["--json", "--rpc", &net.rpc(node)]].concat());
-    assert!(!output.status.success(), "{output:?}");
-    serde_json::from_slice::<Value>(&output.stderr).unwrap()["error"].clone()
-}
-
 fn balance(net: &Net, node: usize) -> Value {
     net.json(&["wallet", "balance", "dev5", "--rpc", &net.rpc(node)])["accounts"].clone()
 }
@@ -81,7 +74,7 @@ fn a_member_without_its_blocks_joins_by_snapshot_and_says_what_it_does_not_have(
     net.pay(0);
     net.json(&["testnet", "start", "3"]);
 
-    let old = refused(&net, 4, &["chain", "block", "3"]);
+    let old = net.error(&["chain", "block", "3", "--rpc", &net.rpc(4)]);
     assert_eq!(old["code"], "pruned", "{old}");
     assert!(old["message"].as_str().unwrap().contains("keeps blocks from height 9 on"), "{old}");
     net.json(&["chain", "block", "9", "--rpc", &net.rpc(4)]);

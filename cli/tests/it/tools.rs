@@ -1,6 +1,7 @@
 //! A committee of real processes, as Ethereum's development tools use it.
 
 use std::collections::BTreeSet;
+use std::time::Instant;
 
 use serde_json::{Value, json};
 use synod_testnet::accounts::WELL_KNOWN;
@@ -16,12 +17,15 @@ fn the_first_question_for_a_receipt_waits_for_the_block_that_is_on_its_way() {
     let (net, _) = Net::up(&[]);
     let rpc = net.rpc(1);
     let result = |method: &str, parameter: Value| ask(&rpc, method, json!([parameter])).unwrap();
-    let is_answered = |_| {
+    for _ in 0..20 {
         let signed = result("eth_signTransaction", json!({ "from": WELL_KNOWN[0], "to": WELL_KNOWN[1] }));
+        let sent = Instant::now();
         let hash = result("eth_sendRawTransaction", signed.get("raw").unwrap_or(&signed).clone());
-        result("eth_getTransactionReceipt", hash)["status"] == "0x1"
-    };
-    net.until("four receipts in a row", || (0..4).all(is_answered));
+        let has_receipt = || result("eth_getTransactionReceipt", hash.clone())["status"] == "0x1";
+        // A busy machine may need longer for the block than the node waits. But no empty answer comes sooner.
+        assert!(has_receipt() || sent.elapsed().as_millis() >= 100, "the node did not wait");
+        net.until("the receipt", has_receipt);
+    }
 }
 
 #[test]

@@ -25,13 +25,6 @@ pub(crate) fn call(url: &str, method: &str, params: Value) -> Value {
     answer.map_or(Value::Null, |answer| answer.get("result").unwrap_or(&answer["error"]).clone())
 }
 
-#[track_caller]
-fn refused(net: &Net, arguments: &[&str]) -> String {
-    let output = net.synod(arguments);
-    assert!(!output.status.success(), "{output:?}");
-    String::from_utf8_lossy(&output.stderr).into_owned()
-}
-
 /// An archive's entries, each with its five first and eight last bytes.
 fn entries(archive: &[u8]) -> Vec<&[u8]> {
     let mut rest = &archive[44..];
@@ -102,10 +95,10 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
 
     let rest = net.json(&["chain", "export", "node0", text(&second), "--after", text(&first), "--to", "300"]);
     assert_eq!((&rest["first"], &rest["last"]), (&json!(3), &json!(300)));
-    assert!(refused(&net, &["chain", "import", "node2", text(&first)]).contains("stop the node"));
+    net.refuses(&["chain", "import", "node2", text(&first)], "stop the node");
     net.json(&["testnet", "stop", "2"]);
     std::fs::write(&settings, usual).unwrap();
-    assert!(refused(&net, &["chain", "import", "node2", text(&first)]).contains("the blocks between"));
+    net.refuses(&["chain", "import", "node2", text(&first)], "the blocks between");
     let mut bytes = std::fs::read(&first).unwrap();
     let certificate = entries(&bytes)[1].to_vec();
     let (at, mut signed) = (44 + entries(&bytes)[0].len(), certificate[5..certificate.len() - 8].to_vec());
@@ -115,11 +108,8 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
         [&signed[..], &synod_types::hash::sha256(&[&signed])[..8]].concat(),
     );
     std::fs::write(&forged, &bytes).unwrap();
-    assert!(
-        refused(&net, &["chain", "import", "node2", text(&forged), text(&second)])
-            .contains("wrong certificate")
-    );
-    assert!(refused(&net, &["chain", "check", text(&forged)]).contains("wrong certificate"));
+    net.refuses(&["chain", "import", "node2", text(&forged), text(&second)], "wrong certificate");
+    net.refuses(&["chain", "check", text(&forged)], "wrong certificate");
     assert_eq!(net.json(&["chain", "check", text(&first)])["is_proven"], true);
     let imported = net.json(&["chain", "import", "node2", text(&second), text(&first)]);
     assert_eq!((&imported["base_height"], &imported["newer"]), (&json!(0), &json!(0)), "{imported}");
@@ -131,14 +121,14 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
     // An export that was interrupted goes on, and restores a node that has nothing.
     let length = std::fs::metadata(&second).unwrap().len();
     std::fs::File::options().write(true).open(&second).unwrap().set_len(length - 500).unwrap();
-    assert!(refused(&net, &["chain", "check", text(&second)]).contains("cut short"));
+    net.refuses(&["chain", "check", text(&second)], "cut short");
     let reversed = net.synod(&["chain", "export", "node0", text(&second), "--from", "5", "--to", "2"]);
     assert_eq!(reversed.status.code(), Some(2));
     let last = net.json(&["chain", "export", "node0", text(&second)])["last"].clone();
     ["blocks", "index", "certificates"]
         .iter()
         .for_each(|lost| std::fs::remove_dir_all(folder(&net, 1).join(lost)).unwrap());
-    assert!(refused(&net, &["chain", "import", "1", text(&second)]).contains("blocks 1 to 2 are missing"));
+    net.refuses(&["chain", "import", "1", text(&second)], "blocks 1 to 2 are missing");
     assert_eq!(net.json(&["chain", "import", "1", text(&first), text(&second)])["height"], last);
     assert_eq!(net.json(&["chain", "check", "1"])["damaged"], json!([]));
 }
@@ -191,8 +181,7 @@ fn a_damaged_old_segment_is_found_and_fetched_again_and_nothing_is_cut() {
     let mut bytes = std::fs::read(&segment).unwrap();
     bytes[9_000] ^= 1;
     std::fs::write(&segment, bytes).unwrap();
-    let said = refused(&net, &["chain", "check", text(&bad)]);
-    assert!(said.contains("`synod chain block 1`"), "{said}");
+    net.refuses(&["chain", "check", text(&bad)], "`synod chain block 1`");
     let exported = net.synod(&["chain", "export", text(&bad), text(&net.0.path().join("archive"))]);
     assert_eq!(exported.status.code(), Some(6), "{exported:?}");
 

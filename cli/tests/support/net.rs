@@ -35,6 +35,25 @@ impl Net {
             .unwrap()
     }
 
+    /// The error of a command that must fail, with its exit code added as `exit`.
+    #[track_caller]
+    pub fn error(&self, arguments: &[&str]) -> Value {
+        let output = self.synod(&[arguments, &["--json"]].concat());
+        assert!(!output.status.success(), "{output:?}");
+        let last = serde_json::Deserializer::from_slice(&output.stderr).into_iter::<Value>().last();
+        let mut error = last.and_then(Result::ok).unwrap_or_else(|| panic!("{output:?}"))["error"].take();
+        error["exit"] = output.status.code().into();
+        error
+    }
+
+    /// Checks that a command fails, and that its error has these words. Returns the error.
+    #[track_caller]
+    pub fn refuses(&self, arguments: &[&str], words: &str) -> Value {
+        let error = self.error(arguments);
+        assert!(error.to_string().contains(words), "{error}");
+        error
+    }
+
     /// The result of a command that must succeed.
     pub fn json(&self, arguments: &[&str]) -> Value {
         let output = self.synod(&[arguments, &["--json"]].concat());

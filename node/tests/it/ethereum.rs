@@ -1,20 +1,17 @@
 //! One real node, as Ethereum's tools use it: MetaMask's calls in their order, then a contract with its events, its
 //! reverts and its traces.
 
-use std::net::SocketAddr;
-use std::path::Path;
 use std::time::Duration;
 
 use jsonrpsee_core::client::{ClientT, Error};
-use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
+use jsonrpsee_http_client::HttpClient;
 use serde_json::{Value, json};
 use synod_ledger::testing::deploying;
-use synod_node::config::{Config, MiningConfig, P2pConfig, RpcConfig, StorageConfig, WebConfig};
-use synod_node::driver::{Node, Reason};
 use synod_types::amount::{GWEI, SYN};
 use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest};
-use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
-use synod_types::{Address, B256, Bytes, Gas, U256, UnixMillis};
+use synod_types::{Address, B256, Bytes, Gas, Genesis, U256};
+
+use crate::support::{self, RunningNode, folder_with, miner};
 
 /// Without call data it reverts with one byte. Otherwise it stores the first word in slot 0, emits it with the topic 7,
 /// and returns it.
@@ -30,43 +27,8 @@ fn key() -> EthereumKey {
 }
 
 pub(crate) fn genesis() -> Genesis {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
-    Genesis {
-        chain_id: 77,
-        salt: B256::repeat_byte(3),
-        time: UnixMillis(now.as_millis() as u64),
-        ordering: Ordering::Pow,
-        ethereum_transactions: true,
-        members: Vec::new(),
-        alloc: [(key().address(), U256::from(SYN))].into(),
-        fees: Fees::default(),
-        limits: Limits::default(),
-        pow: ProofOfWork { spacing_seconds: 1, half_life_seconds: 4, ..ProofOfWork::testnet(0x1e0f_ffff) },
-        testnet: true,
-        fork: Default::default(),
-        unprotected_transactions: false,
-        consortium: Default::default(),
-        left_out: None,
-        contracts: Default::default(),
-    }
-}
-
-pub(crate) fn config(folder: &Path) -> Config {
-    let free = || -> SocketAddr { synod_node::ports::unused().unwrap() };
-    Config {
-        name: "solo".to_owned(),
-        folder: folder.to_owned(),
-        rpc: RpcConfig { listen: free(), ..RpcConfig::default() },
-        p2p: P2pConfig { listen: vec![free()], ..P2pConfig::default() },
-        web: WebConfig { listen: free(), ..WebConfig::default() },
-        mining: MiningConfig { enabled: true, threads: 1, reward_to: Some(Address::repeat_byte(9)) },
-        getwork: Default::default(),
-        pool: Default::default(),
-        committee: Default::default(),
-        sync: Default::default(),
-        storage: StorageConfig::default(),
-        log: Default::default(),
-    }
+    let alloc = [(key().address(), U256::from(SYN))].into();
+    Genesis { ethereum_transactions: true, alloc, ..support::genesis(0x1e0f_ffff) }
 }
 
 #[derive(Clone)]
@@ -133,18 +95,14 @@ pub(crate) fn number(quantity: &Value) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ethereums_tools_find_what_they_ask_for() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("genesis.json"), genesis().to_json()).unwrap();
-    let config = config(folder.path());
-    let node = Node::start(config.clone(), None).await.unwrap();
-    let (stop, running) = (node.stopper(), tokio::spawn(node.run()));
-    let tool = Tool(HttpClientBuilder::default().build(format!("http://{}", config.rpc.listen)).unwrap());
+    let folder = folder_with(&genesis());
+    let node = RunningNode::start(&miner(folder.path())).await;
+    let tool = Tool(node.rpc.clone());
     pay_as_metamask_does(&tool).await;
     use_a_contract(&tool).await;
     call_with_money_that_was_spent_since(&tool).await;
     try_calls_out(&tool).await;
-    stop();
-    assert_eq!(running.await.unwrap(), Reason::Asked);
+    node.stop().await;
 }
 
 async fn pay_as_metamask_does(tool: &Tool) {

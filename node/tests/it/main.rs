@@ -10,5 +10,6 @@ mod hostile_pool;
 mod page;
 mod repair;
 mod solo;
+mod support;
 mod tools;
 mod waiting;

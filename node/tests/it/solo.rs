@@ -2,165 +2,57 @@
 //! survives hostile contract calls, and sends events to subscribers.
 
 use std::net::SocketAddr;
-use std::path::Path;
 use std::time::Duration;
 
 use jsonrpsee_core::client::ClientT;
-use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
 use serde_json::{Value, json};
 use synod_api::client::{self, Patience, Url, WebSocket};
-use synod_node::config::{Config, MiningConfig, P2pConfig, RpcConfig, StorageConfig, WebConfig};
-use synod_node::driver::{Node, Reason};
 use synod_types::address::{address_of, format_address};
-use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
-use synod_types::{Address, B256, Bytes, Gas, NativeTransaction, SecretKey, Transaction, U256, UnixMillis};
+use synod_types::{Address, B256, Bytes, Gas, NativeTransaction, U256};
 use tokio::task::spawn_blocking;
+
+use crate::support::{RunningNode, folder_with, genesis, key, miner, signed, transfer};
 
 /// The longest wait for a message.
 const PATIENCE: Duration = Duration::from_secs(300);
 
-fn key() -> SecretKey {
-    SecretKey::from_seed(&[7; 32])
-}
-
-fn genesis() -> Genesis {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
-    Genesis {
-        chain_id: 77,
-        salt: B256::repeat_byte(3),
-        time: UnixMillis(now.as_millis() as u64),
-        ordering: Ordering::Pow,
-        ethereum_transactions: false,
-        members: Vec::new(),
-        alloc: [(address_of(&key().public()), U256::from(10).pow(U256::from(21)))].into(),
-        fees: Fees::default(),
-        limits: Limits::default(),
-        pow: ProofOfWork { spacing_seconds: 1, half_life_seconds: 4, ..ProofOfWork::testnet(0x1e0f_ffff) },
-        testnet: true,
-        fork: Default::default(),
-        unprotected_transactions: false,
-        consortium: Default::default(),
-        left_out: None,
-        contracts: Default::default(),
-    }
-}
-
-fn free() -> SocketAddr {
-    synod_node::ports::unused().unwrap()
-}
-
-fn config(folder: &Path) -> Config {
-    Config {
-        name: "solo".to_owned(),
-        folder: folder.to_owned(),
-        rpc: RpcConfig { listen: free(), ..RpcConfig::default() },
-        p2p: P2pConfig { listen: vec![free()], ..P2pConfig::default() },
-        web: WebConfig { listen: free(), ..WebConfig::default() },
-        mining: MiningConfig { enabled: true, threads: 1, reward_to: Some(Address::repeat_byte(9)) },
-        getwork: Default::default(),
-        pool: Default::default(),
-        committee: Default::default(),
-        sync: Default::default(),
-        storage: StorageConfig::default(),
-        log: Default::default(),
-    }
-}
-
-struct Client(HttpClient);
-
-impl Client {
-    fn new(config: &Config) -> Self {
-        Self(
-            HttpClientBuilder::default()
-                .max_request_size(64 * 1024 * 1024)
-                .build(format!("http://{}", config.rpc.listen))
-                .unwrap(),
-        )
-    }
-
-    async fn call(&self, method: &str, parameters: Vec<Value>) -> Value {
-        self.0.request(method, parameters).await.unwrap()
-    }
-
-    /// Polls until `holds`, so that the speed of the chain does not matter.
-    async fn until(&self, method: &str, parameters: Vec<Value>, holds: impl Fn(&Value) -> bool) -> Value {
-        loop {
-            let answer = self.call(method, parameters.clone()).await;
-            if holds(&answer) {
-                return answer;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        }
-    }
-}
-
-/// A running node: its client, a function that stops it, and its task.
-async fn started(config: &Config) -> (Client, Box<dyn Fn() + Send>, tokio::task::JoinHandle<Reason>) {
-    let node = Node::start(config.clone(), None).await.unwrap();
-    (Client::new(config), Box::new(node.stopper()), tokio::spawn(node.run()))
-}
-
-fn transfer(genesis: &Genesis, nonce: u64, to: Address) -> Transaction {
-    let native = NativeTransaction { to: Some(to), value: U256::from(12_500), ..unsigned(genesis, nonce) };
-    Transaction::Native(native.sign(genesis.hash(), &key()))
-}
-
-fn unsigned(genesis: &Genesis, nonce: u64) -> NativeTransaction {
-    NativeTransaction {
-        chain_id: genesis.chain_id,
-        sender: key().public(),
-        nonce,
-        max_fee: 20_000_000_000,
-        max_tip: 1_000_000_000,
-        gas_limit: Gas(21_000),
-        to: None,
-        value: U256::ZERO,
-        data: Bytes::new(),
-        access_list: Vec::new(),
-        valid_until: None,
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transfer_is_mined_and_survives_a_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let genesis = genesis();
-    std::fs::write(folder.path().join("genesis.json"), genesis.to_json()).unwrap();
-    let first = config(folder.path());
-    let (client, stop, running) = started(&first).await;
+    let genesis = genesis(0x1e0f_ffff);
+    let folder = folder_with(&genesis);
+    let first = miner(folder.path());
+    let node = RunningNode::start(&first).await;
 
     let to = Address::repeat_byte(0x42);
-    let raw = alloy_primitives::hex::encode_prefixed(transfer(&genesis, 0, to).to_bytes());
-    let submitted = client.call("synod_submit", vec![raw.clone().into()]).await;
+    let raw = signed(&genesis, transfer(0, to));
+    let submitted = node.call("synod_submit", vec![raw.clone()]).await;
     assert_eq!(submitted["outcome"], "pending");
     let id = submitted["id"].clone();
     let included =
-        client.until("synod_transaction", vec![id.clone()], |view| view["status"] == "included").await;
+        node.until("synod_transaction", vec![id.clone()], |view| view["status"] == "included").await;
     assert_eq!(included["receipt"]["succeeded"], true);
     let deeper =
-        client.until("synod_transaction", vec![id.clone()], |view| view["depth"].as_u64() > Some(1)).await;
+        node.until("synod_transaction", vec![id.clone()], |view| view["depth"].as_u64() > Some(1)).await;
     assert!(deeper["work_on_top"].as_str().is_some_and(|work| work.len() > 2 && work != "0x0"), "{deeper}");
-    let again = client.call("synod_submit", vec![raw.into()]).await;
+    let again = node.call("synod_submit", vec![raw]).await;
     assert_eq!((&again["outcome"], &again["id"]), (&json!("included"), &id));
     let height = included["height"].as_u64().unwrap();
-    client.until("synod_status", vec![], |view| view["head"]["height"].as_u64() > Some(height + 1)).await;
+    node.until("synod_status", vec![], |view| view["head"]["height"].as_u64() > Some(height + 1)).await;
 
-    stop();
-    assert_eq!(running.await.unwrap(), Reason::Asked);
+    node.stop().await;
 
-    let second = config(folder.path());
-    let (client, stop, running) = started(&second).await;
-    let account = client.call("synod_account", vec![format_address(&to).into()]).await;
+    let second = miner(folder.path());
+    let node = RunningNode::start(&second).await;
+    let account = node.call("synod_account", vec![format_address(&to).into()]).await;
     assert_eq!(account["balance"], "12500");
-    let known = client.call("synod_transaction", vec![id]).await;
+    let known = node.call("synod_transaction", vec![id]).await;
     assert_eq!(known["height"].as_u64(), Some(height));
-    stop();
-    assert_eq!(running.await.unwrap(), Reason::Asked);
+    node.stop().await;
 }
 
 /// The result of a query, or its error's text. It must come within a minute, even on a slow machine.
-async fn asked(client: &Client, method: &str, question: Value) -> Result<Value, String> {
-    let answer = client.0.request::<Value, _>(method, vec![question]);
+async fn asked(node: &RunningNode, method: &str, question: Value) -> Result<Value, String> {
+    let answer = node.rpc.request::<Value, _>(method, vec![question]);
     let answer = tokio::time::timeout(Duration::from_secs(60), answer).await.expect("an answer in time");
     answer.map_err(|error| error.to_string())
 }
@@ -168,11 +60,10 @@ async fn asked(client: &Client, method: &str, question: Value) -> Result<Value, 
 /// RPC-3, EVM-1, EVM-3: calls of hostile code end with an answer or an error, and the node keeps running.
 #[tokio::test(flavor = "multi_thread")]
 async fn questions_that_are_bombs_have_ends() {
-    let folder = tempfile::tempdir().unwrap();
-    let genesis = genesis();
-    std::fs::write(folder.path().join("genesis.json"), genesis.to_json()).unwrap();
-    let config = config(folder.path());
-    let (client, stop, running) = started(&config).await;
+    let genesis = genesis(0x1e0f_ffff);
+    let folder = folder_with(&genesis);
+    let config = miner(folder.path());
+    let node = RunningNode::start(&config).await;
     let bombs = [
         ("an endless loop", "0x5b5f56"),
         ("a loop over memory that grows by a word", "0x5f5b602001808052600156"),
@@ -188,7 +79,7 @@ async fn questions_that_are_bombs_have_ends() {
         ("too much to return", "0x5f195ff3"),
     ];
     for (what, code) in bombs {
-        let answer = asked(&client, "synod_call", json!({ "data": code })).await;
+        let answer = asked(&node, "synod_call", json!({ "data": code })).await;
         // If only an inner frame fails, the outer one continues.
         let nested = what.starts_with("code that creates");
         match answer {
@@ -199,51 +90,54 @@ async fn questions_that_are_bombs_have_ends() {
             }
             Err(error) => assert!(error.contains("memory") || error.contains("time"), "{what}: {error}"),
         }
-        let estimate = asked(&client, "synod_estimate_gas", json!({ "data": code })).await;
+        let estimate = asked(&node, "synod_estimate_gas", json!({ "data": code })).await;
         assert!(nested || estimate.is_err() || estimate.is_ok_and(|view| view["gas"].is_null()), "{what}");
     }
     // No call gets more gas than a block has.
     let greedy = json!({ "data": "0x5b5f56", "gas_limit": 30_000_000_000_u64 });
-    let answer = asked(&client, "synod_call", greedy.clone()).await.unwrap();
+    let answer = asked(&node, "synod_call", greedy.clone()).await.unwrap();
     assert_eq!(
         (&answer["succeeded"], &answer["gas_used"]),
         (&json!(false), &json!(genesis.limits.block_gas)),
         "{answer}"
     );
-    assert!(asked(&client, "synod_estimate_gas", greedy).await.unwrap()["gas"].is_null());
+    assert!(asked(&node, "synod_estimate_gas", greedy).await.unwrap()["gas"].is_null());
     // Call data that fits into a request is accepted. 10 MB are refused before they are read.
     let data = |bytes: usize| json!({ "to": Address::repeat_byte(0x42), "data": format!("0x{}", "ff".repeat(bytes)) });
-    let answer = asked(&client, "synod_call", data(400_000)).await.unwrap();
+    let answer = asked(&node, "synod_call", data(400_000)).await.unwrap();
     assert_eq!(answer["succeeded"], true, "an account without code takes anything: {answer}");
-    let refused = asked(&client, "synod_call", data(10_000_000)).await.unwrap_err();
+    let refused = asked(&node, "synod_call", data(10_000_000)).await.unwrap_err();
     assert!(refused.contains("413"), "{refused}");
-    let refused = asked(&client, "synod_call", json!({ "data": format!("0x{}", "5b".repeat(49_153)) })).await;
+    let refused = asked(&node, "synod_call", json!({ "data": format!("0x{}", "5b".repeat(49_153)) })).await;
     assert!(refused.as_ref().is_err_and(|error| error.contains("49152")), "{refused:?}");
-    client.call("synod_status", vec![]).await;
-    stop();
-    assert_eq!(running.await.unwrap(), Reason::Asked);
+    node.call("synod_status", vec![]).await;
+    node.stop().await;
 }
 
 /// A subscriber receives the events that pass its filter, and no others. `synod_logs` returns past events in pages of
 /// at most 10,000, with a cursor (RPC-3).
 #[tokio::test(flavor = "multi_thread")]
 async fn a_subscriber_hears_what_contracts_say() {
-    let folder = tempfile::tempdir().unwrap();
-    let genesis = genesis();
-    std::fs::write(folder.path().join("genesis.json"), genesis.to_json()).unwrap();
-    let config = config(folder.path());
-    let (client, stop, running) = started(&config).await;
+    let genesis = genesis(0x1e0f_ffff);
+    let folder = folder_with(&genesis);
+    let config = miner(folder.path());
+    let node = RunningNode::start(&config).await;
     let wanted = synod_vm::create_address(&address_of(&key().public()), 1);
     let socket = subscribed(config.rpc.listen, &format_address(&wanted)).await;
     // Two contracts that emit an event during their creation: one with topic 1, one with topic 2.
     for (nonce, code) in [(0, [0x60, 1, 0x5f, 0x5f, 0xa1]), (1, [0x60, 2, 0x5f, 0x5f, 0xa1])] {
         let data = Bytes::copy_from_slice(&code);
-        let creation = NativeTransaction { gas_limit: Gas(100_000), data, ..unsigned(&genesis, nonce) };
-        let raw = Transaction::Native(creation.sign(genesis.hash(), &key())).to_bytes();
-        client.call("synod_submit", vec![alloy_primitives::hex::encode_prefixed(raw).into()]).await;
+        let creation = NativeTransaction {
+            gas_limit: Gas(100_000),
+            data,
+            to: None,
+            value: U256::ZERO,
+            ..transfer(nonce, wanted)
+        };
+        node.call("synod_submit", vec![signed(&genesis, creation)]).await;
     }
     let event = message(socket).await["params"]["result"].clone();
-    let tip = client
+    let tip = node
         .until("synod_account", vec![format_address(&address_of(&key().public())).into()], |view| {
             view["nonce"] == 2
         })
@@ -252,20 +146,19 @@ async fn a_subscriber_hears_what_contracts_say() {
     let question = |limit: u32, cursor: &Value| json!({ "from_height": 0, "limit": limit, "cursor": cursor });
     let (mut found, mut cursor) = (Vec::new(), Value::Null);
     for _ in 0..2 {
-        let page = asked(&client, "synod_logs", question(1, &cursor)).await.unwrap();
+        let page = asked(&node, "synod_logs", question(1, &cursor)).await.unwrap();
         found.extend(page["logs"].as_array().unwrap().clone());
         cursor = page["next_cursor"].clone();
     }
-    let rest = asked(&client, "synod_logs", question(10_000, &Value::Null)).await.unwrap();
+    let rest = asked(&node, "synod_logs", question(10_000, &Value::Null)).await.unwrap();
     assert_eq!((found.len(), rest["logs"].as_array()), (2, Some(&found)), "{tip}");
-    let refused = asked(&client, "synod_logs", question(10_001, &Value::Null)).await.unwrap_err();
+    let refused = asked(&node, "synod_logs", question(10_001, &Value::Null)).await.unwrap_err();
     assert!(refused.contains("10000"), "{refused}");
     let logs = event["logs"].as_array().unwrap();
     assert_eq!((&event["kind"], logs.len()), (&json!("block"), 1), "{event}");
     assert_eq!(logs[0]["topics"][0], B256::with_last_byte(2).to_string());
     assert_eq!(logs[0]["block_hash"], event["block"]["hash"]);
-    stop();
-    assert_eq!(running.await.unwrap(), Reason::Asked);
+    node.stop().await;
 }
 
 /// A WebSocket that is subscribed to a contract's events.

@@ -5,17 +5,16 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use alloy_primitives::{address, hex, keccak256};
 use jsonrpsee_core::client::Error;
-use jsonrpsee_http_client::HttpClientBuilder;
 use serde_json::{Value, json};
 use synod_ledger::testing::{account, deploying, key, transfer};
 use synod_node::config::Config;
-use synod_node::driver::Node;
 use synod_types::amount::{GWEI, SYN};
 use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRequest};
 use synod_types::genesis::Contract;
 use synod_types::{Address, B256, Bytes, ForkName, Gas, Genesis, U256};
 
-use crate::ethereum::{KEEPER, Tool, config, number};
+use crate::ethereum::{KEEPER, Tool, number};
+use crate::support::{RunningNode, folder_with, follower};
 
 /// The first two unlocked accounts.
 const ME: Address = address!("f39Fd6e51aad88F6F4ce6aB8827279cffFb92266");
@@ -44,17 +43,13 @@ fn word(last: u8) -> B256 {
 
 /// Runs `story` against a node. Unless the change turns mining on, everything that is sent stays pending.
 async fn with_node(genesis: Genesis, change: impl FnOnce(&mut Config), story: impl AsyncFnOnce(&Tool)) {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("genesis.json"), genesis.to_json()).unwrap();
-    let mut config = config(folder.path());
-    (config.mining.enabled, config.storage.sync) = (false, false);
+    let folder = folder_with(&genesis);
+    let mut config = follower(folder.path());
+    config.storage.sync = false;
     change(&mut config);
-    let node = Node::start(config.clone(), None).await.unwrap();
-    let (stop, running) = (node.stopper(), tokio::spawn(node.run()));
-    let url = format!("http://127.0.0.1:{}", config.rpc.listen.port());
-    story(&Tool(HttpClientBuilder::default().build(url).unwrap())).await;
-    stop();
-    running.await.unwrap();
+    let node = RunningNode::start(&config).await;
+    story(&Tool(node.rpc.clone())).await;
+    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

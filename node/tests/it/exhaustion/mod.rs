@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use serde_json::Value;
 use synod_api::client::{Patience, Url, WebSocket, http};
-use synod_node::driver::Node;
 use synod_node::rpc::{ethereum, limits, methods};
 
 use self::allocator::{Allocated, measure};
 use self::chain::FullChain;
+use crate::support::{RunningNode, folder_with, follower};
 
 /// A buffer that doubles may be twice as large as its content, and the node's other threads allocate, too.
 const NOISE: usize = 2 << 20;
@@ -52,12 +52,10 @@ fn no_request_takes_memory_out_of_proportion() {
 
 /// Starts a node, and passes on each request's name with a function that sends it.
 fn each_request(percent: usize, mut visit: impl FnMut(&str, &dyn Fn() -> Allocated)) {
-    let (folder, runtime) = (tempfile::tempdir().unwrap(), tokio::runtime::Runtime::new().unwrap());
-    std::fs::write(folder.path().join("genesis.json"), chain::genesis(percent).to_json()).unwrap();
-    let mut config = crate::ethereum::config(folder.path());
-    (config.mining.enabled, config.storage.sync) = (false, false);
-    let node = runtime.block_on(Node::start(config.clone(), None)).unwrap();
-    let (stop, running) = (node.stopper(), runtime.spawn(node.run()));
+    let (folder, runtime) = (folder_with(&chain::genesis(percent)), tokio::runtime::Runtime::new().unwrap());
+    let mut config = follower(folder.path());
+    config.storage.sync = false;
+    let node = runtime.block_on(RunningNode::start(&config));
     let mut chain =
         FullChain { url: Url::at(config.rpc.listen, "/"), percent, last: Vec::new(), filter: Value::Null };
     chain.fill();
@@ -82,8 +80,7 @@ fn each_request(percent: usize, mut visit: impl FnMut(&str, &dyn Fn() -> Allocat
         let url = Url::at(config.web.listen, &route.replace("{what}", &"1".repeat(70 * percent)));
         visit(route, &|| measure(|| assert!(http::get(&url, patience()).unwrap().starts_with("HTTP/1.1"))).1);
     }
-    stop();
-    runtime.block_on(running).unwrap();
+    runtime.block_on(node.stop());
 }
 
 /// The answer. A subscription from a cursor is followed through the blocks with events.

@@ -7,64 +7,27 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use jsonrpsee_core::client::ClientT;
-use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
 use serde_json::{Value, json};
-use synod_node::config::{Config, P2pConfig, RpcConfig, WebConfig};
-use synod_node::driver::{Node, Reason};
+use synod_node::config::Config;
 use synod_node::getwork::{GetworkConfig, Password};
-use synod_types::address::{address_of, format_address};
-use synod_types::genesis::{Fees, Genesis, Limits, Ordering, ProofOfWork};
-use synod_types::{Address, B256, Bytes, Gas, NativeTransaction, SecretKey, Transaction, U256, UnixMillis};
+use synod_types::address::format_address;
+use synod_types::{Address, Genesis, U256};
 use twin::{Connection, Failed, GBT_REQUEST, GETWORK_REQUEST, Kind, Miner, Work};
+
+use crate::support::{RunningNode, folder_with, follower, free_port, genesis, signed, transfer};
 
 /// About 16,000 hashes for a block: some work, but quick even with a simple hash function.
 const BITS: u32 = 0x1f03_fffc;
-
-fn key() -> SecretKey {
-    SecretKey::from_seed(&[7; 32])
-}
-
-fn genesis() -> Genesis {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
-    Genesis {
-        chain_id: 77,
-        salt: B256::repeat_byte(3),
-        time: UnixMillis(now.as_millis() as u64),
-        ordering: Ordering::Pow,
-        ethereum_transactions: false,
-        members: Vec::new(),
-        alloc: [(address_of(&key().public()), U256::from(10).pow(U256::from(21)))].into(),
-        fees: Fees::default(),
-        limits: Limits::default(),
-        pow: ProofOfWork { spacing_seconds: 1, half_life_seconds: 60, ..ProofOfWork::testnet(BITS) },
-        testnet: true,
-        fork: Default::default(),
-        unprotected_transactions: false,
-        consortium: Default::default(),
-        left_out: None,
-        contracts: Default::default(),
-    }
-}
-
-fn free() -> SocketAddr {
-    synod_node::ports::unused().unwrap()
-}
 
 fn house() -> Address {
     Address::repeat_byte(9)
 }
 
 fn config(folder: &Path) -> Config {
-    let text = "name = \"pool\"";
-    let mut config: Config = toml::from_str(text).unwrap();
-    config.folder = folder.to_owned();
-    config.rpc = RpcConfig { listen: free(), ..RpcConfig::default() };
-    config.p2p = P2pConfig { listen: vec![free()], ..P2pConfig::default() };
-    config.web = WebConfig { listen: free(), ..WebConfig::default() };
+    let mut config = follower(folder);
     config.getwork = GetworkConfig {
         enabled: true,
-        listen: free(),
+        listen: free_port(),
         user: "miner".to_owned(),
         password: Password::new("secret"),
         reward_to: Some(house()),
@@ -75,26 +38,18 @@ fn config(folder: &Path) -> Config {
 /// A node that does not mine itself, and serves miners.
 struct Running {
     config: Config,
-    stop: Box<dyn Fn() + Send>,
-    running: tokio::task::JoinHandle<Reason>,
-    rpc: HttpClient,
+    genesis: Genesis,
+    node: RunningNode,
     _folder: tempfile::TempDir,
 }
 
 impl Running {
     async fn start() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("genesis.json"), genesis().to_json()).unwrap();
+        let mut genesis = genesis(BITS);
+        genesis.pow.half_life_seconds = 60;
+        let folder = folder_with(&genesis);
         let config = config(folder.path());
-        let node = Node::start(config.clone(), None).await.unwrap();
-        let rpc = HttpClientBuilder::default().build(format!("http://{}", config.rpc.listen)).unwrap();
-        let running = Self {
-            config,
-            stop: Box::new(node.stopper()),
-            running: tokio::spawn(node.run()),
-            rpc,
-            _folder: folder,
-        };
+        let running = Self { node: RunningNode::start(&config).await, config, genesis, _folder: folder };
         // The node holds the first request until there is work, because minerd would wait 30 seconds after an error.
         let mut connection = running.connection("miner.rig1");
         blocking(move || assert!(connection.call("/", GETWORK_REQUEST, false).is_ok())).await;
@@ -110,7 +65,7 @@ impl Running {
     }
 
     async fn call(&self, method: &str, parameters: Vec<Value>) -> Value {
-        self.rpc.request(method, parameters).await.unwrap()
+        self.node.call(method, parameters).await
     }
 
     async fn height(&self) -> u64 {
@@ -125,8 +80,7 @@ impl Running {
     }
 
     async fn stop(self) {
-        (self.stop)();
-        assert_eq!(self.running.await.unwrap(), Reason::Asked);
+        self.node.stop().await;
     }
 }
 
@@ -169,25 +123,7 @@ async fn a_miner_finds_blocks_that_pay_where_it_wants_them_to_pay() {
 async fn two_miners_of_different_makes_share_a_node_and_carry_its_transactions() {
     let node = Running::start().await;
     let to = Address::repeat_byte(0x77);
-    let native = NativeTransaction {
-        chain_id: genesis().chain_id,
-        sender: key().public(),
-        nonce: 0,
-        max_fee: 20_000_000_000,
-        max_tip: 1_000_000_000,
-        gas_limit: Gas(21_000),
-        to: Some(to),
-        value: U256::from(12_500),
-        data: Bytes::new(),
-        access_list: Vec::new(),
-        valid_until: None,
-    };
-    // The genesis from the node's folder. A second call of `genesis()` would return another time.
-    let text = node.call("synod_genesis", vec![]).await.to_string();
-    let hash = Genesis::from_json(&text).unwrap().hash();
-    let signed = Transaction::Native(native.sign(hash, &key()));
-    let raw = alloy_primitives::hex::encode_prefixed(signed.to_bytes());
-    let submitted = node.call("synod_submit", vec![json!(raw)]).await;
+    let submitted = node.call("synod_submit", vec![signed(&node.genesis, transfer(0, to))]).await;
     assert_eq!(submitted["outcome"], "pending");
 
     let address = node.address();
