@@ -1,7 +1,5 @@
 //! The official transaction tests of Ethereum, read by our decoder and charged by our ledger.
 
-#![allow(clippy::print_stderr)]
-
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
@@ -9,12 +7,9 @@ use synod_ledger::execution::{INIT_CODE_LIMIT, intrinsic_gas};
 use synod_types::ethereum::{EthereumError, EthereumTransaction};
 use synod_types::{Bytes, U256};
 
-fn vectors(folder: &str) -> Option<PathBuf> {
-    let Some(all) = std::env::var_os("SYNOD_VECTORS") else {
-        eprintln!("skipped: SYNOD_VECTORS is not set, so {folder} was not read");
-        return None;
-    };
-    Some(Path::new(&all).join("ethereum").join(folder))
+fn vectors(folder: &str) -> PathBuf {
+    let all = std::env::var_os("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
+    Path::new(&all).join("ethereum").join(folder)
 }
 
 fn cases(folder: &Path) -> Vec<(String, Value)> {
@@ -57,8 +52,9 @@ fn judge(raw: Bytes) -> Result<(String, String, u64), String> {
 const BEYOND_ALL_MONEY: &str = "a fee that nobody can pay";
 
 #[test]
-fn transactions_are_judged_as_ethereum_judges_them() {
-    let Some(folder) = vectors("TransactionTests") else { return };
+#[ignore = "needs SYNOD_VECTORS"]
+fn transactions_are_judged_as_ethereum_judges_them_in_official_vectors() {
+    let folder = vectors("TransactionTests");
     let (mut valid, mut refused, mut beyond) = (0, 0, 0);
     for (name, case) in cases(&folder) {
         let results = case["result"].as_object().unwrap();
@@ -95,8 +91,9 @@ fn with_items(value: &[u8], data: &[u8]) -> Result<EthereumTransaction, Ethereum
 /// A transaction has only numbers, byte strings and one fixed form of lists. So each vector stands in for its value or
 /// its data, where lists and invalid items must be refused.
 #[test]
-fn rlp_items_are_read_as_ethereum_reads_them() {
-    let Some(folder) = vectors("RLPTests") else { return };
+#[ignore = "needs SYNOD_VECTORS"]
+fn rlp_items_are_read_as_ethereum_reads_them_in_official_vectors() {
+    let folder = vectors("RLPTests");
     let cases = cases(&folder);
     assert!(cases.len() > 50);
     for (name, case) in cases {

@@ -81,14 +81,12 @@ mod tests {
     use rand_chacha::ChaCha20Rng;
     use rand_core::{Rng, SeedableRng};
 
-    fn vectors(file: &str) -> Option<serde_json::Value> {
-        let Some(folder) = std::env::var_os("SYNOD_VECTORS") else {
-            eprintln!("skipped: SYNOD_VECTORS is not set, so {file} was not read");
-            return None;
-        };
+    fn vectors(file: &str) -> serde_json::Value {
+        let folder =
+            std::env::var_os("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
         let path = std::path::Path::new(&folder).join("ed25519").join(file);
         let text = std::fs::read_to_string(&path).expect("the vectors are readable");
-        Some(serde_json::from_str(&text).expect("the vectors are JSON"))
+        serde_json::from_str(&text).expect("the vectors are JSON")
     }
 
     fn bytes(value: &serde_json::Value) -> Vec<u8> {
@@ -117,8 +115,9 @@ mod tests {
     }
 
     #[test]
-    fn cry_1_the_crafted_edge_cases_have_one_verdict() {
-        let Some(cases) = vectors("speccheck_cases.json") else { return };
+    #[ignore = "needs SYNOD_VECTORS"]
+    fn cry_1_the_crafted_edge_cases_have_one_verdict_in_official_vectors() {
+        let cases = vectors("speccheck_cases.json");
         let cases: Vec<(Vec<u8>, PublicKey, Signature)> = cases
             .as_array()
             .expect("a list")
@@ -149,8 +148,9 @@ mod tests {
     }
 
     #[test]
-    fn cry_1_the_published_signatures_verify_and_the_bad_ones_do_not() {
-        let Some(suite) = vectors("wycheproof_ed25519_test.json") else { return };
+    #[ignore = "needs SYNOD_VECTORS"]
+    fn cry_1_the_published_signatures_verify_and_the_bad_ones_do_not_in_official_vectors() {
+        let suite = vectors("wycheproof_ed25519_test.json");
         let mut messages = Vec::new();
         for group in suite["testGroups"].as_array().expect("groups") {
             let key = bytes(&group["publicKey"]["pk"]);
@@ -175,11 +175,10 @@ mod tests {
     }
 
     #[test]
-    fn cry_1_bernsteins_signatures_are_made_and_verified() {
-        let Some(folder) = std::env::var_os("SYNOD_VECTORS") else {
-            eprintln!("skipped: SYNOD_VECTORS is not set, so sign.input was not read");
-            return;
-        };
+    #[ignore = "needs SYNOD_VECTORS"]
+    fn cry_1_bernsteins_signatures_are_made_and_verified_in_official_vectors() {
+        let folder =
+            std::env::var_os("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
         let path = std::path::Path::new(&folder).join("ed25519/sign.input");
         let text = std::fs::read_to_string(path).expect("readable");
         for line in text.lines() {

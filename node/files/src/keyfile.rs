@@ -358,14 +358,12 @@ fn cipher(password: &[u8], salt: &[u8], cost: Cost) -> Result<XChaCha20Poly1305,
 mod tests {
     use super::*;
 
-    /// The text of an official vector file. `None`, with a message, if the vectors are not installed.
-    fn vectors(file: &str) -> Option<String> {
-        let Some(folder) = std::env::var_os("SYNOD_VECTORS") else {
-            eprintln!("skipped: SYNOD_VECTORS is not set, so {file} was not read");
-            return None;
-        };
+    /// The text of an official vector file.
+    fn vectors(file: &str) -> String {
+        let folder =
+            std::env::var_os("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
         let path = std::path::Path::new(&folder).join("wallet").join(file);
-        Some(std::fs::read_to_string(path).expect("the vectors are readable"))
+        std::fs::read_to_string(path).expect("the vectors are readable")
     }
 
     const FRESH: Freshness = Freshness { salt: [3; 16], nonce: [4; 24] };
@@ -470,8 +468,9 @@ mod tests {
     /// RFC 9106 and related vectors: the cases that our crate can express (Argon2id, with and without secret
     /// and data).
     #[test]
-    fn argon2id_passes_the_published_vectors() {
-        let Some(text) = vectors("argon2id.txt") else { return };
+    #[ignore = "needs SYNOD_VECTORS"]
+    fn argon2id_passes_the_official_vectors() {
+        let text = vectors("argon2id.txt");
         let mut checked = 0;
         for case in text.split("COUNT = ").skip(1) {
             let value = |name: &str| {
@@ -519,8 +518,9 @@ mod tests {
     /// Wycheproof has no vectors for XChaCha20-Poly1305, only for ChaCha20-Poly1305. XChaCha is the same
     /// cipher after one more HChaCha20.
     #[test]
-    fn chacha20_poly1305_gives_the_published_verdicts() {
-        let Some(text) = vectors("wycheproof_chacha20_poly1305_test.json") else { return };
+    #[ignore = "needs SYNOD_VECTORS"]
+    fn chacha20_poly1305_gives_the_published_verdicts_in_official_vectors() {
+        let text = vectors("wycheproof_chacha20_poly1305_test.json");
         let suite: serde_json::Value = serde_json::from_str(&text).unwrap();
         let bytes =
             |value: &serde_json::Value| alloy_primitives::hex::decode(value.as_str().unwrap()).unwrap();

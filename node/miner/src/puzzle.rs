@@ -194,14 +194,9 @@ mod tests {
     }
 
     #[test]
-    fn every_kernel_finds_the_nonces_of_real_bitcoin_blocks() {
-        let Ok(vectors) = std::env::var("SYNOD_VECTORS") else {
-            #[allow(clippy::print_stderr)]
-            {
-                eprintln!("skipped: SYNOD_VECTORS is not set");
-            }
-            return;
-        };
+    #[ignore = "needs SYNOD_VECTORS"]
+    fn every_kernel_finds_the_nonces_of_real_bitcoin_blocks_in_official_vectors() {
+        let vectors = std::env::var("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
         let path = std::path::Path::new(&vectors).join("bitcoin/headers_822528_826559.bin");
         let headers = std::fs::read(path).unwrap();
         let (headers, rest) = headers.as_chunks::<80>();

@@ -1,6 +1,6 @@
 //! EVM-17: every Cancun and Osaka case of the official state tests passes, by root, logs and expected accounts.
 
-#![allow(clippy::print_stderr, clippy::print_stdout)]
+#![allow(clippy::print_stdout)]
 
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
@@ -36,20 +36,19 @@ fn work(fork: ForkName, root: &Path, queue: &Mutex<Vec<PathBuf>>) -> Summary {
 }
 
 #[test]
-fn evm_17_every_cancun_state_test_passes() {
+#[ignore = "needs SYNOD_VECTORS"]
+fn evm_17_every_cancun_state_test_passes_in_official_vectors() {
     every_case_passes(ForkName::Cancun, 3_000);
 }
 
 #[test]
-fn evm_17_every_osaka_state_test_passes() {
+#[ignore = "needs SYNOD_VECTORS"]
+fn evm_17_every_osaka_state_test_passes_in_official_vectors() {
     every_case_passes(ForkName::Osaka, 200);
 }
 
 fn every_case_passes(fork: ForkName, least: usize) {
-    let Ok(vectors) = std::env::var("SYNOD_VECTORS") else {
-        eprintln!("skipped: SYNOD_VECTORS is not set");
-        return;
-    };
+    let vectors = std::env::var("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
     let root = Path::new(&vectors).join("evm");
     let mut files = Vec::new();
     json_files(&root, &mut files);

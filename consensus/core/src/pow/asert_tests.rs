@@ -45,11 +45,9 @@ fn replay(text: &str) -> usize {
 }
 
 #[test]
-fn pow_4_the_published_runs_are_met_exactly() {
-    let Ok(vectors) = std::env::var("SYNOD_VECTORS") else {
-        eprintln!("skipped: SYNOD_VECTORS is not set");
-        return;
-    };
+#[ignore = "needs SYNOD_VECTORS"]
+fn pow_4_the_published_runs_are_met_exactly_in_official_vectors() {
+    let vectors = std::env::var("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
     let lines: usize = (1..=8)
         .map(|run| replay(&std::fs::read_to_string(format!("{vectors}/asert/run{run:02}")).unwrap()))
         .sum();

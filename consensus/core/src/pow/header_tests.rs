@@ -4,19 +4,16 @@
 use super::*;
 use alloy_primitives::hex;
 
-fn vectors(file: &str) -> Option<Vec<u8>> {
-    let Ok(vectors) = std::env::var("SYNOD_VECTORS") else {
-        eprintln!("skipped: SYNOD_VECTORS is not set");
-        return None;
-    };
-    Some(std::fs::read(format!("{vectors}/bitcoin/{file}")).unwrap())
+fn vectors(file: &str) -> Vec<u8> {
+    let vectors = std::env::var("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
+    std::fs::read(format!("{vectors}/bitcoin/{file}")).unwrap()
 }
 
 /// Lines of (height, hex), without the title line of some tables.
-fn table(file: &str) -> Option<Vec<(u64, Vec<u8>)>> {
-    let text = String::from_utf8(vectors(file)?).unwrap();
+fn table(file: &str) -> Vec<(u64, Vec<u8>)> {
+    let text = String::from_utf8(vectors(file)).unwrap();
     let rows = text.lines().filter_map(|line| line.split_once('\t'));
-    Some(rows.filter_map(|(height, hex)| Some((height.parse().ok()?, hex::decode(hex).unwrap()))).collect())
+    rows.filter_map(|(height, hex)| Some((height.parse().ok()?, hex::decode(hex).unwrap()))).collect()
 }
 
 fn bitcoin_limit() -> Target {
@@ -35,8 +32,9 @@ fn retargeted(old: Target, first: u32, last: u32) -> u32 {
 }
 
 #[test]
-fn pow_1_every_retarget_of_bitcoin_is_met() {
-    let Some(rows) = table("retarget_boundary_headers.tsv") else { return };
+#[ignore = "needs SYNOD_VECTORS"]
+fn pow_1_every_retarget_of_bitcoin_is_met_in_official_vectors() {
+    let rows = table("retarget_boundary_headers.tsv");
     let mut retargets = 0;
     for (height, bytes) in &rows {
         let found = header(bytes);
@@ -59,8 +57,9 @@ fn pow_1_every_retarget_of_bitcoin_is_met() {
 }
 
 #[test]
-fn pow_3_two_real_periods_chain_up_and_pass_the_median_rule() {
-    let Some(bytes) = vectors("headers_822528_826559.bin") else { return };
+#[ignore = "needs SYNOD_VECTORS"]
+fn pow_3_two_real_periods_chain_up_and_pass_the_median_rule_in_official_vectors() {
+    let bytes = vectors("headers_822528_826559.bin");
     let headers: Vec<_> = bytes.chunks(80).map(header).collect();
     assert_eq!(headers.len(), 4032);
     for pair in headers.windows(2) {
@@ -77,10 +76,9 @@ fn pow_3_two_real_periods_chain_up_and_pass_the_median_rule() {
 }
 
 #[test]
-fn pow_2_bitcoins_cumulative_work_is_met() {
-    let (Some(rows), Some(headers)) = (table("chainwork.tsv"), table("retarget_boundary_headers.tsv")) else {
-        return;
-    };
+#[ignore = "needs SYNOD_VECTORS"]
+fn pow_2_bitcoins_cumulative_work_is_met_in_official_vectors() {
+    let (rows, headers) = (table("chainwork.tsv"), table("retarget_boundary_headers.tsv"));
     let mut checked = 0;
     for pair in rows.windows(2) {
         let [(height, below), (next, above)] = pair else { unreachable!("windows of two") };
@@ -96,8 +94,9 @@ fn pow_2_bitcoins_cumulative_work_is_met() {
 }
 
 #[test]
-fn pow_1_one_bit_more_and_the_work_is_gone() {
-    let Some(rows) = table("retarget_boundary_headers.tsv") else { return };
+#[ignore = "needs SYNOD_VECTORS"]
+fn pow_1_one_bit_more_and_the_work_is_gone_in_official_vectors() {
+    let rows = table("retarget_boundary_headers.tsv");
     for (height, bytes) in rows.iter().step_by(40) {
         let mut spoilt = bytes.clone();
         spoilt[76] ^= 1;
