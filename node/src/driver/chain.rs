@@ -7,13 +7,13 @@ use std::sync::{Mutex, PoisonError, RwLock};
 use alloy_primitives::U256;
 use synod_consensus_core::pow::Target;
 use synod_ledger::Reader;
-use synod_ledger::disk::Disk;
 use synod_ledger::history::HistoryError;
 use synod_types::{Block, BlockHash, Header, Height};
 use tokio::sync::watch;
 
 use super::recent::Recent;
-use super::storage::history::SharedBlocks;
+use super::storage::block_log::SharedBlocks;
+use super::storage::disk::NodeDisk;
 use super::storage::jobs::Jobs;
 use crate::rpc::backend::Tips;
 use crate::rpc::changes::BlockTree;
@@ -23,9 +23,9 @@ use crate::rpc::types::Cursor;
 pub(super) const SAFE_DEPTH: u64 = 6;
 
 /// The readers' side of the ledger.
-pub(super) struct Chain<D: Disk> {
-    reader: Reader<SharedBlocks<D>>,
-    blocks: SharedBlocks<D>,
+pub(super) struct Chain {
+    reader: Reader<SharedBlocks<NodeDisk>>,
+    blocks: SharedBlocks<NodeDisk>,
     /// Cumulative work up to each height of the best chain, from the genesis block on. A committee's chain has none.
     work: Option<RwLock<Vec<U256>>>,
     tips: watch::Sender<Tips>,
@@ -48,9 +48,13 @@ enum Settling {
     Certified(AtomicU64),
 }
 
-impl<D: Disk> Chain<D> {
+impl Chain {
     /// The chain of `reader`. Under proof of work, `headers` are all of its headers from height 1 on.
-    pub(super) fn new(reader: Reader<SharedBlocks<D>>, blocks: SharedBlocks<D>, headers: &[Header]) -> Self {
+    pub(super) fn new(
+        reader: Reader<SharedBlocks<NodeDisk>>,
+        blocks: SharedBlocks<NodeDisk>,
+        headers: &[Header],
+    ) -> Self {
         let settling = match reader.rules().ordering.has_committee() {
             true => Settling::Certified(AtomicU64::new(0)),
             false => Settling::Depth(reader.rules().pow.settled_depth),
@@ -77,12 +81,12 @@ impl<D: Disk> Chain<D> {
     }
 
     /// The ledger, for reading.
-    pub(super) fn reader(&self) -> &Reader<SharedBlocks<D>> {
+    pub(super) fn reader(&self) -> &Reader<SharedBlocks<NodeDisk>> {
         &self.reader
     }
 
     /// The block log.
-    pub(super) fn blocks(&self) -> &SharedBlocks<D> {
+    pub(super) fn blocks(&self) -> &SharedBlocks<NodeDisk> {
         &self.blocks
     }
 
@@ -177,7 +181,7 @@ impl<D: Disk> Chain<D> {
     }
 }
 
-impl<D: Disk> Chain<D> {
+impl Chain {
     /// A block on the best chain, or one that left it and is still in the log.
     ///
     /// # Errors
@@ -195,7 +199,7 @@ impl<D: Disk> Chain<D> {
     }
 }
 
-impl<D: Disk> BlockTree for Chain<D> {
+impl BlockTree for Chain {
     fn parent(&self, hash: BlockHash) -> Option<(Height, BlockHash)> {
         if let Some(block) = self.reader.recent_block(&hash) {
             return Some((block.height(), block.header.parent));
@@ -216,7 +220,6 @@ fn work_of(header: &Header) -> U256 {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use synod_ledger::disk::SimDisk;
     use synod_ledger::execution::Proposal;
     use synod_ledger::log::blocks::BlockLog;
     use synod_ledger::log::{LogOptions, Salt};
@@ -233,7 +236,8 @@ mod tests {
             Genesis { ordering: Ordering::Pbft, members: (0..4).map(member).collect(), ..testing::genesis() };
         let options =
             LogOptions { segment_bytes: 1 << 20, step_bytes: 4_096, ..LogOptions::blocks(Salt([1; 16])) };
-        let log = BlockLog::create(SimDisk::new(0), options).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let log = BlockLog::create(NodeDisk::open(folder.path(), false).unwrap(), options).unwrap();
         let blocks = SharedBlocks::new(LoggedHistory::new(log, &genesis));
         let mut ledger = Ledger::open(genesis, blocks.clone(), Options::new([1; 32])).unwrap().0;
         for _ in 0..200 {

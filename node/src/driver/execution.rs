@@ -11,7 +11,6 @@ use std::thread::JoinHandle;
 
 use crossbeam_channel::{Receiver, Sender, select};
 use synod_consensus_core::{Input, Protocol};
-use synod_ledger::disk::Disk;
 use synod_ledger::{AccountProof, AlreadyVerified, AppendError, Executed, HistoryError, Ledger, RewindError};
 use synod_types::codec::DecodeError;
 use synod_types::{
@@ -22,7 +21,8 @@ use super::chain::Chain;
 use super::clock::Clock;
 use super::intake::Intake;
 use super::stop::Stop;
-use super::storage::history::SharedBlocks;
+use super::storage::block_log::SharedBlocks;
+use super::storage::disk::NodeDisk;
 use super::tip_log::TipLog;
 use crate::mempool::Changed;
 
@@ -68,7 +68,7 @@ pub(super) enum ExecutionError {
 }
 
 /// The part of the ledger's thread that depends on the ordering.
-pub(super) trait Worker<D: Disk>: Send + 'static {
+pub(super) trait Worker: Send + 'static {
     type Protocol: Protocol;
     type Task: Send + 'static;
 
@@ -79,15 +79,15 @@ pub(super) trait Worker<D: Disk>: Send + 'static {
     fn carry_out(
         &mut self,
         task: Self::Task,
-        context: &mut LedgerContext<D, Self::Protocol>,
+        context: &mut LedgerContext<Self::Protocol>,
     ) -> Result<(), ExecutionError>;
 }
 
 /// The part of the ledger's thread that all orderings share.
-pub(super) struct LedgerContext<D: Disk, P: Protocol> {
-    pub(super) ledger: Ledger<SharedBlocks<D>>,
+pub(super) struct LedgerContext<P: Protocol> {
+    pub(super) ledger: Ledger<SharedBlocks<NodeDisk>>,
     /// The chain as readers see it.
-    pub(super) chain: Arc<Chain<D>>,
+    pub(super) chain: Arc<Chain>,
     pub(super) intake: Intake,
     /// Answers to ordering.
     pub(super) answers: Sender<Input<P>>,
@@ -98,8 +98,8 @@ pub(super) struct LedgerContext<D: Disk, P: Protocol> {
 }
 
 /// The ledger's thread.
-pub(super) struct ExecutionThread<D: Disk, W: Worker<D>> {
-    pub(super) context: LedgerContext<D, W::Protocol>,
+pub(super) struct ExecutionThread<W: Worker> {
+    pub(super) context: LedgerContext<W::Protocol>,
     pub(super) worker: W,
     pub(super) commands: Receiver<Command<W::Task>>,
     /// Ends the node.
@@ -142,11 +142,9 @@ impl Written {
     }
 }
 
-impl<D, W> ExecutionThread<D, W>
+impl<W> ExecutionThread<W>
 where
-    D: Disk + Send + Sync + 'static,
-    D::File: Send + Sync,
-    W: Worker<D>,
+    W: Worker,
     Input<W::Protocol>: Send,
 {
     /// Starts the thread. When it ends, every command that it carried out is durable.
@@ -195,10 +193,8 @@ where
     }
 }
 
-impl<D, P> LedgerContext<D, P>
+impl<P> LedgerContext<P>
 where
-    D: Disk + Send + 'static,
-    D::File: Send + Sync,
     P: Protocol,
 {
     /// Records a block that is the new tip. If ordering asked for it, it is told once the block is durable.

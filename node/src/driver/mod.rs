@@ -9,22 +9,17 @@
 //!              └─── gossip ──────┴──────────────────────────────┘
 //! ```
 //!
-//! | folder | job |
+//! A module uses only those on its own floor and below, and none imports another in a circle. From the top:
+//!
+//! | floor | job |
 //! |---|---|
+//! | [`inspect`], [`archive`], [`bench`](mod@bench) | work on a folder without its node; a member that orders bytes and executes nothing |
 //! | [`start`] | starts and stops a node. Its page lists every thread and task |
-//! | [`intake`] | takes transactions from clients and peers into the pool |
+//! | [`answers`], [`maintenance`], [`liar`] | the RPC's backend; snapshots, pruning and repair; a test network's member that lies |
 //! | [`pow`], [`committee`] | what only proof of work needs, and what only committees need |
-//! | [`storage`] | the block log and ordering's journal on disk, their repair, and a full disk |
-//! | [`answers`] | the RPC's backend, and the metrics |
-//! | [`inspect`] | reads a node's folder without starting the node |
-//! | [`bench`](mod@bench) | a member that orders bytes and executes nothing |
-//! | [`liar`] | a member of a test network that lies |
-//!
-//! All orderings share the files beside this one:
-//!
-//! - [`ordering`]: the thread that owns the replica. [`execution`]: the thread that owns the ledger.
-//! - [`chain`]: the chain as readers see it. [`peers`]: the peers' numbers and heights. [`clock`]: the clocks.
-//! - [`guard`]: stops the node when a part of it has died. [`stop`]: how a node ends.
+//! | [`intake`], [`execution`], [`shared`] | takes transactions into the pool; the thread that owns the ledger; the handles to both |
+//! | [`storage`], [`chain`] | the logs on disk; the chain as readers see it |
+//! | [`error`], [`stop`], [`guard`], [`clock`], [`peers`], [`ordering`], [`views`] | why a start fails; how a node ends; the thread that owns a replica; blocks in the RPC's types |
 
 mod answers;
 mod archive;
@@ -32,47 +27,56 @@ mod bench;
 mod chain;
 mod clock;
 mod committee;
+mod error;
 mod execution;
 mod guard;
 mod inspect;
 mod intake;
 mod liar;
+mod maintenance;
 mod ordering;
 mod peers;
 mod pow;
 mod recent;
+mod shared;
 mod start;
 mod stop;
 mod storage;
 mod tip_log;
+mod views;
 
-pub(crate) use answers::trial_limits;
-pub use archive::{
-    ArchiveCheck, ArchiveError, Exported, Imported, Reached, Selection, archive_network, check_archive,
-    export_chain, import_chain,
+pub(crate) use self::answers::trial_limits;
+pub use self::archive::{
+    ArchiveCheck, Exported, Imported, Reached, Selection, archive_network, check_archive, export_chain,
+    import_chain,
 };
 #[allow(deprecated)]
-pub use bench::OpaqueMember;
+pub use self::bench::OpaqueMember;
 #[doc(hidden)]
-pub use bench::growth;
-pub use bench::{BenchMember, ordered_log};
-pub use committee::evidence::divergence;
+pub use self::bench::growth;
+pub use self::bench::{BenchMember, ordered_log};
+pub use self::committee::proofs::evidence::divergence;
 #[allow(deprecated)]
-pub use committee::seat::commands::begin_member;
-pub use committee::seat::commands::{MemberMemory, begin_seat, member_memory};
+pub use self::committee::seat::commands::begin_member;
+pub use self::committee::seat::commands::{MemberMemory, begin_seat, member_memory};
 #[doc(hidden)]
-pub use committee::seat::commands::{RejoinError, begin_seat_in, has_votes, note_next_key, prepare_rejoin};
-pub use committee::{check_payload, footprint_of, payload_of, payload_room, proposal_of};
-pub use inspect::{
+pub use self::committee::seat::commands::{
+    RejoinError, begin_seat_in, has_votes, note_next_key, prepare_rejoin,
+};
+pub use self::committee::seat::voided::{has_lied, is_lying, void_votes};
+pub use self::committee::{check_payload, footprint_of, payload_of, payload_room, proposal_of};
+pub use self::error::{NodeError, RecordsError};
+pub use self::inspect::{
     BalancesError, CertifiedBalances, Damage, FolderCheck, StoredChain, StoredChainError, certified_balances,
     check_folder,
 };
 #[doc(hidden)]
-pub use inspect::{CertifiedState, certified_state};
-pub use liar::{has_lied, is_lying, void_votes};
-pub use ordering::RecordJournal;
-pub use start::{Node, NodeError, Starting};
-pub use stop::Reason;
-pub use storage::history::SharedBlocks;
-pub use storage::records::{DiskRecords, RecordsError};
-pub(crate) use storage::space::{free as free_bytes, is_full, wait_for_room};
+pub use self::inspect::{CertifiedState, certified_state};
+pub use self::ordering::RecordJournal;
+pub(crate) use self::start::waiting::wait_for_room;
+pub use self::start::{Node, Starting};
+pub use self::stop::Reason;
+pub use self::storage::archive_file::ArchiveError;
+pub use self::storage::block_log::SharedBlocks;
+pub use self::storage::records::DiskRecords;
+pub(crate) use self::storage::space::{free as free_bytes, is_full};

@@ -20,7 +20,7 @@ use synod_consensus_core::{Effect, Input, Journal, Protocol, Replica, Status, Ti
 use tokio::sync::watch;
 
 use super::clock::Clock;
-use super::start::NodeError;
+use super::error::NodeError;
 use super::stop::Stop;
 
 /// How many messages from the network may wait.

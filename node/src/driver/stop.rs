@@ -99,6 +99,15 @@ impl Default for Stop {
     }
 }
 
+pub(super) fn spawn_until_stop(stop: Stop, task: impl Future<Output = ()> + Send + 'static) {
+    tokio::spawn(async move {
+        tokio::select! {
+            () = task => {}
+            _ = stop.stopped() => {}
+        }
+    });
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

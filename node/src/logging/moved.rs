@@ -3,27 +3,63 @@
 //! A line's target is the path of the module that writes it. When a module that logs moves, add it to [`MOVED`].
 
 /// The earlier path and the present one.
-const MOVED: [(&str, &str); 19] = [
+const MOVED: &[(&str, &str)] = &[
     ("synod_node::miner", "synod_miner"),
     ("synod_node::network", "synod_network"),
     ("synod_node::serving::listen", "synod_network::listen"),
     ("synod_node::serving::places", "synod_node::serving::slots"),
-    ("synod_node::driver::backend", "synod_node::driver::answers::backend"),
-    ("synod_node::driver::batches", "synod_node::driver::intake::batches"),
-    ("synod_node::driver::committee::liar", "synod_node::driver::liar"),
-    ("synod_node::driver::committee::liar::censor", "synod_node::driver::liar::selection"),
-    ("synod_node::driver::committee::memory", "synod_node::driver::committee::vote_journal"),
-    ("synod_node::driver::committee::opaque", "synod_node::driver::bench"),
-    ("synod_node::driver::committee::snapshots", "synod_node::driver::storage::snapshots"),
-    ("synod_node::driver::committee::spreading", "synod_node::driver::committee::evidence_sync"),
-    ("synod_node::driver::committee::take", "synod_node::driver::committee::snapshot_sync"),
-    ("synod_node::driver::door", "synod_node::driver::intake::shared_pool"),
-    ("synod_node::driver::door", "synod_node::driver::intake::submissions"),
-    ("synod_node::driver::passing", "synod_node::driver::intake::pool_sync"),
-    ("synod_node::driver::refusals", "synod_node::driver::answers::refusals"),
-    ("synod_node::driver::repair", "synod_node::driver::storage::repair"),
-    ("synod_node::driver::space", "synod_node::driver::storage::space"),
 ];
+
+/// The same, below `synod_node::driver`.
+const MOVED_IN_DRIVER: &[(&str, &str)] = &[
+    ("backend", "answers::backend"),
+    ("batches", "intake::batches"),
+    ("committee::certificates", "committee::proofs::certificates"),
+    ("committee::epoch_ends", "maintenance::epoch_ends"),
+    ("committee::evidence", "committee::proofs::evidence"),
+    ("committee::evidence_sync", "committee::wire::evidence_sync"),
+    ("committee::fetch", "committee::catch_up::fetch"),
+    ("committee::fetch", "committee::catch_up::questions"),
+    ("committee::keys", "committee::seat::keys"),
+    ("committee::liar", "liar"),
+    ("committee::liar::censor", "liar::selection"),
+    ("committee::liar::twin", "start::twin"),
+    ("committee::memory", "committee::seat::vote_journal"),
+    ("committee::opaque", "bench"),
+    ("committee::outlet", "committee::wire::outlet"),
+    ("committee::past", "maintenance::proofs"),
+    ("committee::snapshot_sync", "committee::catch_up::snapshot_sync"),
+    ("committee::snapshots", "maintenance::snapshots"),
+    ("committee::spreading", "committee::wire::evidence_sync"),
+    ("committee::take", "committee::catch_up::snapshot_sync"),
+    ("committee::vote_journal", "committee::seat::vote_journal"),
+    ("door", "intake::shared_pool"),
+    ("door", "intake::submissions"),
+    ("liar::twin", "start::twin"),
+    ("passing", "intake::pool_sync"),
+    ("pow::start", "start::pow"),
+    ("refusals", "answers::refusals"),
+    ("repair", "start::waiting"),
+    ("repair::cut", "storage::cut"),
+    ("space", "start::waiting"),
+    ("start::stores", "storage::stores"),
+    ("storage::keeper", "maintenance::scrubber"),
+    ("storage::past", "storage::moved_log"),
+    ("storage::prune", "maintenance::prune"),
+    ("storage::repair", "start::waiting"),
+    ("storage::repair::cut", "storage::cut"),
+    ("storage::repair::segment", "maintenance::segment"),
+    ("storage::repair::segment", "storage::log_copy"),
+    ("storage::snapshots", "maintenance::snapshots"),
+    ("storage::space", "start::waiting"),
+];
+
+fn moved() -> impl Iterator<Item = (String, String)> {
+    let tables = [("", MOVED), ("synod_node::driver::", MOVED_IN_DRIVER)].into_iter();
+    tables.flat_map(|(above, table)| {
+        table.iter().map(move |(old, new)| (format!("{above}{old}"), format!("{above}{new}")))
+    })
+}
 
 /// The directives that give each moved module the level that it had at its earlier path.
 pub(super) fn directives(written: &str) -> Vec<String> {
@@ -31,14 +67,14 @@ pub(super) fn directives(written: &str) -> Vec<String> {
     let written = written.split(',').map(|part| part.split_once('=').unwrap_or((part, "trace")));
     let written: Vec<(&str, &str)> = written.filter(|(target, _)| !target.contains('[')).collect();
     let mut added = Vec::new();
-    for (old, new) in MOVED {
+    for (old, new) in moved() {
         // As in tracing, a target names every path that begins with it, and the longest target decides.
         let above = written.iter().filter(|(target, _)| old.starts_with(target));
         let deciding =
             above.max_by_key(|(target, _)| target.len()).filter(|(target, _)| !new.starts_with(target));
         added.extend(deciding.map(|(_, level)| format!("{new}={level}")));
         for (target, level) in &written {
-            let below = target.strip_prefix(old).filter(|rest| rest.starts_with("::"));
+            let below = target.strip_prefix(&old).filter(|rest| rest.starts_with("::"));
             added.extend(below.map(|rest| format!("{new}{rest}={level}")));
         }
     }
@@ -52,7 +88,7 @@ mod tests {
     use tracing::Level;
     use tracing_subscriber::layer::SubscriberExt;
 
-    use super::MOVED;
+    use super::moved;
 
     /// Whether debug lines of the network's gate and peers, of the liar and of pool sync are logged.
     fn logged(level: &str) -> [bool; 4] {
@@ -61,7 +97,7 @@ mod tests {
             [
                 tracing::enabled!(target: "synod_network::gate", Level::DEBUG),
                 tracing::enabled!(target: "synod_network::peers", Level::DEBUG),
-                tracing::enabled!(target: "synod_node::driver::liar::twin", Level::DEBUG),
+                tracing::enabled!(target: "synod_node::driver::start::twin", Level::DEBUG),
                 tracing::enabled!(target: "synod_node::driver::intake::pool_sync", Level::DEBUG),
             ]
         })
@@ -76,6 +112,7 @@ mod tests {
             ("synod_node::network=info,synod_node=debug", [false, false, true, true]),
             ("synod_node::network::peers=debug,synod_node::network=warn", [false, true, false, false]),
             ("synod_node::driver::committee=debug", [false, false, true, false]),
+            ("synod_node::driver::liar=debug", [false, false, true, false]),
             ("synod_node::driver::passing=debug", [false, false, false, true]),
             ("synod_node::driver::door=debug", [false; 4]),
             // The present names work too, and decide.
@@ -88,8 +125,8 @@ mod tests {
 
     #[test]
     fn every_present_path_is_a_module() {
-        for (_, new) in MOVED {
-            let (package, module) = new.split_once("::").unwrap_or((new, "lib"));
+        for (_, new) in moved() {
+            let (package, module) = new.split_once("::").unwrap_or((&new, "lib"));
             let folder = package.strip_prefix("synod_").filter(|name| *name != "node").unwrap_or(".");
             let path = Path::new(env!("CARGO_MANIFEST_DIR"))
                 .join(folder)

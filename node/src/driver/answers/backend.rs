@@ -8,7 +8,6 @@ use crossbeam_channel::{Sender, bounded};
 use synod_consensus_core::Status;
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::AccountProof;
-use synod_ledger::disk::Disk;
 use synod_ledger::simulation::{Plan, SimulatedBlock};
 use synod_ledger::state::StateRead;
 use synod_types::block::HEADER_LENGTH;
@@ -21,7 +20,6 @@ use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
 use super::refusals;
-use super::views;
 use crate::config::Config;
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
@@ -29,6 +27,7 @@ use crate::driver::committee::CommitteeSide;
 use crate::driver::intake::{Intake, Refused, Submitted};
 use crate::driver::peers::PeerTable;
 use crate::driver::pow::MiningSide;
+use crate::driver::views;
 use crate::mempool::{Listed, Waiting};
 use crate::network::Network;
 use crate::rpc::backend::{
@@ -59,27 +58,27 @@ const SUGGESTED_TIP: u128 = 1_000_000_000;
 pub(in crate::driver) type Prove = Box<dyn Fn(Address, Sender<AccountProof>) -> bool + Send + Sync>;
 
 /// The node, as the RPC reads it.
-pub(in crate::driver) struct NodeBackend<D: Disk> {
+pub(in crate::driver) struct NodeBackend {
     pub(in crate::driver) config: Config,
-    pub(in crate::driver) chain: Arc<Chain<D>>,
+    pub(in crate::driver) chain: Arc<Chain>,
     pub(in crate::driver) intake: Intake,
     pub(in crate::driver) network: Network,
     /// The peers' numbers and heights.
     pub(in crate::driver) peers: PeerTable,
     pub(in crate::driver) ordering: watch::Receiver<Status>,
     pub(in crate::driver) prove: Prove,
-    pub(in crate::driver) side: OrderingSide<D>,
+    pub(in crate::driver) side: OrderingSide,
     pub(in crate::driver) clock: Clock,
     pub(in crate::driver) started_at: UnixMillis,
 }
 
 /// The answers that only one kind of ordering has.
-pub(in crate::driver) enum OrderingSide<D: Disk> {
+pub(in crate::driver) enum OrderingSide {
     Mining(MiningSide),
-    Committee(Box<CommitteeSide<D>>),
+    Committee(Box<CommitteeSide>),
 }
 
-impl<D: Disk> OrderingSide<D> {
+impl OrderingSide {
     pub(in crate::driver) fn mining(&self) -> Option<&MiningSide> {
         match self {
             Self::Mining(side) => Some(side),
@@ -87,7 +86,7 @@ impl<D: Disk> OrderingSide<D> {
         }
     }
 
-    pub(super) fn committee(&self) -> Option<&CommitteeSide<D>> {
+    pub(in crate::driver) fn committee(&self) -> Option<&CommitteeSide> {
         match self {
             Self::Mining(_) => None,
             Self::Committee(side) => Some(side),
@@ -95,11 +94,7 @@ impl<D: Disk> OrderingSide<D> {
     }
 }
 
-impl<D> Backend for NodeBackend<D>
-where
-    D: Disk + Send + Sync + 'static,
-    D::File: Send + Sync,
-{
+impl Backend for NodeBackend {
     fn status(&self) -> StatusView {
         self.status_view()
     }
@@ -554,11 +549,7 @@ where
     }
 }
 
-impl<D> NodeBackend<D>
-where
-    D: Disk + Send + Sync + 'static,
-    D::File: Send + Sync,
-{
+impl NodeBackend {
     /// An account's proof in the tip's state, with the tip's certificate. Under EPaxos, only some blocks have a
     /// certificate of their own. If the tip has none, a later one is tried.
     fn certified_proof(&self, address: Address) -> Result<(AccountProof, Option<Certificate>), Refusal> {
@@ -580,12 +571,12 @@ where
     }
 }
 
-impl<D: Disk> NodeBackend<D> {
+impl NodeBackend {
     fn genesis_hash(&self) -> synod_types::B256 {
         self.chain.reader().rules().genesis
     }
 
-    fn committee(&self) -> Result<&CommitteeSide<D>, Refusal> {
+    fn committee(&self) -> Result<&CommitteeSide, Refusal> {
         self.side.committee().ok_or_else(Refusal::no_committee)
     }
 

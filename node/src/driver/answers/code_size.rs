@@ -1,15 +1,11 @@
 //! Finds the size of a contract that is too large. The VM's halt does not carry it, so the creation runs once more.
 
-use synod_ledger::disk::Disk;
 use synod_vm::tracer::{Step, Tracer};
 use synod_vm::{Execution, Halt, Status};
 
 use super::backend::NodeBackend;
-use super::contracts::reason;
+use super::contracts::{SHRINK, reason};
 use crate::rpc::Traced;
-
-/// The advice for a contract that is too large.
-pub(super) const SHRINK: &str = "turn on the compiler's optimiser (solc --optimize), or split the contract";
 
 /// The second operand of the last instruction. For the `RETURN` that ends a creation, that is the code's size.
 struct Returned(u64);
@@ -24,7 +20,7 @@ impl Tracer for Returned {
     }
 }
 
-impl<D: Disk> NodeBackend<D> {
+impl NodeBackend {
     /// Why a run failed, as a sentence. `what` names the run.
     pub(super) fn failure(&self, ran: &Execution, what: impl FnOnce() -> Traced) -> Option<String> {
         if ran.status == Status::Halt(Halt::CodeTooLong)

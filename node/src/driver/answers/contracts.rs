@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use synod_ledger::call::{At, Bounds, CallError};
-use synod_ledger::disk::Disk;
 use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_BLOCKS, PAGE_LOGS, each_matching};
 use synod_ledger::overrides::Question;
 use synod_ledger::simulation::{Base, Plan, SimulatedBlock, simulate};
@@ -22,6 +21,9 @@ use crate::rpc::types::{
     LogsRequest, Refusal, StorageView, revert_reason,
 };
 use crate::rpc::{Traced, Trial};
+
+/// The advice for a contract that is too large.
+pub(super) const SHRINK: &str = "turn on the compiler's optimiser (solc --optimize), or split the contract";
 
 /// How much memory all frames of one call may use, in bytes.
 const MEMORY_BYTES: usize = 64 * 1024 * 1024;
@@ -51,7 +53,7 @@ pub(crate) fn trial_limits() -> Vec<(&'static str, String)> {
     ]
 }
 
-impl<D: Disk> NodeBackend<D> {
+impl NodeBackend {
     /// Tries a call out.
     pub(super) fn try_call(&self, trial: &Trial) -> Result<CallView, Refusal> {
         let (tried, NoTracer) = self.run(trial, NoTracer)?;
@@ -358,7 +360,7 @@ fn cannot_begin(refused: &Refused) -> (ErrorCode, &'static str) {
         }
         Refused::IntrinsicGasTooLow { .. } => (ErrorCode::GasTooLow, "raise the gas limit"),
         Refused::FeeBelowBaseFee { .. } => (ErrorCode::FeeTooLow, "raise the fee, or leave it out"),
-        Refused::InitCodeTooLong { .. } => (ErrorCode::TooLarge, super::code_size::SHRINK),
+        Refused::InitCodeTooLong { .. } => (ErrorCode::TooLarge, SHRINK),
         Refused::NonceTooLow { .. } => (ErrorCode::NonceTooLow, "leave the nonce out"),
         Refused::NonceTooHigh { .. } => (ErrorCode::NonceTooHigh, "leave the nonce out"),
         Refused::NoDelegation => {

@@ -7,7 +7,6 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
-use synod_ledger::disk::Disk;
 
 use super::NodeBackend;
 use crate::diagnosis;
@@ -15,19 +14,15 @@ use crate::rpc::types::CommitteeView;
 use crate::web::openmetrics::{gauge, gauges};
 
 /// Reads them at every scrape.
-pub(in crate::driver) struct HealthFigures<D: Disk>(pub(in crate::driver) Arc<NodeBackend<D>>);
+pub(in crate::driver) struct HealthFigures(pub(in crate::driver) Arc<NodeBackend>);
 
-impl<D: Disk> fmt::Debug for HealthFigures<D> {
+impl fmt::Debug for HealthFigures {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("HealthFigures")
     }
 }
 
-impl<D> Collector for HealthFigures<D>
-where
-    D: Disk + Send + Sync + 'static,
-    D::File: Send + Sync,
-{
+impl Collector for HealthFigures {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let (node, encoder) = (&self.0, &mut encoder);
         let oldest = node.intake.pool.lock().oldest_executable();

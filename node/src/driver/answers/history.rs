@@ -1,12 +1,12 @@
 //! `synod_history`: an account's movements as items, in pages.
 
-use synod_ledger::disk::Disk;
 use synod_ledger::movements::{Movement, MovementKind, MovementPlace, Movements};
 use synod_ledger::state::{StateRead, View};
 use synod_types::{Address, BlockHash, Height, U256, UnixMillis};
 
 use super::backend::NodeBackend;
-use super::{refusals, views};
+use super::refusals;
+use crate::driver::views;
 use crate::rpc::types::{ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, Refusal};
 
 /// A page ends early after blocks and receipts with so many transactions and events, since each is read whole.
@@ -19,7 +19,7 @@ struct Cursor {
     money: U256,
 }
 
-impl<D: Disk> NodeBackend<D> {
+impl NodeBackend {
     pub(super) fn history_page(
         &self,
         account: Address,

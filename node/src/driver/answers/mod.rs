@@ -7,7 +7,7 @@
 //!   [`rules`]: `synod_rules`.
 //! - [`contracts`]: calls, estimates, logs and storage. [`traces`]: the same under a tracer.
 //!   [`code_size`]: the size of a contract that is too large.
-//! - [`views`]: blocks and transactions in the RPC's types. [`refusals`]: errors in the RPC's types.
+//! - [`not_ready`]: the backend of a node that cannot start yet. [`refusals`]: errors in the RPC's types.
 //! - [`metrics`], [`health`]: the figures for `/metrics`.
 
 mod backend;
@@ -16,12 +16,12 @@ mod contracts;
 mod health;
 mod history;
 mod metrics;
+pub(super) mod not_ready;
 mod pending;
 mod refusals;
 mod rules;
 mod status;
 mod traces;
-pub(super) mod views;
 
 pub(crate) use self::contracts::trial_limits;
 pub(super) use backend::{NodeBackend, OrderingSide, Prove};

@@ -3,7 +3,6 @@
 //! The pool is always read before the tip. A block that comes in between then holds transactions that were read
 //! already, and the ledger leaves those out. In the other order they would be in neither.
 
-use synod_ledger::disk::Disk;
 use synod_ledger::state::StateRead;
 use synod_ledger::trial::Next;
 use synod_types::{Address, B256, VerifiedTransaction};
@@ -14,7 +13,7 @@ use crate::mempool::{BlockRoom, Pool};
 use crate::rpc::types::Refusal;
 use crate::rpc::{PendingAccount, Trial};
 
-impl<D: Disk> NodeBackend<D> {
+impl NodeBackend {
     /// The transactions of the next block, in order.
     pub(super) fn next_transactions(&self) -> Vec<VerifiedTransaction> {
         let (room, base_fee) =

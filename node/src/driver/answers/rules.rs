@@ -1,6 +1,5 @@
 //! `synod_rules`: the rules, the lists and the supply after a block.
 
-use synod_ledger::disk::Disk;
 use synod_ledger::execution::lists::{self, Listing, Register};
 use synod_ledger::state::StateRead;
 use synod_types::Address;
@@ -12,11 +11,7 @@ use crate::rpc::types::{BlockReference, ListedAccountView, ListedNodeView, Refus
 /// The most accounts in one answer.
 const ACCOUNTS: usize = 10_000;
 
-impl<D> NodeBackend<D>
-where
-    D: Disk + Send + Sync + 'static,
-    D::File: Send + Sync,
-{
+impl NodeBackend {
     pub(super) fn read_rules(
         &self,
         only: Option<Address>,

@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use synod_ledger::Executed;
-use synod_ledger::disk::Disk;
 use synod_types::{Height, UnixMillis};
 
 use super::backend::NodeBackend;
-use super::views;
 use crate::diagnosis::{self, CommitteeFacts};
 use crate::driver::committee::CommitteeSide;
 use crate::driver::pow::{MiningSide, chain_ahead};
 use crate::driver::storage::space;
+use crate::driver::views;
 use crate::faults;
 use crate::network::LinkInfo;
 use crate::rpc::types::{Concern, LinkView, MempoolSummary, StatusView, SyncView};
@@ -23,11 +22,7 @@ const BEHIND: u64 = 6;
 /// node hears of a block a moment before it has it.
 const STALE_MS: u64 = 2_000;
 
-impl<D> NodeBackend<D>
-where
-    D: Disk + Send + Sync + 'static,
-    D::File: Send + Sync,
-{
+impl NodeBackend {
     pub(super) fn status_view(&self) -> StatusView {
         let head = self.chain.reader().head();
         let genesis = self.chain.reader().genesis();

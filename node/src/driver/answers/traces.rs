@@ -1,7 +1,6 @@
 //! Runs transactions again, and calls that are not sent, under a tracer.
 
 use synod_ledger::call::Watched;
-use synod_ledger::disk::Disk;
 use synod_types::TransactionId;
 use synod_vm::tracer::{CallKind, CallRecord, CallTracer, Tracer};
 use synod_vm::{Execution, Status};
@@ -15,7 +14,7 @@ use crate::rpc::types::{ErrorCode, Refusal, TraceView, TracedCall};
 const TRACE_CALLS: usize = 10_000;
 const TRACE_BYTES: usize = 4 * 1024 * 1024;
 
-impl<D: Disk> NodeBackend<D> {
+impl NodeBackend {
     /// Executes a transaction again, and records its calls.
     pub(super) fn trace_calls(&self, id: TransactionId) -> Result<TraceView, Refusal> {
         let watched = self.run_again(id, CallTracer::new(TRACE_CALLS, TRACE_BYTES))?;

@@ -6,9 +6,9 @@ use serde::Serialize;
 use synod_ledger::log::blocks::Tip;
 use synod_types::{B256, Genesis, Height};
 
-use super::file::{Archive, Entry};
 use super::proving::Prover;
-use super::{ArchiveError, Reached, refused};
+use super::{Reached, refused};
+use crate::driver::storage::archive_file::{Archive, ArchiveError, Entry};
 
 /// The result of checking an archive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -51,17 +51,17 @@ pub fn check_archive(
 /// How far an archive is proven.
 #[derive(Clone, Copy, Default)]
 pub(super) struct End {
-    pub(super) first: Option<Height>,
+    pub(in crate::driver) first: Option<Height>,
     /// Under a committee, the last block with a certificate.
-    pub(super) last: Option<Tip>,
+    pub(in crate::driver) last: Option<Tip>,
     /// The end of that block's entries.
-    pub(super) offset: u64,
+    pub(in crate::driver) offset: u64,
     is_cut: bool,
     is_proven: bool,
 }
 
 impl End {
-    pub(super) fn of(
+    pub(in crate::driver) fn of(
         mut archive: Archive,
         genesis: Option<&Genesis>,
         reached: Reached<'_>,

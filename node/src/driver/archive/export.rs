@@ -16,12 +16,14 @@ use synod_ledger::log::shelf::{Shelf, Summary};
 use synod_types::{Block, Genesis, Height};
 
 use super::check::End;
-use super::file::{Archive, BLOCK, CERTIFICATE, beginning, entry};
 use super::proving::Prover;
-use super::{ArchiveError, Reached, failed, of_node, refused};
-use crate::driver::committee::epoch_ends::{next_record, stored_ends};
-use crate::driver::committee::old_certificates::all_in;
+use super::{Reached, of_node, refused};
+use crate::driver::committee::proofs::epoch_ends::{next_record, stored_ends};
+use crate::driver::committee::proofs::sealed_certificates::all_in;
 use crate::driver::inspect::logs::{known_height, read_blocks, read_certificates};
+use crate::driver::storage::archive_file::{
+    Archive, ArchiveError, BLOCK, CERTIFICATE, beginning, entry, failed,
+};
 use crate::home::{is_locked, read_genesis};
 
 /// A running node writes its certificates a moment after its blocks. An export looks for them so often, with this pause.

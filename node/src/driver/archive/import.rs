@@ -15,18 +15,18 @@ use synod_ledger::log::blocks::{OpenedBlocks, begin_copy, forget_replaced, repla
 use synod_ledger::{AppendError, Floor, Ledger, Reader};
 use synod_types::{B256, Block, Genesis, Height};
 
-use super::file::{Archive, Entry};
 use super::proving::Prover;
-use super::{ArchiveError, Reached, of_node, refused};
+use super::{Reached, of_node, refused};
 use crate::config::Config;
-use crate::driver::committee::certificates::{Certificates, GROUP};
-use crate::driver::committee::open_certificates;
-use crate::driver::start::{INDEX, INDEX_COPY, NodeError, open_ledger, open_stores};
+use crate::driver::committee::proofs::certificates::{Certificates, GROUP, open_certificates};
+use crate::driver::error::NodeError;
 use crate::driver::stop::Stop;
+use crate::driver::storage::archive_file::{Archive, ArchiveError, Entry};
+use crate::driver::storage::block_log::{BLOCKS, SharedBlocks, open_log};
 use crate::driver::storage::disk::NodeDisk;
 use crate::driver::storage::floor;
-use crate::driver::storage::history::{BLOCKS, SharedBlocks};
-use crate::driver::storage::open::{open_log, open_own_log};
+use crate::driver::storage::open::open_own_log;
+use crate::driver::storage::stores::{INDEX, INDEX_COPY, open_ledger, open_stores};
 use crate::home::Home;
 
 /// So many blocks, or fewer with so many transactions, share one sync.

@@ -10,10 +10,11 @@ use synod_ledger::log::blocks::Tip;
 use synod_ledger::{BlockHistory, Reader};
 use synod_types::{B256, Block, Genesis, Height};
 
-use super::{ArchiveError, of_node, refused};
+use super::{of_node, refused};
 use crate::driver::clock::Clock;
-use crate::driver::committee::epoch_ends::next_record;
-use crate::driver::start::NodeError;
+use crate::driver::committee::proofs::epoch_ends::next_record;
+use crate::driver::error::NodeError;
+use crate::driver::storage::archive_file::ArchiveError;
 
 /// Follows blocks upwards from one that is trusted.
 pub(super) struct Prover {

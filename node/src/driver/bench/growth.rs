@@ -31,16 +31,16 @@ use synod_types::{
 };
 
 use crate::config::Config;
-use crate::driver::begin_seat;
-use crate::driver::committee::certificates::Certificates;
-use crate::driver::committee::keys::OwnKeys;
+use crate::driver::committee::proofs::certificates::{Certificates, open_certificates};
+use crate::driver::committee::proofs::epoch_ends::first_committee;
 use crate::driver::committee::seat::OwnSeat;
-use crate::driver::committee::{first_committee, open_certificates};
+use crate::driver::committee::seat::commands::begin_seat;
+use crate::driver::committee::seat::keys::OwnKeys;
+use crate::driver::error::NodeError;
 use crate::driver::ordering::RecordJournal;
-use crate::driver::start::{INDEX, NodeError, open_ledger};
+use crate::driver::storage::block_log::{BLOCKS, SharedBlocks, open_log};
 use crate::driver::storage::disk::NodeDisk;
-use crate::driver::storage::history::{BLOCKS, SharedBlocks};
-use crate::driver::storage::open::open_log;
+use crate::driver::storage::stores::{INDEX, open_ledger};
 use crate::identity;
 
 /// The transfers in a full block.

@@ -9,7 +9,7 @@ use synod_consensus_core::{Effect, Input};
 
 use super::calls::Calls;
 use super::log::Errand;
-use crate::driver::committee::certificates::Certificates;
+use crate::driver::committee::proofs::certificates::Certificates;
 use crate::driver::committee::wire::Writer;
 use crate::driver::ordering::Outlet;
 use crate::driver::stop::Stop;

@@ -15,54 +15,53 @@ use synod_ledger::Executed;
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, BlockHash, Genesis, Height, Slot};
 
-use super::allowlist;
-use super::certificates::Certificates;
-use super::checked::CheckedPayloads;
+use super::changes::allowlist;
 use super::epoch::{Current, Epochs, Now};
+use super::payload::checked::{CheckedPayloads, Payloads};
+use super::proofs::certificates::Certificates;
 use super::seat::inquiry::Inquired;
+use super::seat::vote_journal::{Owner, SyncTimes, VoteJournal};
 use super::seat::{Opened, OwnSeat};
-use super::survey::SyncTimes;
-use super::vote_journal::{Owner, VoteJournal};
-use super::wire::{Payloads, Writer};
+use super::wire::Writer;
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
+use crate::driver::error::{NodeError, random};
 use crate::driver::intake::Intake;
 use crate::driver::ordering::{NETWORK_QUEUE, Next, Successor};
-use crate::driver::start::{NodeError, random};
 use crate::driver::storage::disk::NodeDisk;
-use crate::driver::storage::past;
+use crate::driver::storage::lost_blocks::may_lack_signed;
 use crate::network::Network;
 
 /// Everything that an epoch begins with.
-pub(super) struct Begun {
-    pub(super) config: Config,
-    pub(super) replica: Replica<Agreement>,
-    pub(super) journal: VoteJournal,
+pub(in crate::driver) struct Begun {
+    pub(in crate::driver) config: Config,
+    pub(in crate::driver) replica: Replica<Agreement>,
+    pub(in crate::driver) journal: VoteJournal,
     /// As in [`Opened`].
     found: Option<Owner>,
 }
 
 /// Begins epochs.
-pub(super) struct Beginner {
-    pub(super) folder: PathBuf,
-    pub(super) seat: OwnSeat,
-    pub(super) inquired: Inquired,
-    pub(super) genesis: Genesis,
-    pub(super) chain: Arc<Chain<NodeDisk>>,
-    pub(super) certificates: Certificates<NodeDisk>,
-    pub(super) epochs: Epochs<NodeDisk>,
-    pub(super) intake: Intake,
-    pub(super) network: Network,
-    pub(super) checked: CheckedPayloads,
-    pub(super) clock: Clock,
+pub(in crate::driver) struct Beginner {
+    pub(in crate::driver) folder: PathBuf,
+    pub(in crate::driver) seat: OwnSeat,
+    pub(in crate::driver) inquired: Inquired,
+    pub(in crate::driver) genesis: Genesis,
+    pub(in crate::driver) chain: Arc<Chain>,
+    pub(in crate::driver) certificates: Certificates<NodeDisk>,
+    pub(in crate::driver) epochs: Epochs,
+    pub(in crate::driver) intake: Intake,
+    pub(in crate::driver) network: Network,
+    pub(in crate::driver) checked: CheckedPayloads,
+    pub(in crate::driver) clock: Clock,
     /// The limits of this member's ordering.
-    pub(super) limits: Limits,
-    pub(super) syncs: SyncTimes,
+    pub(in crate::driver) limits: Limits,
+    pub(in crate::driver) syncs: SyncTimes,
 }
 
 impl Beginner {
     /// Opens the epoch that this node was in when it stopped, and tells the chain how far it is certified.
-    pub(super) fn resume(&self) -> Result<Begun, NodeError> {
+    pub(in crate::driver) fn resume(&self) -> Result<Begun, NodeError> {
         let (committee, has_ended) = self.standing()?;
         if let Some(certificate) = self.certificates.newest() {
             self.chain.certified(certificate.statement.height);
@@ -71,11 +70,11 @@ impl Beginner {
     }
 
     /// Tells the seat what the folder accounts for at the node's start.
-    pub(super) fn begin_inquiry(&self, begun: &Begun) -> Result<(), NodeError> {
+    pub(in crate::driver) fn begin_inquiry(&self, begun: &Begun) -> Result<(), NodeError> {
         let tip = self.chain.reader().head().time();
         let may_lack = begun
             .found
-            .map_or(Ok(true), |found| past::may_lack_signed(&self.folder, tip, found.epoch.is_some()))?;
+            .map_or(Ok(true), |found| may_lack_signed(&self.folder, tip, found.epoch.is_some()))?;
         self.seat.begin_inquiry(begun.found, (!may_lack).then(|| begun.replica.protocol().highest_known()));
         Ok(())
     }
@@ -158,7 +157,7 @@ impl Beginner {
     }
 
     /// Tells the ordering thread after each step whether the next epoch begins.
-    pub(super) fn successor(self, now: Now, writer: Writer) -> Successor<Agreement, VoteJournal> {
+    pub(in crate::driver) fn successor(self, now: Now, writer: Writer) -> Successor<Agreement, VoteJournal> {
         let beginner = Arc::new(self);
         Box::new(move |replica| {
             let certificate = replica.protocol().end_certificate()?.clone();

@@ -11,13 +11,13 @@ use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
 use synod_consensus_core::agreement::{Agreement, Config};
 use synod_consensus_core::committee::{Certificate, Committee, Succession};
-use synod_ledger::disk::Disk;
 use synod_types::committee::EpochRecord;
 use synod_types::{B256, Epoch, Height};
 
-use super::certificates::Certificates;
 use super::members::Members;
+use super::proofs::certificates::Certificates;
 use crate::driver::chain::Chain;
+use crate::driver::storage::disk::NodeDisk;
 use crate::rpc::types::WeakestView;
 
 /// The data of one epoch.
@@ -28,7 +28,7 @@ pub(in crate::driver) struct Current {
     /// Which peer is which member.
     pub(in crate::driver) members: Members,
     /// The queue into the epoch's ordering.
-    pub(super) ordering: Sender<Input<Agreement>>,
+    pub(in crate::driver) ordering: Sender<Input<Agreement>>,
 }
 
 impl Current {
@@ -41,7 +41,7 @@ impl Current {
         self.config.committee()
     }
 
-    pub(super) fn epoch(&self) -> Epoch {
+    pub(in crate::driver) fn epoch(&self) -> Epoch {
         self.config.committee().epoch()
     }
 
@@ -66,7 +66,7 @@ impl Now {
     }
 
     /// Begins the next one.
-    pub(super) fn begin(&self, next: Current) {
+    pub(in crate::driver) fn begin(&self, next: Current) {
         *self.0.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(next);
     }
 }
@@ -89,14 +89,14 @@ pub(in crate::driver) trait Known: Send + 'static {
 }
 
 /// The epochs, as far as this node's log and certificates go back.
-pub(in crate::driver) struct Epochs<D: Disk> {
-    chain: Arc<Chain<D>>,
-    certificates: Certificates<D>,
+pub(in crate::driver) struct Epochs {
+    chain: Arc<Chain>,
+    certificates: Certificates<NodeDisk>,
     /// The ends of earlier epochs, whose blocks may not be here.
     inherited: Arc<RwLock<Arc<[Succession]>>>,
 }
 
-impl<D: Disk> Clone for Epochs<D> {
+impl Clone for Epochs {
     fn clone(&self) -> Self {
         Self {
             chain: Arc::clone(&self.chain),
@@ -106,14 +106,10 @@ impl<D: Disk> Clone for Epochs<D> {
     }
 }
 
-impl<D> Epochs<D>
-where
-    D: Disk + Send + 'static,
-    D::File: Send + Sync,
-{
+impl Epochs {
     pub(in crate::driver) fn new(
-        chain: Arc<Chain<D>>,
-        certificates: Certificates<D>,
+        chain: Arc<Chain>,
+        certificates: Certificates<NodeDisk>,
         inherited: Vec<Succession>,
     ) -> Self {
         Self { chain, certificates, inherited: Arc::new(RwLock::new(inherited.into())) }
@@ -130,14 +126,14 @@ where
 
     /// Remembers the ends of the epochs up to a height, whose blocks are about to be pruned, and returns them. `None` while
     /// a certificate is missing.
-    pub(super) fn inherit_up_to(&self, height: Height) -> Option<Vec<Succession>> {
+    pub(in crate::driver) fn inherit_up_to(&self, height: Height) -> Option<Vec<Succession>> {
         let ends = self.successions(self.records().find(|record| record.base <= height)?.epoch)?;
         self.inherit(ends.clone());
         Some(ends)
     }
 
     /// Remembers the proven ends of the first epochs.
-    pub(super) fn inherit(&self, ends: Vec<Succession>) {
+    pub(in crate::driver) fn inherit(&self, ends: Vec<Succession>) {
         let mut inherited = self.inherited.write().unwrap_or_else(PoisonError::into_inner);
         if ends.len() > inherited.len() {
             *inherited = ends.into();
@@ -145,7 +141,7 @@ where
     }
 
     /// The records of all epochs, newest first, beginning with that of the next block.
-    pub(super) fn records(&self) -> impl Iterator<Item = EpochRecord> {
+    pub(in crate::driver) fn records(&self) -> impl Iterator<Item = EpochRecord> {
         let reader = self.chain.reader();
         let mut next = reader.record_after(&reader.head());
         std::iter::from_fn(move || {
@@ -168,7 +164,7 @@ where
     }
 
     /// The record of an epoch.
-    pub(super) fn record(&self, epoch: Epoch) -> Option<EpochRecord> {
+    pub(in crate::driver) fn record(&self, epoch: Epoch) -> Option<EpochRecord> {
         self.records().find(|record| record.epoch == epoch)
     }
 
@@ -195,7 +191,7 @@ where
     }
 
     /// This block's own certificate, if it has one.
-    pub(super) fn certificate_at(&self, height: Height) -> Option<Certificate> {
+    pub(in crate::driver) fn certificate_at(&self, height: Height) -> Option<Certificate> {
         let kept = self.certificates.covering(height).filter(|one| one.statement.height == height);
         kept.or_else(|| self.inherited(|next| next.base == height).map(|end| end.certificate))
     }
@@ -225,11 +221,7 @@ where
     }
 }
 
-impl<D> Known for Epochs<D>
-where
-    D: Disk + Send + Sync + 'static,
-    D::File: Send + Sync,
-{
+impl Known for Epochs {
     fn newest(&self) -> Option<Certificate> {
         self.certificates.newest()
     }

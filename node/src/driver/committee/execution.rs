@@ -6,7 +6,6 @@ use synod_consensus_core::Input;
 use synod_consensus_core::agreement::Agreement;
 use synod_consensus_core::committee::{Outcome, Payload};
 use synod_ledger::Executed;
-use synod_ledger::disk::Disk;
 use synod_ledger::execution::Proposal;
 use synod_ledger::execution::committee::{position_in, unknown_ordering};
 use synod_types::address::address_of;
@@ -16,13 +15,12 @@ use synod_types::{
     Address, B256, Block, BlockHash, Height, Position, Transaction, UnixMillis, VerifiedTransaction,
 };
 
-use super::checked::CheckedPayloads;
 use super::epoch::Now;
-use super::keys::OwnKeys;
+use super::payload::checked::CheckedPayloads;
 use super::payload::{PayloadError, after, payload_of, payload_room, read_decided};
+use super::seat::keys::OwnKeys;
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
 use crate::driver::intake::Proposer;
-use crate::driver::liar::FalseSelection;
 use crate::mempool::BlockRoom;
 
 /// A task that a committee's ordering gives to the ledger.
@@ -51,32 +49,30 @@ pub(in crate::driver) enum Task {
     FetchEnded,
 }
 
+/// Changes the transactions that this member would propose. An honest member has none.
+pub(in crate::driver) type SelectionFilter = Box<dyn FnMut(&mut Vec<VerifiedTransaction>) + Send>;
+
 /// The worker under a committee.
 pub(in crate::driver) struct Executor {
     /// This node proposes under the address of its present key.
-    pub(super) keys: OwnKeys,
+    pub(in crate::driver) keys: OwnKeys,
     /// The address for the tips of this node's payloads, if it is another one.
-    pub(super) reward_to: Option<Address>,
+    pub(in crate::driver) reward_to: Option<Address>,
     /// The record of the epoch of the next block.
-    pub(super) record: EpochRecord,
+    pub(in crate::driver) record: EpochRecord,
     /// The epoch that ordering is in. It follows `record` once the previous epoch's last block is certified.
-    pub(super) now: Now,
-    pub(super) checked: CheckedPayloads,
-    /// Only in a member of a test network that lies.
-    pub(super) lie: Option<FalseSelection>,
+    pub(in crate::driver) now: Now,
+    pub(in crate::driver) checked: CheckedPayloads,
+    pub(in crate::driver) filter: Option<SelectionFilter>,
 }
 
-type CommitteeContext<D> = LedgerContext<D, Agreement>;
+type CommitteeContext = LedgerContext<Agreement>;
 
-impl<D> Worker<D> for Executor
-where
-    D: Disk + Send + 'static,
-    D::File: Send + Sync,
-{
+impl Worker for Executor {
     type Protocol = Agreement;
     type Task = Task;
 
-    fn carry_out(&mut self, task: Task, context: &mut CommitteeContext<D>) -> Result<(), ExecutionError> {
+    fn carry_out(&mut self, task: Task, context: &mut CommitteeContext) -> Result<(), ExecutionError> {
         match task {
             Task::Append { position, body, digest } => self.append(position, &body, digest, context),
             Task::Assemble { max_bytes, max_transactions } => {
@@ -136,11 +132,7 @@ impl Executor {
 
     /// Records a new tip. Ordering hears of an epoch's last block before it is durable, and what it appends
     /// after that block is void.
-    fn extended<D>(&mut self, block: &Executed, context: &CommitteeContext<D>)
-    where
-        D: Disk + Send + 'static,
-        D::File: Send + Sync,
-    {
+    fn extended(&mut self, block: &Executed, context: &CommitteeContext) {
         if block.commitment.next_committee == B256::ZERO {
             return;
         }
@@ -151,17 +143,13 @@ impl Executor {
         context.answer(Input::Done(Outcome::Ended { position: block.commitment.position }));
     }
 
-    fn append<D>(
+    fn append(
         &mut self,
         position: Position,
         body: &[u8],
         digest: Option<B256>,
-        context: &mut CommitteeContext<D>,
-    ) -> Result<(), ExecutionError>
-    where
-        D: Disk + Send + 'static,
-        D::File: Send + Sync,
-    {
+        context: &mut CommitteeContext,
+    ) -> Result<(), ExecutionError> {
         let head = context.ledger.head();
         let next = position_in(Some(&self.record), Height(head.height().0 + 1));
         if position.epoch < next.epoch {
@@ -199,15 +187,11 @@ impl Executor {
     }
 
     /// Stops the node before a block that begins an epoch which this release cannot take part in or follow.
-    fn demand_known_ordering<'a, D>(
+    fn demand_known_ordering<'a>(
         &self,
         transactions: impl Iterator<Item = Body<'a>>,
-        context: &CommitteeContext<D>,
-    ) -> Result<(), ExecutionError>
-    where
-        D: Disk + Send + 'static,
-        D::File: Send + Sync,
-    {
+        context: &CommitteeContext,
+    ) -> Result<(), ExecutionError> {
         match unknown_ordering(context.ledger.rules(), &self.record, transactions) {
             Some(ordering) => {
                 Err(ExecutionError::UnknownOrdering { ordering, after: context.ledger.head().height() })
@@ -216,33 +200,25 @@ impl Executor {
         }
     }
 
-    fn read<D>(
+    fn read(
         &self,
         body: &[u8],
         digest: Option<B256>,
         parent: UnixMillis,
-        context: &CommitteeContext<D>,
-    ) -> Result<Proposal, PayloadError>
-    where
-        D: Disk + Send + 'static,
-        D::File: Send + Sync,
-    {
+        context: &CommitteeContext,
+    ) -> Result<Proposal, PayloadError> {
         match digest.and_then(|digest| self.checked.take(digest)) {
             Some(content) => Ok(after(parent, content)),
             None => read_decided(body, parent, |transactions| context.intake.signatures.verify(transactions)),
         }
     }
 
-    fn assemble<D>(
+    fn assemble(
         &mut self,
         max_bytes: usize,
         max_transactions: usize,
-        context: &CommitteeContext<D>,
-    ) -> Option<Payload>
-    where
-        D: Disk + Send + 'static,
-        D::File: Send + Sync,
-    {
+        context: &CommitteeContext,
+    ) -> Option<Payload> {
         // A payload after the epoch's last block is void. Made under the next rules, it could even be invalid.
         if self.now.current().epoch() != self.record.epoch {
             return None;
@@ -255,8 +231,8 @@ impl Executor {
         let whole = BlockRoom::within(&context.ledger.next_rules().limits);
         let room = payload_room(whole, max_bytes, max_transactions);
         let mut selected = context.intake.demand.select_beyond_offers(room, base_fee);
-        if let Some(lie) = &mut self.lie {
-            lie.change(&mut selected);
+        if let Some(filter) = &mut self.filter {
+            filter(&mut selected);
         }
         if selected.is_empty() {
             return None;
@@ -268,15 +244,7 @@ impl Executor {
         Some(payload)
     }
 
-    fn install<D>(
-        &mut self,
-        blocks: &[Block],
-        context: &mut CommitteeContext<D>,
-    ) -> Result<(), ExecutionError>
-    where
-        D: Disk + Send + 'static,
-        D::File: Send + Sync,
-    {
+    fn install(&mut self, blocks: &[Block], context: &mut CommitteeContext) -> Result<(), ExecutionError> {
         for block in blocks {
             self.demand_known_ordering(block.transactions.iter().map(Transaction::body), context)?;
             let checked = context.checked(block.transactions.clone());

@@ -14,7 +14,6 @@ use serde::{Deserialize, Serialize};
 use synod_consensus_core::committee::{Committee, MemberIndex, Signer};
 use synod_types::{Epoch, Signature};
 
-use super::survey::Claims;
 use crate::network::PeerName;
 
 /// A member may urge its leader this often. Honest ones do so after half of their timeout at the earliest.
@@ -155,6 +154,19 @@ impl Members {
     pub(in crate::driver) fn peers(&self) -> Vec<PeerName> {
         self.table().members.keys().copied().collect()
     }
+}
+
+/// What a member says about itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Claims {
+    /// The floor of its timeout, in milliseconds.
+    pub(super) timeout_ms: u64,
+    /// How long its journal's syncs take, in milliseconds.
+    pub(super) sync_ms: u64,
+    /// How many members it is connected to, with itself.
+    pub(super) reaches: u64,
+    /// Whether it is connected to a node that is no member.
+    pub(super) has_others: bool,
 }
 
 #[cfg(test)]

@@ -10,14 +10,13 @@ use std::time::Duration;
 
 use alloy_primitives::Bytes;
 use synod_consensus_core::committee::{MemberIndex, ReadRound, Stand};
-use synod_ledger::disk::Disk;
 use synod_types::{Height, codec};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
+use super::catch_up::questions::Question;
 use super::epoch::{Current, Epochs, Known, Now};
-use super::fetch::Question;
 use crate::driver::chain::Chain;
 use crate::network::{Demerit, Network};
 use crate::rpc::types::{ErrorCode, Refusal};
@@ -32,12 +31,12 @@ const PAUSE: Duration = Duration::from_millis(50);
 type Verdict = Result<Height, Refusal>;
 
 /// Where reads wait. Clones share it.
-pub(in crate::driver) struct Reads<D: Disk>(Arc<Inner<D>>);
+pub(in crate::driver) struct Reads(Arc<Inner>);
 
-struct Inner<D: Disk> {
+struct Inner {
     now: Now,
-    epochs: Epochs<D>,
-    chain: Arc<Chain<D>>,
+    epochs: Epochs,
+    chain: Arc<Chain>,
     network: Network,
     queue: Mutex<Queue>,
 }
@@ -61,7 +60,7 @@ impl Drop for Served<'_> {
     }
 }
 
-impl<D: Disk> Clone for Reads<D> {
+impl Clone for Reads {
     fn clone(&self) -> Self {
         Self(Arc::clone(&self.0))
     }
@@ -80,12 +79,8 @@ pub(super) fn stand(now: &Now, epochs: &impl Known) -> Stand {
     }
 }
 
-impl<D> Reads<D>
-where
-    D: Disk + Send + Sync + 'static,
-    D::File: Send + Sync,
-{
-    pub(super) fn new(now: Now, epochs: Epochs<D>, chain: Arc<Chain<D>>, network: Network) -> Self {
+impl Reads {
+    pub(in crate::driver) fn new(now: Now, epochs: Epochs, chain: Arc<Chain>, network: Network) -> Self {
         Self(Arc::new(Inner { now, epochs, chain, network, queue: Mutex::default() }))
     }
 

@@ -5,43 +5,39 @@ use std::time::{Duration, Instant};
 
 use synod_consensus_core::committee::{Certificate, MemberIndex, Succession};
 use synod_ledger::Executed;
-use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::Snapshots;
 use synod_types::address::address_of;
 use synod_types::{B256, Epoch, Height};
 
-use super::certificates::Certificates;
+use super::changes::readiness::Readiness;
 use super::contacts::Contacts;
 use super::epoch::{Epochs, Now};
-use super::evidence::EvidenceFolder;
-use super::readiness::Readiness;
+use super::proofs::certificates::Certificates;
+use super::proofs::evidence::EvidenceFolder;
 use super::reads::Reads;
 use super::seat::OwnSeat;
 use crate::driver::peers::PeerTable;
+use crate::driver::storage::disk::NodeDisk;
 use crate::network::Network;
 use crate::rpc::types::{
     CertificateView, CommitteeView, EvidenceView, MemberView, NoVote, ReadinessView, Refusal,
 };
 
 /// The committee, as the RPC reads it.
-pub(in crate::driver) struct CommitteeSide<D: Disk> {
-    pub(super) now: Now,
-    pub(super) seat: OwnSeat,
-    pub(super) contacts: Contacts,
-    pub(super) network: Network,
-    pub(super) epochs: Epochs<D>,
-    pub(super) certificates: Certificates<D>,
-    pub(super) snapshots: Arc<Snapshots<D>>,
-    pub(super) kept: EvidenceFolder,
-    pub(super) reads: Reads<D>,
-    pub(super) readiness: Readiness<D>,
+pub(in crate::driver) struct CommitteeSide {
+    pub(in crate::driver) now: Now,
+    pub(in crate::driver) seat: OwnSeat,
+    pub(in crate::driver) contacts: Contacts,
+    pub(in crate::driver) network: Network,
+    pub(in crate::driver) epochs: Epochs,
+    pub(in crate::driver) certificates: Certificates<NodeDisk>,
+    pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
+    pub(in crate::driver) kept: EvidenceFolder,
+    pub(in crate::driver) reads: Reads,
+    pub(in crate::driver) readiness: Readiness,
 }
 
-impl<D> CommitteeSide<D>
-where
-    D: Disk + Send + Sync + 'static,
-    D::File: Send + Sync,
-{
+impl CommitteeSide {
     /// This block's own certificate. Waits for it, since new blocks are certified within milliseconds.
     pub(in crate::driver) fn of_block(&self, height: Height, patience: Duration) -> Option<Certificate> {
         let certificate = self.certificates.wait_for(height, Instant::now() + patience)?;
@@ -93,7 +89,7 @@ where
     }
 
     /// Finds a height at which a read misses nothing that is final.
-    pub(in crate::driver) fn reads(&self) -> &Reads<D> {
+    pub(in crate::driver) fn reads(&self) -> &Reads {
         &self.reads
     }
 

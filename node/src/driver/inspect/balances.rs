@@ -15,13 +15,13 @@ use synod_types::{Address, BlockHash, Genesis, Height, U256};
 use crate::config::Config;
 use crate::driver::chain::Chain;
 use crate::driver::committee::epoch::Epochs;
-use crate::driver::committee::proof::Proof;
-use crate::driver::committee::{inherited, open_certificates};
-use crate::driver::start::{NodeError, open_stores};
+use crate::driver::committee::proofs::certificates::open_certificates;
+use crate::driver::committee::proofs::epoch_ends::inherited;
+use crate::driver::committee::proofs::snapshot::Proof;
+use crate::driver::error::NodeError;
 use crate::driver::stop::Stop;
-use crate::driver::storage::disk::NodeDisk;
-use crate::driver::storage::history::BLOCKS;
-use crate::driver::storage::open::open_log;
+use crate::driver::storage::block_log::{BLOCKS, open_log};
+use crate::driver::storage::stores::open_stores;
 use crate::home::{Home, HomeError};
 
 /// The last state that the committee decided.
@@ -106,7 +106,7 @@ fn balances(decided: Decided) -> Result<CertifiedBalances, BalancesError> {
 /// A stopped node's chain, proven up to its last certificate. The other fields are as in [`CertifiedBalances`].
 pub(super) struct Decided {
     pub(super) genesis: Genesis,
-    pub(super) chain: Arc<Chain<NodeDisk>>,
+    pub(super) chain: Arc<Chain>,
     ordering: String,
     signers: usize,
     pub(super) uncertified: u64,

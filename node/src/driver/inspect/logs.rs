@@ -1,4 +1,4 @@
-//! Opens a node's logs for reading only, and checks all of them. The node may run meanwhile.
+//! Opens a node's logs for reading only. The node may run meanwhile.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,17 +9,13 @@ use synod_ledger::disk::{Disk, RealDisk};
 use synod_ledger::indexed_height;
 use synod_ledger::log::blocks::{BlockLogError, ReadOnlyBlocks, open_shelf};
 use synod_ledger::log::shelf::Shelf;
-use synod_ledger::log::{LogError, LogOptions, ReadOnlyLog, Salt};
-use synod_ledger::snapshot::Snapshots;
-use synod_types::{Block, Genesis, Height};
+use synod_ledger::log::{LogOptions, ReadOnlyLog, Salt};
+use synod_types::Height;
 
-use super::others;
-use crate::driver::committee::epoch_ends::stored_ends;
-use crate::driver::committee::old_certificates;
-use crate::driver::start::{INDEX, NodeError};
-use crate::driver::storage::history::BLOCKS;
-use crate::driver::storage::snapshots;
-use crate::home::read_genesis;
+use crate::driver::committee::proofs::sealed_certificates;
+use crate::driver::error::NodeError;
+use crate::driver::storage::block_log::BLOCKS;
+use crate::driver::storage::stores::INDEX;
 
 /// Nothing is written, so nothing needs salt.
 pub(super) const SALT: Salt = Salt([0; 16]);
@@ -50,31 +46,18 @@ pub(in crate::driver) fn read_certificates(
     folder: &Path,
 ) -> Result<(Shelf<RealDisk>, Vec<Certificate>, u64), NodeError> {
     let (options, mut tail) = (LogOptions::votes(SALT), Vec::new());
-    let shelf = old_certificates::open_shelf(disk(folder, "certificates")?, options)
+    let shelf = sealed_certificates::open_shelf(disk(folder, "certificates")?, options)
         .map_err(NodeError::Certificates)?;
     let log = ReadOnlyLog::open_from(
         disk(folder, "certificates")?,
         options,
         Some(shelf.seam()),
         &mut |_, payload| {
-            tail.extend(old_certificates::decode(payload));
+            tail.extend(sealed_certificates::decode(payload));
         },
     );
     let damaged = log.map_err(NodeError::Certificates)?.damaged();
     Ok((shelf, tail, damaged))
-}
-
-/// The result of checking a node's folder.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct FolderCheck {
-    /// The first block in the log.
-    pub first: Height,
-    /// The last one before any damage in the newest segments.
-    pub last: Height,
-    /// How many snapshots were checked.
-    pub snapshots: usize,
-    /// Everything that is damaged.
-    pub damaged: Vec<Damage>,
 }
 
 /// A damaged file.
@@ -89,144 +72,7 @@ pub struct Damage {
 }
 
 impl Damage {
-    pub(super) fn of(file: &str, problem: impl std::fmt::Display) -> Self {
+    pub(in crate::driver) fn of(file: &str, problem: impl std::fmt::Display) -> Self {
         Self { file: file.to_owned(), problem: problem.to_string(), block: None }
     }
-}
-
-/// Reads everything in a node's folder that a start or an answer needs, and checks it. `reached` is told the folder
-/// that is being read, and how many of how many parts are done.
-///
-/// # Errors
-/// This is not a node's folder, or it cannot be read.
-pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Result<FolderCheck, NodeError> {
-    let genesis = read_genesis(folder)?;
-    let known = known_height(folder);
-    let (blocks, shelf) = match read_blocks(folder) {
-        Err(error) if folder.join(INDEX).is_dir() => {
-            let damaged = vec![Damage::of("blocks/", error)];
-            return Ok(FolderCheck { first: Height(1), last: Height(0), snapshots: 0, damaged });
-        }
-        read => read?,
-    };
-    let (first, last) =
-        (blocks.heights().start.max(Height(1)), Height(blocks.heights().end.0.saturating_sub(1)));
-    let mut damaged = check_log(folder, BLOCKS, &shelf, blocks.damaged(), reached);
-    if blocks.damaged() == 0 && (blocks.ends_early() || known > last) {
-        damaged.push(Damage::of("blocks/", format!("the log ends at block {last}, and was longer")));
-    }
-    match genesis.ordering.has_committee().then(|| read_certificates(folder)) {
-        Some(Ok((shelf, tail, frames))) => {
-            damaged.extend(check_log(folder, "certificates", &shelf, frames, reached));
-            let ends = stored_ends(folder, &genesis);
-            let is_certified = |height: Height| {
-                ends.iter().any(|end| end.next.base == height)
-                    || tail.iter().any(|one| one.statement.height == height)
-                    || old_certificates::lowest(&shelf, height, height.0 + 1).is_some()
-            };
-            let lost = epoch_ends(&blocks, last).filter(|end| !is_certified(*end));
-            damaged.extend(lost.map(|end| {
-                Damage::of("certificates/", format!("block {end} ends an epoch, and its certificate is lost"))
-            }));
-        }
-        Some(Err(error)) => damaged.push(Damage::of("certificates/", error)),
-        None => {}
-    }
-    let (snapshots, base) = (check_snapshots(folder, &genesis, &mut damaged, reached)?, Height(first.0 - 1));
-    let lowest = [Height(0)].iter().chain(&snapshots).copied().find(|height| *height >= base);
-    // A start reads the 256 headers below its checkpoint. Those below the log must be in a snapshot.
-    let checkpoint =
-        indexed_height(&folder.join(INDEX)).filter(|height| (base.0..base.0 + 255).contains(&height.0));
-    if lowest.is_none_or(|lowest| checkpoint.is_some_and(|checkpoint| checkpoint < lowest)) {
-        damaged.push(Damage::of(
-            "snapshots/",
-            format!("the log begins at block {first}, and its snapshot is missing"),
-        ));
-    }
-    reached(INDEX, 0, 1);
-    damaged.extend(others::check(folder, &genesis, lowest)?);
-    Ok(FolderCheck { first, last, snapshots: snapshots.len(), damaged })
-}
-
-/// The heights at which the epochs below a block ended, as far down as the log tells.
-fn epoch_ends(blocks: &ReadOnlyBlocks<RealDisk>, from: Height) -> impl Iterator<Item = Height> {
-    let end_below = |height: &Height| {
-        let slot = Block::from_bytes(&blocks.block_at(*height).ok()?.bytes).ok()?.commitment.position.slot;
-        (1..height.0).contains(&slot.0).then(|| Height(height.0 - slot.0))
-    };
-    std::iter::successors(Some(from), end_below).skip(1)
-}
-
-/// Returns the heights of the snapshots, lowest first.
-fn check_snapshots(
-    folder: &Path,
-    genesis: &Genesis,
-    damaged: &mut Vec<Damage>,
-    reached: &dyn Fn(&str, usize, usize),
-) -> Result<Vec<Height>, NodeError> {
-    let Ok(disk) = disk(folder, "snapshots") else { return Ok(Vec::new()) };
-    let (found, errors) =
-        Snapshots::open_to_read(disk, genesis).map_err(|error| NodeError::Snapshots(error.into()))?;
-    damaged.extend(errors.iter().map(|error| Damage::of("snapshots/", error)));
-    let all = found.manifests();
-    let state_base = crate::driver::storage::floor::read(folder).unwrap_or_default().state;
-    for (done, manifest) in all.iter().enumerate() {
-        reached("snapshots", done, all.len());
-        // A running node may have replaced it meanwhile.
-        let is_there = |_: &String| folder.join(format!("snapshots/{}.manifest", manifest.height())).exists();
-        let problem = snapshots::damage(&found, manifest, genesis, true, state_base).filter(is_there);
-        damaged.extend(problem.map(|problem| Damage::of("snapshots/", problem)));
-    }
-    Ok(all.iter().map(|manifest| manifest.height()).collect())
-}
-
-fn check_log(
-    folder: &Path,
-    name: &str,
-    shelf: &Shelf<RealDisk>,
-    frames: u64,
-    reached: &dyn Fn(&str, usize, usize),
-) -> Vec<Damage> {
-    let (all, mut damaged) = (shelf.summaries(<[_]>::to_vec), Vec::new());
-    for (done, summary) in all.iter().enumerate() {
-        reached(name, done, all.len());
-        let segment = summary.begin.segment;
-        let (kind, problem, at) = match shelf.check(summary) {
-            Ok(None) => continue,
-            Ok(Some(_)) => (
-                "table",
-                "this derived table is wrong".to_owned(),
-                (0..summary.rows).find(|at| shelf.rows(summary, *at..at + 1).is_err()),
-            ),
-            Err(error) => {
-                let frame =
-                    if let LogError::Damaged { frame, .. } = error { frame } else { summary.begin.frame };
-                let at = shelf
-                    .rows(summary, 0..summary.rows)
-                    .unwrap_or_default()
-                    .iter()
-                    .position(|row| row.frame == frame);
-                (
-                    "seg",
-                    format!(
-                        "heights {} to {} are in it, and some cannot be read",
-                        summary.low,
-                        summary.next - 1
-                    ),
-                    at.map(|at| at as u32),
-                )
-            }
-        };
-        // A running node may have pruned it meanwhile.
-        let is_pruned = || disk(folder, name).is_ok_and(|disk| shelf.is_removed_on(&disk, segment));
-        let block = at.filter(|_| name == BLOCKS).map(|at| Height(summary.low + u64::from(at)));
-        damaged.extend((!is_pruned()).then(|| Damage {
-            file: format!("{name}/{segment:010}.{kind}"),
-            problem,
-            block,
-        }));
-    }
-    let problem = format!("{frames} of the frames in the newest segments cannot be read");
-    damaged.extend((frames > 0).then(|| Damage { file: format!("{name}/"), problem, block: None }));
-    damaged
 }

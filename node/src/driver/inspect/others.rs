@@ -13,11 +13,13 @@ use synod_types::{B256, Genesis, Height};
 
 use super::logs::{Damage, SALT, disk};
 use crate::config::Config;
-use crate::driver::committee::vote_journal::VOTES;
-use crate::driver::start::{INDEX, Node, NodeError, random};
+use crate::driver::committee::seat::vote_journal::VOTES;
+use crate::driver::error::{NodeError, random};
+use crate::driver::start::Node;
+use crate::driver::storage::block_log::BLOCKS;
 use crate::driver::storage::floor::{self, FLOOR};
 use crate::driver::storage::headers::{self, HEADERS};
-use crate::driver::storage::history::BLOCKS;
+use crate::driver::storage::stores::INDEX;
 use crate::identity::{VALIDATOR_KEY_FILE, address_in};
 
 /// The faults of these files. `lowest` is the oldest state from which tables can be made.

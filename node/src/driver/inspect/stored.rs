@@ -11,8 +11,8 @@ use synod_ledger::log::blocks::Record;
 use synod_ledger::log::{FrameNumber, LogError, LogOptions, ReadOnlyLog, Salt};
 use synod_types::{Block, BlockHash, Epoch, Genesis, Height, Transaction};
 
-use crate::driver::committee::old_certificates::decode;
-use crate::driver::storage::history::BLOCKS;
+use crate::driver::committee::proofs::sealed_certificates::decode;
+use crate::driver::storage::block_log::BLOCKS;
 use crate::home::{HomeError, read_genesis};
 
 /// Nothing is written, so nothing needs salt.

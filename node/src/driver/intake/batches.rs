@@ -8,9 +8,9 @@ use alloy_primitives::Bytes;
 use crossbeam_channel::{Receiver, after, never, select};
 use synod_types::codec;
 
+use super::EncodeBatch;
 use super::direct::{Direct, Outgoing, Proposer, Route};
 use super::shared_pool::SharedPool;
-use crate::driver::committee::waiting_message;
 use crate::driver::stop::Stop;
 use crate::network::{Network, Topic};
 
@@ -24,6 +24,7 @@ const RECHECK: Duration = Duration::from_millis(50);
 /// The thread's state.
 pub(super) struct Batches {
     pub(super) network: Network,
+    pub(super) encode: EncodeBatch,
     pub(super) route: Arc<Route>,
     pub(super) pool: Arc<SharedPool>,
 }
@@ -65,7 +66,7 @@ impl Batches {
         let is_worthwhile = direct.is_worthwhile(batch.len(), now);
         let reaches = |proposer: &Proposer| match proposer {
             Proposer::ThisNode => true,
-            Proposer::Peer(peer) => self.network.send_new(*peer, waiting_message(encodings(&batch))),
+            Proposer::Peer(peer) => self.network.send_new(*peer, (self.encode)(encodings(&batch))),
         };
         match proposer.filter(|proposer| is_worthwhile && reaches(proposer)) {
             Some(proposer) => direct.hold(batch, proposer, now),

@@ -48,7 +48,11 @@ struct LastDemand {
 impl DemandReport {
     /// # Errors
     /// The system has no randomness left.
-    pub(super) fn new(pool: Arc<SharedPool>, board: DemandBoard, clock: Clock) -> std::io::Result<Self> {
+    pub(in crate::driver) fn new(
+        pool: Arc<SharedPool>,
+        board: DemandBoard,
+        clock: Clock,
+    ) -> std::io::Result<Self> {
         let mut salt = [0; 8];
         getrandom::fill(&mut salt).map_err(std::io::Error::other)?;
         let waits = Waits { pickup: Pickup::AtOnce, salt: u64::from_be_bytes(salt), round_trip_ms: 0 };
@@ -81,7 +85,7 @@ impl DemandReport {
     }
 
     /// Reports what time alone has changed: a pickup is due, or the base fee has fallen.
-    pub(super) fn tick(&self) {
+    pub(in crate::driver) fn tick(&self) {
         let is_due = self.last().due_at.is_some_and(|at| at <= self.clock.wall());
         if is_due { self.report() } else { self.check_base_fee() }
     }

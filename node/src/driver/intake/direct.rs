@@ -63,7 +63,7 @@ pub(super) struct Direct {
 }
 
 impl Direct {
-    pub(super) fn new(now: Instant) -> Self {
+    pub(in crate::driver) fn new(now: Instant) -> Self {
         Self { held: VecDeque::new(), bytes: 0, recent: VecDeque::new(), distrusts_until: now }
     }
 

@@ -79,6 +79,9 @@ pub(super) struct Intake {
     outgoing: Sender<Vec<Outgoing>>,
 }
 
+/// Makes the direct message in which a committee's nodes send each other transactions.
+pub(super) type EncodeBatch = fn(Vec<Bytes>) -> Bytes;
+
 /// Everything that [`Intake::start`] needs.
 pub(super) struct Parts<'a> {
     pub(super) genesis: &'a Genesis,
@@ -87,6 +90,7 @@ pub(super) struct Parts<'a> {
     /// The chain's tip at the start.
     pub(super) head: &'a Executed,
     pub(super) network: &'a Network,
+    pub(super) encode: EncodeBatch,
     /// Where ordering reads how much waits.
     pub(super) board: DemandBoard,
     pub(super) clock: Clock,
@@ -105,7 +109,7 @@ impl Intake {
     /// # Errors
     /// The system has no thread or randomness left.
     pub(super) fn start(parts: Parts<'_>) -> std::io::Result<(Self, IntakeWorkers)> {
-        let Parts { genesis, limits, log, head, network, board, clock, stop } = parts;
+        let Parts { genesis, limits, log, head, network, encode, board, clock, stop } = parts;
         let has_committee = genesis.ordering.has_committee();
         let (outgoing, queued) = bounded(OUTGOING);
         let (submissions, submitted) = bounded(submissions::QUEUE);
@@ -121,6 +125,7 @@ impl Intake {
         let intake = Self { signatures, pool, demand, route: Arc::default(), submissions, running, outgoing };
 
         let batches = Batches {
+            encode,
             network: network.clone(),
             route: Arc::clone(&intake.route),
             pool: Arc::clone(&intake.pool),
@@ -135,11 +140,15 @@ impl Intake {
             stop: stop.clone(),
         };
         let submissions = submissions.spawn(submitted, moves)?;
-        let send = if has_committee { pool_sync::directly } else { pool_sync::by_gossip };
+        let send = if has_committee {
+            pool_sync::directly(network.clone(), encode)
+        } else {
+            pool_sync::by_gossip(network.clone())
+        };
         let pool_sync = PoolSync {
             intake: intake.clone(),
             network: network.clone(),
-            send: send(network.clone()),
+            send,
             has_committee,
             stop: stop.clone(),
         };

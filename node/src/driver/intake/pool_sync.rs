@@ -464,10 +464,8 @@ pub(super) fn by_gossip(network: Network) -> SendBatch {
 }
 
 /// Sends directly, as committee members do.
-pub(super) fn directly(network: Network) -> SendBatch {
-    Box::new(move |peer, batch| {
-        network.send(peer, Class::Transaction, crate::driver::committee::waiting_message(batch))
-    })
+pub(super) fn directly(network: Network, encode: super::EncodeBatch) -> SendBatch {
+    Box::new(move |peer, batch| network.send(peer, Class::Transaction, encode(batch)))
 }
 
 #[cfg(test)]

@@ -86,7 +86,7 @@ pub(super) type Inserted = Result<(VerifiedTransaction, Insertion), Refused>;
 
 impl SharedPool {
     /// An empty pool on this tip. `moved` gets a signal after each new tip.
-    pub(super) fn new(
+    pub(in crate::driver) fn new(
         genesis: &Genesis,
         limits: PoolLimits,
         head: &Executed,

@@ -27,7 +27,7 @@ pub(in crate::driver) struct SignatureCheck {
 }
 
 impl SignatureCheck {
-    pub(super) fn new(
+    pub(in crate::driver) fn new(
         verifier: Verifier,
         pool: Arc<SharedPool>,
         demand: Arc<DemandReport>,

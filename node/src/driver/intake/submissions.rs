@@ -22,7 +22,7 @@ use crate::mempool::verify::Busy;
 use crate::mempool::{BlockRoom, Insertion, Waiting};
 
 /// How many submissions may wait for this thread. More are refused as busy.
-pub(super) const QUEUE: usize = 8_192;
+pub(in crate::driver) const QUEUE: usize = 8_192;
 /// The most transactions in one entry of the queue for gossip.
 const OUTGOING_GROUP: usize = 128;
 /// A transaction is heavy if a block has gas for fewer than this many of it.
@@ -33,7 +33,7 @@ const ORDINARY_GAS: u64 = 100_000;
 /// A client's transaction, and where the answer goes.
 pub(super) struct Submission {
     pub(super) transaction: Transaction,
-    pub(super) reply: oneshot::Sender<Result<Submitted, Refused>>,
+    pub(in crate::driver) reply: oneshot::Sender<Result<Submitted, Refused>>,
 }
 
 /// The result of a submission.
@@ -97,14 +97,14 @@ async fn answered(
 
 /// The thread's state.
 pub(super) struct Submissions {
-    pub(super) intake: Intake,
-    pub(super) log: PoolLog,
+    pub(in crate::driver) intake: Intake,
+    pub(in crate::driver) log: PoolLog,
     /// One for ordinary transactions, and one for heavy ones. Blocks take few of those, and the others pass them in
     /// the pool, so they must not wait behind them here.
     pub(super) backlogs: [Backlog<Submission>; 2],
     /// Whether the backlog is limited. On a mined chain long waits are normal, and fees decide what stays in the pool.
     pub(super) is_paced: bool,
-    pub(super) stop: Stop,
+    pub(in crate::driver) stop: Stop,
     /// Never sends. It is dropped when the thread ends.
     pub(super) _running: watch::Sender<()>,
 }
@@ -114,7 +114,7 @@ impl Submissions {
     ///
     /// # Errors
     /// The system has no thread left.
-    pub(super) fn spawn(
+    pub(in crate::driver) fn spawn(
         self,
         submitted: Receiver<Submission>,
         moves: Receiver<()>,

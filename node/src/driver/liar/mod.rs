@@ -10,8 +10,6 @@
 //! - `words`: the false form of each ordering's messages, signed with the member's own key.
 //! - `outlet`: sends them. `selection`: leaves out payments. [`falsified`]: wrong answers to nodes that
 //!   catch up.
-//! - `twin`: a second node with the member's key.
-//! - `votes`: the vote journal of a member that has lied. It never votes with that journal as an honest member.
 //!
 //! A node that does not lie runs none of this.
 
@@ -19,12 +17,9 @@ mod outlet;
 mod selection;
 #[cfg(test)]
 mod tests;
-mod twin;
-mod votes;
-mod words;
+pub(super) mod words;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::path::PathBuf;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -33,48 +28,38 @@ use synod_consensus_core::agreement::{Agreement, Message};
 use synod_consensus_core::committee::{Limits, MemberIndex};
 
 use self::outlet::LyingOutlet;
-pub(super) use self::selection::FalseSelection;
-pub use self::votes::{has_lied, is_lying, void_votes};
+use self::selection::FalseSelection;
 use self::words::{Lies as _, Voice, falsify};
+use super::committee::catch_up::questions::Answer;
+use super::committee::execution::SelectionFilter;
+use super::committee::seat::vote_journal::VoteJournal;
+use super::committee::wire::outlet::CommitteeOutlet;
+use super::ordering::OrderingThread;
 use crate::attack::Attack;
-use crate::config::Config;
-use crate::driver::committee::fetch::Answer;
-use crate::driver::committee::outlet::CommitteeOutlet;
-use crate::driver::committee::vote_journal::VoteJournal;
-use crate::driver::ordering::OrderingThread;
-use crate::driver::start::NodeError;
-use crate::driver::stop::Stop;
-use crate::driver::storage::disk::NodeDisk;
 
 /// After how many other messages an old one is sent again.
 const REPEATED_AFTER: usize = 60;
 /// How often each member is asked for another leader.
 const DEMAND_MS: u64 = 50;
 
-/// The folder with a node's vote journal, and the thread of its twin. All but lying members use their own folder,
-/// and have no twin.
-///
-/// # Errors
-/// The disk failed, or the system has no port or thread left.
-pub(super) fn prepare(node: &Config, stop: &Stop) -> Result<(PathBuf, Option<JoinHandle<()>>), NodeError> {
-    let Some(attack) = node.p2p.attack else { return Ok((node.folder.clone(), None)) };
-    let lies = void_votes(&node.folder)?;
-    let twin = (attack == Attack::Twins).then(|| twin::spawn(node, &lies, stop)).transpose()?;
-    Ok((lies, twin))
-}
-
 /// Starts the ordering thread of a member that lies.
 ///
 /// # Errors
 /// The system has no thread left.
 pub(super) fn spawn(
-    ordering: OrderingThread<Agreement, VoteJournal, CommitteeOutlet<NodeDisk>>,
+    ordering: OrderingThread<Agreement, VoteJournal, CommitteeOutlet>,
     attack: Attack,
 ) -> std::io::Result<JoinHandle<()>> {
     tracing::warn!(%attack, "THIS MEMBER LIES: it {}", attack.does());
     let OrderingThread { replica, journal, outlet, inbox, clock, status, stop, successor } = ordering;
     let outlet = LyingOutlet::new(outlet, Liar::new(attack));
     OrderingThread { replica, journal, outlet, inbox, clock, status, stop, successor }.spawn()
+}
+
+/// How the transactions that this member proposes are changed.
+pub(super) fn selection_filter(attack: Attack) -> Option<SelectionFilter> {
+    let mut lie = FalseSelection::of(attack)?;
+    Some(Box::new(move |selected| lie.change(selected)))
 }
 
 /// How this node's answers to nodes that catch up are changed.

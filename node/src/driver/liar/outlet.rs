@@ -9,17 +9,16 @@ use tokio::sync::mpsc;
 
 use super::Liar;
 use super::words::Voice;
-use crate::driver::committee::outlet::CommitteeOutlet;
 use crate::driver::committee::wire::Writer;
+use crate::driver::committee::wire::outlet::CommitteeOutlet;
 use crate::driver::ordering::Outlet;
-use crate::driver::storage::disk::NodeDisk;
 
 /// How many messages may be held back. Beyond that, they are lost.
 const HELD_BACK: usize = 64;
 
 /// The outlet of a member that lies.
 pub(super) struct LyingOutlet {
-    honest: CommitteeOutlet<NodeDisk>,
+    honest: CommitteeOutlet,
     liar: Liar,
     began: Instant,
     /// Messages that leave later, in the order of their times.
@@ -35,7 +34,7 @@ struct Late {
 
 impl LyingOutlet {
     /// Must be called within the node's runtime.
-    pub(super) fn new(honest: CommitteeOutlet<NodeDisk>, liar: Liar) -> Self {
+    pub(in crate::driver) fn new(honest: CommitteeOutlet, liar: Liar) -> Self {
         let (later, held_back) = mpsc::channel(HELD_BACK);
         tokio::spawn(send_late(honest.writer.clone(), held_back));
         Self { honest, liar, began: Instant::now(), later }

@@ -14,7 +14,7 @@ const LARGE_BYTES: usize = 300 * 1024;
 
 /// The lie, and what it remembers.
 #[derive(Debug)]
-pub(in crate::driver) enum FalseSelection {
+pub(super) enum FalseSelection {
     /// Leaves out the first sender that it sees.
     Censor(Option<Address>),
     /// Proposes the first transaction that it sees again and again, and counts how often.
@@ -22,7 +22,7 @@ pub(in crate::driver) enum FalseSelection {
 }
 
 impl FalseSelection {
-    pub(in crate::driver) fn of(attack: Attack) -> Option<Self> {
+    pub(super) fn of(attack: Attack) -> Option<Self> {
         match attack {
             Attack::Censor => Some(Self::Censor(None)),
             Attack::Stuffing => Some(Self::Stuffing(None, 0)),
@@ -31,7 +31,7 @@ impl FalseSelection {
     }
 
     /// Changes the transactions that this member would propose.
-    pub(in crate::driver) fn change(&mut self, selected: &mut Vec<VerifiedTransaction>) {
+    pub(super) fn change(&mut self, selected: &mut Vec<VerifiedTransaction>) {
         let Some(first) = selected.first() else { return };
         match self {
             Self::Censor(left_out) => {

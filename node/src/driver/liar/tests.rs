@@ -15,8 +15,9 @@ use synod_types::{B256, BlockHash, Epoch, Position, SecretKey, Slot, UnixMillis}
 
 use super::*;
 use crate::driver::committee::fixture::{Four, genesis};
-use crate::driver::committee::keys::OwnKeys;
 use crate::driver::committee::seat::commands::{begin_seat, prepare_rejoin};
+use crate::driver::committee::seat::keys::OwnKeys;
+use crate::driver::committee::seat::voided::{has_lied, is_lying, void_votes};
 use crate::driver::committee::seat::{Opened, OwnSeat};
 
 /// How many blocks each honest member must have.

@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use alloy_primitives::Bytes;
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::{Body, Job, Outcome, ProofOfWork};
-use synod_ledger::disk::Disk;
 use synod_ledger::execution::Proposal;
 use synod_ledger::log::LogError;
 use synod_ledger::log::blocks::BlockLogError;
@@ -15,15 +14,14 @@ use tokio::sync::{oneshot, watch};
 
 use super::templates::{Templates, pays};
 use super::time::chain_ahead;
-use crate::driver::answers::views;
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
-
+use crate::driver::views;
 use crate::mempool::BlockRoom;
 use crate::rpc::TemplateBase;
 use crate::rpc::types::TemplateView;
 
 /// A task that ordering gives to the ledger under proof of work.
-pub(super) enum Task {
+pub(in crate::driver) enum Task {
     /// Execute, append and commit a block. The answer is `Executed` or `Refused`.
     Append {
         position: Position,
@@ -45,26 +43,22 @@ pub(super) enum Task {
 }
 
 /// The worker under proof of work.
-pub(super) struct Mining {
+pub(in crate::driver) struct Mining {
     /// The block that templates build on. Updated when it changes.
-    pub(super) base: watch::Sender<Option<TemplateBase>>,
+    pub(in crate::driver) base: watch::Sender<Option<TemplateBase>>,
     /// The templates that outside miners have.
-    pub(super) templates: Arc<Mutex<Templates>>,
+    pub(in crate::driver) templates: Arc<Mutex<Templates>>,
     /// The address for the own miner's rewards. `None` when this node does not mine.
-    pub(super) reward_to: Option<Address>,
+    pub(in crate::driver) reward_to: Option<Address>,
 }
 
-type MiningContext<D> = LedgerContext<D, ProofOfWork>;
+type MiningContext = LedgerContext<ProofOfWork>;
 
-impl<D> Worker<D> for Mining
-where
-    D: Disk + Send + 'static,
-    D::File: Send + Sync,
-{
+impl Worker for Mining {
     type Protocol = ProofOfWork;
     type Task = Task;
 
-    fn carry_out(&mut self, task: Task, context: &mut MiningContext<D>) -> Result<(), ExecutionError> {
+    fn carry_out(&mut self, task: Task, context: &mut MiningContext) -> Result<(), ExecutionError> {
         match task {
             Task::Append { position, body } => append(position, &body, context),
             Task::Rewind { to } => rewind(to, context),
@@ -84,11 +78,7 @@ where
     }
 }
 
-fn append<D>(position: Position, body: &[u8], context: &mut MiningContext<D>) -> Result<(), ExecutionError>
-where
-    D: Disk + Send + 'static,
-    D::File: Send + Sync,
-{
+fn append(position: Position, body: &[u8], context: &mut MiningContext) -> Result<(), ExecutionError> {
     let block = Block::from_bytes(body).map_err(ExecutionError::InvalidBlock)?;
     let checked = context.checked(block.transactions.clone());
     match context.ledger.append(&block, &checked) {
@@ -110,11 +100,7 @@ where
     }
 }
 
-fn rewind<D>(to: BlockHash, context: &mut MiningContext<D>) -> Result<(), ExecutionError>
-where
-    D: Disk + Send + 'static,
-    D::File: Send + Sync,
-{
+fn rewind(to: BlockHash, context: &mut MiningContext) -> Result<(), ExecutionError> {
     let rewound = context.ledger.rewind(&to)?;
     let height = context.ledger.head().height();
     tracing::info!(%to, %height, blocks = rewound.blocks.len(), replayed = rewound.replayed, "rewound");
@@ -128,11 +114,7 @@ where
     Ok(())
 }
 
-fn load<D>(block_hash: BlockHash, context: &MiningContext<D>) -> Result<(), ExecutionError>
-where
-    D: Disk + Send + 'static,
-    D::File: Send + Sync,
-{
+fn load(block_hash: BlockHash, context: &MiningContext) -> Result<(), ExecutionError> {
     // A block in a damaged old segment is fetched again, and is missing until then.
     let block = match context.chain.block(block_hash) {
         Err(HistoryError::Log(BlockLogError::Log(
@@ -146,11 +128,7 @@ where
 }
 
 impl Mining {
-    fn start<D: Disk<File: Send + Sync> + Send + 'static>(
-        &mut self,
-        job: Job,
-        context: &mut MiningContext<D>,
-    ) {
+    fn start(&mut self, job: Job, context: &mut MiningContext) {
         let Job::Assemble { parent, height, bits, earliest } = job else { return };
         let base = TemplateBase { parent, height, bits, earliest };
         if let Some(reward_to) = self.reward_to
@@ -161,11 +139,7 @@ impl Mining {
         self.base.send_replace(Some(base));
     }
 
-    fn template_for<D: Disk<File: Send + Sync> + Send + 'static>(
-        &mut self,
-        reward_to: Address,
-        context: &mut MiningContext<D>,
-    ) -> Option<TemplateView> {
+    fn template_for(&mut self, reward_to: Address, context: &mut MiningContext) -> Option<TemplateView> {
         let base = self.base.borrow().clone()?;
         let (block, receipts) = build(&base, reward_to, context)?;
         let reward = context.ledger.rules().pow.reward_at(base.height.0);
@@ -176,15 +150,11 @@ impl Mining {
 }
 
 /// An unsolved block on `base`, or `None` if that is no longer the tip, or the clock is too early.
-fn build<D>(
+fn build(
     base: &TemplateBase,
     reward_to: Address,
-    context: &mut MiningContext<D>,
-) -> Option<(Block, Vec<synod_types::Receipt>)>
-where
-    D: Disk + Send + 'static,
-    D::File: Send + Sync,
-{
+    context: &mut MiningContext,
+) -> Option<(Block, Vec<synod_types::Receipt>)> {
     if context.ledger.head().hash != base.parent
         || chain_ahead(&context.chain, context.clock.wall()).is_some()
     {

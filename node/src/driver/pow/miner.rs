@@ -10,7 +10,8 @@ use alloy_primitives::U256;
 use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::{Body, Outcome, ProofOfWork, Target};
-use synod_types::{Block, Header, codec, hash::sha256};
+use synod_types::hash::sha256;
+use synod_types::{Block, Header, codec};
 
 use crate::miner::{Job, JobId, Kernel, Miner, MinerError, Report, Settings, Share, Snapshot, Solution};
 
@@ -24,19 +25,19 @@ pub(super) struct OpenTemplate {
 
 impl OpenTemplate {
     /// The template of an unsolved block.
-    pub(super) fn new(block: Block) -> Self {
+    pub(in crate::driver) fn new(block: Block) -> Self {
         let mut prefix = codec::encode(&block.commitment);
         prefix.truncate(prefix.len() - 8);
         Self { block, prefix }
     }
 
     /// The unsolved block.
-    pub(super) fn block(&self) -> &Block {
+    pub(in crate::driver) fn block(&self) -> &Block {
         &self.block
     }
 
     /// The header with this extra nonce, and with the template's time and nonce.
-    pub(super) fn header(&self, extra_nonce: u64) -> Header {
+    pub(in crate::driver) fn header(&self, extra_nonce: u64) -> Header {
         let commitment = sha256(&[&self.prefix, &extra_nonce.to_be_bytes()]);
         Header { commitment, ..self.block.header }
     }
@@ -65,7 +66,7 @@ pub(super) struct MinerFigures {
 }
 
 /// The miner and its current job.
-pub(super) struct OwnMiner {
+pub(in crate::driver) struct OwnMiner {
     miner: Miner,
     current: Current,
     found: Arc<AtomicU64>,
@@ -81,7 +82,7 @@ impl OwnMiner {
     ///
     /// # Errors
     /// [`MinerError`].
-    pub(super) fn start(
+    pub(in crate::driver) fn start(
         threads: usize,
         salt: u32,
         ordering: Sender<Input<ProofOfWork>>,

@@ -9,17 +9,15 @@
 //! - `wire`: turns bytes into checked messages, and back. `outlet`: carries out ordering's effects.
 //! - `execution`: appends and rewinds blocks, and builds templates.
 //! - `miner`: the node's own miner. `templates`: work for outside miners. `time`: clocks that jump.
-//! - `side`: answers the RPC's questions about mining. `start`: starts all of these.
+//! - `side`: answers the RPC's questions about mining.
 
-mod execution;
-mod miner;
-mod outlet;
-mod side;
-mod start;
+pub(super) mod execution;
+pub(super) mod miner;
+pub(super) mod outlet;
+pub(super) mod side;
 mod templates;
-mod time;
-mod wire;
+pub(super) mod time;
+pub(super) mod wire;
 
-pub(super) use side::MiningSide;
-pub(super) use start::start;
-pub(super) use time::chain_ahead;
+pub(super) use self::side::MiningSide;
+pub(super) use self::time::chain_ahead;

@@ -14,22 +14,22 @@ use super::miner::OwnMiner;
 use super::wire::{TipBits, Writer};
 use crate::driver::execution::Command;
 use crate::driver::ordering::Outlet;
-use crate::driver::storage::past::LostWork;
+use crate::driver::storage::lost_blocks::LostWork;
 
 /// The outlet of a node under proof of work.
-pub(super) struct PowOutlet {
+pub(in crate::driver) struct PowOutlet {
     /// Sends to peers.
-    pub(super) writer: Writer,
+    pub(in crate::driver) writer: Writer,
     /// Commands for the ledger's thread.
-    pub(super) commands: Sender<Command<Task>>,
+    pub(in crate::driver) commands: Sender<Command<Task>>,
     /// The node's own miner.
-    pub(super) miner: Option<Arc<OwnMiner>>,
+    pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
     /// The tip's difficulty, for the code that judges gossip.
-    pub(super) tip_bits: TipBits,
+    pub(in crate::driver) tip_bits: TipBits,
     /// How often settled blocks were reversed.
-    pub(super) reversals: Arc<AtomicU64>,
+    pub(in crate::driver) reversals: Arc<AtomicU64>,
     /// Nothing is mined while this lasts.
-    pub(super) lost_work: Option<LostWork>,
+    pub(in crate::driver) lost_work: Option<LostWork>,
 }
 
 impl PowOutlet {

@@ -7,7 +7,6 @@ use std::time::Duration;
 use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::{Outcome, ProofOfWork};
-use synod_ledger::disk::Disk;
 use synod_types::{Address, U256, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
@@ -32,22 +31,22 @@ const TAKING: Duration = Duration::from_secs(8);
 /// Mining, as the RPC reads it.
 pub(in crate::driver) struct MiningSide {
     /// Solutions, for ordering.
-    pub(super) answers: Sender<Input<ProofOfWork>>,
+    pub(in crate::driver) answers: Sender<Input<ProofOfWork>>,
     /// Commands for the ledger's thread.
-    pub(super) commands: Sender<Command<Task>>,
+    pub(in crate::driver) commands: Sender<Command<Task>>,
     /// The block that templates build on.
-    pub(super) base: watch::Receiver<Option<TemplateBase>>,
+    pub(in crate::driver) base: watch::Receiver<Option<TemplateBase>>,
     /// The templates that outside miners have.
-    pub(super) templates: Arc<Mutex<Templates>>,
-    pub(super) miner: Option<Arc<OwnMiner>>,
-    pub(super) reversals: Arc<AtomicU64>,
+    pub(in crate::driver) templates: Arc<Mutex<Templates>>,
+    pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
+    pub(in crate::driver) reversals: Arc<AtomicU64>,
 }
 
 impl MiningSide {
     /// A template for an outside miner. With `wait_for_change_of`, waits until that template is outdated.
-    pub(in crate::driver) async fn template<D: Disk>(
+    pub(in crate::driver) async fn template(
         &self,
-        chain: &Chain<D>,
+        chain: &Chain,
         clock: Clock,
         reward_to: Address,
         wait_for_change_of: Option<String>,
@@ -90,9 +89,9 @@ impl MiningSide {
 
     /// Checks an outside miner's solution (extra nonce, time and nonce), and hands its block to ordering. It is accepted
     /// once that block is on the chain.
-    pub(in crate::driver) async fn solve<D: Disk>(
+    pub(in crate::driver) async fn solve(
         &self,
-        chain: &Chain<D>,
+        chain: &Chain,
         template_id: &str,
         numbers: (u64, u32, u32),
         now: UnixMillis,

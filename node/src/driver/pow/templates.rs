@@ -30,7 +30,7 @@ struct Issued {
 
 /// The templates that were handed out.
 #[derive(Default)]
-pub(super) struct Templates {
+pub(in crate::driver) struct Templates {
     issued: VecDeque<Issued>,
     next: u64,
     /// The tip on which a solution was last accepted, and until when that blocks others.

@@ -5,7 +5,6 @@ use std::time::Duration;
 use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::ProofOfWork;
-use synod_ledger::disk::Disk;
 use synod_types::{Height, UnixMillis};
 
 use crate::diagnosis;
@@ -21,7 +20,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 const JUMP_MS: u64 = 2_000;
 
 /// The problem of a node whose clock is too early for a block on its tip.
-pub(in crate::driver) fn chain_ahead<D: Disk>(chain: &Chain<D>, now: UnixMillis) -> Option<Concern> {
+pub(in crate::driver) fn chain_ahead(chain: &Chain, now: UnixMillis) -> Option<Concern> {
     let (head, genesis) = (chain.reader().head(), chain.reader().genesis());
     let tip = head.time().seconds();
     let tip_is_valid_at = tip.saturating_sub(genesis.pow.future_limit_seconds.into());
@@ -38,7 +37,7 @@ pub(in crate::driver) fn chain_ahead<D: Disk>(chain: &Chain<D>, now: UnixMillis)
 
 /// Asks for a new template whenever the clock jumps. Ordering's timers do not follow the wall clock, so it would go on
 /// waiting for a time that has come.
-pub(super) async fn follow_jumps(clock: Clock, ordering: Sender<Input<ProofOfWork>>) {
+pub(in crate::driver) async fn follow_jumps(clock: Clock, ordering: Sender<Input<ProofOfWork>>) {
     let offset_ms = || clock.wall().0.saturating_sub(clock.now().0 / 1_000);
     let mut known = offset_ms();
     loop {

@@ -25,7 +25,7 @@ const EASIER_LIMIT: u64 = 64;
 
 /// The compact target of the tip, shared with the code that judges gossip.
 #[derive(Debug, Clone, Default)]
-pub(super) struct TipBits(Arc<AtomicU32>);
+pub(in crate::driver) struct TipBits(Arc<AtomicU32>);
 
 impl TipBits {
     /// Updates the tip's target.
@@ -45,19 +45,19 @@ impl TipBits {
 }
 
 /// The reading side.
-pub(super) struct Reader<D> {
-    pub(super) events: NetworkEvents,
+pub(in crate::driver) struct Reader<D> {
+    pub(in crate::driver) events: NetworkEvents,
     /// For verdicts and demerits.
-    pub(super) network: Network,
+    pub(in crate::driver) network: Network,
     /// Names and numbers of peers.
-    pub(super) peers: PeerTable,
+    pub(in crate::driver) peers: PeerTable,
     /// The settings for checks.
-    pub(super) config: pow::Config,
+    pub(in crate::driver) config: pow::Config,
     /// The tip's difficulty.
-    pub(super) tip_bits: TipBits,
-    pub(super) ordering: Sender<Input<ProofOfWork>>,
+    pub(in crate::driver) tip_bits: TipBits,
+    pub(in crate::driver) ordering: Sender<Input<ProofOfWork>>,
     /// Where messages about transactions go.
-    pub(super) transactions: D,
+    pub(in crate::driver) transactions: D,
 }
 
 impl<D: TransactionHandler> Reader<D> {
@@ -65,7 +65,7 @@ impl<D: TransactionHandler> Reader<D> {
     ///
     /// # Errors
     /// The system has no thread left.
-    pub(super) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
+    pub(in crate::driver) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("wire".to_owned()).spawn(move || {
             while let Some(event) = self.events.blocking_recv() {
                 self.take(event);
@@ -162,10 +162,10 @@ impl<D: TransactionHandler> Reader<D> {
 
 /// The writing side: sends what ordering asks for.
 #[derive(Clone)]
-pub(super) struct Writer {
-    pub(super) network: Network,
+pub(in crate::driver) struct Writer {
+    pub(in crate::driver) network: Network,
     /// Names and numbers of peers.
-    pub(super) peers: PeerTable,
+    pub(in crate::driver) peers: PeerTable,
 }
 
 impl Writer {

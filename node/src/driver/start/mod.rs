@@ -23,58 +23,61 @@
 //! members' addresses, ask peers for evidence, tell peers this node's height, measure links and disks, and look for a
 //! next key. [`crate::run`] has the threads of the process itself.
 //!
-//! - [`opening`]: opens the block log. [`stores`]: opens the ledger. [`progress`]: how far these are.
-//! - [`recovery`]: fetches what the ledger needs and the folder has lost.
-//! - [`parts`]: what an ordering starts with. [`servers`]: the RPC and the server for miners.
-//! - [`error`]: why a start fails.
+//! - [`opening`]: opens the block log. [`progress`]: how far the start is.
+//! - [`recovery`]: fetches what the ledger needs and the folder has lost. [`waiting`]: the node meanwhile.
+//! - [`committee`], [`pow`]: start an ordering from its [`parts`]. [`twin`]: a liar's second node.
+//! - [`servers`]: the RPC and the server for miners.
 
-mod error;
+mod committee;
 mod node;
 mod opening;
 mod parts;
+mod pow;
 mod progress;
 mod recovery;
 mod servers;
-mod stores;
+mod twin;
+pub(super) mod waiting;
 
 use std::sync::Arc;
 
 use prometheus_client::registry::Registry;
-use synod_consensus_core::pow::Rules;
+use synod_consensus_core::agreement::Agreement;
+use synod_consensus_core::pow::{ProofOfWork, Rules};
 use synod_types::genesis::Ordering;
 use synod_types::{Genesis, SecretKey};
 
-pub use self::error::NodeError;
 pub use self::node::Node;
-use self::opening::peer_addresses;
-pub(super) use self::opening::{Opening, network_config};
-use self::parts::OrderingQueues;
-pub(super) use self::parts::{Parts, Running, Shared, Workers, prove_through};
+pub(super) use self::opening::network_config;
+use self::opening::{Opening, peer_addresses};
+use self::parts::{Parts, Running, Workers};
 use self::progress::Progress;
 use self::servers::Servers;
-use self::stores::Stores;
-pub(super) use self::stores::{INDEX, INDEX_COPY, open_ledger, open_stores};
 use super::answers::NodeBackend;
 use super::chain::Chain;
 use super::clock::Clock;
-use super::committee;
-use super::committee::keys::OwnKeys;
+use super::committee::changes::allowlist;
+use super::committee::proofs::epoch_ends::first_committee;
+use super::committee::seat::keys::OwnKeys;
+use super::committee::wire::waiting_message;
+use super::error::{NodeError, random};
 use super::guard::Guard;
 use super::intake::{self, Intake, IntakeWorkers};
-use super::ordering::DemandBoard;
+use super::ordering::{self, DemandBoard, Inbox, Inputs};
 use super::peers::PeerTable;
-use super::stop::Stop;
-use super::storage::disk::{NodeDisk, rename_durably};
+use super::shared::Shared;
+use super::stop::{Stop, spawn_until_stop};
+use super::storage::disk::rename_durably;
+use super::storage::stores::Stores;
 use crate::attack::Attack;
 use crate::config::Config;
-use crate::faults;
 use crate::home::Home;
 use crate::identity::{self, Password};
-use crate::lean_genesis;
 use crate::mempool::journal::{JournalError, PoolLog};
 use crate::network::{self, Network};
 use crate::serving::descriptors::Shares;
 use crate::web::WebServer;
+use crate::{faults, lean_genesis};
 
 /// A node that starts.
 pub type Starting = std::pin::Pin<Box<dyn Future<Output = Result<Node, NodeError>> + Send>>;
@@ -100,7 +103,7 @@ impl Node {
                 Rules::new(&genesis.pow, &block.header)?;
             }
             _ => {
-                committee::first_committee(&genesis)?;
+                first_committee(&genesis)?;
             }
         }
         peer_addresses(config)?;
@@ -131,7 +134,7 @@ impl Node {
         let chain = Arc::new(Chain::new(stores.ledger.reader(), stores.blocks.clone(), &headers));
 
         let mut settings = startup.opening().network()?;
-        settings.door = committee::allowlist::at_start(&chain, settings.key.name(), &keys);
+        settings.door = allowlist::at_start(&chain, settings.key.name(), &keys);
         let mut registry = Registry::default();
         let (network, events) = network::start(settings, &mut registry).await?;
 
@@ -219,16 +222,25 @@ impl<'a> Startup<'a> {
             opened => opened?,
         };
         let head = stores.ledger.head();
-        let limits = config.pool.limits();
-        let parts =
-            intake::Parts { genesis, limits, log, head: &head, network, board, clock: self.clock, stop };
+        let (limits, encode) = (config.pool.limits(), waiting_message);
+        let parts = intake::Parts {
+            genesis,
+            limits,
+            log,
+            head: &head,
+            network,
+            encode,
+            board,
+            clock: self.clock,
+            stop,
+        };
         let (intake, workers) = Intake::start(parts).map_err(NodeError::System)?;
         let restored = intake.restore(recovered.transactions);
         tracing::info!(height = %head.height(), block = %head.hash, restored, "the ledger is open");
         Ok((intake, workers))
     }
 
-    fn backend(&self, shared: &Shared, running: Running) -> NodeBackend<NodeDisk> {
+    fn backend(&self, shared: &Shared, running: Running) -> NodeBackend {
         NodeBackend {
             config: self.config.clone(),
             chain: Arc::clone(&shared.chain),
@@ -288,7 +300,7 @@ impl<'a> Startup<'a> {
 }
 
 /// A guard over the threads and tasks of ordering, the intake and the miner.
-fn guard_parts(backend: &NodeBackend<NodeDisk>, ordering: Workers, intake: IntakeWorkers) -> Guard {
+fn guard_parts(backend: &NodeBackend, ordering: Workers, intake: IntakeWorkers) -> Guard {
     let mut guard = Guard::default();
     guard.threads(ordering.threads.into_iter().chain(intake.threads));
     ordering.tasks.into_iter().for_each(|(name, task)| guard.task(name, task));
@@ -301,17 +313,44 @@ fn guard_parts(backend: &NodeBackend<NodeDisk>, ordering: Workers, intake: Intak
     guard
 }
 
-pub(super) fn spawn_until_stop(stop: Stop, task: impl Future<Output = ()> + Send + 'static) {
-    tokio::spawn(async move {
-        tokio::select! {
-            () = task => {}
-            _ = stop.stopped() => {}
-        }
-    });
+/// The queues into ordering. The pool needs them before ordering starts.
+pub(super) enum OrderingQueues {
+    Pow(Inputs<ProofOfWork>, Inbox<ProofOfWork>),
+    Committee(Inputs<Agreement>, Inbox<Agreement>),
 }
 
-pub(super) fn random<const N: usize>() -> Result<[u8; N], NodeError> {
-    let mut bytes = [0; N];
-    getrandom::fill(&mut bytes).map_err(|error| NodeError::System(std::io::Error::other(error)))?;
-    Ok(bytes)
+impl OrderingQueues {
+    pub(super) fn new(ordering: Ordering) -> Result<Self, NodeError> {
+        match ordering {
+            Ordering::Pow => {
+                let (inputs, inbox) = ordering::queues();
+                Ok(Self::Pow(inputs, inbox))
+            }
+            Ordering::Pbft
+            | Ordering::Paxos
+            | Ordering::Zab
+            | Ordering::FastPaxos
+            | Ordering::Bpcon
+            | Ordering::EPaxos => {
+                let (inputs, inbox) = ordering::queues();
+                Ok(Self::Committee(inputs, inbox))
+            }
+            unknown => Err(NodeError::Ordering(unknown)),
+        }
+    }
+
+    pub(super) fn demand(&self) -> DemandBoard {
+        match self {
+            Self::Pow(inputs, _) => inputs.demand.clone(),
+            Self::Committee(inputs, _) => inputs.demand.clone(),
+        }
+    }
+
+    /// Starts the ordering that reads these queues.
+    pub(super) fn start(self, parts: Parts<'_>, keys: OwnKeys) -> Result<(Running, Workers), NodeError> {
+        match self {
+            Self::Pow(inputs, inbox) => pow::start(parts, inputs, inbox),
+            Self::Committee(inputs, inbox) => committee::start(parts, keys, inputs, inbox),
+        }
+    }
 }

@@ -15,7 +15,7 @@ const FAILED_PATIENCE: Duration = Duration::from_secs(20);
 
 /// A running node.
 pub struct Node {
-    pub(super) stop: Stop,
+    pub(in crate::driver) stop: Stop,
     pub(super) home: Home,
     pub(in crate::driver) network: Network,
     pub(super) servers: Servers,

@@ -5,12 +5,12 @@ use synod_ledger::log::{LogOptions, Salt};
 use synod_types::{Genesis, SecretKey};
 
 use super::progress::Progress;
-use super::{NodeError, random};
 use crate::config::Config;
+use crate::driver::error::{NodeError, random};
+use crate::driver::storage::block_log::BLOCKS;
+use crate::driver::storage::cut;
 use crate::driver::storage::disk::NodeDisk;
-use crate::driver::storage::history::BLOCKS;
 use crate::driver::storage::open::open_own_log;
-use crate::driver::storage::repair::cut;
 use crate::home::Home;
 use crate::network::{NetworkConfig, NetworkKey, NetworkLimits, PeerAddress};
 use crate::rpc::RpcConfig;

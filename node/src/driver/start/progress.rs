@@ -20,7 +20,7 @@ pub(super) struct Progress(watch::Sender<String>, Arc<Mutex<Instant>>);
 
 impl Progress {
     /// For a node that has just begun to start.
-    pub(super) fn new() -> Self {
+    pub(in crate::driver) fn new() -> Self {
         Self(watch::channel("the node is starting".to_owned()).0, Arc::new(Mutex::new(Instant::now())))
     }
 

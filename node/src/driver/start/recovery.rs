@@ -8,13 +8,16 @@ use synod_ledger::snapshot::SnapshotError;
 use synod_ledger::{BlockHistory, LoggedHistory, OpenError};
 use synod_types::{Header, Height};
 
-use super::stores::{self, Stores};
-use super::{NodeError, Startup};
-use crate::driver::committee::keys::OwnKeys;
-use crate::driver::storage::history::SharedBlocks;
+use super::{Startup, waiting};
+use crate::driver::committee::seat::keys::OwnKeys;
+use crate::driver::error::NodeError;
+use crate::driver::maintenance::peers::Peers;
+use crate::driver::maintenance::segment;
+use crate::driver::storage::block_log::SharedBlocks;
+use crate::driver::storage::headers;
 use crate::driver::storage::jobs::Failed;
-use crate::driver::storage::repair::{self, Peers, segment};
-use crate::driver::storage::{headers, past};
+use crate::driver::storage::moved_log::plan_move;
+use crate::driver::storage::stores::{self, Stores};
 use crate::network::KeyProof;
 
 impl Startup<'_> {
@@ -48,7 +51,7 @@ impl Startup<'_> {
                     tracing::error!("no whole snapshot fits the block log: the node syncs again");
                     let [base, tip] =
                         [heights.start, heights.end].map(|next| Height(next.0.saturating_sub(1)));
-                    past::plan_move(&config.folder, base, tip)?;
+                    plan_move(&config.folder, base, tip)?;
                 }
                 None => return Err(error),
             }
@@ -92,7 +95,7 @@ impl Startup<'_> {
     ) -> Result<(), NodeError> {
         let mut settings = self.opening().network()?;
         settings.door.pass = KeyProof::new(settings.genesis, settings.key.name(), &keys.all());
-        Box::pin(repair::before_start(self.opening(), settings, Arc::new(attempt))).await?;
+        Box::pin(waiting::before_start(self.opening(), settings, Arc::new(attempt))).await?;
         self.web.show(Arc::default(), self.progress.readiness());
         Ok(())
     }

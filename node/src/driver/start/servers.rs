@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use prometheus_client::registry::Registry;
 
-use super::{NodeError, Opening, random};
+use super::opening::Opening;
 use crate::config::Config;
 use crate::driver::answers::{HealthFigures, MinersFigures, NodeBackend, NodeFigures};
+use crate::driver::error::{NodeError, random};
 use crate::driver::guard::Guard;
-use crate::driver::storage::disk::NodeDisk;
 use crate::getwork::GetworkServer;
 use crate::rpc::{Backend, RpcServer};
 use crate::serving::descriptors::Shares;
@@ -24,7 +24,7 @@ impl Servers {
     /// Starts the servers, and switches the web server from the start's progress to the node's own state.
     pub(super) async fn start(
         opening: Opening<'_>,
-        backend: Arc<NodeBackend<NodeDisk>>,
+        backend: Arc<NodeBackend>,
         mut registry: Registry,
     ) -> Result<Self, NodeError> {
         let rpc = RpcServer::start(opening.rpc(), Arc::clone(&backend)).await?;
@@ -46,7 +46,7 @@ impl Servers {
         }
     }
 
-    pub(super) async fn stop(self) {
+    pub(in crate::driver) async fn stop(self) {
         self.rpc.stop().await;
         if let Some(getwork) = self.getwork {
             getwork.stop().await;

@@ -1,12 +1,14 @@
 //! The node's disk: a locked folder of files. A test network may run it without syncs, or make it full on purpose.
 
+use std::fs;
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use synod_ledger::disk::{Disk, DiskError, DiskFile, Operation, RealDisk, RealFile};
 
-use crate::driver::start::NodeError;
+use crate::driver::error::NodeError;
 use crate::faults;
 
 /// Makes the folder if it is missing, and locks it.
@@ -147,11 +149,26 @@ impl DiskFile for NodeFile {
 pub(in crate::driver) fn rename_durably(
     from: &Path,
     to: &Path,
-) -> Result<(), crate::driver::start::NodeError> {
+) -> Result<(), crate::driver::error::NodeError> {
     let sync = |path: &Path| std::fs::File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all();
     let renamed = std::fs::rename(from, to).and_then(|()| sync(to)).and_then(|()| sync(from));
-    renamed.map_err(|error| crate::driver::start::NodeError::Folder {
+    renamed.map_err(|error| crate::driver::error::NodeError::Folder {
         path: from.to_owned(),
         problem: error.to_string(),
     })
+}
+
+pub(in crate::driver) fn failed(path: &Path) -> impl Fn(std::io::Error) -> NodeError {
+    move |error| NodeError::Folder { path: path.to_owned(), problem: error.to_string() }
+}
+
+pub(super) fn write_text(path: &Path, text: &str) -> Result<(), NodeError> {
+    synod_files::write::replace(path, text.as_bytes()).map_err(failed(path))
+}
+
+pub(in crate::driver) fn read_text(path: &Path) -> Result<Option<String>, NodeError> {
+    match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        read => Ok(Some(String::from_utf8_lossy(&read.map_err(failed(path))?).into_owned())),
+    }
 }

@@ -10,9 +10,9 @@ use synod_ledger::{BlockHistory, Floor};
 use synod_types::hash::sha256;
 use synod_types::{Height, UnixMillis};
 
-use super::past;
+use super::disk::write_text;
 use crate::config::{Keep, StorageConfig};
-use crate::driver::start::NodeError;
+use crate::driver::error::NodeError;
 
 pub(in crate::driver) const FLOOR: &str = "floor";
 
@@ -29,7 +29,7 @@ pub(in crate::driver) fn read(folder: &Path) -> Option<Floor> {
 }
 
 pub(in crate::driver) fn write(folder: &Path, floor: Floor) -> Result<(), NodeError> {
-    if read(folder) == Some(floor) { Ok(()) } else { past::write(&folder.join(FLOOR), &line(floor)) }
+    if read(folder) == Some(floor) { Ok(()) } else { write_text(&folder.join(FLOOR), &line(floor)) }
 }
 
 /// Raises it, from any thread.

@@ -11,8 +11,8 @@ use synod_ledger::log::blocks::Tip;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Header, Height};
 
-use super::past::failed;
-use crate::driver::start::NodeError;
+use super::disk::failed;
+use crate::driver::error::NodeError;
 
 pub(in crate::driver) const HEADERS: &str = "headers";
 

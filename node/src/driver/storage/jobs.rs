@@ -25,17 +25,19 @@ pub(in crate::driver) struct Job {
 
 const ROOM: &str =
     "free some space if the disk lacks it; the node tries again by itself, and its log says more";
-pub(super) const FETCH_OR_IMPORT: &str = "connect it to a node that has these blocks (p2p.peers of node.toml, or --peer); \
+pub(in crate::driver) const FETCH_OR_IMPORT: &str = "connect it to a node that has these blocks (p2p.peers of node.toml, or --peer); \
     without one, stop it, move blocks/ away, and run `synod chain import` with an archive";
 
 impl Job {
-    pub(super) const COMPACTION: Self = Self::new("compaction", "merge its tables", ROOM).urgent();
-    pub(super) const TABLES: Self = Self::new("tables", "rebuild a damaged table", ROOM).urgent();
-    pub(super) const SEGMENTS: Self = Self::new("segments", "mend its old blocks", FETCH_OR_IMPORT).urgent();
-    pub(super) const SEALING: Self = Self::new("sealing", "seal and check its full segments", ROOM);
-    pub(super) const SNAPSHOTS: Self = Self::new("snapshots", "make or check a snapshot", ROOM);
-    pub(super) const PRUNING: Self = Self::new("pruning", "remove old blocks", ROOM);
-    pub(super) const EPOCHS: Self = Self::new(
+    pub(in crate::driver) const COMPACTION: Self = Self::new("compaction", "merge its tables", ROOM).urgent();
+    pub(in crate::driver) const TABLES: Self = Self::new("tables", "rebuild a damaged table", ROOM).urgent();
+    pub(in crate::driver) const SEGMENTS: Self =
+        Self::new("segments", "mend its old blocks", FETCH_OR_IMPORT).urgent();
+    pub(in crate::driver) const SEALING: Self =
+        Self::new("sealing", "seal and check its full segments", ROOM);
+    pub(in crate::driver) const SNAPSHOTS: Self = Self::new("snapshots", "make or check a snapshot", ROOM);
+    pub(in crate::driver) const PRUNING: Self = Self::new("pruning", "remove old blocks", ROOM);
+    pub(in crate::driver) const EPOCHS: Self = Self::new(
         "epochs",
         "prove its earlier committees",
         "connect it to a node that has the whole chain; `synod chain peers` shows whom it asks",
@@ -75,7 +77,7 @@ impl Jobs {
     }
 
     /// Runs a job, unless it pauses after a failure.
-    pub(super) fn run(&self, job: Job, work: impl FnOnce() -> Result<(), Failed>) {
+    pub(in crate::driver) fn run(&self, job: Job, work: impl FnOnce() -> Result<(), Failed>) {
         let begun = Instant::now();
         if self.failures().get(&job).is_none_or(|failure| failure.retry_at <= begun) {
             self.note(job, work(), begun);
@@ -83,7 +85,7 @@ impl Jobs {
     }
 
     /// Notes how a try has ended.
-    pub(super) fn note(&self, job: Job, result: Result<(), Failed>, begun: Instant) {
+    pub(in crate::driver) fn note(&self, job: Job, result: Result<(), Failed>, begun: Instant) {
         let (mut failures, now) = (self.failures(), Instant::now());
         let before = failures.remove(&job);
         let Err(reason) = result.map_err(|error| error.to_string()) else { return };
@@ -116,6 +118,9 @@ impl Jobs {
         Job::ALL.map(|job| (job.name, failures.get(&job).map_or(0, |one| one.since.elapsed().as_secs() + 1)))
     }
 }
+
+/// The pause after everything was scrubbed.
+pub(in crate::driver) const ROUND_PAUSE: Duration = Duration::from_secs(24 * 3_600);
 
 #[cfg(test)]
 mod tests {

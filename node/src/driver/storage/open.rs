@@ -2,17 +2,19 @@
 
 use synod_ledger::disk::{Folders, RealFolders};
 use synod_ledger::indexed_height;
-use synod_ledger::log::blocks::{BlockLog, BlockLogError, OpenedBlocks, finish_replacement, open_shelf};
-use synod_ledger::log::{LogError, LogOptions, Salt};
+use synod_ledger::log::blocks::{BlockLog, BlockLogError, OpenedBlocks, finish_replacement};
 use synod_types::{Genesis, Height};
 
-use super::disk::{NodeDisk, open_disk};
-use super::history::BLOCKS;
-use super::past::{self, LostWork};
-use super::repair::{cut, segment};
+use super::block_log::{BLOCKS, open_log};
+use super::cut;
+use super::disk::NodeDisk;
+use super::log_copy::adopt_copy;
+use super::lost_blocks::{LostWork, note_loss};
+use super::moved_log::move_if_planned;
+use super::stores::{INDEX, INDEX_COPY};
 use crate::config::Config;
 use crate::driver::clock::Clock;
-use crate::driver::start::{INDEX, INDEX_COPY, NodeError, random};
+use crate::driver::error::NodeError;
 
 /// Opens the node's block log, after whatever a crash has left to do. A damaged tail is cut. If blocks may be lost, that is
 /// noted first.
@@ -24,10 +26,10 @@ pub(in crate::driver) fn open_own_log(
     let folders = RealFolders(config.folder.clone());
     finish_replacement(&folders, BLOCKS)?;
     folders.remove_folder(INDEX_COPY).map_err(BlockLogError::from)?;
-    segment::adopt_copy(config, genesis)?;
-    past::move_if_planned(&config.folder)?;
+    adopt_copy(config, genesis)?;
+    move_if_planned(&config.folder)?;
     let note_loss = |had: Option<Height>| match had.max(indexed_height(&config.folder.join(INDEX))) {
-        _ if genesis.ordering.has_committee() => past::note_loss(&config.folder, Clock::start().wall()),
+        _ if genesis.ordering.has_committee() => note_loss(&config.folder, Clock::start().wall()),
         Some(had) => LostWork::note(&config.folder, Clock::start().wall(), had),
         None => Ok(()),
     };
@@ -54,30 +56,4 @@ pub(in crate::driver) fn open_own_log(
             }
         }
     }
-}
-
-/// Opens a block log in the node's folder. Full segments that are not shelved yet, as in the folder of an earlier release,
-/// are shelved first: `shelving` is told how many bytes are done.
-pub(in crate::driver) fn open_log(
-    config: &Config,
-    genesis: &Genesis,
-    name: &str,
-    shelving: &mut dyn FnMut(u64),
-) -> Result<OpenedBlocks<NodeDisk>, NodeError> {
-    let (disk, options) =
-        (open_disk(&config.folder.join(name), config.storage.sync)?, LogOptions::blocks(Salt(random()?)));
-    let is_mined = !genesis.ordering.has_committee();
-    let shelf = open_shelf(disk.clone(), options, is_mined).map_err(BlockLogError::from)?;
-    loop {
-        match shelf.shelve_next() {
-            Ok(true) => shelving(
-                u64::from(shelf.seam().segment - shelf.floor().segment) * u64::from(options.segment_bytes),
-            ),
-            // Opening finds the damage, and needs no room.
-            Ok(false) | Err(LogError::Damaged { .. }) => break,
-            Err(LogError::Disk(error)) if error.is_no_space() => break,
-            Err(error) => return Err(BlockLogError::from(error).into()),
-        }
-    }
-    Ok(BlockLog::open_shelved(disk, options, shelf)?)
 }

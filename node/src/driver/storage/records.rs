@@ -9,31 +9,11 @@ use synod_ledger::disk::Disk;
 use synod_ledger::log::{FrameLog, LogError, LogOptions, Opened, create, open};
 use synod_types::codec;
 
+use crate::driver::error::RecordsError;
 use crate::driver::ordering::RecordJournal;
 
 /// The largest group of records, in bytes. The largest segment holds as much.
 const GROUP_LIMIT: usize = 64 * 1024 * 1024;
-
-/// Why the journal cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum RecordsError {
-    /// The log cannot be read or written.
-    #[error(transparent)]
-    Log(#[from] LogError),
-    /// Frames in its middle are damaged, so this node no longer knows what it promised (GEN-3).
-    #[error("the votes log is damaged in its middle: {0}")]
-    Damaged(String),
-    /// A frame passed its checks but holds no records: another version wrote it.
-    #[error("the votes log holds records that this version cannot read: {0}")]
-    Undecodable(String),
-}
-
-impl RecordsError {
-    /// Whether the files are damaged, rather than the disk or the version wrong.
-    pub(in crate::driver) fn is_damage(&self) -> bool {
-        matches!(self, Self::Damaged(_) | Self::Log(LogError::Unreadable { .. } | LogError::Exists { .. }))
-    }
-}
 
 /// The open journal.
 #[derive(Debug)]

@@ -125,7 +125,7 @@ impl Contacts {
     }
 
     /// The question to a peer, with what is known here already.
-    pub(super) fn question(&self) -> Vec<u8> {
+    pub(in crate::driver) fn question(&self) -> Vec<u8> {
         let has = |(member, known): (&PublicKey, &Known)| Has {
             member: *member,
             counter: known.signed.contact.counter,
@@ -195,7 +195,7 @@ impl Contacts {
     }
 
     /// The members to keep a connection to: all of them for a member, some for a follower.
-    pub(super) fn peers(&self, own: PeerName, record: &EpochRecord) -> Vec<LearntPeer> {
+    pub(in crate::driver) fn peers(&self, own: PeerName, record: &EpochRecord) -> Vec<LearntPeer> {
         if !self.0.learns {
             return Vec::new();
         }

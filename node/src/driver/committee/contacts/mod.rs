@@ -25,14 +25,13 @@ use synod_consensus_core::committee::MemberIndex;
 use synod_types::B256;
 use synod_types::committee::EpochRecord;
 
-pub(in crate::driver) use book::Contacts;
-pub(super) use task::Acquainting;
-
+pub(in crate::driver) use self::book::Contacts;
+use self::statement::{ADDRESSES, Links};
+pub(in crate::driver) use self::task::Acquainting;
 use super::epoch::Current;
-use super::keys::OwnKeys;
+use super::seat::keys::OwnKeys;
 use crate::config::P2pConfig;
 use crate::network::{Endpoint, Network, PeerName};
-use statement::{ADDRESSES, Links};
 
 /// The parts of this node's own contact.
 pub(in crate::driver) struct Own {
@@ -42,7 +41,7 @@ pub(in crate::driver) struct Own {
 }
 
 impl Own {
-    pub(super) fn new(keys: OwnKeys, config: &P2pConfig, network: &Network) -> Self {
+    pub(in crate::driver) fn new(keys: OwnKeys, config: &P2pConfig, network: &Network) -> Self {
         let places = if config.learn { announced(config, network) } else { Vec::new() };
         let addresses = places.iter().map(ToString::to_string).collect();
         Self { keys, peer: network.name(), addresses }

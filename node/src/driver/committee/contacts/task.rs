@@ -25,17 +25,17 @@ const OLD_RELEASE: Duration = Duration::from_secs(60);
 type Answered = (PeerName, Result<Bytes, RequestError>);
 
 /// The task that exchanges contacts.
-pub(in crate::driver::committee) struct Acquainting {
-    pub(in crate::driver::committee) contacts: Contacts,
-    pub(in crate::driver::committee) network: Network,
-    pub(in crate::driver::committee) now: Now,
-    pub(in crate::driver::committee) clock: Clock,
-    pub(in crate::driver::committee) stop: Stop,
+pub(in crate::driver) struct Acquainting {
+    pub(in crate::driver) contacts: Contacts,
+    pub(in crate::driver) network: Network,
+    pub(in crate::driver) now: Now,
+    pub(in crate::driver) clock: Clock,
+    pub(in crate::driver) stop: Stop,
 }
 
 impl Acquainting {
     /// Runs until the node stops.
-    pub(in crate::driver::committee) async fn run(self) {
+    pub(in crate::driver) async fn run(self) {
         let mut ticks = tokio::time::interval(PAUSE);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut asked, mut answers) = (BTreeMap::new(), JoinSet::new());

@@ -11,7 +11,7 @@ use synod_types::{B256, Epoch, PublicKey, SecretKey};
 use super::statement::{Contact, Links, SignedContact};
 use super::{Contacts, Own};
 use crate::driver::committee::fixture::Four;
-use crate::driver::committee::keys::OwnKeys;
+use crate::driver::committee::seat::keys::OwnKeys;
 use crate::network::PeerName;
 
 const GENESIS: B256 = B256::repeat_byte(1);

@@ -10,8 +10,8 @@ use synod_types::{Address, Epoch, PublicKey};
 
 use super::files::{self, OUTDATED};
 use super::rule::{Facts, MadeFor, Memory, Seat};
-use crate::driver::committee::vote_journal::{Owner, Stored, VOTES};
-use crate::driver::start::NodeError;
+use super::vote_journal::{Owner, Stored, VOTES};
+use crate::driver::error::NodeError;
 use crate::driver::storage::disk::NodeDisk;
 use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, VALIDATOR_KEY_FILE};
 

@@ -13,9 +13,9 @@ use synod_types::Address;
 
 use super::before_write;
 use super::rule::{MadeFor, Notes};
-use crate::driver::committee::vote_journal::{Owner, Stored, VOTES};
-use crate::driver::liar;
-use crate::driver::start::NodeError;
+use super::voided::has_lied;
+use super::vote_journal::{Owner, Stored, VOTES};
+use crate::driver::error::NodeError;
 use crate::driver::storage::disk::rename_durably;
 use crate::files::{self, FileError};
 use crate::rpc::types::NoVote;
@@ -31,7 +31,7 @@ const NOTE_LIMIT: usize = 1024;
 /// The notes in a node's `votes/`, or why it has no journal that could count.
 pub(super) fn read_notes(folder: &Path) -> Result<Notes, NoVote> {
     let votes = folder.join(VOTES);
-    if liar::has_lied(folder) {
+    if has_lied(folder) {
         return Err(NoVote::Lied);
     }
     if !votes.is_dir() {

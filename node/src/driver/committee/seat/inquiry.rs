@@ -16,9 +16,8 @@ use tokio::time::{Instant, sleep};
 use super::OwnSeat;
 use crate::driver::chain::Chain;
 use crate::driver::committee::epoch::Now;
-use crate::driver::committee::membership::ask_signed;
+use crate::driver::committee::questions::ask_signed;
 use crate::driver::stop::Stop;
-use crate::driver::storage::disk::NodeDisk;
 use crate::network::{Network, PeerName, RequestError};
 
 /// How long a member waits for answers at most, ...
@@ -34,28 +33,28 @@ const REST: u32 = 10;
 
 /// The end of the wait for answers.
 #[derive(Clone)]
-pub(in crate::driver::committee) struct Inquired(Receiver<()>);
+pub(in crate::driver) struct Inquired(Receiver<()>);
 
 impl Inquired {
     /// The wait ends when the sender is dropped.
-    pub(in crate::driver::committee) fn new() -> (Sender<()>, Self) {
+    pub(in crate::driver) fn new() -> (Sender<()>, Self) {
         let (sender, receiver) = crossbeam_channel::bounded(0);
         (sender, Self(receiver))
     }
 
     /// Blocks until the node may sign, or is stopping.
-    pub(in crate::driver::committee) fn wait(&self) {
+    pub(in crate::driver) fn wait(&self) {
         let _ = self.0.recv();
     }
 }
 
 /// The task that asks.
-pub(in crate::driver::committee) struct Inquiry {
-    pub(in crate::driver::committee) seat: OwnSeat,
-    pub(in crate::driver::committee) chain: Arc<Chain<NodeDisk>>,
-    pub(in crate::driver::committee) now: Now,
-    pub(in crate::driver::committee) network: Network,
-    pub(in crate::driver::committee) stop: Stop,
+pub(in crate::driver) struct Inquiry {
+    pub(in crate::driver) seat: OwnSeat,
+    pub(in crate::driver) chain: Arc<Chain>,
+    pub(in crate::driver) now: Now,
+    pub(in crate::driver) network: Network,
+    pub(in crate::driver) stop: Stop,
 }
 
 #[derive(Default)]
@@ -67,7 +66,7 @@ struct Questions {
 
 impl Inquiry {
     /// Runs until the node stops. `waiting` is the sender of [`Inquired`].
-    pub(in crate::driver::committee) async fn run(self, waiting: Sender<()>) {
+    pub(in crate::driver) async fn run(self, waiting: Sender<()>) {
         let (mut questions, mut until) = (Questions::default(), Instant::now() + PATIENCE);
         while Instant::now() < until && !self.stop.is_stopping() {
             self.ask_peers(&mut questions, TICK).await;

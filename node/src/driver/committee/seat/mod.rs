@@ -1,18 +1,22 @@
 //! This node's seat in the committee: a key and an incarnation, and the journal that lets it sign for them (GEN-3).
 //!
 //! - `rule`: whether the node may sign. The start, each new epoch, readiness, the commands and the doctor all go by it.
+//! - `keys`: the present and the next one. `vote_journal`: the promises. `voided`: the journal of a member that has lied.
 //! - `files`: the notes in `votes/`. `commands`: what operators' commands do to a folder.
 //! - `inquiry`: asks peers for this member's signatures.
 //! - `model`: a seeded operator who makes backups, restores them, and changes keys, on this code.
 
 pub(in crate::driver) mod commands;
 mod files;
-pub(super) mod inquiry;
+pub(in crate::driver) mod inquiry;
+pub(in crate::driver) mod keys;
 #[cfg(test)]
 mod model;
 mod rule;
 #[cfg(test)]
 mod tests;
+pub(in crate::driver) mod voided;
+pub(in crate::driver) mod vote_journal;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -24,10 +28,10 @@ use synod_consensus_core::committee::{Certificate, Committee, Signer};
 use synod_types::address::address_of;
 use synod_types::{Address, B256, Epoch, Height, SecretKey};
 
+use self::keys::OwnKeys;
 use self::rule::{Facts, MadeFor, Memory, Seat};
-use super::keys::OwnKeys;
-use super::vote_journal::{Owner, Stored, VOTES, VoteJournal};
-use crate::driver::start::NodeError;
+use self::vote_journal::{Owner, Stored, VOTES, VoteJournal};
+use crate::driver::error::NodeError;
 use crate::rpc::types::NoVote;
 
 /// The seat. Clones share it.
@@ -74,7 +78,7 @@ pub(in crate::driver) struct Opened {
 
 /// Whether a node would vote with one of its keys in the next epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Offer {
+pub(in crate::driver) enum Offer {
     /// It has no journal for the key.
     None,
     /// It has a journal whose incarnation an older release does not tell.
@@ -109,7 +113,7 @@ impl OwnSeat {
     }
 
     /// Begins the inquiry, after the start has entered its epoch. `found` is from [`Opened`], and `height` as in [`Facts`].
-    pub(super) fn begin_inquiry(&self, found: Option<Owner>, height: Option<Height>) {
+    pub(in crate::driver) fn begin_inquiry(&self, found: Option<Owner>, height: Option<Height>) {
         let mut state = lock(&self.0.state);
         (state.at_start, state.height, state.is_inquiring) = (found, height, true);
     }

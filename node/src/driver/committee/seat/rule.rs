@@ -23,7 +23,7 @@ use synod_types::committee::Member;
 use synod_types::{Address, Epoch, Height};
 
 use super::is_mutant;
-use crate::driver::committee::vote_journal::Owner;
+use super::vote_journal::Owner;
 use crate::rpc::types::NoVote;
 
 /// A member's place in a committee.

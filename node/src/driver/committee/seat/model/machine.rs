@@ -13,12 +13,12 @@ use synod_types::{BlockHash, Epoch, Height, Position, PublicKey, SecretKey, Slot
 use tempfile::TempDir;
 
 use super::{GENESIS, may_write};
-use crate::driver::committee::keys::OwnKeys;
 use crate::driver::committee::seat::commands::{RejoinError, begin_seat, note_next_key, prepare_rejoin};
+use crate::driver::committee::seat::keys::OwnKeys;
+use crate::driver::committee::seat::vote_journal::VOTES;
 use crate::driver::committee::seat::{Offer, Opened, OwnSeat};
-use crate::driver::committee::vote_journal::VOTES;
+use crate::driver::error::NodeError;
 use crate::driver::ordering::RecordJournal;
-use crate::driver::start::NodeError;
 use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, VALIDATOR_KEY_FILE};
 use crate::rpc::types::{NoVote, Remedy};
 

@@ -24,7 +24,7 @@ use synod_types::{B256, Epoch, Height, PublicKey, SecretKey};
 
 use self::machine::{Backup, Restore};
 pub(super) use self::machine::{Machine, attestation};
-use crate::driver::start::NodeError;
+use crate::driver::error::NodeError;
 use crate::rpc::types::Remedy;
 
 pub(super) const GENESIS: B256 = B256::repeat_byte(1);

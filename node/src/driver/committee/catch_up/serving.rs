@@ -1,0 +1,114 @@
+//! Serves headers, blocks and snapshots to peers.
+
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use alloy_primitives::Bytes;
+use crossbeam_channel::{Receiver, select};
+use synod_ledger::snapshot::Snapshots;
+use synod_types::block::HEADER_LENGTH;
+use synod_types::{Block, Height, codec};
+
+use super::questions::{Answer, HEADERS, Offer, Question};
+use crate::driver::chain::Chain;
+use crate::driver::stop::Stop;
+use crate::driver::storage::disk::NodeDisk;
+use crate::network::{PeerName, Reply};
+
+/// The most blocks in one answer.
+const BLOCKS: u32 = 512;
+/// The most bytes of blocks in one answer. A single block may be longer.
+const BLOCKS_BYTES: usize = 4 * 1024 * 1024;
+/// How many questions may wait. The network limits how many of them come from one peer.
+pub(in crate::driver) const QUESTIONS: usize = 64;
+
+/// Answers peers' questions.
+pub(in crate::driver) struct Serving {
+    /// The questions, and where the answers go.
+    pub(in crate::driver) questions: Receiver<(PeerName, Question, Reply)>,
+    pub(in crate::driver) chain: Arc<Chain>,
+    pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
+    /// Changes nothing, except in a member of a test network that lies.
+    pub(in crate::driver) falsified: fn(Answer) -> Answer,
+    /// Ends the node.
+    pub(in crate::driver) stop: Stop,
+}
+
+impl Serving {
+    /// Starts the thread.
+    ///
+    /// # Errors
+    /// The system has no thread left.
+    pub(in crate::driver) fn spawn(self) -> std::io::Result<JoinHandle<()>> {
+        std::thread::Builder::new().name("serving".to_owned()).spawn(move || {
+            loop {
+                select! {
+                    recv(self.questions) -> asked => match asked {
+                        Ok((_, question, reply)) => reply.send((self.falsified)(self.answer(question)).to_bytes()),
+                        Err(_) => return,
+                    },
+                    recv(self.stop.signal()) -> _ => return,
+                }
+            }
+        })
+    }
+
+    fn answer(&self, question: Question) -> Answer {
+        let kept = Height(self.chain.reader().base().0.saturating_add(1));
+        let lowest = match question {
+            Question::Headers { end, count } => {
+                Height(end.0.saturating_sub(u64::from(count.min(HEADERS)).saturating_sub(1)))
+            }
+            Question::Blocks { first } => first,
+            Question::Snapshot | Question::Chunk { .. } | Question::Stand => kept,
+        };
+        if lowest < kept && lowest > Height(0) {
+            return Answer::Pruned(kept);
+        }
+        self.look_up(question).map_or(Answer::None, Answer::Here)
+    }
+
+    fn look_up(&self, question: Question) -> Option<Bytes> {
+        let head = self.chain.reader().head().height();
+        match question {
+            Question::Snapshot => {
+                let manifest = self.snapshots.newest()?;
+                let proof = self.snapshots.proof(manifest.height()).ok()?.into();
+                let offer = Offer { manifest: manifest.to_bytes().into(), proof };
+                Some(codec::encode(&offer).into())
+            }
+            Question::Chunk { height, index } => self.snapshots.chunk(height, index).ok().map(Bytes::from),
+            Question::Headers { end, count } => {
+                let count = u64::from(count.min(HEADERS));
+                if end > head || end.0 < count {
+                    return None;
+                }
+                let heights = end.0 - count + 1..=end.0;
+                let mut bytes = Vec::with_capacity(HEADER_LENGTH * count as usize);
+                for height in heights {
+                    bytes.extend(self.chain.header_at(Height(height))?.to_bytes());
+                }
+                Some(bytes.into())
+            }
+            Question::Blocks { first } => {
+                let mut blocks: Vec<Bytes> = Vec::new();
+                let mut room = BLOCKS_BYTES;
+                for height in (first.0..=head.0).take(BLOCKS as usize) {
+                    let bytes = Bytes::from(self.block(Height(height))?.to_bytes());
+                    if bytes.len() > room && !blocks.is_empty() {
+                        break;
+                    }
+                    room = room.saturating_sub(bytes.len());
+                    blocks.push(bytes);
+                }
+                (!blocks.is_empty()).then(|| codec::encode(&blocks).into())
+            }
+            // The reading thread answers this one itself.
+            Question::Stand => None,
+        }
+    }
+
+    fn block(&self, height: Height) -> Option<Block> {
+        self.chain.reader().block_at(height).ok().flatten()
+    }
+}

@@ -1,0 +1,469 @@
+//! Fetches a snapshot from peers, some of which may lie (PBFT-15, S-B9).
+//!
+//! The node asks one peer after another for its snapshot. An offer counts if its proof leads from the genesis
+//! to its block. Then the chunks are fetched in order, from any peer that has this snapshot, the offering
+//! peer first. There are two kinds of wrong chunk. If it does not match the manifest, the peer that sent it
+//! lied. If it matches the manifest but not the certified state, the peer that sent the manifest lied: the
+//! offer is dropped, with everything that was written. Each lie shows at the first wrong chunk. A peer that
+//! has no snapshot, or a newer one by now, says so and is not blamed. Offers that would save too few blocks
+//! are ignored, so no peer can make the node go back.
+
+use std::collections::BTreeSet;
+
+use alloy_primitives::Bytes;
+use synod_ledger::disk::Disk;
+use synod_ledger::snapshot::{ChunkError, Intake, Manifest, SnapshotError, Snapshots};
+use synod_types::{B256, Genesis, Height, codec};
+
+use super::questions::{ANSWER_LIMIT, Answer, Offer, Question};
+use crate::driver::committee::proofs::snapshot::Proof;
+use crate::network::PeerName;
+
+/// How often all peers are asked for one chunk.
+const ROUNDS: usize = 3;
+/// How many chunks are fetched between two lines in the log.
+const LOG_PACE: u32 = 64;
+
+/// The peers that have snapshots.
+pub(super) trait Servers {
+    /// The peers to ask, the most promising first.
+    fn peers(&self) -> Vec<PeerName>;
+    /// A peer's answer, or `None` if there was none.
+    fn ask(&self, peer: PeerName, question: Question) -> Option<Answer>;
+    /// The peer lied.
+    fn blame(&self, peer: PeerName);
+    /// Waits a little before all peers are asked again. Returns `false` when the node stops.
+    fn pause(&self) -> bool;
+}
+
+/// How fetching an offer's chunks ended.
+enum Ended {
+    Whole,
+    /// The manifest does not describe the certified state.
+    Lie(ChunkError),
+    /// No peer sent a chunk.
+    NobodyLeft,
+    Stopping,
+}
+
+/// Fetches a snapshot at least as high as `lowest` and stores it completely. `None` if no peer has one.
+///
+/// # Errors
+/// The disk failed.
+pub(super) fn fetch_snapshot<S: Servers, D: Disk>(
+    servers: &S,
+    snapshots: &Snapshots<D>,
+    genesis: &Genesis,
+    lowest: Height,
+) -> Result<Option<Manifest>, SnapshotError> {
+    let peers = servers.peers();
+    let mut liars = BTreeSet::new();
+    for peer in &peers {
+        if liars.contains(peer) {
+            continue;
+        }
+        let Some(Answer::Here(bytes)) = servers.ask(*peer, Question::Snapshot) else { continue };
+        let Some((manifest, proof)) = read_offer(&bytes, genesis) else {
+            tracing::warn!(%peer, "a peer offered a snapshot without a valid proof");
+            servers.blame(*peer);
+            liars.insert(*peer);
+            continue;
+        };
+        // An honest peer never offers an epoch's last block. A node that began there would not know the
+        // committee that certified it.
+        if manifest.height() < lowest || manifest.commitment().next_committee != B256::ZERO {
+            continue;
+        }
+        let height = manifest.height();
+        tracing::info!(
+            %peer, %height, chunks = manifest.chunks().len(), bytes = manifest.bytes(), "fetching a snapshot"
+        );
+        let sources: Vec<PeerName> =
+            [*peer].into_iter().chain(peers.iter().copied().filter(|other| other != peer)).collect();
+        match chunks(servers, snapshots, &manifest, &proof, &sources, &mut liars)? {
+            Ended::Whole => return Ok(Some(manifest)),
+            Ended::Stopping => return Ok(None),
+            Ended::NobodyLeft => tracing::warn!(%height, "no peer sent all chunks of the snapshot"),
+            Ended::Lie(error) => {
+                tracing::warn!(%peer, %height, %error, "a peer offered a snapshot that differs from the \
+                                                        certified state");
+                servers.blame(*peer);
+                liars.insert(*peer);
+            }
+        }
+        snapshots.remove(height)?;
+    }
+    Ok(None)
+}
+
+fn read_offer(bytes: &[u8], genesis: &Genesis) -> Option<(Manifest, Bytes)> {
+    let offer: Offer = codec::decode::<_, ANSWER_LIMIT>(bytes).ok()?;
+    let manifest = Manifest::read(&offer.manifest, genesis).ok()?;
+    let proof = Proof::from_bytes(&offer.proof)?;
+    proof.proves(genesis, manifest.height(), manifest.hash()).then_some((manifest, offer.proof))
+}
+
+fn chunks<S: Servers, D: Disk>(
+    servers: &S,
+    snapshots: &Snapshots<D>,
+    manifest: &Manifest,
+    proof: &[u8],
+    sources: &[PeerName],
+    liars: &mut BTreeSet<PeerName>,
+) -> Result<Ended, SnapshotError> {
+    let (mut draft, mut intake) = (snapshots.begin(manifest.height())?, Intake::new(manifest.clone()));
+    let mut without = BTreeSet::new();
+    'chunks: while let Some((index, _)) = intake.next() {
+        let question = Question::Chunk { height: manifest.height(), index };
+        for round in 0..ROUNDS {
+            if round > 0 && !servers.pause() {
+                return Ok(Ended::Stopping);
+            }
+            for peer in sources {
+                if liars.contains(peer) || without.contains(peer) {
+                    continue;
+                }
+                let bytes = match servers.ask(*peer, question) {
+                    Some(Answer::Here(bytes)) => bytes,
+                    Some(_) => {
+                        without.insert(*peer);
+                        continue;
+                    }
+                    None => continue,
+                };
+                match intake.take(&bytes) {
+                    Ok(()) => {
+                        draft.add(&bytes)?;
+                        if index % LOG_PACE == LOG_PACE - 1 {
+                            tracing::info!(
+                                chunk = index + 1,
+                                of = manifest.chunks().len(),
+                                "fetching a snapshot"
+                            );
+                        }
+                        continue 'chunks;
+                    }
+                    Err(ChunkError::Hash) => {
+                        tracing::warn!(%peer, index, "a peer sent a chunk that does not match the manifest");
+                        servers.blame(*peer);
+                        liars.insert(*peer);
+                    }
+                    Err(error) => return Ok(Ended::Lie(error)),
+                }
+            }
+        }
+        return Ok(Ended::NobodyLeft);
+    }
+    match intake.finish() {
+        Ok(manifest) => draft.finish(&manifest, proof).map(|()| Ended::Whole),
+        Err(error) => Ok(Ended::Lie(error)),
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::cell::RefCell;
+    use std::collections::BTreeMap;
+
+    use serde::{Deserialize, Serialize};
+    use synod_consensus_core::committee::{
+        Attestation, Attested, Certificate, Committee, EpochRecord, Signatures, Signer,
+    };
+    use synod_ledger::disk::SimDisk;
+    use synod_ledger::execution::Proposal;
+    use synod_ledger::snapshot::{ChunkName, make};
+    use synod_ledger::{Ledger, MemoryHistory, Options};
+    use synod_types::genesis::Member;
+    use synod_types::hash::sha256;
+    use synod_types::{Address, BlockHash, Commitment, Header, SecretKey, U256, UnixMillis};
+
+    use super::*;
+    use crate::driver::committee::fixture;
+
+    /// The heights of the snapshot's block and of the certified one.
+    const HEIGHT: u64 = 6;
+    const CERTIFIED: u64 = 8;
+    /// Enough accounts for two chunks.
+    const ACCOUNTS: u64 = 17_500;
+
+    fn key(number: u8) -> SecretKey {
+        SecretKey::from_seed(&[number; 32])
+    }
+
+    fn genesis() -> Genesis {
+        let member = |number: u8| Member { name: format!("m{number}"), key: key(number).public() };
+        let account = |number: u64| Address::from_slice(&sha256(&[&number.to_be_bytes()])[12..]);
+        Genesis {
+            members: (1..=4).map(member).collect(),
+            alloc: (0..ACCOUNTS).map(|number| (account(number), U256::from(7))).collect(),
+            ..fixture::genesis()
+        }
+    }
+
+    fn certificate(genesis: &Genesis, height: u64, block_hash: BlockHash, signers: usize) -> Certificate {
+        let committee = Committee::new(genesis.hash(), EpochRecord::first(genesis).unwrap()).unwrap();
+        let position =
+            synod_types::Position { epoch: synod_types::Epoch(0), slot: synod_types::Slot(height) };
+        let statement = Attested { position, height: Height(height), block_hash };
+        let attest = |number: u8| {
+            let signer = Signer::new(&committee, key(number)).unwrap();
+            (signer.index(), Attestation::new(&committee, &signer, statement).signature)
+        };
+        let signed = (1..=4).map(attest).take(signers).collect();
+        Certificate { statement, signatures: Signatures::new(&signed) }
+    }
+
+    /// The data of an honest member.
+    struct World {
+        genesis: Genesis,
+        offer: Offer,
+        proof: Proof,
+        chunks: Vec<Bytes>,
+        manifest: Manifest,
+    }
+
+    fn world() -> World {
+        let genesis = genesis();
+        let mut ledger =
+            Ledger::open(genesis.clone(), MemoryHistory::default(), Options::new([1; 32])).unwrap().0;
+        let mut blocks = Vec::new();
+        for _ in 0..CERTIFIED {
+            let time = UnixMillis(ledger.head().time().0 + 1_000);
+            let (proposer, fee_recipient) = (Address::ZERO, Address::ZERO);
+            let proposal = Proposal { time, proposer, fee_recipient, transactions: Vec::new() };
+            blocks.push(ledger.extend(proposal).unwrap().executed);
+        }
+        let headers = |from: u64, to: u64| -> Vec<Header> {
+            blocks[from as usize..to as usize].iter().map(|block| block.header).collect()
+        };
+        let certified = certificate(&genesis, CERTIFIED, blocks[CERTIFIED as usize - 1].hash, 3);
+        let proof = Proof { ends: Vec::new(), certificate: certified, headers: headers(HEIGHT, CERTIFIED) };
+        let (snapshots, _) = Snapshots::open(SimDisk::new(0), &genesis).unwrap();
+        let block = &blocks[HEIGHT as usize - 1];
+        let manifest = make(&snapshots, &genesis, block, headers(0, HEIGHT), &proof.to_bytes()).unwrap();
+        let chunks = 0..manifest.chunks().len() as u32;
+        let chunks: Vec<Bytes> =
+            chunks.map(|index| snapshots.chunk(Height(HEIGHT), index).unwrap().into()).collect();
+        assert_eq!(chunks.len(), 2);
+        let offer = Offer { manifest: manifest.to_bytes().into(), proof: proof.to_bytes().into() };
+        World { genesis, offer, proof, chunks, manifest }
+    }
+
+    /// A manifest's fields, so that tests can forge one.
+    #[derive(Serialize, Deserialize)]
+    struct Written {
+        format: u32,
+        chain_id: u64,
+        genesis: [u8; 32],
+        headers: Vec<Header>,
+        commitment: Commitment,
+        chunks: Vec<ChunkName>,
+    }
+
+    impl World {
+        /// The offer of a peer whose manifest names these chunks.
+        fn naming(&self, chunks: &[Bytes]) -> Offer {
+            let mut written: Written = codec::decode::<_, ANSWER_LIMIT>(&self.offer.manifest).unwrap();
+            // An endless list repeats a few chunks. Each is hashed once.
+            let mut hashes = std::collections::BTreeMap::new();
+            let name = |bytes: &Bytes| {
+                let hash = *hashes.entry(bytes.as_ptr()).or_insert_with(|| sha256(&[bytes]));
+                ChunkName { hash, length: bytes.len() as u32 }
+            };
+            written.chunks = chunks.iter().map(name).collect();
+            Offer { manifest: codec::encode(&written).into(), ..self.offer.clone() }
+        }
+
+        /// A peer with this offer and these chunks.
+        fn serving(&self, offer: &Offer, chunks: &[Bytes]) -> Server {
+            let (offer, chunks) = (Bytes::from(codec::encode(offer)), chunks.to_vec());
+            Box::new(move |question| match question {
+                Question::Snapshot => Some(Answer::Here(offer.clone())),
+                Question::Chunk { height: Height(HEIGHT), index } => {
+                    Some(chunks.get(index as usize).cloned().map_or(Answer::None, Answer::Here))
+                }
+                _ => Some(Answer::None),
+            })
+        }
+
+        fn honest(&self) -> Server {
+            self.serving(&self.offer, &self.chunks)
+        }
+
+        /// Takes a snapshot from these peers, asked in this order.
+        fn taken(&self, peers: Vec<Server>, lowest: u64) -> Fetched {
+            let disk = SimDisk::new(1);
+            let (snapshots, _) = Snapshots::open(disk.clone(), &self.genesis).unwrap();
+            let peers = (1..).map(|number| PeerName::from_bytes([number; 32])).zip(peers).collect();
+            let crowd = Crowd { peers, blamed: RefCell::default(), asked: RefCell::default() };
+            let taken = fetch_snapshot(&crowd, &snapshots, &self.genesis, Height(lowest)).unwrap();
+            let is_whole = taken.is_some();
+            if is_whole {
+                assert_eq!(taken, Some(self.manifest.clone()));
+                assert_eq!(
+                    snapshots.load(Height(HEIGHT)).unwrap().view().entries().accounts.len(),
+                    ACCOUNTS as usize
+                );
+                let proof = Proof::from_bytes(&snapshots.proof(Height(HEIGHT)).unwrap());
+                assert_eq!(proof.as_ref(), Some(&self.proof));
+            } else {
+                assert_eq!(disk.list().unwrap(), Vec::<String>::new(), "no unfinished snapshot is left");
+            }
+            Fetched { is_whole, blamed: crowd.blamed.into_inner(), asked: crowd.asked.into_inner() }
+        }
+    }
+
+    type Server = Box<dyn Fn(Question) -> Option<Answer>>;
+
+    struct Crowd {
+        peers: BTreeMap<PeerName, Server>,
+        blamed: RefCell<Vec<u8>>,
+        asked: RefCell<Vec<(u8, Question)>>,
+    }
+
+    /// The outcome.
+    struct Fetched {
+        is_whole: bool,
+        blamed: Vec<u8>,
+        asked: Vec<(u8, Question)>,
+    }
+
+    impl Fetched {
+        fn highest_chunk(&self, peer: u8) -> Option<u32> {
+            let chunks = self.asked.iter().filter(|(asked, _)| *asked == peer);
+            let chunks = chunks.filter_map(|(_, question)| match question {
+                Question::Chunk { index, .. } => Some(*index),
+                _ => None,
+            });
+            chunks.max()
+        }
+    }
+
+    impl Servers for Crowd {
+        fn peers(&self) -> Vec<PeerName> {
+            self.peers.keys().copied().collect()
+        }
+
+        fn ask(&self, peer: PeerName, question: Question) -> Option<Answer> {
+            self.asked.borrow_mut().push((peer.as_bytes()[0], question));
+            self.peers[&peer](question)
+        }
+
+        fn blame(&self, peer: PeerName) {
+            self.blamed.borrow_mut().push(peer.as_bytes()[0]);
+        }
+
+        fn pause(&self) -> bool {
+            true
+        }
+    }
+
+    fn nobody() -> Server {
+        Box::new(|_| Some(Answer::None))
+    }
+
+    fn silent() -> Server {
+        Box::new(|_| None)
+    }
+
+    /// S-B9: whatever the others serve, one honest peer is enough, and only liars are blamed.
+    #[test]
+    fn one_honest_server_is_enough_and_each_lie_is_found_where_it_is_told() {
+        let world = world();
+        let fetched = world.taken(vec![nobody(), silent(), world.honest()], 1);
+        assert_eq!(
+            (fetched.is_whole, fetched.blamed),
+            (true, vec![]),
+            "a peer without a snapshot, or without an answer, has not lied"
+        );
+
+        // Nonsense, and invalid proofs.
+        let unproven = |change: &dyn Fn(&mut Proof)| {
+            let mut proof = world.proof.clone();
+            change(&mut proof);
+            world.serving(&Offer { proof: proof.to_bytes().into(), ..world.offer.clone() }, &world.chunks)
+        };
+        let other = BlockHash(B256::repeat_byte(9));
+        let liars: Vec<Server> = vec![
+            Box::new(|_| Some(Answer::Here(Bytes::from_static(b"nonsense")))),
+            unproven(&|proof| {
+                let hash = proof.certificate.statement.block_hash;
+                proof.certificate = certificate(&world.genesis, CERTIFIED, hash, 2);
+            }),
+            unproven(&|proof| proof.certificate = certificate(&world.genesis, CERTIFIED, other, 3)),
+            unproven(&|proof| proof.headers.truncate(1)),
+            unproven(&|proof| proof.headers.swap(0, 1)),
+            unproven(&|proof| {
+                proof.headers.clear();
+                proof.certificate = certificate(&world.genesis, HEIGHT, other, 3);
+            }),
+        ];
+        let count = liars.len() as u8;
+        let fetched = world.taken(liars.into_iter().chain([world.honest()]).collect(), 1);
+        assert_eq!((fetched.is_whole, fetched.blamed), (true, (1..=count).collect()));
+
+        // A wrong snapshot with a valid certificate. The peer that sent the manifest is found at the first
+        // wrong chunk.
+        for at in 0..2_usize {
+            let mut chunks = world.chunks.clone();
+            let mut bytes = chunks[at].to_vec();
+            let last = bytes.len() - 2;
+            bytes[last] ^= 1;
+            chunks[at] = bytes.into();
+            let liar = world.serving(&world.naming(&chunks), &chunks);
+            let fetched = world.taken(vec![liar, world.honest()], 1);
+            assert_eq!((fetched.is_whole, &fetched.blamed), (true, &vec![1]), "chunk {at}");
+            assert_eq!(fetched.highest_chunk(1), Some(at as u32));
+        }
+
+        // An endless list of chunks ends at the first one that is not in the state. A list that is too short
+        // is refused.
+        let endless: Vec<Bytes> = world.chunks.iter().cycle().take(60_000).cloned().collect();
+        let fetched = world.taken(vec![world.serving(&world.naming(&endless), &endless), world.honest()], 1);
+        assert_eq!((fetched.is_whole, &fetched.blamed, fetched.highest_chunk(1)), (true, &vec![1], Some(2)));
+        let few = &world.chunks[..1];
+        let fetched = world.taken(vec![world.serving(&world.naming(few), few), world.honest()], 1);
+        assert_eq!((fetched.is_whole, &fetched.blamed), (true, &vec![1]));
+    }
+
+    #[test]
+    fn chunks_come_from_whoever_has_them() {
+        let world = world();
+        // A chunk with the wrong index: its sender lied, and the snapshot continues with other peers.
+        let shifted = [&world.chunks[1..], &world.chunks[..1]].concat();
+        let fetched = world.taken(vec![world.serving(&world.offer, &shifted), world.honest()], 1);
+        assert_eq!((fetched.is_whole, &fetched.blamed, fetched.highest_chunk(2)), (true, &vec![1], Some(1)));
+        assert!(!fetched.asked.contains(&(2, Question::Snapshot)), "one manifest was enough");
+        // A peer that replaces its snapshot in the middle.
+        let cut = world.serving(&world.offer, &world.chunks[..1]);
+        let fetched = world.taken(vec![cut, silent(), world.honest()], 1);
+        assert_eq!((fetched.is_whole, fetched.blamed), (true, vec![]));
+        let cut = world.serving(&world.offer, &world.chunks[..1]);
+        let fetched = world.taken(vec![cut, nobody()], 1);
+        assert_eq!((fetched.is_whole, fetched.blamed), (false, vec![]));
+        // A peer that sometimes does not answer.
+        let (answers, honest) = (RefCell::new(0), world.honest());
+        let slow: Server = Box::new(move |question| {
+            *answers.borrow_mut() += 1;
+            if *answers.borrow() % 2 == 0 { None } else { honest(question) }
+        });
+        assert!(world.taken(vec![slow], 1).is_whole);
+    }
+
+    #[test]
+    fn nobody_is_led_down_or_over_an_unknown_committee() {
+        let world = world();
+        let fetched = world.taken(vec![world.honest()], HEIGHT + 1);
+        assert_eq!((fetched.is_whole, fetched.blamed), (false, vec![]), "it would save too few blocks");
+        assert_eq!(fetched.asked, [(1, Question::Snapshot)]);
+        assert!(world.taken(vec![world.honest()], HEIGHT).is_whole);
+        let fetched = world.taken(vec![], 1);
+        assert!(!fetched.is_whole);
+        let abroad = Genesis { salt: B256::repeat_byte(5), ..world.genesis.clone() };
+        assert!(world.proof.proves(&world.genesis, Height(HEIGHT), world.manifest.hash()));
+        assert!(!world.proof.proves(&abroad, Height(HEIGHT), world.manifest.hash()));
+        assert!(!world.proof.proves(&world.genesis, Height(HEIGHT - 1), world.manifest.hash()));
+        assert_eq!(Proof::from_bytes(&[0xff; 100]), None);
+    }
+}

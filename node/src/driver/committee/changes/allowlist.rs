@@ -1,0 +1,40 @@
+//! Whom a closed network admits: the members and the listed nodes of the epoch that this node is in.
+//!
+//! A list holds from the begin of its epoch, and not from the block that changes it. That block's certificate may need the
+//! signature of a member that leaves with it.
+
+use synod_ledger::Executed;
+use synod_ledger::execution::Rules;
+use synod_ledger::execution::lists::Register;
+use synod_types::committee::EpochRecord;
+
+use crate::driver::chain::Chain;
+use crate::driver::committee::seat::keys::OwnKeys;
+use crate::network::{AdmissionPolicy, Allowlist, KeyProof, PeerName};
+
+/// Whom the epoch of `record` admits; `None` for everybody. `rules` and `block` are of that epoch.
+pub(in crate::driver) fn of_epoch(
+    rules: &Rules,
+    block: &Executed,
+    record: &EpochRecord,
+) -> Option<Allowlist> {
+    rules.closed.then(|| Allowlist {
+        nodes: Register::of(&block.view)
+            .nodes
+            .into_values()
+            .map(|(id, _)| PeerName::from_bytes(id.0))
+            .collect(),
+        keys: record.members.iter().map(|member| member.key).collect(),
+    })
+}
+
+/// The policy with which the network starts, before any epoch has begun.
+pub(in crate::driver) fn at_start(chain: &Chain, name: PeerName, keys: &OwnKeys) -> AdmissionPolicy {
+    let (reader, head) = (chain.reader(), chain.reader().head());
+    let Some(record) = reader.record_after(&head) else { return AdmissionPolicy::default() };
+    let (guests, pass) = (
+        of_epoch(&reader.rules_after(&head), &head, &record),
+        KeyProof::new(reader.rules().genesis, name, &keys.all()),
+    );
+    AdmissionPolicy { epoch: record.epoch, guests, pass }
+}

@@ -1,0 +1,249 @@
+//! Whether the members are ready for a change: which orderings each one's release knows, whether it
+//! votes and where it stands, and which members it caught in a lie.
+//!
+//! A member may claim anything about itself, and then only its own vote is missing. What it says of others is
+//! proven: the node that asked checks each proof with the committee of its epoch. The question has a protocol
+//! name of its own, which the first release does not offer, so a member of that release is told apart from one
+//! that is away.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use alloy_primitives::Bytes;
+use serde::{Deserialize, Serialize};
+use synod_consensus_core::agreement::proves;
+use synod_consensus_core::committee::{MemberIndex, Stand};
+use synod_types::genesis::Ordering;
+use synod_types::{PublicKey, codec};
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::candidates::{Seats, ask_seats};
+use super::outlook::{Outlook, Seen, ask_outlook};
+use crate::driver::committee::epoch::{Current, Epochs, Known, Now};
+use crate::driver::committee::proofs::evidence::{Caught, EvidenceFolder, TOLD};
+use crate::driver::committee::reads::stand;
+use crate::driver::committee::seat::OwnSeat;
+use crate::network::{Demerit, Network, PeerName, RequestError, Subject};
+use crate::rpc::types::{
+    CandidateView, CaughtView, ErrorCode, MemberAnswer, ReadinessView, ReadyMemberView, Refusal,
+};
+
+/// The question has no content.
+const QUESTION: &[u8] = &[0];
+/// The longest answer: the proofs have 64 KiB each.
+const ANSWER_LIMIT: usize = 5 * 1024 * 1024;
+/// The most orderings in an answer.
+const ORDERINGS: usize = 64;
+/// How long a member may take. A command that asks waits for 10 s at most.
+const PATIENCE: Duration = Duration::from_secs(4);
+/// The pause before a busy member is asked again.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// A member's answer.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(in crate::driver) struct Told {
+    stand: Stand,
+    orderings: Vec<String>,
+    /// One proof for each liar that it knows.
+    pub(in crate::driver) caught: Vec<Caught>,
+}
+
+/// This node's own answer.
+fn tell(now: &Now, epochs: &impl Known, kept: &EvidenceFolder) -> Told {
+    let committees = Ordering::ALL.into_iter().filter(|ordering| ordering.has_committee());
+    let orderings = committees.map(|ordering| ordering.name().to_owned()).collect();
+    Told { stand: stand(now, epochs), orderings, caught: kept.caught() }
+}
+
+/// The answer to a peer. `None` when the question is malformed.
+pub(in crate::driver) fn answer(
+    question: &[u8],
+    now: &Now,
+    epochs: &impl Known,
+    kept: &EvidenceFolder,
+) -> Option<Bytes> {
+    (question == QUESTION).then(|| codec::encode(&tell(now, epochs, kept)).into())
+}
+
+/// Asks the members.
+pub(in crate::driver) struct Readiness {
+    now: Now,
+    epochs: Epochs,
+    kept: EvidenceFolder,
+    network: Network,
+    seat: OwnSeat,
+    outlook: Outlook,
+    /// One client at a time: each question goes to every member.
+    place: Semaphore,
+}
+
+impl Readiness {
+    pub(in crate::driver) fn new(
+        now: Now,
+        epochs: Epochs,
+        kept: EvidenceFolder,
+        network: Network,
+        seat: OwnSeat,
+        outlook: Outlook,
+    ) -> Self {
+        Self { now, epochs, kept, network, seat, outlook, place: Semaphore::new(1) }
+    }
+
+    /// Every member's answer.
+    ///
+    /// # Errors
+    /// `busy` while another client asks.
+    pub(in crate::driver) async fn ask(&self) -> Result<ReadinessView, Refusal> {
+        let _place = self.place.try_acquire().map_err(|_| {
+            Refusal::new(ErrorCode::Busy, "the members are being asked already")
+                .hint("try again in a few seconds")
+        })?;
+        let current = self.now.current();
+        let mut answers = JoinSet::new();
+        for member in current.committee().indexes() {
+            let (network, current) = (self.network.clone(), Arc::clone(&current));
+            let own =
+                (current.config.me() == Some(member)).then(|| tell(&self.now, &self.epochs, &self.kept));
+            answers.spawn(async move {
+                let told = match own {
+                    Some(own) => Ok(own),
+                    None => match current.members.peer(member) {
+                        Some(peer) => ask(&network, peer).await,
+                        None => Err(MemberAnswer::NotConnected),
+                    },
+                };
+                (member, told)
+            });
+        }
+        let (candidates, mut outlooks) = tokio::join!(self.candidates(), self.outlooks(&current));
+        let told: BTreeMap<MemberIndex, Result<Told, MemberAnswer>> =
+            answers.join_all().await.into_iter().collect();
+        // A node without a vote may have seen a lie, too.
+        let own = self.kept.caught();
+        let caught = told.values().flatten().flat_map(|told| &told.caught).chain(&own);
+        let caught = self.proven(caught);
+        let record = current.committee().record();
+        let member = |(index, told): (MemberIndex, Result<Told, MemberAnswer>)| {
+            let member = &record.members[usize::from(index.0)];
+            // A member that connects between the two questions must not look like one that knows no rules.
+            let told = told.and_then(|told| {
+                outlooks.contains_key(&index).then_some(told).ok_or(MemberAnswer::NotConnected)
+            });
+            let Seen { rules, followers, has_tokens } = outlooks.remove(&index).unwrap_or_default();
+            let (index, name, key) = (index.0, member.name.clone(), member.key);
+            match told {
+                Ok(Told { stand, orderings, .. }) => ReadyMemberView {
+                    index,
+                    name,
+                    key,
+                    answer: MemberAnswer::Answered,
+                    orderings,
+                    votes: stand.votes && stand.epoch == record.epoch,
+                    height: Some(stand.height),
+                    rules,
+                    followers,
+                    has_tokens,
+                },
+                Err(answer) => ReadyMemberView {
+                    index,
+                    name,
+                    key,
+                    answer,
+                    orderings: Vec::new(),
+                    votes: false,
+                    height: None,
+                    rules,
+                    followers,
+                    has_tokens,
+                },
+            }
+        };
+        Ok(ReadinessView {
+            epoch: record.epoch.0,
+            height: self.epochs.tip(),
+            members: told.into_iter().map(member).collect(),
+            caught,
+            without_votes: candidates.iter().filter_map(|one| one.as_ref().err().copied()).collect(),
+            candidates: candidates.into_iter().flatten().collect(),
+        })
+    }
+
+    /// What a change of the rules would meet at each member that answers. An older release knows no rules.
+    async fn outlooks(&self, current: &Current) -> BTreeMap<MemberIndex, Seen> {
+        let mut answers = JoinSet::new();
+        for member in current.committee().indexes() {
+            let (network, peer) = (self.network.clone(), current.members.peer(member));
+            answers.spawn(async move {
+                match ask_outlook(&network, peer?).await {
+                    Err(RequestError::Unsupported) => Some((member, Seen::default())),
+                    seen => Some((member, seen.ok()?)),
+                }
+            });
+        }
+        let own = current.config.me().map(|me| (me, self.outlook.seen()));
+        answers.join_all().await.into_iter().flatten().chain(own).collect()
+    }
+
+    /// The keys that this node and its peers prove to have.
+    async fn candidates(&self) -> Vec<Result<CandidateView, PublicKey>> {
+        let (genesis, own) = (self.now.current().committee().genesis(), self.network.name());
+        let mut answers = JoinSet::new();
+        for peer in self.network.peers() {
+            let network = self.network.clone();
+            answers.spawn(async move { Some((peer.name, ask_seats(&network, peer.name).await.ok()?)) });
+        }
+        let mut nodes: Vec<(PeerName, Seats)> = answers.join_all().await.into_iter().flatten().collect();
+        nodes.push((own, Seats::own(&self.seat, genesis, own, self.epochs.tip())));
+        nodes.iter().flat_map(|(name, node)| node.proven(genesis, *name)).collect()
+    }
+
+    /// The liars whose proofs hold.
+    fn proven<'a>(&self, caught: impl Iterator<Item = &'a Caught>) -> Vec<CaughtView> {
+        let caught: Vec<&Caught> = caught.collect();
+        if caught.is_empty() {
+            return Vec::new();
+        }
+        let genesis = self.now.current().committee().genesis();
+        let committees = self.epochs.committees(genesis, caught.iter().map(|caught| caught.epoch));
+        let mut liars = BTreeMap::<PublicKey, CaughtView>::new();
+        for Caught { epoch, evidence } in caught {
+            let Some(committee) = committees.get(epoch) else { continue };
+            let members = &committee.record().members;
+            let Some(member) = members.get(usize::from(evidence.member.0)) else { continue };
+            if !liars.contains_key(&member.key)
+                && let Some(proves) = proves(evidence, committee)
+            {
+                let view = CaughtView { name: member.name.clone(), key: member.key, epoch: epoch.0, proves };
+                liars.insert(member.key, view);
+            }
+        }
+        liars.into_values().collect()
+    }
+}
+
+/// Asks a peer.
+pub(in crate::driver) async fn ask(network: &Network, peer: PeerName) -> Result<Told, MemberAnswer> {
+    let asking = async {
+        loop {
+            let question = Bytes::from_static(QUESTION);
+            match network.request_about(peer, Subject::Readiness, question).await {
+                Err(RequestError::Busy) => tokio::time::sleep(PAUSE).await,
+                answer => return answer,
+            }
+        }
+    };
+    let answer = timeout(PATIENCE, asking).await.unwrap_or(Err(RequestError::TimedOut));
+    let answer = answer.map_err(|error| match error {
+        RequestError::Unsupported => MemberAnswer::OldRelease,
+        _ => MemberAnswer::NotConnected,
+    })?;
+    let told = codec::decode::<Told, ANSWER_LIMIT>(&answer).ok();
+    let is_bounded = |told: &Told| told.orderings.len() <= ORDERINGS && told.caught.len() <= TOLD;
+    told.filter(is_bounded).ok_or_else(|| {
+        network.demote(peer, Demerit::Invalid);
+        MemberAnswer::NotConnected
+    })
+}

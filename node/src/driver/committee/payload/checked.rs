@@ -1,0 +1,112 @@
+//! The payloads that this node has checked or made lately. When one is decided, it is not decoded and looked up again.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use synod_consensus_core::committee::{Footprint, Payload, Validity};
+use synod_ledger::execution::Proposal;
+use synod_types::B256;
+use synod_types::genesis::Limits;
+
+use super::footprint::footprint_of;
+use super::{check_payload, of_kinds};
+use crate::driver::intake::{DemandReport, SignatureCheck};
+
+/// How many payloads are kept, and how many bytes of them. Beyond either, the oldest goes.
+const PAYLOADS: usize = 32;
+const BYTES: usize = 8 << 20;
+
+/// The payloads' contents, oldest first. Clones share them.
+#[derive(Debug, Clone, Default)]
+pub(in crate::driver) struct CheckedPayloads(Arc<Mutex<VecDeque<Checked>>>);
+
+#[derive(Debug)]
+struct Checked {
+    digest: B256,
+    bytes: usize,
+    content: Proposal,
+}
+
+impl CheckedPayloads {
+    /// Keeps the content of a payload.
+    pub(in crate::driver) fn keep(&self, payload: &Payload, content: Proposal) {
+        let (digest, mut all) = (payload.digest(), self.all());
+        all.retain(|one| one.digest != digest);
+        all.push_back(Checked { digest, bytes: payload.bytes().len(), content });
+        while all.len() > PAYLOADS || all.iter().map(|one| one.bytes).sum::<usize>() > BYTES {
+            all.pop_front();
+        }
+    }
+
+    /// Takes the content of a payload out, if it is kept.
+    pub(in crate::driver) fn take(&self, digest: B256) -> Option<Proposal> {
+        let mut all = self.all();
+        let at = all.iter().position(|one| one.digest == digest)?;
+        all.remove(at).map(|one| one.content)
+    }
+
+    fn all(&self) -> MutexGuard<'_, VecDeque<Checked>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Checks whether a member may vote for a payload: it decodes, fits into a block, and all signatures are
+/// valid. A payload that passes is on its way into a block, so this node need not propose its transactions.
+pub(in crate::driver) struct Payloads {
+    pub(in crate::driver) signatures: Arc<SignatureCheck>,
+    pub(in crate::driver) demand: Arc<DemandReport>,
+    pub(in crate::driver) limits: Limits,
+    /// The kinds of transaction that the epoch takes.
+    pub(in crate::driver) chain: synod_types::transaction::Chain,
+    pub(in crate::driver) checked: CheckedPayloads,
+}
+
+impl std::fmt::Debug for Payloads {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("Payloads")
+    }
+}
+
+impl Validity for Payloads {
+    fn check(&self, payload: &Payload) -> Result<(), String> {
+        let content = check_payload(payload, &self.limits, |transactions| {
+            let verdicts = of_kinds(&self.chain, self.signatures.verify(transactions));
+            self.demand.offered_elsewhere(&verdicts);
+            verdicts
+        })?;
+        self.checked.keep(payload, content);
+        Ok(())
+    }
+
+    fn footprint(&self, payload: &Payload) -> Footprint {
+        footprint_of(payload)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_types::{Address, UnixMillis};
+
+    use super::*;
+
+    /// Keeps payloads of this size, and returns the numbers of those that can be taken afterwards.
+    fn kept(count: u8, bytes: usize) -> Vec<u64> {
+        let (checked, mut digests) = (CheckedPayloads::default(), Vec::new());
+        for number in 0..count {
+            let payload = Payload::new(vec![number; bytes].into()).expect("a payload");
+            let (time, proposer, fee_recipient) = (UnixMillis(number.into()), Address::ZERO, Address::ZERO);
+            checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions: Vec::new() });
+            digests.push(payload.digest());
+        }
+        let taken = digests.into_iter().rev().filter_map(|digest| checked.take(digest));
+        let numbers = taken.map(|content| content.time.0).collect();
+        assert!(checked.all().is_empty());
+        numbers
+    }
+
+    #[test]
+    fn the_newest_payloads_are_kept_within_both_bounds() {
+        assert_eq!(kept(40, 8), (8..40).rev().collect::<Vec<_>>());
+        assert_eq!(kept(4, 3 << 20), [3, 2]);
+    }
+}

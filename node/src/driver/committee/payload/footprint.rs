@@ -1,0 +1,142 @@
+//! The accounts that a payload touches, computed from the payload alone, so that all members get the same
+//! ones. EPaxos orders only payloads that touch the same accounts (EPX-10).
+//!
+//! - A transaction whose gas limit is no higher than its intrinsic gas cannot run code. It touches its sender,
+//!   its recipient, and the account that gets its tip.
+//! - A call with an access list touches the accounts on it. The list may be incomplete, because it forbids no
+//!   other accesses (EIP-2930). Members agree on the blocks even so: then only the order of unconfirmed
+//!   transactions is open (EPX-35).
+//! - A transaction with authorizations (EIP-7702) touches all accounts. It changes its signers' nonces and code, and
+//!   only their signatures name them. Once an account delegates, a transfer to it still runs no code without spare gas.
+//! - Any other transaction may touch all accounts: the payload does not say whether the recipient is a
+//!   contract, and a contract may call others.
+
+use synod_consensus_core::committee::{Footprint, Payload};
+use synod_ledger::execution::intrinsic_gas;
+use synod_types::Payload as Decoded;
+use synod_types::codec::{self, BLOCK_LIMIT};
+
+/// The accounts that a payload touches.
+pub fn footprint_of(payload: &Payload) -> Footprint {
+    let Ok(decoded) = codec::decode::<Decoded, BLOCK_LIMIT>(payload.bytes()) else {
+        return Footprint::everywhere();
+    };
+    let mut touched = Footprint::default();
+    touched.is_paid.insert(decoded.fee_recipient);
+    for transaction in &decoded.transactions {
+        let body = transaction.body();
+        let Some(to) = body.to.filter(|_| body.authorizations.is_empty()) else {
+            return Footprint::everywhere();
+        };
+        touched.pays.insert(transaction.sender());
+        if body.gas_limit <= intrinsic_gas(&body) {
+            touched.is_paid.insert(to);
+        } else if body.access_list.is_empty() {
+            return Footprint::everywhere();
+        } else {
+            touched.pays.insert(to);
+            touched.pays.extend(body.access_list.iter().map(|item| item.address));
+        }
+    }
+    touched
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRequest};
+    use synod_types::transaction::AccessListItem;
+    use synod_types::{Address, Bytes, Gas, NativeTransaction, SecretKey, Transaction, U256};
+
+    use super::super::payload_of;
+    use super::*;
+    use crate::mempool::fixture::{CHAIN, GENESIS, NOW, Terms, address, verified};
+
+    const FEES: Address = Address::repeat_byte(0xfe);
+
+    fn terms(sender: u8, to: u8) -> Terms {
+        Terms { sender, to, ..Terms::default() }
+    }
+
+    fn touched(terms: &[Terms]) -> Footprint {
+        let selected: Vec<_> = terms.iter().map(verified).collect();
+        footprint_of(&payload_of(NOW, Address::ZERO, FEES, &selected).unwrap())
+    }
+
+    #[test]
+    fn epx_10_a_transfer_touches_its_two_accounts_and_the_fee_recipient() {
+        let one = touched(&[terms(1, 8), terms(2, 9)]);
+        assert_eq!(one.pays, [address(1), address(2)].into());
+        assert_eq!(one.is_paid, [address(8), address(9), FEES].into());
+        assert!(!one.is_everywhere);
+        assert!(!one.meets(&touched(&[terms(3, 8)])), "both pay one account");
+        assert!(one.meets(&touched(&[terms(2, 7)])), "one account pays in both");
+    }
+
+    /// A call by account 1, with an access list.
+    fn declared(to: u8, accounts: &[u8]) -> NativeTransaction {
+        let item = |account: &u8| AccessListItem { address: address(*account), slots: Vec::new() };
+        NativeTransaction {
+            chain_id: CHAIN.id,
+            sender: SecretKey::from_seed(&[1; 32]).public(),
+            nonce: 0,
+            max_fee: 100,
+            max_tip: 10,
+            gas_limit: Gas(100_000),
+            to: Some(address(to)),
+            value: U256::ZERO,
+            data: Bytes::from_static(&[1; 4]),
+            access_list: accounts.iter().map(item).collect(),
+            valid_until: None,
+        }
+    }
+
+    fn touched_by(call: NativeTransaction) -> Footprint {
+        let signed = Transaction::Native(call.sign(GENESIS, &SecretKey::from_seed(&[1; 32])));
+        let verified = signed.verify(&CHAIN).unwrap();
+        footprint_of(&payload_of(NOW, Address::ZERO, FEES, &[verified]).unwrap())
+    }
+
+    #[test]
+    fn epx_10_a_call_with_an_access_list_touches_what_it_declares() {
+        let one = touched_by(declared(8, &[9]));
+        assert!(!one.is_everywhere);
+        assert!(one.meets(&touched(&[terms(2, 9)])), "the transfer changes a balance that the call may read");
+        assert!(one.meets(&touched(&[terms(2, 8)])) && !one.meets(&touched(&[terms(2, 7)])));
+    }
+
+    /// Its gas is all used before any code runs, but it changes the nonce of an account that it does not name.
+    #[test]
+    fn epx_10_an_authorization_touches_everything() {
+        let key = |byte| EthereumKey::from_bytes(&[byte; 32]).unwrap();
+        let request = EthereumRequest {
+            kind: EthereumKind::SetCode,
+            chain_id: Some(CHAIN.id),
+            nonce: 0,
+            max_tip: 10,
+            max_fee: 100,
+            gas_limit: Gas(46_000),
+            to: Some(address(8)),
+            value: U256::ZERO,
+            data: Bytes::new(),
+            access_list: Vec::new(),
+            authorizations: vec![Authorization::signed(CHAIN.id, address(9), 0, &key(2))],
+        };
+        let verified = Transaction::Ethereum(request.sign(&key(1))).verify(&CHAIN).unwrap();
+        assert!(footprint_of(&payload_of(NOW, Address::ZERO, FEES, &[verified]).unwrap()).is_everywhere);
+    }
+
+    /// A transfer with more gas may run the code of a contract.
+    #[test]
+    fn epx_10_what_may_run_code_touches_everything() {
+        let plain = Terms::default();
+        for terms in [Terms { gas: 21_001, ..plain.clone() }, Terms { gas: 60_000, data: 4, ..plain.clone() }]
+        {
+            assert!(touched(&[plain.clone(), terms]).is_everywhere);
+        }
+        let creation = NativeTransaction { to: None, ..declared(8, &[9]) };
+        assert!(touched_by(creation).is_everywhere);
+        let nonsense = Payload::new(vec![7; 40].into()).unwrap();
+        assert!(footprint_of(&nonsense).is_everywhere);
+    }
+}

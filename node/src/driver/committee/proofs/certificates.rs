@@ -1,0 +1,474 @@
+//! Certificates on disk, in a log of their own.
+//!
+//! Certificates are written a few times a second, and no block waits for that. If a power cut loses some,
+//! members sign these blocks again, because the blocks themselves are in the block log. The one exception is
+//! the certificate of an epoch's last block: it is synced before the next epoch begins.
+//!
+//! Full segments are shelved ([`super::sealed_certificates`]), so a start reads only the newest. Each member's last
+//! signature is kept in a file of its own, because it may be much older.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::Path;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use crossbeam_channel::{Receiver, Sender, bounded, select};
+use synod_consensus_core::committee::{Certificate, MemberIndex};
+use synod_ledger::disk::{Disk, DiskError, DiskFile};
+use synod_ledger::log::shelf::Shelf;
+use synod_ledger::log::{
+    FrameLog, FrameNumber, LogError, LogOptions, Opened, Salt, create, open_from, restore_marker,
+};
+use synod_types::hash::sha256;
+use synod_types::{Height, codec};
+
+use super::sealed_certificates::{FRAME_LIMIT, decode, lowest, open_shelf};
+use crate::driver::error::{NodeError, random};
+use crate::driver::stop::Stop;
+use crate::driver::storage::disk::{NodeDisk, open_disk};
+
+/// How many certificates may wait to be written. Beyond that, some heights get no certificate of their own.
+const QUEUE: usize = 4_096;
+/// The pause between two writes.
+const PACE: Duration = Duration::from_millis(100);
+/// How many of the newest ones stay in memory.
+const RECENT: usize = 1_024;
+/// How many certificates one frame holds. Even the largest ones, with 64 signatures, then fit into a segment.
+pub(in crate::driver) const GROUP: usize = 128;
+/// The file with each member's last signature.
+const SIGNERS: &str = "signers";
+
+/// The certificates' store. Clones share it.
+pub(in crate::driver) struct Certificates<D: Disk> {
+    shared: Arc<Mutex<Store<D>>>,
+    /// Locked from a frame's append until its sync. The log takes one frame at a time, and readers do not
+    /// wait for it.
+    writing: Arc<Mutex<()>>,
+    shelf: Arc<Shelf<D>>,
+    disk: Arc<D>,
+    news: Arc<Condvar>,
+    queue: Sender<Certificate>,
+}
+
+impl<D: Disk> Clone for Certificates<D> {
+    fn clone(&self) -> Self {
+        Self {
+            shared: Arc::clone(&self.shared),
+            writing: Arc::clone(&self.writing),
+            shelf: Arc::clone(&self.shelf),
+            disk: Arc::clone(&self.disk),
+            news: Arc::clone(&self.news),
+            queue: self.queue.clone(),
+        }
+    }
+}
+
+struct Store<D: Disk> {
+    log: FrameLog<D>,
+    /// The frame that holds the certificate of a height, unless it is shelved.
+    frames: BTreeMap<Height, FrameNumber>,
+    recent: VecDeque<Certificate>,
+    newest: Option<Certificate>,
+    /// The highest certificate with each member's signature, by its index in that certificate's epoch.
+    by_signer: BTreeMap<MemberIndex, Arc<Certificate>>,
+}
+
+impl<D> Certificates<D>
+where
+    D: Disk + Send + 'static,
+    D::File: Send + Sync,
+{
+    /// Opens the folder's log, or makes a new one. A damaged log is cut before the damage, and the good
+    /// certificates after it are written again.
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub(in crate::driver) fn open(
+        disk: D,
+        options: LogOptions,
+    ) -> Result<(Self, Receiver<Certificate>), LogError>
+    where
+        D: Clone,
+    {
+        let mut saved = Vec::new();
+        let (log, shelf) = loop {
+            if let Err(error @ LogError::Disk(_)) = restore_marker(&disk, &options) {
+                return Err(error);
+            }
+            let shelf = open_shelf(disk.clone(), options)?;
+            match open_from(disk.clone(), options, Some(shelf.seam()), &mut |_, _| {}) {
+                Ok(Opened::Whole(log, _)) => break (log, shelf),
+                Err(error @ LogError::Disk(_)) => return Err(error),
+                Ok(Opened::Damaged(log)) => {
+                    let later = (log.damage()[0].first.0..log.span().end.0).map(FrameNumber);
+                    saved.extend(
+                        later.filter_map(|frame| log.read(frame).ok()).flat_map(|good| decode(&good)),
+                    );
+                    log.cut()?;
+                }
+                Err(_) => {
+                    for name in disk.list()? {
+                        disk.remove(&name)?;
+                    }
+                    break (create(disk.clone(), options, 0)?, open_shelf(disk.clone(), options)?);
+                }
+            }
+        };
+        let mut store = Store {
+            log,
+            frames: BTreeMap::new(),
+            recent: VecDeque::new(),
+            newest: None,
+            by_signer: BTreeMap::new(),
+        };
+        read_signers(&disk).into_iter().for_each(|certificate| store.note(certificate));
+        let mut number = store.log.floor();
+        while number < store.log.next_frame() {
+            for certificate in read(&store.log, number).unwrap_or_default() {
+                store.frames.insert(certificate.statement.height, number);
+                store.note(certificate);
+            }
+            number.0 += 1;
+        }
+        let (queue, waiting) = bounded(QUEUE);
+        let shared = Arc::new(Mutex::new(store));
+        let (shelf, disk) = (Arc::new(shelf), Arc::new(disk));
+        let certificates = Self { shared, writing: Arc::default(), shelf, disk, news: Arc::default(), queue };
+        saved.chunks(GROUP).try_for_each(|group| certificates.secure_all(group))?;
+        Ok((certificates, waiting))
+    }
+
+    /// Starts the writing thread.
+    ///
+    /// # Errors
+    /// The system has no thread left.
+    pub(in crate::driver) fn spawn(
+        &self,
+        waiting: Receiver<Certificate>,
+        stop: Stop,
+    ) -> std::io::Result<JoinHandle<()>> {
+        let (shared, writing) = (Arc::clone(&self.shared), Arc::clone(&self.writing));
+        std::thread::Builder::new()
+            .name("certificates".to_owned())
+            .spawn(move || write(&shared, &writing, &waiting, &stop))
+    }
+
+    /// Stores a certificate. Readers see it at once; the disk gets it soon.
+    pub(in crate::driver) fn keep(&self, certificate: &Certificate) {
+        self.store().note(certificate.clone());
+        self.news.notify_all();
+        if self.queue.try_send(certificate.clone()).is_err() {
+            tracing::debug!(height = %certificate.statement.height, "the queue is full: a certificate was \
+                                                                     not written to disk");
+        }
+    }
+
+    /// Stores a certificate that must not be lost. It is durable when this returns.
+    ///
+    /// # Errors
+    /// The disk failed, and the node must stop.
+    pub(in crate::driver) fn secure(&self, certificate: &Certificate) -> Result<(), LogError> {
+        self.secure_all(std::slice::from_ref(certificate))
+    }
+
+    /// The same for at most [`GROUP`] of them.
+    pub(in crate::driver) fn secure_all(&self, group: &[Certificate]) -> Result<(), LogError> {
+        append(&self.shared, &self.writing, group)?;
+        group.iter().for_each(|certificate| self.store().note(certificate.clone()));
+        self.news.notify_all();
+        Ok(())
+    }
+
+    pub(in crate::driver) fn shelf(&self) -> &Shelf<D> {
+        &self.shelf
+    }
+
+    /// Shelves a full segment, and forgets where its certificates are. Returns whether it did.
+    pub(in crate::driver) fn shelve_next(&self) -> Result<bool, LogError> {
+        if !self.shelf.is_due()? {
+            return Ok(false);
+        }
+        write_signers(&*self.disk, &self.newest_of_each_signer())?;
+        self.shelf.shelve_next()?;
+        let (seam, mut store) = (self.shelf.seam(), self.store());
+        store.frames.retain(|_, frame| *frame >= seam.frame);
+        store.log.forget_below(seam.segment);
+        Ok(true)
+    }
+
+    /// Removes the oldest shelved segments, as far as all their certificates are below a height.
+    pub(in crate::driver) fn remove_below(&self, height: Height) -> Result<(), LogError> {
+        // The last one stays: a start may have to read it again.
+        let first = self
+            .shelf
+            .summaries(|all| all.iter().find(|one| one.next > height.0).or(all.last()).map(|one| one.begin));
+        first.map_or(Ok(()), |floor| self.store().log.remove_below(floor, &self.shelf))
+    }
+
+    /// The newest certificate.
+    pub(in crate::driver) fn newest(&self) -> Option<Certificate> {
+        self.store().newest.clone()
+    }
+
+    /// For each member, the highest certificate with its signature.
+    pub(in crate::driver) fn newest_of_each_signer(&self) -> Vec<Certificate> {
+        let store = self.store();
+        let distinct: BTreeMap<Height, &Certificate> =
+            store.by_signer.values().map(|one| (one.statement.height, &**one)).collect();
+        distinct.into_values().cloned().collect()
+    }
+
+    /// Waits until then for a certificate that covers the block at `height`, and returns the lowest.
+    pub(in crate::driver) fn wait_for(&self, height: Height, until: Instant) -> Option<Certificate> {
+        loop {
+            let store = self.store();
+            if store.newest.as_ref().is_some_and(|newest| newest.statement.height >= height) {
+                drop(store);
+                return self.covering(height);
+            }
+            let left = until.checked_duration_since(Instant::now())?;
+            drop(self.news.wait_timeout(store, left).unwrap_or_else(PoisonError::into_inner));
+        }
+    }
+
+    /// The lowest certificate that covers the block at `height`: its own, or that of a block above it.
+    pub(in crate::driver) fn covering(&self, height: Height) -> Option<Certificate> {
+        let newer = self.covering_in_memory(height);
+        lowest(&self.shelf, height, newer.as_ref().map_or(u64::MAX, |newer| newer.statement.height.0))
+            .or(newer)
+    }
+
+    /// The same among those that are not shelved.
+    fn covering_in_memory(&self, height: Height) -> Option<Certificate> {
+        let store = self.store();
+        let known = store.recent.iter().filter(|one| one.statement.height >= height);
+        let recent = known.min_by_key(|one| one.statement.height).cloned();
+        let Some((at, frame)) = store.frames.range(height..).next() else { return recent };
+        if recent.as_ref().is_some_and(|one| one.statement.height <= *at) {
+            return recent;
+        }
+        let stored = read(&store.log, *frame).unwrap_or_default();
+        stored.into_iter().find(|one| one.statement.height == *at).or(recent)
+    }
+
+    fn store(&self) -> MutexGuard<'_, Store<D>> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<D: Disk> Store<D> {
+    fn note(&mut self, certificate: Certificate) {
+        let is_newer = |known: &Certificate| certificate.statement.height > known.statement.height;
+        if self.newest.as_ref().is_none_or(is_newer) {
+            self.newest = Some(certificate.clone());
+        }
+        let shared = Arc::new(certificate.clone());
+        for signer in certificate.signatures.members() {
+            if self.by_signer.get(&signer).is_none_or(|known| is_newer(known)) {
+                self.by_signer.insert(signer, Arc::clone(&shared));
+            }
+        }
+        self.recent.push_back(certificate);
+        if self.recent.len() > RECENT {
+            self.recent.pop_front();
+        }
+    }
+}
+
+fn read<D: Disk>(log: &FrameLog<D>, number: FrameNumber) -> Option<Vec<Certificate>> {
+    Some(decode(&log.read(number).ok()?))
+}
+
+/// The file has the certificates, then their SHA-256. Without it, only signatures in the newest segments are known.
+fn read_signers<D: Disk>(disk: &D) -> Vec<Certificate> {
+    let read = || {
+        let file = disk.open(SIGNERS).ok()?;
+        let mut bytes =
+            vec![0; usize::try_from(file.length().ok()?).ok().filter(|length| *length <= FRAME_LIMIT)?];
+        file.read_at(0, &mut bytes).ok()?;
+        let (bytes, hash) = bytes.split_last_chunk::<32>()?;
+        (sha256(&[bytes]) == *hash).then(|| decode(bytes))
+    };
+    read().unwrap_or_default()
+}
+
+fn write_signers<D: Disk>(disk: &D, certificates: &[Certificate]) -> Result<(), DiskError> {
+    let (draft, bytes) = (format!("{SIGNERS}.draft"), codec::encode(certificates));
+    match disk.remove(&draft) {
+        Err(DiskError::NotFound { .. }) => {}
+        removed => removed?,
+    }
+    let file = disk.create(&draft)?;
+    file.write_at(0, &[&bytes[..], sha256(&[&bytes]).as_slice()].concat())?;
+    file.sync_data()?;
+    disk.rename(&draft, SIGNERS)
+}
+
+fn write<D: Disk>(
+    shared: &Mutex<Store<D>>,
+    writing: &Mutex<()>,
+    waiting: &Receiver<Certificate>,
+    stop: &Stop,
+) {
+    loop {
+        let first = select! {
+            recv(waiting) -> one => one.ok(),
+            recv(stop.signal()) -> _ => None,
+        };
+        let is_last = first.is_none();
+        if !is_last {
+            // More certificates arrive in this time, without waking the thread for each. A stop ends the
+            // pause early.
+            let _ = stop.signal().recv_timeout(PACE);
+        }
+        let gathered: Vec<Certificate> = first.into_iter().chain(waiting.try_iter()).collect();
+        for group in gathered.chunks(GROUP) {
+            if let Err(error) = append(shared, writing, group) {
+                return stop.fail(format!("certificates/: {error}"));
+            }
+        }
+        if is_last {
+            return;
+        }
+    }
+}
+
+fn append<D: Disk>(
+    shared: &Mutex<Store<D>>,
+    writing: &Mutex<()>,
+    group: &[Certificate],
+) -> Result<(), LogError> {
+    let _writing = writing.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut store = shared.lock().unwrap_or_else(PoisonError::into_inner);
+    let number = store.log.append(&codec::encode(group))?;
+    let sync = store.log.pending_sync();
+    drop(store);
+    // The lock is released here, so that readers do not wait for the disk.
+    let synced = sync.map_or(Ok(()), |sync| sync());
+    let mut store = shared.lock().unwrap_or_else(PoisonError::into_inner);
+    store.log.finish_commit(synced)?;
+    if number.0 == 1 {
+        // A log counts as made once its first end is recorded.
+        store.log.note_end()?;
+    }
+    store.frames.extend(group.iter().map(|one| (one.statement.height, number)));
+    Ok(())
+}
+
+/// Certificates are small, and only a few a second are written.
+const CERTIFICATES_SEGMENT: u32 = 1 << 20;
+
+/// Opens the certificates in a node's folder. The receiver is for the thread that writes them.
+///
+/// # Errors
+/// [`NodeError`].
+pub(in crate::driver) fn open_certificates(
+    folder: &Path,
+    sync: bool,
+) -> Result<(Certificates<NodeDisk>, Receiver<Certificate>), NodeError> {
+    let disk = open_disk(&folder.join("certificates"), sync)?;
+    let options = LogOptions {
+        segment_bytes: CERTIFICATES_SEGMENT,
+        step_bytes: CERTIFICATES_SEGMENT,
+        keeps: 0,
+        ..LogOptions::votes(Salt(random()?))
+    };
+    Certificates::open(disk, options).map_err(NodeError::Certificates)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::driver::committee::fixture::Four;
+    use synod_ledger::disk::SimDisk;
+    use synod_ledger::log::Salt;
+    use synod_types::{B256, BlockHash};
+
+    fn options() -> LogOptions {
+        LogOptions { segment_bytes: 64 << 10, step_bytes: 16 << 10, ..LogOptions::votes(Salt([1; 16])) }
+    }
+
+    fn at(height: u64) -> Certificate {
+        Four::new(1).certificate(height, BlockHash(B256::with_last_byte(height as u8)))
+    }
+
+    fn heights(store: &Certificates<SimDisk>, asked: u64) -> Option<u64> {
+        store.covering(Height(asked)).map(|certificate| certificate.statement.height.0)
+    }
+
+    /// Stores certificates, and waits until the writer has ended.
+    fn written(disk: &SimDisk, kept: &[u64]) {
+        let (store, waiting) = Certificates::open(disk.clone(), options()).unwrap();
+        let stop = Stop::new();
+        let thread = store.spawn(waiting, stop.clone()).unwrap();
+        for height in kept {
+            store.keep(&at(*height));
+        }
+        drop(store);
+        thread.join().unwrap();
+        assert!(!stop.is_stopping());
+    }
+
+    #[test]
+    fn certificates_outlive_the_process_and_vouch_for_the_blocks_below_them() {
+        let disk = SimDisk::new(0);
+        written(&disk, &[1, 2, 5]);
+        written(&disk, &[9]);
+        let (store, _waiting) = Certificates::open(disk, options()).unwrap();
+        assert_eq!(store.newest(), Some(at(9)));
+        let covered: Vec<_> = (0..=10).map(|asked| heights(&store, asked)).collect();
+        let (one, two, five, nine) = (Some(1), Some(2), Some(5), Some(9));
+        assert_eq!(covered, [one, one, two, five, five, five, nine, nine, nine, nine, None]);
+        store.keep(&at(10));
+        assert_eq!(heights(&store, 10), Some(10), "readers do not wait for the disk");
+    }
+
+    /// Each frame is synced before the next one is written, whichever thread writes it.
+    #[test]
+    fn whoever_secures_a_certificate_waits_for_whoever_writes() {
+        let roomy = LogOptions { segment_bytes: 1 << 20, step_bytes: 1 << 20, ..options() };
+        let (store, waiting) = Certificates::open(SimDisk::new(0), roomy).unwrap();
+        let stop = Stop::new();
+        let writer = store.spawn(waiting, stop.clone()).unwrap();
+        let certificate = at(1);
+        std::thread::scope(|scope| {
+            for _ in 0..4 {
+                scope.spawn(|| {
+                    for _ in 0..300 {
+                        store.keep(&certificate);
+                        store.secure(&certificate).unwrap();
+                    }
+                });
+            }
+        });
+        assert!(!stop.is_stopping(), "the writer failed");
+        drop(store);
+        writer.join().unwrap();
+    }
+
+    #[test]
+    fn a_damaged_log_of_certificates_loses_only_its_damaged_frames() {
+        let disk = SimDisk::new(0);
+        written(&disk, &[1]);
+        written(&disk, &[3]);
+        assert!(disk.flip("0000000000.seg", 8_192 + 150, 1) && disk.flip("marker", 20, 1));
+        assert_eq!(heights(&Certificates::open(disk.clone(), options()).unwrap().0, 1), Some(3));
+        written(&disk, &[4]);
+        let (store, _waiting) = Certificates::open(disk, options()).unwrap();
+        assert_eq!(store.newest(), Some(at(4)));
+    }
+
+    #[test]
+    fn whoever_waits_for_a_certificate_gets_it_or_goes() {
+        let (store, _waiting) = Certificates::open(SimDisk::new(0), options()).unwrap();
+        assert_eq!(store.wait_for(Height(1), Instant::now()), None);
+        let waiter = store.clone();
+        let long = Instant::now() + Duration::from_secs(600);
+        let thread = std::thread::spawn(move || waiter.wait_for(Height(2), long));
+        store.keep(&at(1));
+        store.keep(&at(3));
+        assert_eq!(thread.join().unwrap(), Some(at(3)));
+    }
+}

@@ -1,0 +1,95 @@
+//! Reads the certificates of the epochs' last blocks. No later one covers them, nobody signs them again, and each snapshot,
+//! archive and proof needs them.
+//!
+//! Each has a second copy in `epochs/`, with its block.
+
+use std::path::{Path, PathBuf};
+
+use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, RecordError, Succession};
+use synod_ledger::execution::committee::record_in_body;
+use synod_ledger::snapshot::{Manifest, Snapshots};
+use synod_types::{Block, Genesis, Height, Transaction};
+
+use super::certificates::Certificates;
+use super::snapshot::Proof;
+use crate::driver::chain::Chain;
+use crate::driver::error::NodeError;
+use crate::driver::storage::archive_file::{Archive, Entry};
+use crate::driver::storage::disk::NodeDisk;
+
+pub(in crate::driver) const EPOCHS: &str = "epochs";
+
+/// The record of the epoch that follows this block, if it ends one.
+pub(in crate::driver) fn next_record(block: &Block) -> Option<EpochRecord> {
+    record_in_body(
+        block.transactions.iter().map(Transaction::body),
+        block.commitment.next_committee,
+        block.height(),
+    )
+}
+
+/// The ends in a folder's `epochs/` and `snapshots/`, as far as they follow from the genesis.
+pub(in crate::driver) fn stored_ends(folder: &Path, genesis: &Genesis) -> Vec<Succession> {
+    let files =
+        |name| std::fs::read_dir(folder.join(name)).into_iter().flatten().flatten().map(|file| file.path());
+    let hash = genesis.hash();
+    let read = |path: PathBuf| {
+        let mut archive = Archive::open(&path, hash).ok()?;
+        let (Entry::Block(block), Entry::Certificate(certificate)) =
+            (archive.next().ok()??, archive.next().ok()??)
+        else {
+            return None;
+        };
+        let next = next_record(&block)?;
+        Some(Succession { header: block.header, commitment: block.commitment, certificate, next })
+    };
+    let proofs = files("snapshots").filter(|path| path.extension().is_some_and(|kind| kind == "proof"));
+    let proofs = proofs.filter_map(|path| Proof::from_bytes(&std::fs::read(path).ok()?));
+    proven(genesis, files(EPOCHS).filter_map(read).chain(proofs.flat_map(|proof| proof.ends)).collect())
+}
+
+/// One end for each epoch from the first on, as far as they prove each other.
+pub(in crate::driver) fn proven(genesis: &Genesis, mut ends: Vec<Succession>) -> Vec<Succession> {
+    let Ok(Some(mut committee)) = first_committee(genesis) else { return Vec::new() };
+    ends.sort_by_key(|end| end.next.epoch);
+    ends.retain(|end| {
+        end.next.epoch > committee.epoch() && end.follow(&committee).map(|next| committee = next).is_ok()
+    });
+    ends
+}
+
+/// The first committee of a network.
+///
+/// # Errors
+/// [`RecordError`], with the numbers.
+pub(in crate::driver) fn first_committee(genesis: &Genesis) -> Result<Option<Committee>, RecordError> {
+    EpochRecord::first(genesis).map(|record| Committee::new(genesis.hash(), record)).transpose()
+}
+
+/// The earlier epochs, for a node that lacks its first blocks. The certificate that proves its newest snapshot
+/// joins this node's own certificates. Without a whole proof, they are restored later.
+pub(in crate::driver) fn inherited(
+    chain: &Chain,
+    snapshots: &Snapshots<NodeDisk>,
+    certificates: &Certificates<NodeDisk>,
+) -> Result<Vec<Succession>, NodeError> {
+    let base = chain.reader().base();
+    if base == Height(0) {
+        return Ok(Vec::new());
+    }
+    let is_usable = |manifest: &&Manifest| chain.is_best(manifest.height(), manifest.hash());
+    let read = |manifest: &Manifest| {
+        let proof = Proof::from_bytes(&snapshots.proof(manifest.height()).ok()?)?;
+        proof.proves(chain.reader().genesis(), manifest.height(), manifest.hash()).then_some(proof)
+    };
+    let Some(Proof { ends, certificate, .. }) =
+        snapshots.manifests().iter().rev().filter(is_usable).find_map(read)
+    else {
+        return Ok(Vec::new());
+    };
+    let is_newer = |newest: &Certificate| newest.statement.height >= certificate.statement.height;
+    if !certificates.newest().as_ref().is_some_and(is_newer) {
+        certificates.secure(&certificate).map_err(NodeError::Certificates)?;
+    }
+    Ok(ends)
+}

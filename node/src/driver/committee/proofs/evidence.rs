@@ -1,0 +1,309 @@
+//! Evidence of members' faults, on disk: one file for each finding, in `evidence/`.
+//!
+//! A contradiction is two statements signed by one member that no honest member would both sign. Anybody who
+//! knows the committee can check it. A divergence is the reason why this member stopped. Both are rare and
+//! are synced at once; a divergence is the last thing that a process writes. A dishonest member can
+//! contradict itself without end, so only the first few findings for each member and epoch are stored.
+//!
+//! One short proof for each liar also stays in memory, for nodes that ask ([`crate::driver::committee::changes::readiness`],
+//! [`crate::driver::committee::wire::evidence_sync`]).
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::{fs, io};
+
+use serde::{Deserialize, Serialize};
+use synod_consensus_core::committee::{Committee, Evidence};
+use synod_types::{Epoch, Height, Position, PublicKey, codec};
+
+use crate::driver::clock::Clock;
+use crate::rpc::types::{ContradictionView, DivergenceView, EvidenceView};
+
+/// How many findings of one member in one epoch are stored.
+const OF_ONE_MEMBER: usize = 16;
+/// How many findings are read.
+const ALL: usize = 1_024;
+/// The largest file: two view changes with all their certificates, in hexadecimal.
+const FILE_LIMIT: u64 = 24 * 1024 * 1024;
+
+/// The longest proof that is told to others. Two votes or two attestations are much shorter.
+const TOLD_BYTES: usize = 64 * 1024;
+/// How many liars are told of.
+pub(in crate::driver) const TOLD: usize = 64;
+
+/// A member's contradiction, with the epoch whose committee can check it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(in crate::driver) struct Caught {
+    pub(in crate::driver) epoch: Epoch,
+    pub(in crate::driver) evidence: Evidence,
+}
+
+/// The folder. Clones share what is in memory.
+#[derive(Debug, Clone)]
+pub(in crate::driver) struct EvidenceFolder {
+    path: PathBuf,
+    /// The shortest proof for each liar's key.
+    caught: Arc<Mutex<BTreeMap<PublicKey, Caught>>>,
+}
+
+impl EvidenceFolder {
+    /// The evidence folder in a node's folder. It is made for the first finding.
+    pub(in crate::driver) fn of(node: &Path) -> Self {
+        let folder = Self { path: node.join("evidence"), caught: Arc::default() };
+        let all = folder.all().unwrap_or_else(|error| {
+            tracing::warn!(%error, "evidence/ cannot be read");
+            Vec::new()
+        });
+        for view in all {
+            if let EvidenceView::Contradiction(ContradictionView { key: Some(key), epoch, evidence, .. }) =
+                view
+                && let Ok(evidence) = codec::decode::<Evidence, TOLD_BYTES>(&evidence)
+            {
+                folder.remember(key, Caught { epoch: Epoch(epoch), evidence });
+            }
+        }
+        folder
+    }
+
+    fn remember(&self, key: PublicKey, caught: Caught) {
+        let length = |caught: &Caught| codec::encode(&caught.evidence).len();
+        let mut known = self.caught.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_better = match known.get(&key) {
+            Some(before) => length(&caught) < length(before),
+            None => known.len() < TOLD && length(&caught) <= TOLD_BYTES,
+        };
+        if is_better {
+            known.insert(key, caught);
+        }
+    }
+
+    /// One proof for each liar.
+    pub(in crate::driver) fn caught(&self) -> Vec<Caught> {
+        self.caught.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+    }
+
+    /// Whether this member is known to have lied.
+    pub(in crate::driver) fn knows(&self, liar: &PublicKey) -> bool {
+        self.caught.lock().unwrap_or_else(PoisonError::into_inner).contains_key(liar)
+    }
+
+    /// Stores a contradiction, unless it is known or enough of its member are stored.
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub(in crate::driver) fn contradiction(
+        &self,
+        evidence: &Evidence,
+        proves: String,
+        committee: &Committee,
+        height: Height,
+    ) -> io::Result<()> {
+        let (epoch, member) = (committee.epoch(), evidence.member);
+        let of_member = format!("epoch-{epoch}-member-{member}-");
+        let known = self.names()?.into_iter().filter(|name| name.starts_with(&of_member)).count();
+        if known >= OF_ONE_MEMBER {
+            return Ok(());
+        }
+        let record = committee.record().members.get(usize::from(member.0));
+        if let Some(record) = record {
+            self.remember(record.key, Caught { epoch, evidence: evidence.clone() });
+        }
+        let view = EvidenceView::Contradiction(ContradictionView {
+            id: evidence.id(),
+            epoch: epoch.0,
+            member: member.0,
+            name: record.map(|member| member.name.clone()).unwrap_or_default(),
+            key: record.map(|member| member.key),
+            proves,
+            height,
+            seen_ms: Clock::start().wall().0,
+            evidence: codec::encode(evidence).into(),
+        });
+        self.write(&format!("{of_member}{}.json", &evidence.id().to_string()[2..18]), &view)
+    }
+
+    /// Stores why this member stopped, and returns the file's name.
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub(in crate::driver) fn divergence(
+        &self,
+        position: Position,
+        height: Height,
+        ours: String,
+        theirs: String,
+    ) -> io::Result<String> {
+        let name = format!("divergence-{height}.json");
+        let view = EvidenceView::Divergence(DivergenceView {
+            position,
+            height,
+            ours,
+            theirs,
+            seen_ms: Clock::start().wall().0,
+        });
+        self.write(&name, &view)?;
+        Ok(name)
+    }
+
+    /// All findings, by name. A file that cannot be read is skipped with a warning in the log.
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub(in crate::driver) fn all(&self) -> io::Result<Vec<EvidenceView>> {
+        let mut names = self.names()?;
+        names.sort();
+        names.truncate(ALL);
+        let read = |name: String| {
+            let view = self.read(&name);
+            view.inspect_err(|error| tracing::warn!(%name, %error, "a file in evidence/ cannot be read")).ok()
+        };
+        Ok(names.into_iter().filter_map(read).collect())
+    }
+
+    fn read(&self, name: &str) -> io::Result<EvidenceView> {
+        let path = self.path.join(name);
+        if fs::metadata(&path)?.len() > FILE_LIMIT {
+            return Err(io::Error::other("the file is too long"));
+        }
+        Ok(serde_json::from_slice(&fs::read(path)?)?)
+    }
+
+    /// The names of the findings' files.
+    pub(in crate::driver) fn names(&self) -> io::Result<Vec<String>> {
+        let entries = match fs::read_dir(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            entries => entries?,
+        };
+        let name = |entry: io::Result<fs::DirEntry>| entry.ok()?.file_name().into_string().ok();
+        Ok(entries.filter_map(name).filter(|name| name.ends_with(".json")).collect())
+    }
+
+    fn write(&self, name: &str, view: &EvidenceView) -> io::Result<()> {
+        fs::create_dir_all(&self.path)?;
+        let path = self.path.join(name);
+        if path.try_exists()? {
+            return Ok(());
+        }
+        synod_files::write::replace(&path, &serde_json::to_vec_pretty(view)?)
+    }
+}
+
+/// The latest disagreement with the committee for which the node in this folder has stopped.
+pub fn divergence(node: &Path) -> Option<DivergenceView> {
+    let divergences = EvidenceFolder::of(node).all().ok()?.into_iter().filter_map(|view| match view {
+        EvidenceView::Divergence(view) => Some(view),
+        EvidenceView::Contradiction(_) => None,
+    });
+    divergences.max_by_key(|view| view.seen_ms)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use synod_consensus_core::agreement::proves;
+    use synod_consensus_core::committee::{Attestation, Attested, EpochRecord, SignedStatement};
+    use synod_consensus_core::views::View;
+    use synod_consensus_core::views::evidence::of_votes;
+    use synod_consensus_core::views::messages::{Choice, Phase, Vote};
+    use synod_consensus_core::{bpcon, pbft};
+    use synod_types::{B256, BlockHash, Slot};
+
+    use super::*;
+    use crate::driver::committee::fixture::Four;
+
+    fn two_blocks(four: &Four, height: u64) -> Evidence {
+        let signer = &four.signers[2];
+        let statement = |byte| {
+            let position = Position { epoch: Epoch(0), slot: Slot(height) };
+            let block_hash = BlockHash(B256::repeat_byte(byte));
+            let statement = Attested { position, height: Height(height), block_hash };
+            SignedStatement::from(&Attestation::new(&four.committee, signer, statement))
+        };
+        Evidence { member: signer.index(), first: statement(1), second: statement(2) }
+    }
+
+    #[test]
+    fn a9_what_is_kept_can_be_checked_by_whoever_reads_it() {
+        let (four, folder) = (Four::new(1), tempfile::tempdir().unwrap());
+        let kept = EvidenceFolder::of(folder.path());
+        assert_eq!(kept.all().unwrap(), []);
+        let evidence = two_blocks(&four, 7);
+        let proves = proves(&evidence, &four.committee).unwrap();
+        assert_eq!(proves, "attested two blocks at one place");
+        for _ in 0..2 {
+            kept.contradiction(&evidence, proves.clone(), &four.committee, Height(6)).unwrap();
+        }
+        assert_eq!(kept.caught(), EvidenceFolder::of(folder.path()).caught(), "it is known after a restart");
+        assert_eq!(kept.caught(), [Caught { epoch: Epoch(0), evidence: evidence.clone() }]);
+        let all = EvidenceFolder::of(folder.path()).all().unwrap();
+        let [EvidenceView::Contradiction(view)] = &all[..] else { panic!("{all:?}") };
+        assert_eq!((view.member, view.name.as_str(), view.height), (2, "2", Height(6)));
+        let read: Evidence = codec::decode::<_, { 1 << 20 }>(&view.evidence).unwrap();
+        assert_eq!(read, evidence);
+    }
+
+    /// A node keeps the evidence of earlier epochs, whatever ordered them.
+    #[test]
+    fn evidence_of_each_ordering_is_recognised_told_and_kept_after_a_switch() {
+        let (four, folder) = (Four::new(1), tempfile::tempdir().unwrap());
+        let kept = EvidenceFolder::of(folder.path());
+        let under = |epoch, ordering: &str| {
+            let (epoch, ordering) = (Epoch(epoch), ordering.to_owned());
+            let record = EpochRecord { epoch, ordering, ..four.committee.record().clone() };
+            Committee::new(four.committee.genesis(), record).unwrap()
+        };
+        let (first, second) = (under(0, "pbft"), under(1, "bpcon"));
+        let cases = [
+            (two_votes(&four, &first, 1, pbft::messages::Phase::Commit), &first, &second, "sent two COMMIT"),
+            (
+                two_votes(&four, &second, 3, bpcon::messages::Phase::Accept),
+                &second,
+                &first,
+                "sent two ACCEPTED",
+            ),
+        ];
+        for (evidence, committee, other, told) in &cases {
+            let found = proves(evidence, committee).unwrap();
+            assert!(found.starts_with(told), "{found}");
+            assert_eq!(proves(evidence, other), None, "it was signed in another epoch");
+            kept.contradiction(evidence, found, committee, Height(0)).unwrap();
+        }
+        let mut caught = EvidenceFolder::of(folder.path()).caught();
+        caught.sort_by_key(|caught| caught.epoch);
+        let told: Vec<_> = caught.into_iter().map(|Caught { epoch, evidence }| (epoch, evidence)).collect();
+        let expected = cases.map(|(evidence, committee, ..)| (committee.epoch(), evidence));
+        assert_eq!(told, expected);
+    }
+
+    fn two_votes<P: Phase>(four: &Four, committee: &Committee, member: usize, phase: P) -> Evidence {
+        let vote = |digest| {
+            let choice = Choice { view: View(2), slot: Slot(5), digest };
+            Vote::new(committee, &four.signers[member], phase, choice)
+        };
+        of_votes(&vote(None), &vote(Some(B256::ZERO)))
+    }
+
+    #[test]
+    fn a7_a_member_that_contradicts_itself_without_end_fills_no_disk() {
+        let (four, folder) = (Four::new(1), tempfile::tempdir().unwrap());
+        let kept = EvidenceFolder::of(folder.path());
+        for height in 1..100 {
+            let evidence = two_blocks(&four, height);
+            kept.contradiction(&evidence, "lied".to_owned(), &four.committee, Height(0)).unwrap();
+        }
+        let position = Position { epoch: Epoch(0), slot: Slot(9) };
+        let name = kept.divergence(position, Height(9), "this".to_owned(), "that".to_owned()).unwrap();
+        assert_eq!(name, "divergence-9.json");
+        assert_eq!(kept.all().unwrap().len(), OF_ONE_MEMBER + 1);
+    }
+
+    #[test]
+    fn a_damaged_file_hides_no_other() {
+        let (four, folder) = (Four::new(1), tempfile::tempdir().unwrap());
+        let kept = EvidenceFolder::of(folder.path());
+        kept.contradiction(&two_blocks(&four, 1), "lied".to_owned(), &four.committee, Height(0)).unwrap();
+        fs::write(folder.path().join("evidence/a.json"), b"{").unwrap();
+        assert_eq!(kept.all().unwrap().len(), 1);
+    }
+}

@@ -1,0 +1,80 @@
+//! The certificates in shelved segments. A table has a row for each of them, sorted by height.
+
+use synod_consensus_core::committee::Certificate;
+use synod_ledger::disk::Disk;
+use synod_ledger::log::shelf::{Contents, Frame, Row, Shelf, Summary, Tables};
+use synod_ledger::log::{LogError, LogOptions};
+use synod_types::{Height, codec};
+
+pub(in crate::driver) fn open_shelf<D: Disk>(disk: D, options: LogOptions) -> Result<Shelf<D>, LogError> {
+    Shelf::open(disk, options, Tables { extra_bytes: 0, contents, outlive_segments: false })
+}
+
+/// The certificates in a frame; none if it is malformed.
+pub(in crate::driver) fn decode(payload: &[u8]) -> Vec<Certificate> {
+    codec::decode::<_, FRAME_LIMIT>(payload).unwrap_or_default()
+}
+
+fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
+    let mut rows = Vec::new();
+    for Frame { number, sector, payload } in frames {
+        rows.extend((0..).zip(decode(payload)).map(|(at, certificate)| Row {
+            height: certificate.statement.height.0,
+            frame: *number,
+            sector: *sector,
+            at,
+            extra: Vec::new(),
+        }));
+    }
+    rows.sort_by_key(|row| row.height);
+    let (low, next) = (rows.first()?.height, rows.last()?.height.saturating_add(1));
+    Some(Contents { rows, low, next, ..Contents::default() })
+}
+
+/// The lowest certificate from `height` on and below `end`. Damaged ones are left out.
+pub(in crate::driver) fn lowest<D: Disk>(
+    shelf: &Shelf<D>,
+    height: Height,
+    mut end: u64,
+) -> Option<Certificate> {
+    let (mut best, mut segment) = (None, 0);
+    // Heights mostly ascend with the segments, so the first one that reaches the height is mostly the only one to read.
+    while let Some(summary) = shelf.summaries(|all| {
+        all.iter()
+            .find(|one| one.begin.segment >= segment && one.next > height.0 && one.low.max(height.0) < end)
+            .copied()
+    }) {
+        if let Some(found) = lowest_in(shelf, &summary, height).filter(|found| found.statement.height.0 < end)
+        {
+            (end, best) = (found.statement.height.0, Some(found));
+        }
+        segment = summary.end.segment;
+    }
+    best
+}
+
+fn lowest_in<D: Disk>(shelf: &Shelf<D>, summary: &Summary, height: Height) -> Option<Certificate> {
+    let row = |at| shelf.rows(summary, at..at + 1).ok()?.pop();
+    let (mut low, mut high) = (0, summary.rows);
+    while low < high {
+        let middle = low.midpoint(high);
+        if row(middle)?.height < height.0 { low = middle + 1 } else { high = middle }
+    }
+    (low..summary.rows).find_map(|at| read(shelf, summary, &row(at)?))
+}
+
+fn read<D: Disk>(shelf: &Shelf<D>, summary: &Summary, row: &Row) -> Option<Certificate> {
+    decode(&shelf.read(summary.begin.segment, row.frame, row.sector).ok()?).into_iter().nth(row.at as usize)
+}
+
+/// All certificates of a segment that can be read.
+pub(in crate::driver) fn all_in<D: Disk>(shelf: &Shelf<D>, summary: &Summary) -> Vec<Certificate> {
+    let mut frames = shelf.rows(summary, 0..summary.rows).unwrap_or_default();
+    frames.retain(|row| row.at == 0);
+    let payloads =
+        frames.iter().filter_map(|row| shelf.read(summary.begin.segment, row.frame, row.sector).ok());
+    payloads.flat_map(|payload| decode(&payload)).collect()
+}
+
+/// The largest frame.
+pub(in crate::driver) const FRAME_LIMIT: usize = 8 * 1024 * 1024;

@@ -1,0 +1,56 @@
+//! Proves that a snapshot's block is final, to a node that knows only the genesis. The proof holds the
+//! succession of committees, a certificate by the last of them, and the headers that link the certified block
+//! to the snapshot's.
+
+use serde::{Deserialize, Serialize};
+use synod_consensus_core::committee::{Certificate, EpochRecord, Succession, succession};
+use synod_types::{BlockHash, Genesis, Header, Height, codec};
+
+/// The largest encoding. It has room for thousands of epochs.
+const PROOF_LIMIT: usize = 4 * 1024 * 1024;
+/// The most headers between the snapshot's block and the certified one.
+pub(in crate::driver) const LINKS: u64 = 1_024;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::driver) struct Proof {
+    /// The ends of all epochs before the certificate's, oldest first.
+    pub(in crate::driver) ends: Vec<Succession>,
+    /// The certificate of the block itself, or of one above it.
+    pub(in crate::driver) certificate: Certificate,
+    /// The headers above the block, up to the certified one, lowest first.
+    pub(in crate::driver) headers: Vec<Header>,
+}
+
+impl Proof {
+    /// The canonical bytes.
+    pub(in crate::driver) fn to_bytes(&self) -> Vec<u8> {
+        codec::encode(self)
+    }
+
+    /// Reads canonical bytes.
+    pub(in crate::driver) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        codec::decode::<Self, PROOF_LIMIT>(bytes).ok()
+    }
+
+    /// Whether this network's committees made this block final.
+    pub(in crate::driver) fn proves(&self, genesis: &Genesis, height: Height, hash: BlockHash) -> bool {
+        let Some(first) = EpochRecord::first(genesis) else { return false };
+        let certified = self.certificate.statement;
+        let is_linked = certified.height.0.checked_sub(height.0) == Some(self.headers.len() as u64);
+        if !is_linked || self.headers.len() as u64 > LINKS {
+            return false;
+        }
+        let mut expected = certified.block_hash;
+        for header in self.headers.iter().rev() {
+            if header.hash() != expected {
+                return false;
+            }
+            expected = header.parent;
+        }
+        if expected != hash {
+            return false;
+        }
+        let committee = succession::follow_all(genesis.hash(), first, &self.ends);
+        committee.is_ok_and(|committee| self.certificate.verify(&committee).is_ok())
+    }
+}

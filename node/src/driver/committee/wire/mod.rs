@@ -1,0 +1,524 @@
+//! Between the network and a committee's ordering: turns bytes into checked messages, and effects into bytes.
+//!
+//! Reading has a thread of its own, which checks signatures; each sender's messages keep their order. The
+//! checks of a payload's transactions are spread over the pool's threads. A member's short messages are
+//! checked by the task that reads them from the stream, unless this thread still has earlier messages of that
+//! member. Fewer thread hand-offs make payments final sooner. Votes go directly from member to member, and
+//! are never gossiped (P2P-4).
+
+pub(in crate::driver) mod evidence_sync;
+pub(in crate::driver) mod outlet;
+pub(in crate::driver) mod round_trips;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use alloy_primitives::Bytes;
+use crossbeam_channel::{Sender, TrySendError};
+use serde::{Deserialize, Serialize};
+use synod_consensus_core::agreement::{Agreement, Fault, MESSAGE_LIMIT, Message};
+use synod_consensus_core::committee::{Certificate, MemberIndex};
+use synod_consensus_core::{Input, Peer, Protocol};
+use synod_types::{Epoch, Height, codec};
+
+use super::catch_up::questions::Question;
+use super::changes::outlook::Outlook;
+use super::changes::{candidates, readiness};
+use super::contacts::Contacts;
+use super::epoch::{Current, Known, Now};
+use super::members::{Claims, Introduction, Refused};
+use super::proofs::evidence::EvidenceFolder;
+use super::reads::stand;
+use super::seat::OwnSeat;
+use crate::driver::chain::Chain;
+use crate::driver::intake::TransactionHandler;
+use crate::driver::peers::PeerTable;
+use crate::driver::stop::Stop;
+use crate::network::{
+    Class, Demerit, Network, NetworkEvent, NetworkEvents, PeerName, Reply, Subject, Topic, Verdict,
+};
+
+/// The largest direct message.
+const WIRE_LIMIT: usize = MESSAGE_LIMIT + 1024;
+
+/// The longest message that is decoded where it is read from its stream.
+const SHORT: usize = 4 * 1024;
+/// The same for a message with a payload, which then has fewer than ten transactions to check.
+const SHORT_WITH_BODY: usize = 1024;
+
+/// The pause before the same peer is sent another certificate that it lacks.
+const SHOWING_PAUSE: Duration = Duration::from_millis(250);
+/// How often this node tells its peers where it is.
+const SAYING_PAUSE: Duration = Duration::from_secs(2);
+/// A gossiped batch of this many bytes is large.
+const LARGE_BATCH: usize = 16 * 1024;
+/// A peer that is not a member.
+const STRANGER: Peer = Peer(u64::MAX);
+
+/// Messages that go directly from node to node.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+enum Wire {
+    /// Which member the sender is.
+    Introduction(Introduction),
+    /// A message of the protocol.
+    Ordering {
+        /// The sender's epoch. Most signatures in the message cover it, too.
+        epoch: Epoch,
+        message: Message,
+    },
+    /// Where the sender is. A peer that is further ahead answers with the next certificate that the sender
+    /// can check.
+    Where {
+        epoch: Epoch,
+        /// The height of its tip.
+        height: Height,
+    },
+    /// Transactions that were submitted at the sender and wait there. A node under load sends them to the proposer
+    /// (`intake::direct`). Members of the first release need all of them so; others ask for them (`intake::pool_sync`).
+    Waiting(Vec<Bytes>),
+    /// What the sender says about itself. Older releases cannot read this, or the variants below.
+    Claims(Claims),
+    /// The transaction whose turn it is in the sender's pool, for the leader.
+    Urge(Bytes),
+}
+
+/// The reading side.
+pub(in crate::driver) struct Reader<T, K> {
+    pub(in crate::driver) events: NetworkEvents,
+    /// For verdicts and demerits.
+    pub(in crate::driver) network: Network,
+    /// The committee, its peers, and the queue into ordering.
+    pub(in crate::driver) now: Now,
+    /// The earlier committees and the certificates.
+    pub(in crate::driver) epochs: K,
+    /// When each peer was last sent something that it lacks, and its epoch then.
+    pub(in crate::driver) shown: BTreeMap<PeerName, (Epoch, Instant)>,
+    /// The members' addresses.
+    pub(in crate::driver) contacts: Contacts,
+    /// This node's keys, and whether it could vote with them.
+    pub(in crate::driver) seat: OwnSeat,
+    /// What this node says before a change of the rules.
+    pub(in crate::driver) outlook: Outlook,
+    /// The members that were caught in a lie.
+    pub(in crate::driver) kept: EvidenceFolder,
+    /// The heights that peers reported.
+    pub(in crate::driver) heights: PeerTable,
+    /// Where messages about transactions go.
+    pub(in crate::driver) transactions: T,
+    /// Questions about blocks.
+    pub(in crate::driver) questions: Sender<(PeerName, Question, Reply)>,
+}
+
+impl<T: TransactionHandler, K: Known> Reader<T, K> {
+    /// Starts the thread. It ends when the network does.
+    ///
+    /// # Errors
+    /// The system has no thread left.
+    pub(in crate::driver) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
+        let (now, heights) = (self.now.clone(), self.heights.clone());
+        self.events.take_directly(move |from, data| take_vote(&now, &heights, from, data).is_some());
+        std::thread::Builder::new().name("wire".to_owned()).spawn(move || {
+            while let Some(event) = self.events.blocking_recv() {
+                self.take(event);
+            }
+        })
+    }
+
+    fn take(&mut self, event: NetworkEvent) {
+        match event {
+            NetworkEvent::Connected { peer, address, outbound } => {
+                tracing::info!(%peer, %address, outbound, "peer connected");
+                self.introduce_to(peer);
+            }
+            NetworkEvent::Disconnected { peer } => {
+                tracing::info!(%peer, "peer disconnected");
+                self.shown.remove(&peer);
+                let current = self.now.current();
+                if let Some(member) = current.members.disconnected(peer) {
+                    current.hand_on(Input::Disconnected(member.peer()));
+                }
+            }
+            NetworkEvent::Message { from, data } if self.heights.takes_reply(from, &data) => {}
+            NetworkEvent::Message { from, data } => self.direct(from, &data),
+            NetworkEvent::Gossip { id, topic: Topic::Blocks, .. } => self.network.report(id, Verdict::Reject),
+            NetworkEvent::Gossip { id, topic: Topic::Transactions, from, data } => {
+                if self.is_everywhere(from, data.len()) {
+                    self.transactions.gossiped_to_all(id, from, data);
+                } else {
+                    self.transactions.gossiped(id, from, data);
+                }
+            }
+            NetworkEvent::Request { from, subject: Subject::Members, data, reply } => {
+                self.answer(
+                    from,
+                    reply,
+                    self.contacts.answer(&data, self.network.is_near(from)).map(Bytes::from),
+                );
+            }
+            NetworkEvent::Request { from, subject: Subject::Readiness, data, reply } => {
+                self.answer(from, reply, readiness::answer(&data, &self.now, &self.epochs, &self.kept));
+            }
+            NetworkEvent::Request { from, subject: Subject::Membership | Subject::Seats, data, reply } => {
+                let (genesis, name) = (self.now.current().committee().genesis(), self.network.name());
+                let answer =
+                    candidates::answer(&data, &self.seat, genesis, name, &self.epochs, &self.outlook);
+                self.answer(from, reply, answer);
+            }
+            NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
+                self.answer(from, reply, self.transactions.asked(&data));
+            }
+            NetworkEvent::Request { subject: Subject::Probe, reply, .. } => reply.refuse(),
+            NetworkEvent::Request { from, subject: Subject::Sync, data, reply } => {
+                match Question::from_bytes(&data) {
+                    Some(Question::Stand) => {
+                        reply.send(Bytes::from(codec::encode(&stand(&self.now, &self.epochs))));
+                    }
+                    Some(question) => {
+                        // When the queue is full, the question is refused, and the peer asks another node.
+                        if let Err(
+                            TrySendError::Full((.., reply)) | TrySendError::Disconnected((.., reply)),
+                        ) = self.questions.try_send((from, question, reply))
+                        {
+                            reply.refuse();
+                        }
+                    }
+                    None => self.answer(from, reply, None),
+                }
+            }
+        }
+    }
+
+    /// Sends an answer. Without one, the question was malformed.
+    fn answer(&self, from: PeerName, reply: Reply, answer: Option<Bytes>) {
+        let Some(answer) = answer else {
+            reply.refuse();
+            return self.network.demote(from, Demerit::Invalid);
+        };
+        reply.send(answer);
+    }
+
+    /// Whether all peers of this node have a gossiped batch without its help. If a member lies about that, its peers fetch
+    /// the batch from each other's pools.
+    ///
+    /// Where the network is just the committee, a batch's origin has sent it to all. Elsewhere the sender may only have passed
+    /// it on to a few. That is accepted for a large batch, which would take the room of the payloads on narrow links.
+    fn is_everywhere(&self, from: PeerName, bytes: usize) -> bool {
+        let current = self.now.current();
+        let (members, all) = (&current.members, current.committee().len());
+        members.claims(from).is_some_and(|claims| claims.reaches >= all as u64)
+            && (bytes >= LARGE_BATCH || members.are_among_themselves(all))
+            && self.network.peers().iter().all(|peer| members.member(peer.name).is_some())
+    }
+
+    fn introduce_to(&self, peer: PeerName) {
+        let current = self.now.current();
+        let Some(signer) = current.config.signer() else { return };
+        let introduction = Introduction::new(current.committee(), signer, self.network.name());
+        send(&self.network, peer, Class::Vote, &Wire::Introduction(introduction));
+        if let Some(certificate) = self.epochs.newest() {
+            self.show(peer, certificate);
+        }
+    }
+
+    /// Sends a certificate as its epoch's ordering does. The peer may still be in that epoch, with an older release.
+    fn show(&self, peer: PeerName, certificate: Certificate) {
+        let epoch = certificate.statement.position.epoch;
+        let current = self.now.current();
+        let own = || current.committee().record().ordering.clone();
+        let ordering =
+            if epoch == current.epoch() { own() } else { self.epochs.ordering_of(epoch).unwrap_or_else(own) };
+        let message = Message::certified(&ordering, certificate);
+        send(&self.network, peer, Class::Vote, &Wire::Ordering { epoch, message });
+    }
+
+    fn direct(&mut self, from: PeerName, data: &[u8]) {
+        let current = self.now.current();
+        match codec::decode::<Wire, WIRE_LIMIT>(data) {
+            Ok(Wire::Introduction(introduction)) => self.introduced(from, &introduction, &current),
+            Ok(Wire::Ordering { epoch, .. }) if epoch != current.epoch() => {
+                self.elsewhere(from, epoch, &current);
+            }
+            Ok(Wire::Ordering { message, .. }) if message.as_certified().is_some() => {
+                self.certified(from, message, &current);
+            }
+            Ok(Wire::Ordering { message, .. }) => {
+                // Messages that arrive before the introduction are dropped. The sender repeats them.
+                let Some(member) = current.members.member(from) else { return };
+                note_height(&self.heights, &current, from, &message);
+                if let Err(fault) = check_and_hand_on(&current, member.peer(), message) {
+                    blame(&self.network, from, &fault);
+                }
+            }
+            Ok(Wire::Where { epoch, height }) => self.located(from, epoch, height, &current),
+            Ok(Wire::Waiting(_)) if self.network.is_sync_only(from) => {}
+            Ok(Wire::Waiting(batch)) => self.transactions.pushed(from, batch),
+            Ok(Wire::Claims(claims)) => current.members.claimed(from, claims),
+            Ok(Wire::Urge(transaction)) => {
+                if let Some(member) = current.members.may_urge(from, Instant::now()) {
+                    self.transactions.urged(from, member.0, &transaction);
+                }
+            }
+            Err(error) => {
+                tracing::warn!(peer = %from, %error, "malformed message");
+                self.network.demote(from, Demerit::Invalid);
+            }
+        }
+    }
+
+    /// A certificate proves itself, so a follower takes it from any peer.
+    fn certified(&self, from: PeerName, message: Message, current: &Current) {
+        let Some(certificate) = message.as_certified() else { return };
+        let height = certificate.statement.height;
+        if self.heights.height(from).is_none_or(|told| told < height) {
+            self.heights.told_height(from, height);
+        }
+        // A certificate of a later epoch does not count here: a node that has lost its blocks comes through
+        // all epochs again.
+        let newest = self.epochs.newest().filter(|newest| newest.statement.position.epoch == current.epoch());
+        let is_known = newest.is_some_and(|newest| newest.statement.height >= height);
+        if is_known {
+            return;
+        }
+        let peer = current.members.member(from).map_or(STRANGER, MemberIndex::peer);
+        if let Err(fault) = check_and_hand_on(current, peer, message) {
+            blame(&self.network, from, &fault);
+        }
+    }
+
+    fn introduced(&mut self, from: PeerName, introduction: &Introduction, current: &Current) {
+        if introduction.epoch != current.epoch() {
+            return self.elsewhere(from, introduction.epoch, current);
+        }
+        match current.members.introduced(from, introduction) {
+            Ok(Some(member)) => {
+                tracing::info!(peer = %from, %member, "a member introduced itself");
+                current.hand_on(Input::Connected(member.peer()));
+                // The peer may have reached this epoch only after it got our introduction.
+                self.introduce_to(from);
+            }
+            Ok(None) => {}
+            Err(Refused::Forged) => {
+                tracing::warn!(peer = %from, "this peer claims to be a member, but its signature is wrong");
+                self.network.demote(from, Demerit::Invalid);
+            }
+            Err(Refused::Twin) => {
+                tracing::error!(peer = %from, "TWO PEERS CLAIM TO BE ONE MEMBER: its validator key is in two \
+                                               places");
+            }
+        }
+    }
+
+    /// A peer is in another epoch, so one of the two lags.
+    fn elsewhere(&mut self, from: PeerName, epoch: Epoch, current: &Current) {
+        if epoch < current.epoch() {
+            self.lead_on(from, epoch);
+        } else if self.may_show(from, epoch) {
+            let height = self.epochs.tip();
+            send(&self.network, from, Class::Vote, &Wire::Where { epoch: current.epoch(), height });
+        }
+    }
+
+    fn located(&mut self, from: PeerName, epoch: Epoch, height: Height, current: &Current) {
+        self.heights.told_height(from, height);
+        if epoch < current.epoch() {
+            return self.lead_on(from, epoch);
+        }
+        let newest = self
+            .epochs
+            .newest()
+            .filter(|newest| epoch == current.epoch() && newest.statement.height > height);
+        if let Some(newest) = newest.filter(|_| self.may_show(from, epoch)) {
+            self.show(from, newest);
+        }
+    }
+
+    /// Sends a lagging peer the certificate that ends its epoch, and this node's height. With that, the peer
+    /// may choose a snapshot instead of following every epoch.
+    fn lead_on(&mut self, peer: PeerName, epoch: Epoch) {
+        if self.may_show(peer, epoch)
+            && let Some(end) = self.epochs.end_of(epoch)
+        {
+            let (current, height) = (self.now.current().epoch(), self.epochs.tip());
+            send(&self.network, peer, Class::Vote, &Wire::Where { epoch: current, height });
+            self.show(peer, end);
+        }
+    }
+
+    /// Limits how often a peer is sent certificates: once for each epoch that it reaches, then a few times a
+    /// second.
+    fn may_show(&mut self, peer: PeerName, epoch: Epoch) -> bool {
+        let now = Instant::now();
+        let last = self.shown.get(&peer);
+        let is_soon =
+            last.is_some_and(|(shown, at)| *shown >= epoch && now.duration_since(*at) < SHOWING_PAUSE);
+        if !is_soon {
+            self.shown.insert(peer, (epoch, now));
+        }
+        !is_soon
+    }
+}
+
+/// Takes a member's vote, the proposal of a lone payment, or another short message. Nothing here waits for
+/// another thread's work or for room. Messages that find no room or fail a check go to the reading thread,
+/// which slows the sender down or blames it.
+fn take_vote(now: &Now, heights: &PeerTable, from: PeerName, data: &[u8]) -> Option<()> {
+    let (current, data) = (now.current(), Some(data).filter(|data| data.len() <= SHORT)?);
+    let Ok(Wire::Ordering { epoch, message }) = codec::decode::<Wire, SHORT>(data) else { return None };
+    let is_heavy = message.has_body() && data.len() > SHORT_WITH_BODY;
+    if epoch != current.epoch() || message.as_certified().is_some() || is_heavy {
+        return None;
+    }
+    let member = current.members.member(from)?.peer();
+    note_height(heights, &current, from, &message);
+    if Agreement::awaits(&current.config, &message) {
+        let message = Agreement::check(&current.config, member, message).ok()?;
+        current.ordering.try_send(Input::Message { from: member, message }).ok()?;
+    }
+    Some(())
+}
+
+/// Records how far a member has executed, if the message says so.
+fn note_height(heights: &PeerTable, current: &Current, from: PeerName, message: &Message) {
+    if let Some(executed) = message.executed() {
+        let base = current.committee().record().base.0;
+        heights.told_height(from, Height(base.saturating_add(executed.0)));
+    }
+}
+
+fn check_and_hand_on(current: &Current, from: Peer, message: Message) -> Result<(), Fault> {
+    if !Agreement::awaits(&current.config, &message) {
+        return Ok(());
+    }
+    let message = Agreement::check(&current.config, from, message)?;
+    current.hand_on(Input::Message { from, message });
+    Ok(())
+}
+
+/// The writing side: sends what ordering asks for.
+#[derive(Clone)]
+pub(in crate::driver) struct Writer {
+    pub(in crate::driver) network: Network,
+    /// The epoch, and the peers of its members.
+    pub(in crate::driver) now: Now,
+}
+
+impl Writer {
+    /// Sends to one member. The message is lost if the member is not connected or its queue is full.
+    pub(in crate::driver) fn send(&self, to: Peer, message: Message) {
+        let current = self.now.current();
+        let member = u8::try_from(to.0).ok().map(MemberIndex);
+        if let Some(peer) = member.and_then(|member| current.members.peer(member)) {
+            self.post(&[peer], current.epoch(), message);
+        }
+    }
+
+    /// Sends to every other member.
+    pub(in crate::driver) fn broadcast(&self, message: Message) {
+        let current = self.now.current();
+        self.post(&current.members.peers(), current.epoch(), message);
+    }
+
+    fn post(&self, peers: &[PeerName], epoch: Epoch, message: Message) {
+        let (is_new, class) = (message.is_complaint(), class(&message));
+        let bytes = Bytes::from(codec::encode(&Wire::Ordering { epoch, message }));
+        for peer in peers {
+            match is_new {
+                true => self.network.send_new(*peer, bytes.clone()),
+                false => self.network.send(*peer, class, bytes.clone()),
+            };
+        }
+    }
+
+    /// Tells the other members about this one.
+    pub(super) fn claim(&self, claims: Claims) {
+        let bytes = Bytes::from(codec::encode(&Wire::Claims(claims)));
+        for peer in self.now.current().members.peers() {
+            self.network.send_new(peer, bytes.clone());
+        }
+    }
+
+    /// Asks the leader to serve a transaction first. One of an older release only takes it into its pool.
+    pub(super) fn urge(&self, leader: MemberIndex, transaction: Bytes) {
+        let Some(peer) = self.now.current().members.peer(leader) else { return };
+        if !self.network.send_new(peer, codec::encode(&Wire::Urge(transaction.clone())).into()) {
+            self.network.send(peer, Class::Transaction, waiting_message(vec![transaction]));
+        }
+    }
+
+    /// Tells followers that blocks are certified, so that they fetch them.
+    pub(super) fn tell_followers(&self, certificate: &Certificate) {
+        let current = self.now.current();
+        let epoch = certificate.statement.position.epoch;
+        let followers = self.network.peers().into_iter().map(|peer| peer.name);
+        for peer in followers.filter(|peer| current.members.member(*peer).is_none()) {
+            let ordering = &current.committee().record().ordering;
+            let message = Message::certified(ordering, certificate.clone());
+            send(&self.network, peer, Class::Vote, &Wire::Ordering { epoch, message });
+        }
+    }
+
+    /// Tells every peer where this node is, and which member it is.
+    pub(super) fn say_where(&self, height: Height) {
+        let current = self.now.current();
+        let signer = current.config.signer();
+        let introduction =
+            signer.map(|signer| Introduction::new(current.committee(), signer, self.network.name()));
+        for peer in self.network.peers() {
+            if let Some(introduction) = &introduction {
+                send(&self.network, peer.name, Class::Vote, &Wire::Introduction(introduction.clone()));
+            }
+            send(&self.network, peer.name, Class::Vote, &Wire::Where { epoch: current.epoch(), height });
+        }
+    }
+
+    /// Repeats this at regular intervals (GEN-8). A message may be lost, or arrive while an epoch begins, and
+    /// no node must stay behind because of that.
+    pub(in crate::driver) async fn keep_saying(self, chain: Arc<Chain>, stop: Stop) {
+        let mut ticks = tokio::time::interval(SAYING_PAUSE);
+        while !stop.is_stopping() {
+            tokio::select! {
+                _ = ticks.tick() => self.say_where(chain.reader().head().height()),
+                _ = stop.stopped() => return,
+            }
+        }
+    }
+
+    /// Lowers the score of a member's peer.
+    pub(in crate::driver) fn accuse(&self, member: Peer, fault: &Fault) {
+        let member = u8::try_from(member.0).ok().map(MemberIndex);
+        if let Some(peer) = member.and_then(|member| self.now.current().members.peer(member)) {
+            blame(&self.network, peer, fault);
+        }
+    }
+}
+
+/// Waiting transactions, as a message for one peer.
+pub(in crate::driver) fn waiting_message(batch: Vec<Bytes>) -> Bytes {
+    codec::encode(&Wire::Waiting(batch)).into()
+}
+
+/// The message to which a peer in a later epoch answers with the certificate that ended this one.
+pub(in crate::driver) fn question_for_end(epoch: Epoch, height: Height) -> Vec<u8> {
+    codec::encode(&Wire::Where { epoch, height })
+}
+
+pub(in crate::driver) fn certificate_in(data: &[u8]) -> Option<Certificate> {
+    let Ok(Wire::Ordering { message, .. }) = codec::decode::<Wire, WIRE_LIMIT>(data) else { return None };
+    message.as_certified().cloned()
+}
+
+fn send(network: &Network, to: PeerName, class: Class, message: &Wire) {
+    let send = if matches!(message, Wire::Where { .. }) { Network::send_to_any } else { Network::send };
+    send(network, to, class, Bytes::from(codec::encode(message)));
+}
+
+fn class(message: &Message) -> Class {
+    if message.has_body() { Class::Block } else { Class::Vote }
+}
+
+fn blame(network: &Network, peer: PeerName, fault: &Fault) {
+    tracing::warn!(%peer, %fault, "member misbehaved");
+    network.demote(peer, Demerit::Invalid);
+}

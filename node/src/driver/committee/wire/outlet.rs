@@ -1,0 +1,141 @@
+//! Carries out the effects of a committee's ordering.
+
+use std::sync::Arc;
+
+use crossbeam_channel::{Sender, TrySendError};
+use synod_consensus_core::Effect;
+use synod_consensus_core::agreement::{Agreement, proves};
+use synod_consensus_core::committee::{Certificate, Event, Evidence, Job};
+
+use super::Writer;
+use crate::driver::chain::Chain;
+use crate::driver::committee::execution::Task;
+use crate::driver::committee::proofs::certificates::Certificates;
+use crate::driver::committee::proofs::evidence::EvidenceFolder;
+use crate::driver::execution::Command;
+use crate::driver::intake::{DemandReport, Route, SharedPool};
+use crate::driver::ordering::Outlet;
+use crate::driver::stop::Stop;
+use crate::driver::storage::disk::NodeDisk;
+
+pub(in crate::driver) struct CommitteeOutlet {
+    /// Sends to members.
+    pub(in crate::driver) writer: Writer,
+    /// Commands for the ledger's thread.
+    pub(in crate::driver) commands: Sender<Command<Task>>,
+    /// The certificates to fetch blocks up to.
+    pub(in crate::driver) fetches: Sender<Certificate>,
+    pub(in crate::driver) chain: Arc<Chain>,
+    pub(in crate::driver) certificates: Certificates<NodeDisk>,
+    pub(in crate::driver) pool: Arc<SharedPool>,
+    pub(in crate::driver) demand: Arc<DemandReport>,
+    pub(in crate::driver) route: Arc<Route>,
+    /// Where evidence of members' faults is stored.
+    pub(in crate::driver) kept: EvidenceFolder,
+    /// Ends the node.
+    pub(in crate::driver) stop: Stop,
+}
+
+impl Outlet<Agreement> for CommitteeOutlet {
+    fn carry_out(&mut self, effect: Effect<Agreement>) -> Result<(), Box<Effect<Agreement>>> {
+        match effect {
+            Effect::Send { to, message } => self.writer.send(to, message),
+            Effect::Broadcast(message) => self.writer.broadcast(message),
+            Effect::Append { position, block_hash, body, digest, settled } => {
+                let task = Task::Append { position, body: body.clone(), digest };
+                return self.ask(task, || Effect::Append { position, block_hash, body, digest, settled });
+            }
+            Effect::Start(Job::Assemble { max_bytes, max_transactions }) => {
+                let task = Task::Assemble { max_bytes, max_transactions };
+                return self.ask(task, || Effect::Start(Job::Assemble { max_bytes, max_transactions }));
+            }
+            Effect::Start(Job::Heartbeat) => {
+                return self.ask(Task::Heartbeat, || Effect::Start(Job::Heartbeat));
+            }
+            Effect::Start(Job::Fetch { certificate }) => {
+                return self.fetches.try_send(certificate).map_err(|error| {
+                    Box::new(Effect::Start(Job::Fetch { certificate: error.into_inner() }))
+                });
+            }
+            Effect::Accuse { peer, fault } => self.writer.accuse(peer, &fault),
+            Effect::Tell(event) => self.tell(event),
+            // A committee's chain never rewinds.
+            Effect::Rewind { .. } | Effect::Load { .. } | Effect::Cancel => {
+                self.stop
+                    .fail("ordering asked for something that committees never do: this is a bug".to_owned());
+            }
+        }
+        Ok(())
+    }
+}
+
+impl CommitteeOutlet {
+    /// Queues a task. If the queue is full, the effect is returned.
+    fn ask(
+        &self,
+        task: Task,
+        effect: impl FnOnce() -> Effect<Agreement>,
+    ) -> Result<(), Box<Effect<Agreement>>> {
+        match self.commands.try_send(Command::Task(task)) {
+            Ok(()) => Ok(()),
+            Err(TrySendError::Full(_)) => Err(Box::new(effect())),
+            // The ledger's thread has ended, so the node is stopping, and the effect no longer matters.
+            Err(TrySendError::Disconnected(_)) => Ok(()),
+        }
+    }
+
+    fn caught(&self, evidence: &Evidence) {
+        let current = self.writer.now.current();
+        let Some(proves) = proves(evidence, current.committee()) else { return };
+        self.chain.recent.caught(evidence.member);
+        tracing::error!(
+            member = %evidence.member, %proves,
+            "A MEMBER CONTRADICTED ITSELF: `synod chain evidence` shows the proof"
+        );
+        let height = self.chain.reader().head().height();
+        if let Err(error) = self.kept.contradiction(evidence, proves, current.committee(), height) {
+            tracing::error!(%error, ?evidence, "evidence/ cannot be written");
+        }
+    }
+
+    fn tell(&self, event: Event) {
+        match event {
+            Event::Certified(certificate) => {
+                self.certificates.keep(&certificate);
+                self.writer.tell_followers(&certificate);
+                self.chain.certified(certificate.statement.height);
+            }
+            Event::Abandoned { digest } => {
+                self.pool.offer_ended(digest);
+                self.demand.report();
+            }
+            Event::LeaderChanged { view, leader } => {
+                tracing::info!(view, leader, "a new view began");
+                self.route.set(None);
+                let current = self.writer.now.current();
+                let is_there = |it| current.config.me() == Some(it) || current.members.peer(it).is_some();
+                self.chain.recent.led(current.committee().record(), view, leader, is_there);
+            }
+            Event::Pickup(pickup) => self.demand.pick_up(pickup),
+            Event::Urge { leader } => {
+                let first = self.pool.lock().urge_with();
+                if let Some(first) = first {
+                    self.writer.urge(leader, first.transaction().to_bytes().into());
+                }
+            }
+            Event::Caught(evidence) => self.caught(&evidence),
+            Event::Diverged { position, ours, theirs, height } => {
+                tracing::error!(%position, %ours, %theirs, %height, "THIS MEMBER AND THE COMMITTEE DISAGREE");
+                let reason = format!(
+                    "at height {height} this node has {ours} and the committee has {theirs}: this member \
+                     stops; compare the two with `synod chain diff`, and see \"After a fork\" in docs/recovery.md"
+                );
+                let kept = match self.kept.divergence(position, height, ours, theirs) {
+                    Ok(name) => format!("the evidence is in evidence/{name}"),
+                    Err(error) => format!("the evidence could not be written to evidence/: {error}"),
+                };
+                self.stop.forked(format!("{reason}; {kept}"));
+            }
+        }
+    }
+}

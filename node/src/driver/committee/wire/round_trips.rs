@@ -1,0 +1,72 @@
+//! Measures the links to the other members and this member's disk, for the ordering's timeout (GEN-14).
+//!
+//! Round trips come from the short questions that nodes ask each other anyway. Members tell each other what cannot be
+//! measured from outside ([`Claims`]). A liar's claims change little, because only the fastest quorum counts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use synod_consensus_core::Input;
+use synod_consensus_core::committee::{Outcome, Reach, Surroundings};
+
+use super::Writer;
+use crate::driver::committee::epoch::Current;
+use crate::driver::committee::members::Claims;
+use crate::driver::committee::seat::vote_journal::SyncTimes;
+use crate::driver::intake::DemandReport;
+use crate::driver::stop::Stop;
+use crate::network::LinkInfo;
+
+/// How often ordering gets new measurements.
+const TICK: Duration = Duration::from_millis(250);
+/// The other members get this one's claims at every so many ticks.
+const TICKS_BETWEEN_CLAIMS: u64 = 4;
+
+/// The task that measures.
+pub(in crate::driver) struct Survey {
+    pub(in crate::driver) writer: Writer,
+    pub(in crate::driver) syncs: SyncTimes,
+    /// The floor of this member's timeout, in milliseconds.
+    pub(in crate::driver) timeout_ms: u64,
+    pub(in crate::driver) demand: Arc<DemandReport>,
+    pub(in crate::driver) stop: Stop,
+}
+
+impl Survey {
+    pub(in crate::driver) async fn run(self) {
+        let mut ticks = tokio::time::interval(TICK);
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        for tick in 0_u64.. {
+            tokio::select! {
+                _ = ticks.tick() => self.measure(tick.is_multiple_of(TICKS_BETWEEN_CLAIMS)),
+                _ = self.stop.stopped() => return,
+            }
+        }
+    }
+
+    fn measure(&self, tells_members: bool) {
+        let current = self.writer.now.current();
+        let links = self.writer.network.links();
+        let members: Vec<Reach> = links.iter().filter_map(|link| reach(&current, link)).collect();
+        let (sync_ms, reaches) = (self.syncs.usual_ms(), members.len() as u64 + 1);
+        if tells_members && current.config.me().is_some() {
+            let has_others = links.iter().filter(|link| link.connected).count() > members.len();
+            self.writer.claim(Claims { timeout_ms: self.timeout_ms, sync_ms, reaches, has_others });
+        }
+        self.demand.measured(members.iter().map(|reach| reach.round_trip_ms).max().unwrap_or(0));
+        // A full queue loses one measurement, and the next one follows soon.
+        let _ = current.ordering.try_send(Input::Done(Outcome::Measured(Surroundings { sync_ms, members })));
+    }
+}
+
+/// The member behind a link, if it is connected.
+fn reach(current: &Current, link: &LinkInfo) -> Option<Reach> {
+    let member = current.members.member(link.name).filter(|_| link.connected)?;
+    let reach = Reach { is_old: link.is_old, ..Reach::new(member, link.health.recent_ms.into()) };
+    Some(current.members.claims(link.name).map_or(reach, |claims| Reach {
+        sync_ms: claims.sync_ms,
+        timeout_ms: claims.timeout_ms,
+        has_quorum: claims.reaches >= current.committee().quorum() as u64,
+        ..reach
+    }))
+}

@@ -1,0 +1,99 @@
+//! Gives the certificate of each epoch's last block a second copy in `epochs/`. A lost one comes from the other copy, from the
+//! proof of a snapshot, or from peers.
+
+use std::path::PathBuf;
+
+use synod_consensus_core::committee::{Certificate, Committee, Succession};
+use synod_types::{Epoch, Height, codec};
+
+use super::peers::Peers;
+use super::proofs::CommitteePast;
+use crate::driver::committee::catch_up::questions::{ANSWER_LIMIT, Offer, Question};
+use crate::driver::committee::proofs::epoch_ends::{EPOCHS, proven, stored_ends};
+use crate::driver::committee::proofs::snapshot::Proof;
+use crate::driver::committee::wire;
+use crate::driver::storage::archive_file::{Entry, whole_archive};
+use crate::driver::storage::jobs::Failed;
+
+impl CommitteePast {
+    /// The newest epoch whose predecessor is known to have ended.
+    pub(in crate::driver) fn settled_epoch(&self) -> Epoch {
+        let reader = self.chain.reader();
+        let Some(record) = reader.record_after(&reader.head()) else { return Epoch(0) };
+        let has_begun = record.base <= self.chain.settled_height();
+        if has_begun { record.epoch } else { Epoch(record.epoch.0.saturating_sub(1)) }
+    }
+
+    /// Gets back whatever is lost of the ends before an epoch.
+    pub(in crate::driver) fn restore_ends(&self, epoch: Epoch, peers: &Peers) -> Result<(), Failed> {
+        let (genesis, is_whole) =
+            (self.chain.reader().genesis(), || self.epochs.successions(epoch).is_some());
+        if !is_whole() {
+            self.epochs.inherit(stored_ends(&self.folder, genesis));
+        }
+        for peer in peers.each().take_while(|_| !is_whole()) {
+            let offer = peers.request(peer, Question::Snapshot);
+            let offer = offer.and_then(|bytes| codec::decode::<Offer, ANSWER_LIMIT>(&bytes).ok());
+            if let Some(proof) = offer.and_then(|offer| Proof::from_bytes(&offer.proof)) {
+                self.epochs.inherit(proven(genesis, proof.ends));
+            }
+        }
+        let records: Vec<_> = self.epochs.records().filter(|record| record.epoch <= epoch).collect();
+        for pair in
+            records.windows(2).rev().filter(|pair| Some(pair[0].base) > self.chain.blocks().base_height())
+        {
+            self.restore_end(
+                pair[0].base,
+                &Committee::new(self.chain.reader().rules().genesis, pair[1].clone())?,
+                peers,
+            )?;
+        }
+        Ok(is_whole()
+            .then_some(())
+            .ok_or("the end of an epoch is lost, and no connected peer has sent it")?)
+    }
+
+    /// Makes sure that the log and `epochs/` have the certificate with which a committee ended.
+    fn restore_end(&self, height: Height, committee: &Committee, peers: &Peers) -> Result<(), Failed> {
+        let block = self.chain.reader().block_at(height)?.ok_or("the last block of an epoch is missing")?;
+        let (epoch, hash) = (committee.epoch(), block.hash());
+        let is_its_own =
+            move |one: &Certificate| (one.statement.height, one.statement.block_hash) == (height, hash);
+        let ask = |peer| {
+            let question = wire::question_for_end(epoch, self.chain.reader().head().height());
+            let sent =
+                peers.exchange(peer, question, move |data| wire::certificate_in(data).filter(is_its_own));
+            sent.filter(|one| one.verify(committee).is_ok())
+        };
+        let certificate = self.epochs.certificate_at(height).filter(is_its_own).or_else(|| peers.each().find_map(ask)).ok_or_else(|| {
+            format!("the certificate of block {height}, which ends an epoch, is lost, and no connected peer has sent it")
+        })?;
+        if self.certificates.covering(height).is_none_or(|stored| stored.statement.height != height) {
+            self.certificates.secure(&certificate)?;
+            tracing::warn!(%height, "the certificate of an epoch's last block was lost, and is stored again");
+        }
+        let bytes = whole_archive(
+            committee.genesis(),
+            &[Entry::Block(Box::new(block)), Entry::Certificate(certificate)],
+        );
+        if std::fs::read(self.file_of(height)).ok().as_ref() != Some(&bytes) {
+            std::fs::create_dir_all(self.folder.join(EPOCHS))?;
+            std::fs::File::open(&self.folder)?.sync_all()?;
+            synod_files::write::replace(&self.file_of(height), &bytes)?;
+        }
+        Ok(())
+    }
+
+    /// Makes sure that the ends up to a height outlive their blocks.
+    pub(in crate::driver) fn keep_ends(&self, floor: Height) -> Result<(), Failed> {
+        let is_stored = |end: &Succession| {
+            end.next.base <= self.chain.reader().base() || self.file_of(end.next.base).exists()
+        };
+        let ends = self.epochs.inherit_up_to(floor).filter(|ends| ends.iter().all(is_stored));
+        Ok(ends.map(drop).ok_or("the end of an epoch is not in epochs/ yet")?)
+    }
+
+    fn file_of(&self, height: Height) -> PathBuf {
+        self.folder.join(EPOCHS).join(format!("{height}.synod"))
+    }
+}

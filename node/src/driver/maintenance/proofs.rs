@@ -1,0 +1,82 @@
+//! A committee's part in snapshots and pruning: the proof of a snapshot, and old certificates.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use synod_ledger::log::LogError;
+use synod_types::{B256, Commitment, Height};
+
+use crate::driver::chain::Chain;
+use crate::driver::committee::epoch::Epochs;
+use crate::driver::committee::proofs::certificates::Certificates;
+use crate::driver::committee::proofs::snapshot::{LINKS, Proof};
+use crate::driver::error::NodeError;
+use crate::driver::storage::disk::NodeDisk;
+
+#[derive(Clone)]
+pub(in crate::driver) struct CommitteePast {
+    /// The node's folder.
+    pub(in crate::driver) folder: PathBuf,
+    pub(in crate::driver) chain: Arc<Chain>,
+    pub(in crate::driver) certificates: Certificates<NodeDisk>,
+    pub(in crate::driver) epochs: Epochs,
+}
+
+impl CommitteePast {
+    /// The proof that a block is final. An epoch's last block gets none, and so no snapshot: a node that began there would
+    /// need a certificate by the previous committee.
+    pub(in crate::driver) fn proof(&self, block: &Commitment) -> Option<Vec<u8>> {
+        let certificate =
+            self.certificates.covering(block.height).filter(|_| block.next_committee == B256::ZERO)?;
+        let (certified, epoch) = (certificate.statement.height, certificate.statement.position.epoch);
+        if epoch != block.position.epoch || certified.0 - block.height.0 > LINKS {
+            return None;
+        }
+        let headers = (block.height.0 + 1..=certified.0).map(|above| self.chain.header_at(Height(above)));
+        Some(
+            Proof {
+                ends: self.epochs.successions(epoch)?,
+                certificate,
+                headers: headers.collect::<Option<_>>()?,
+            }
+            .to_bytes(),
+        )
+    }
+
+    /// Whether the snapshot that is due at a height must wait for more blocks: up to its certificate, or into the next epoch.
+    pub(in crate::driver) fn is_too_early_for(&self, height: Height) -> bool {
+        let head = self.chain.reader().head();
+        let ends_an_epoch = height == head.height() && head.commitment.next_committee != B256::ZERO;
+        ends_an_epoch
+            || self.certificates.covering(height).is_some_and(|one| one.statement.height > head.height())
+    }
+
+    /// Removes the segments whose certificates are all below a height.
+    pub(in crate::driver) fn remove_below(&self, height: Height) -> Result<(), NodeError> {
+        self.certificates.remove_below(height).map_err(NodeError::Certificates)
+    }
+
+    /// Shelves a segment of certificates. Returns whether one was due.
+    pub(in crate::driver) fn shelve_next(&self) -> Result<bool, LogError> {
+        self.certificates.shelve_next()
+    }
+
+    /// Checks one of `shares` parts of the shelved certificates.
+    pub(in crate::driver) fn check(&self, share: u32, shares: u32) -> Result<(), LogError> {
+        let shelf = self.certificates.shelf();
+        let own = shelf.summaries(|all| {
+            all.iter().filter(|one| one.begin.segment % shares == share % shares).copied().collect::<Vec<_>>()
+        });
+        for summary in own {
+            match shelf.check(&summary) {
+                Ok(None) => {}
+                _ if summary.begin.segment < shelf.floor().segment => {}
+                Ok(Some(table)) => shelf.replace_table(&summary, &table)?,
+                Err(error) => {
+                    tracing::warn!(%error, "some old certificates are damaged: later ones cover their blocks");
+                }
+            }
+        }
+        Ok(())
+    }
+}

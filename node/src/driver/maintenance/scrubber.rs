@@ -1,0 +1,178 @@
+//! The threads that look after the stored past. One seals full segments, scrubs the sealed ones, and has what is damaged
+//! fetched from peers. The other scrubs the index's tables, and rebuilds damaged ones.
+//!
+//! Each start begins a round of scrubbing at a random place, so a node that restarts often still reads everything.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use synod_ledger::log::LogError;
+use synod_ledger::log::shelf::Shelf;
+use synod_ledger::snapshot::Snapshots;
+use synod_types::{Epoch, Height};
+
+use super::peers::Peers;
+use super::proofs::CommitteePast;
+use super::segment::{Mended, mend};
+use super::snapshots::Making;
+use crate::config::Config;
+use crate::driver::chain::Chain;
+use crate::driver::error::{NodeError, random};
+use crate::driver::shared::Shared;
+use crate::driver::stop::Stop;
+use crate::driver::storage::disk::NodeDisk;
+use crate::driver::storage::jobs::{Failed, Job, ROUND_PAUSE};
+use crate::driver::storage::space;
+
+const PAUSE: Duration = Duration::from_millis(500);
+/// Segments are scrubbed at this pace: a terabyte in four days.
+const BYTES_PER_MS: u32 = 3_000;
+/// The pause after some thousand entries of a table.
+const TABLE_PAUSE: Duration = Duration::from_millis(100);
+/// How often the ends of the epochs are checked, besides at each start and in each new epoch.
+const ENDS_PAUSE: Duration = Duration::from_secs(600);
+
+/// Starts these threads, and the one that makes snapshots and prunes.
+pub(in crate::driver) fn spawn(
+    config: &Config,
+    shared: &Shared,
+    snapshots: Arc<Snapshots<NodeDisk>>,
+    committee: Option<CommitteePast>,
+) -> Result<[JoinHandle<()>; 3], NodeError> {
+    let (chain, stop, first) =
+        (Arc::clone(&shared.chain), shared.stop.clone(), u32::from_be_bytes(random()?));
+    let making = Making::new(config, shared, snapshots, committee.clone());
+    let keeper = Keeper {
+        config: config.clone(),
+        chain: Arc::clone(&chain),
+        shelf: chain.blocks().shelf().expect("a node's block log has a shelf"),
+        committee,
+        peers: Peers::new(&shared.network, &shared.peers, &stop),
+        next: first,
+        checked: 0,
+        check_at: Instant::now(),
+        damaged: BTreeSet::new(),
+        ends_checked: None,
+        stop: stop.clone(),
+    };
+    let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
+    Ok([
+        thread("snapshots").spawn(move || making.run()).map_err(NodeError::System)?,
+        thread("shelves").spawn(move || keeper.run()).map_err(NodeError::System)?,
+        thread("tables")
+            .spawn(move || keep_tables(&chain, first as usize, &stop))
+            .map_err(NodeError::System)?,
+    ])
+}
+
+fn keep_tables(chain: &Chain, first: usize, stop: &Stop) {
+    let (reader, mut scrub_at) = (chain.reader(), Instant::now());
+    let rebuild = || {
+        while let Some(damage) = reader.damaged_table().filter(|_| !stop.is_stopping()) {
+            tracing::warn!("{damage}");
+            reader.rebuild_table(&|| !stop.is_stopping())?;
+        }
+        Ok(())
+    };
+    let goes_on = |pause| {
+        chain.jobs.run(Job::TABLES, rebuild);
+        stop.sleep(pause)
+    };
+    while goes_on(PAUSE) {
+        if scrub_at <= Instant::now() {
+            reader.scrub_tables(first, &|| goes_on(TABLE_PAUSE));
+            scrub_at = Instant::now() + ROUND_PAUSE;
+        }
+    }
+}
+
+struct Keeper {
+    config: Config,
+    chain: Arc<Chain>,
+    shelf: Arc<Shelf<NodeDisk>>,
+    committee: Option<CommitteePast>,
+    peers: Peers,
+    /// Counts through the segments. `checked` of them were checked in this round.
+    next: u32,
+    checked: u32,
+    check_at: Instant,
+    damaged: BTreeSet<u32>,
+    /// Up to which epoch the ends were found whole, and when.
+    ends_checked: Option<(Epoch, Instant)>,
+    stop: Stop,
+}
+
+impl Keeper {
+    fn run(mut self) {
+        let chain = Arc::clone(&self.chain);
+        while self.stop.sleep(PAUSE) {
+            let compaction = chain.reader().wanted_room().map_or(Ok(()), |bytes| Err(space::lack(bytes)));
+            chain.jobs.note(Job::COMPACTION, compaction, Instant::now());
+            chain.jobs.run(Job::SEALING, || self.scrub().and(self.seal()));
+            self.damaged.extend(self.shelf.take_suspect());
+            chain.jobs.run(Job::SEGMENTS, || self.mend());
+            chain.jobs.run(Job::EPOCHS, || self.restore_ends());
+        }
+    }
+
+    fn seal(&self) -> Result<(), Failed> {
+        let sealed = loop {
+            match self.shelf.shelve_next() {
+                Ok(true) if !self.stop.is_stopping() => {}
+                Err(error @ LogError::Damaged { .. }) => {
+                    tracing::error!(%error, "the end of the block log is damaged: the node starts again to cut it");
+                    self.stop.again();
+                    return Ok(());
+                }
+                sealed => break sealed,
+            }
+        };
+        self.chain.blocks().shrink(Height(0))?;
+        sealed?;
+        while !self.stop.is_stopping()
+            && self.committee.as_ref().map_or(Ok(false), CommitteePast::shelve_next)?
+        {}
+        Ok(())
+    }
+
+    /// Reads the next segment and a share of the certificates, if that is due.
+    fn scrub(&mut self) -> Result<(), Failed> {
+        let (now, floor) = (Instant::now(), self.shelf.floor().segment);
+        if now < self.check_at {
+            return Ok(());
+        }
+        let count = (self.shelf.seam().segment - floor).max(1);
+        (self.next, self.checked) = (self.next.wrapping_add(1), (self.checked + 1) % count);
+        let summary = self.shelf.summary(floor + self.next % count);
+        let pause = Duration::from_millis(summary.map_or(0, |summary| summary.bytes / BYTES_PER_MS).into());
+        self.check_at = now + if self.checked == 0 { ROUND_PAUSE } else { pause };
+        let damaged = summary.filter(|summary| !matches!(self.shelf.check(summary), Ok(None)));
+        self.damaged.extend(damaged.map(|summary| summary.begin.segment));
+        Ok(self.committee.iter().try_for_each(|committee| committee.check(self.next, count))?)
+    }
+
+    fn mend(&mut self) -> Result<(), Failed> {
+        let mut result = Ok(());
+        for segment in self.damaged.clone().into_iter().take_while(|_| !self.stop.is_stopping()) {
+            match mend(&self.config, self.chain.reader().genesis(), self.chain.blocks(), segment, &self.peers)
+            {
+                Ok(Mended::InPlace) => drop(self.damaged.remove(&segment)),
+                Ok(Mended::InCopy) => self.stop.again(),
+                Err(error) => result = Err(error),
+            }
+        }
+        result
+    }
+
+    fn restore_ends(&mut self) -> Result<(), Failed> {
+        let Some(committee) = &self.committee else { return Ok(()) };
+        let epoch = committee.settled_epoch();
+        if self.ends_checked.is_none_or(|(checked, at)| checked != epoch || at.elapsed() > ENDS_PAUSE) {
+            committee.restore_ends(epoch, &self.peers)?;
+            self.ends_checked = Some((epoch, Instant::now()));
+        }
+        Ok(())
+    }
+}

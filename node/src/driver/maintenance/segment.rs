@@ -1,0 +1,85 @@
+//! Mends a sealed segment with blocks from peers. No good block is cut for it.
+//!
+//! The segment is written again byte for byte. That is impossible if a lost frame held a block that has left the chain, or a
+//! rewind, or if its table is lost, too. Then the chain from that segment on is copied into a second log.
+
+use std::collections::BTreeMap;
+
+use synod_ledger::BlockHistory;
+use synod_ledger::disk::RealFolders;
+use synod_ledger::history::header_of;
+use synod_ledger::log::LogError;
+use synod_ledger::log::blocks::{Fetched, Tip, begin_copy, mend_segment};
+use synod_types::{Genesis, Height};
+
+use super::peers::{Peers, Refetch};
+use crate::config::Config;
+use crate::driver::storage::block_log::{BLOCKS, SharedBlocks};
+use crate::driver::storage::disk::{NodeDisk, rename_durably};
+use crate::driver::storage::jobs::Failed;
+use crate::driver::storage::log_copy::{MENDED, catch_up, not_sent, open, share_below};
+use crate::driver::storage::space;
+
+pub(in crate::driver) enum Mended {
+    InPlace,
+    /// The log must be opened again.
+    InCopy,
+}
+
+/// Checks a sealed segment and its table, and mends what is damaged.
+pub(in crate::driver) fn mend(
+    config: &Config,
+    genesis: &Genesis,
+    blocks: &SharedBlocks<NodeDisk>,
+    segment: u32,
+    peers: &Peers,
+) -> Result<Mended, Failed> {
+    let shelf = blocks.shelf().expect("a node's block log has a shelf");
+    let Some(summary) = shelf.summary(segment).filter(|_| segment >= shelf.floor().segment) else {
+        return Ok(Mended::InPlace);
+    };
+    if let Ok(table) = shelf.check(&summary) {
+        table.iter().try_for_each(|table| shelf.replace_table(&summary, table))?;
+        return Ok(Mended::InPlace);
+    }
+    space::ask_for(&config.folder, summary.bytes.into())?;
+    let (mut refetch, mut has_left, mut wanted) = (Refetch::new(peers, genesis), false, Height(0));
+    let mended = mend_segment(&shelf, &summary, &mut |height, head| {
+        let header = header_of(head).ok()?;
+        (wanted, has_left) = (height, blocks.header_at(height).ok()? != Some(header));
+        let bytes = (!has_left).then(|| refetch.block(height, &header))??.to_bytes().into();
+        Some(Fetched { block: Tip { height, hash: header.hash() }, parent: header.parent, bytes })
+    });
+    let lost_headers = match mended {
+        Ok(true) => {
+            tracing::warn!(segment, "an old segment was damaged, and was fetched again");
+            return Ok(Mended::InPlace);
+        }
+        Ok(false) if !has_left => return Err(not_sent(wanted)),
+        Ok(false) | Err(LogError::WrongRepair { .. }) => BTreeMap::new(),
+        Err(LogError::Unreadable { .. }) => {
+            refetch.headers_in(&summary).ok_or_else(|| not_sent(Height(summary.low)))?
+        }
+        Err(error) => return Err(error.into()),
+    };
+    // The copy goes on from the segment before, which must be whole.
+    if segment > 0 && matches!(mend(config, genesis, blocks, segment - 1, peers)?, Mended::InCopy) {
+        return Ok(Mended::InCopy);
+    }
+    let mut fetch = |height| {
+        let header =
+            blocks.header_at(height).ok().flatten().or_else(|| lost_headers.get(&height).copied())?;
+        refetch.block(height, &header)
+    };
+    space::ask_for(&config.folder, u64::from(shelf.seam().segment - segment + 4) * u64::from(summary.bytes))?;
+    let copy = begin_copy(&RealFolders(config.folder.clone()), BLOCKS)?;
+    share_below(&config.folder.join(BLOCKS), &config.folder.join(&copy), segment)?;
+    let goes_on = || !peers.stop.is_stopping();
+    catch_up(open(config, genesis, &copy)?, blocks, &mut fetch, &goes_on)?;
+    rename_durably(&config.folder.join(copy), &config.folder.join(MENDED))?;
+    tracing::warn!(
+        segment,
+        "an old segment was damaged: the chain was copied, without the blocks that had left it"
+    );
+    Ok(Mended::InCopy)
+}

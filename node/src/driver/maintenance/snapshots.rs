@@ -1,0 +1,209 @@
+//! The thread that makes snapshots of the state at settled blocks, scrubs them, and has the past below them pruned.
+//!
+//! It reads a frozen state while the ledger continues. A node that executes faster than snapshots are made skips some.
+//! Under proof of work they are only for this node: they give its accounts again if these are lost.
+
+use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use synod_ledger::Floor;
+use synod_ledger::disk::Disk;
+use synod_ledger::snapshot::{MakeError, Manifest, SnapshotError, Snapshots, make_frozen};
+use synod_types::{Genesis, Height};
+
+use super::proofs::CommitteePast;
+use crate::config::Config;
+use crate::driver::chain::Chain;
+use crate::driver::clock::Clock;
+use crate::driver::committee::proofs::snapshot::Proof;
+use crate::driver::shared::Shared;
+use crate::driver::stop::Stop;
+use crate::driver::storage::disk::NodeDisk;
+use crate::driver::storage::jobs::{Failed, Job, ROUND_PAUSE};
+use crate::driver::storage::{floor, space};
+
+/// How many headers go with a snapshot: contracts above it may ask for their hashes.
+pub(super) const HEADERS: u64 = 256;
+/// How often the settled height is checked.
+const PAUSE: Duration = Duration::from_millis(200);
+/// A snapshot is also due after this many bytes of blocks, if that is four times the size of the last one. So making the
+/// accounts again takes a bounded time, however full the blocks are.
+const BLOCK_BYTES: u64 = 1 << 30;
+
+/// The thread's state.
+pub(in crate::driver) struct Making {
+    pub(super) config: Config,
+    pub(in crate::driver) floor: Floor,
+    /// The last floor at which a base snapshot was tried.
+    pub(super) tried_base: Option<Height>,
+    pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
+    /// The snapshots that were read back and checked in this round.
+    pub(super) verified: BTreeSet<Height>,
+    /// Those that are damaged, and could not be made again at the last attempt.
+    unmended: BTreeSet<Height>,
+    pub(in crate::driver) chain: Arc<Chain>,
+    pub(super) committee: Option<CommitteePast>,
+    pub(super) clock: Clock,
+    pub(in crate::driver) stop: Stop,
+}
+
+impl Making {
+    pub(in crate::driver) fn new(
+        config: &Config,
+        shared: &Shared,
+        snapshots: Arc<Snapshots<NodeDisk>>,
+        committee: Option<CommitteePast>,
+    ) -> Self {
+        Self {
+            config: config.clone(),
+            floor: floor::read(&config.folder).unwrap_or_default(),
+            tried_base: None,
+            snapshots,
+            verified: BTreeSet::new(),
+            unmended: BTreeSet::new(),
+            chain: Arc::clone(&shared.chain),
+            committee,
+            clock: shared.clock,
+            stop: shared.stop.clone(),
+        }
+    }
+
+    pub(in crate::driver) fn run(mut self) {
+        let (chain, mut round) = (Arc::clone(&self.chain), Instant::now());
+        while self.stop.sleep(PAUSE) {
+            if round.elapsed() > ROUND_PAUSE {
+                (round, self.verified) = (Instant::now(), BTreeSet::new());
+            }
+            chain.jobs.run(Job::SNAPSHOTS, || self.make_due().and(self.scrub()));
+            // One that waits for room to be made again must not keep the pruning from making room.
+            let is_tried = |height| self.verified.contains(&height) || self.unmended.contains(&height);
+            let is_checked = self.snapshots.manifests().iter().all(|one| is_tried(one.height()));
+            if is_checked {
+                chain.jobs.run(Job::PRUNING, || self.prune());
+            }
+        }
+    }
+
+    fn make_due(&self) -> Result<(), Failed> {
+        let done = self.snapshots.newest().map_or(Height(0), |newest| newest.height());
+        let Some(due) = self.due(done) else { return Ok(()) };
+        let settled = self.chain.settled_height();
+        if self.committee.as_ref().is_some_and(|committee| committee.is_too_early_for(due)) {
+            return Ok(());
+        }
+        // That block may end an epoch, or its state may be pruned by now.
+        self.make(due).or_else(|error| if settled > due { self.make(settled) } else { Err(error) })?;
+        self.thin_out()
+    }
+
+    /// Reads the snapshots back that are not checked yet. A damaged one is made again from the old state, or removed.
+    fn scrub(&mut self) -> Result<(), Failed> {
+        self.verified.retain(|height| self.snapshots.manifest(*height).is_some());
+        let mut outcome = Ok(());
+        self.unmended.clear();
+        for manifest in self.snapshots.manifests() {
+            let height = manifest.height();
+            if self.verified.contains(&height) || self.stop.is_stopping() {
+                continue;
+            }
+            let Some(problem) = damage(
+                &self.snapshots,
+                &manifest,
+                self.chain.reader().genesis(),
+                self.config.storage.prunes(),
+                self.chain.reader().state_base(),
+            ) else {
+                self.verified.insert(height);
+                continue;
+            };
+            tracing::warn!(%problem, "a snapshot is damaged");
+            let Err(error) = self.make(height) else { continue };
+            // Its state may still be good, and the one at which the log begins has the headers below it.
+            let is_base = self.chain.blocks().base_height() == Some(height);
+            if matches!(self.snapshots.verify(height), Ok(()) | Err(SnapshotError::Disk(_)))
+                || (is_base && height >= self.chain.reader().state_base())
+            {
+                self.unmended.insert(height);
+                outcome = Err(error);
+            } else {
+                self.snapshots.remove(height)?;
+            }
+        }
+        outcome
+    }
+
+    /// The height of the next snapshot, if it is settled.
+    fn due(&self, done: Height) -> Option<Height> {
+        let every = self.config.sync.snapshot_every;
+        let settled = self.chain.settled_height();
+        let regular = Height(settled.0.checked_div(every)? * every);
+        let since = self.chain.blocks().shelf()?.summaries(|all| {
+            let newer = all.iter().rev().take_while(|segment| segment.low > done.0);
+            newer.map(|segment| u64::from(segment.bytes)).sum::<u64>()
+        });
+        let is_far =
+            since >= BLOCK_BYTES && since >= 4 * self.snapshots.newest().map_or(0, |newest| newest.bytes());
+        [regular].into_iter().chain(is_far.then_some(settled)).find(|due| *due > done)
+    }
+
+    /// Makes the snapshot of a block whose state is kept.
+    pub(in crate::driver) fn make(&self, height: Height) -> Result<(), Failed> {
+        let (reader, begun) = (self.chain.reader(), Instant::now());
+        space::ask_for(&self.config.folder, 2 * reader.state_bytes())?;
+        let block = reader.state_at(height)?;
+        let proof =
+            self.committee.as_ref().map_or(Some(Vec::new()), |committee| committee.proof(&block.commitment));
+        let proof = proof.ok_or("a certificate for its proof is missing")?;
+        let heights = height.0.saturating_sub(HEADERS - 1).max(1)..=height.0;
+        let headers: Option<_> = heights.map(|height| self.chain.header_at(Height(height))).collect();
+        let headers = headers.ok_or(MakeError::Headers)?;
+        // A read of a damaged table unwinds.
+        let state =
+            catch_unwind(AssertUnwindSafe(|| block.view.freeze())).map_err(|_| "its state cannot be read")?;
+        let (commitment, goes_on) = (block.commitment.clone(), || !self.stop.is_stopping());
+        drop(block);
+        match make_frozen(&self.snapshots, reader.genesis(), (&commitment, &state), headers, &proof, &goes_on)
+        {
+            Ok(manifest) => {
+                let (chunks, bytes) = (manifest.chunks().len(), manifest.bytes());
+                tracing::info!(%height, chunks, bytes, took = ?begun.elapsed(), "snapshot made");
+            }
+            Err(MakeError::Stopped) => {}
+            // Under proof of work, a reorganisation may have come in between.
+            Err(error @ MakeError::Root(_)) if self.committee.is_some() => {
+                self.stop.fail(format!("snapshots/: {error}"));
+            }
+            Err(error) => {
+                self.snapshots.remove(height)?;
+                return Err(error.into());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Reads a snapshot and its proof. Returns what is wrong with them. The state root takes much longer than the hashes.
+/// Below `state_base` it cannot be made again, and serves to rebuild the index, for which it needs no proof.
+pub(in crate::driver) fn damage<D: Disk>(
+    snapshots: &Snapshots<D>,
+    manifest: &Manifest,
+    genesis: &Genesis,
+    with_root: bool,
+    state_base: Height,
+) -> Option<String> {
+    let height = manifest.height();
+    let is_proven = || {
+        let proof = snapshots.proof(height).ok().and_then(|bytes| Proof::from_bytes(&bytes));
+        proof.is_some_and(|proof| proof.proves(genesis, height, manifest.hash()))
+    };
+    let hashes =
+        || (0..manifest.chunks().len() as u32).try_for_each(|index| snapshots.chunk(height, index).map(drop));
+    match if with_root { snapshots.verify(height) } else { hashes() } {
+        Err(SnapshotError::None(_)) => Some(format!("a chunk of the snapshot at height {height} is missing")),
+        Err(error) => Some(error.to_string()),
+        Ok(()) if !genesis.ordering.has_committee() || height < state_base || is_proven() => None,
+        Ok(()) => Some(format!("the proof of the snapshot at height {height} is damaged")),
+    }
+}

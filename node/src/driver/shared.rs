@@ -1,0 +1,49 @@
+//! The handles that most of a node's threads need.
+
+use std::sync::Arc;
+
+use crossbeam_channel::Sender;
+use synod_consensus_core::{Input, Protocol};
+use synod_ledger::Ledger;
+
+use super::chain::Chain;
+use super::clock::Clock;
+use super::execution::{Group, LedgerContext};
+use super::intake::Intake;
+use super::peers::PeerTable;
+use super::stop::Stop;
+use super::storage::block_log::SharedBlocks;
+use super::storage::disk::NodeDisk;
+use crate::network::Network;
+
+/// The handles that most of a node's threads need.
+pub(super) struct Shared {
+    /// The chain as readers see it.
+    pub(super) chain: Arc<Chain>,
+    pub(super) intake: Intake,
+    pub(super) network: Network,
+    /// The peers' numbers and heights.
+    pub(super) peers: PeerTable,
+    pub(super) clock: Clock,
+    /// Ends the node.
+    pub(super) stop: Stop,
+}
+
+impl Shared {
+    /// The state of the ledger's thread. `answers` is its queue into ordering.
+    pub(super) fn ledger_context<P: Protocol>(
+        &self,
+        ledger: Ledger<SharedBlocks<NodeDisk>>,
+        answers: Sender<Input<P>>,
+    ) -> LedgerContext<P> {
+        LedgerContext {
+            ledger,
+            chain: Arc::clone(&self.chain),
+            intake: self.intake.clone(),
+            answers,
+            clock: self.clock,
+            group: Group::default(),
+            tip_log: Default::default(),
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Starts the ordering of a node under proof of work.
+
+use std::sync::Arc;
+
+use crossbeam_channel::{Sender, bounded};
+use synod_consensus_core::pow::{self, History, Limits, ProofOfWork, Record, Rules};
+use synod_consensus_core::{Durable, Input, Replica};
+use synod_ledger::disk::Disk;
+use synod_ledger::log::{LogOptions, Salt};
+use synod_types::Genesis;
+use tokio::sync::watch;
+
+use super::parts::{Parts, Running, Workers, prove_through};
+use crate::config::Config;
+use crate::driver::answers::OrderingSide;
+use crate::driver::clock::Clock;
+use crate::driver::error::{NodeError, RecordsError, random};
+use crate::driver::execution::{COMMAND_QUEUE, ExecutionThread};
+use crate::driver::maintenance::scrubber;
+use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
+use crate::driver::pow::execution::Mining;
+use crate::driver::pow::miner::OwnMiner;
+use crate::driver::pow::outlet::PowOutlet;
+use crate::driver::pow::side::MiningSide;
+use crate::driver::pow::time::follow_jumps;
+use crate::driver::pow::wire::{Reader, TipBits, Writer};
+use crate::driver::shared::Shared;
+use crate::driver::stop::spawn_until_stop;
+use crate::driver::storage::disk::{NodeDisk, open_disk};
+use crate::driver::storage::lost_blocks::LostWork;
+use crate::driver::storage::records::DiskRecords;
+
+/// Starts ordering, the ledger's thread and the miner.
+///
+/// # Errors
+/// [`NodeError`].
+pub(in crate::driver) fn start(
+    parts: Parts<'_>,
+    inputs: Inputs<ProofOfWork>,
+    inbox: Inbox<ProofOfWork>,
+) -> Result<(Running, Workers), NodeError> {
+    let Parts { config, genesis, shared, stores, headers, events } = parts;
+    // Blocks off the chain that cannot be read come from peers if they are needed.
+    let history = History { chain: headers, undone: stores.blocks.undone().unwrap_or_default() };
+    let Recovered { rules, replica, journal } = recover(config, genesis, history, shared.clock)?;
+
+    let (commands, command_queue) = bounded(COMMAND_QUEUE);
+    let (base, base_watch) = watch::channel(None);
+    let side = MiningSide {
+        miner: own_miner(config, &inputs.answers)?,
+        answers: inputs.answers.clone(),
+        commands,
+        base: base_watch,
+        templates: Arc::default(),
+        reversals: Arc::default(),
+    };
+    spawn_until_stop(shared.stop.clone(), follow_jumps(shared.clock, inputs.answers.clone()));
+    let reward_to = config.mining.reward_to.filter(|_| config.mining.enabled);
+    let execution = ExecutionThread {
+        context: shared.ledger_context(stores.ledger, inputs.answers),
+        worker: Mining { base, templates: Arc::clone(&side.templates), reward_to },
+        commands: command_queue,
+        stop: shared.stop.clone(),
+    };
+    let ordering = ordering_thread(config, shared, &side, replica, journal, inbox);
+    let reader = Reader {
+        events,
+        network: shared.network.clone(),
+        peers: shared.peers.clone(),
+        config: rules,
+        tip_bits: ordering.outlet.tip_bits.clone(),
+        ordering: inputs.network,
+        transactions: shared.intake.clone(),
+    };
+
+    let (status, prove) = (ordering.status.subscribe(), prove_through(side.commands.clone()));
+    let mut threads = vec![
+        execution.spawn().map_err(NodeError::System)?,
+        ordering.spawn().map_err(NodeError::System)?,
+        reader.spawn().map_err(NodeError::System)?,
+    ];
+    threads.extend(scrubber::spawn(config, shared, stores.snapshots, None)?);
+    Ok((Running { status, prove, side: OrderingSide::Mining(side) }, Workers { threads, tasks: Vec::new() }))
+}
+
+type Journal = DiskRecords<NodeDisk, Record>;
+
+/// Ordering as it was before the node stopped.
+struct Recovered {
+    rules: pow::Config,
+    replica: Replica<ProofOfWork>,
+    journal: Journal,
+}
+
+/// Opens the journal, and recovers the replica from it and the chain.
+fn recover(
+    config: &Config,
+    genesis: &Genesis,
+    history: History,
+    clock: Clock,
+) -> Result<Recovered, NodeError> {
+    let disk = open_disk(&config.folder.join("votes"), config.storage.sync)?;
+    let options = LogOptions::votes(Salt(random()?));
+    let open =
+        || DiskRecords::open(disk.clone(), options, |records| pow::live_records(records, &Limits::default()));
+    let (journal, records) = match open() {
+        // It only lists refused blocks, and the ledger would refuse them again.
+        Err(error) if error.is_damage() => {
+            tracing::warn!(%error, "votes/ is damaged, and is begun anew");
+            let removed = disk.list().and_then(|names| names.iter().try_for_each(|name| disk.remove(name)));
+            removed.map_err(|error| RecordsError::Log(error.into())).and_then(|()| open())?
+        }
+        opened => opened?,
+    };
+    let block = synod_ledger::execution::genesis_block(genesis);
+    let rules = pow::Config {
+        rules: Rules::new(&genesis.pow, &block.header)?,
+        limits: Limits::default(),
+        mines: true,
+    };
+    let (durable, seed) = (Durable::proven_by(&journal), u64::from_be_bytes(random()?));
+    let replica =
+        Replica::recover(rules.clone(), records, history, &durable, seed, clock.now(), clock.wall());
+    Ok(Recovered { rules, replica, journal })
+}
+
+fn ordering_thread(
+    config: &Config,
+    shared: &Shared,
+    side: &MiningSide,
+    replica: Replica<ProofOfWork>,
+    journal: Journal,
+    inbox: Inbox<ProofOfWork>,
+) -> OrderingThread<ProofOfWork, Journal, PowOutlet> {
+    OrderingThread {
+        status: watch::Sender::new(replica.status()),
+        replica,
+        journal: Some(journal),
+        outlet: PowOutlet {
+            writer: Writer { network: shared.network.clone(), peers: shared.peers.clone() },
+            commands: side.commands.clone(),
+            miner: side.miner.clone(),
+            tip_bits: TipBits::default(),
+            reversals: Arc::clone(&side.reversals),
+            lost_work: LostWork::read(&config.folder).inspect(|_| {
+                tracing::info!("nothing is mined until the chain has its old height, or for a minute");
+            }),
+        },
+        inbox,
+        clock: shared.clock,
+        stop: shared.stop.clone(),
+        successor: Box::new(|_| None),
+    }
+}
+
+fn own_miner(
+    config: &Config,
+    answers: &Sender<Input<ProofOfWork>>,
+) -> Result<Option<Arc<OwnMiner>>, NodeError> {
+    if !config.mining.enabled {
+        return Ok(None);
+    }
+    let salt = u32::from_be_bytes(random::<4>()?);
+    Ok(Some(Arc::new(OwnMiner::start(config.mining.threads, salt, answers.clone())?)))
+}

@@ -1,0 +1,195 @@
+//! The ledger's blocks on the node's disk. The ledger writes them, and readers share them.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use synod_ledger::BlockHistory;
+use synod_ledger::disk::{Disk, DiskError, PendingSync};
+use synod_ledger::history::{HistoryError, LoggedHistory, Undecoded, header_of};
+use synod_ledger::log::blocks::{BlockLog, BlockLogError, OpenedBlocks, Tip, open_shelf};
+use synod_ledger::log::shelf::Shelf;
+use synod_ledger::log::{Durable, LogError, LogOptions, Salt};
+use synod_types::{Block, BlockHash, Genesis, Header, Height};
+
+use super::disk::{NodeDisk, open_disk};
+use crate::config::Config;
+use crate::driver::error::{NodeError, random};
+
+/// The block log's folder in the node's folder.
+pub(in crate::driver) const BLOCKS: &str = "blocks";
+/// How many blocks off the chain a start reads.
+const UNDONE: usize = 1_024;
+
+/// A block history with several owners: the ledger writes it, and readers read blocks off the chain from it.
+#[derive(Debug)]
+pub struct SharedBlocks<D: Disk>(Arc<Mutex<LoggedHistory<D>>>);
+
+impl<D: Disk> Clone for SharedBlocks<D> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl<D: Disk> SharedBlocks<D> {
+    /// Shares `blocks`.
+    pub fn new(blocks: LoggedHistory<D>) -> Self {
+        Self(Arc::new(Mutex::new(blocks)))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, LoggedHistory<D>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A committed block, on the chain or off it.
+    ///
+    /// # Errors
+    /// [`HistoryError`].
+    pub fn any_block(&self, hash: BlockHash) -> Result<Option<Block>, HistoryError> {
+        let stored = self.lock().log().block_with(hash)?;
+        stored.map(|stored| Ok(Block::from_bytes(&stored.bytes)?)).transpose()
+    }
+
+    /// The headers of blocks that left the chain. They may still have more work, for example after a power
+    /// cut during a reorganisation. Only the newest are returned, in the order in which they arrived.
+    ///
+    /// # Errors
+    /// [`HistoryError`].
+    pub fn undone(&self) -> Result<Vec<Header>, HistoryError> {
+        let blocks = self.lock();
+        let stored = blocks.log().off_chain(UNDONE)?.into_iter();
+        let off = stored.filter(|stored| !blocks.log().is_on_chain(stored.block));
+        off.map(|stored| Ok(Block::from_bytes(&stored.bytes)?.header)).collect()
+    }
+
+    /// The chain's headers from height 1 on. Under proof of work, those of pruned blocks are there, too.
+    ///
+    /// # Errors
+    /// [`HistoryError`].
+    pub fn headers(&self) -> Result<Vec<Header>, HistoryError> {
+        self.headers_after(Vec::new())
+    }
+
+    /// The same, where the first ones are known.
+    pub(in crate::driver) fn headers_after(
+        &self,
+        mut headers: Vec<Header>,
+    ) -> Result<Vec<Header>, HistoryError> {
+        headers.reserve_exact((self.height().0 as usize).saturating_sub(headers.len()));
+        let next = Height(headers.len() as u64 + 1);
+        self.lock().log().heads_from(next, &mut |head| headers.extend(header_of(head)))?;
+        Ok(headers)
+    }
+
+    /// The log's old segments, if it shelves them.
+    pub fn shelf(&self) -> Option<Arc<Shelf<D>>> {
+        self.lock().log().shelf().cloned()
+    }
+
+    /// The height below the log's first block, unless that is block 1.
+    pub fn base_height(&self) -> Option<Height> {
+        self.base().map(|base| base.height)
+    }
+
+    /// Shelves the segments that are due.
+    ///
+    /// # Errors
+    /// [`HistoryError`].
+    pub fn shelve(&self) -> Result<(), HistoryError> {
+        let Some(shelf) = self.shelf() else { return Ok(()) };
+        while shelf.shelve_next().map_err(BlockLogError::from)? {}
+        self.shrink(Height(0))
+    }
+
+    /// See [`LoggedHistory::shrink`].
+    ///
+    /// # Errors
+    /// [`HistoryError`].
+    pub fn shrink(&self, height: Height) -> Result<(), HistoryError> {
+        self.lock().shrink(height)
+    }
+}
+
+impl<D: Disk> BlockHistory for SharedBlocks<D> {
+    type Durable = Durable;
+    type Error = HistoryError;
+
+    fn append(&mut self, block: &Block) -> Result<(), HistoryError> {
+        self.lock().append(block)
+    }
+
+    fn rewind(&mut self, to: Height) -> Result<(), HistoryError> {
+        self.lock().rewind(to)
+    }
+
+    fn commit(&mut self) -> Result<Durable, HistoryError> {
+        let sync = self.lock().write()?;
+        // The lock is released here, so that readers do not wait for the disk.
+        let synced = sync.map_or(Ok(()), |sync| sync());
+        self.lock().finish_commit(synced)
+    }
+
+    fn write(&mut self) -> Result<Option<PendingSync>, HistoryError> {
+        self.lock().write()
+    }
+
+    fn finish_commit(&mut self, synced: Result<(), DiskError>) -> Result<Durable, HistoryError> {
+        self.lock().finish_commit(synced)
+    }
+
+    fn height(&self) -> Height {
+        self.lock().height()
+    }
+
+    fn base(&self) -> Option<Tip> {
+        self.lock().base()
+    }
+
+    fn is_on_chain(&self, height: Height, hash: &BlockHash) -> bool {
+        self.lock().is_on_chain(height, hash)
+    }
+
+    fn block_with(&self, hash: &BlockHash) -> Result<Option<Block>, HistoryError> {
+        self.lock().block_with(hash)
+    }
+
+    fn block_at(&self, height: Height) -> Result<Option<Block>, HistoryError> {
+        self.lock().block_at(height)
+    }
+
+    fn header_at(&self, height: Height) -> Result<Option<Header>, HistoryError> {
+        self.lock().header_at(height)
+    }
+
+    fn read_at(&self, height: Height) -> Result<Option<Undecoded<HistoryError>>, HistoryError> {
+        self.lock().read_at(height)
+    }
+
+    fn prepare(&mut self) -> Result<bool, HistoryError> {
+        self.lock().prepare()
+    }
+}
+
+/// Opens a block log in the node's folder. Full segments that are not shelved yet, as in the folder of an earlier release,
+/// are shelved first: `shelving` is told how many bytes are done.
+pub(in crate::driver) fn open_log(
+    config: &Config,
+    genesis: &Genesis,
+    name: &str,
+    shelving: &mut dyn FnMut(u64),
+) -> Result<OpenedBlocks<NodeDisk>, NodeError> {
+    let (disk, options) =
+        (open_disk(&config.folder.join(name), config.storage.sync)?, LogOptions::blocks(Salt(random()?)));
+    let is_mined = !genesis.ordering.has_committee();
+    let shelf = open_shelf(disk.clone(), options, is_mined).map_err(BlockLogError::from)?;
+    loop {
+        match shelf.shelve_next() {
+            Ok(true) => shelving(
+                u64::from(shelf.seam().segment - shelf.floor().segment) * u64::from(options.segment_bytes),
+            ),
+            // Opening finds the damage, and needs no room.
+            Ok(false) | Err(LogError::Damaged { .. }) => break,
+            Err(LogError::Disk(error)) if error.is_no_space() => break,
+            Err(error) => return Err(BlockLogError::from(error).into()),
+        }
+    }
+    Ok(BlockLog::open_shelved(disk, options, shelf)?)
+}

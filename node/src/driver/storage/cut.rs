@@ -1,0 +1,99 @@
+//! Cuts a damaged tail of the block log before the damage.
+//!
+//! A node whose log ends early just lags, and fetches the missing blocks like any node that was away. A member's promises are
+//! in `votes/`, which is not touched. So it votes on nothing at or below the newest certificate that it knew, and never
+//! contradicts its votes above it (GEN-3).
+//!
+//! The tail is kept as `blocks.aside` until a start finds the new log as high as the old one was.
+//! Until then, or after a jump to a snapshot, it may hold blocks that no other node has.
+
+use synod_ledger::disk::RealFolders;
+use synod_ledger::log::LogOptions;
+use synod_ledger::log::blocks::{
+    BlockLog, DamagedBlockLog, OpenedBlocks, Tip, forget_replaced, replaced_log,
+};
+
+use super::block_log::BLOCKS;
+use super::disk::{NodeDisk, failed, open_disk, rename_durably};
+use super::moved_log::has_moved;
+use crate::config::Config;
+use crate::driver::error::NodeError;
+
+/// Sets the segments from the damaged one on aside, and cuts the log there.
+///
+/// # Errors
+/// The disk failed. The damaged log is still complete, in its place or as `blocks.aside`.
+pub(in crate::driver) fn cut_before_damage(
+    config: &Config,
+    log: DamagedBlockLog<NodeDisk>,
+) -> Result<(), NodeError> {
+    let (first, had) = (log.lost().first().copied(), height(log.tip()));
+    let (at, kept) = (first.map(|lost| lost.at), height(first.and_then(|lost| lost.after)));
+    keep_earlier_aside(config)?;
+    set_aside(config, at.map_or(0, |(segment, _)| segment)).map_err(failed(&config.folder.join(BLOCKS)))?;
+    log.cut_at_damage()?;
+    tracing::error!(
+        ?at,
+        kept,
+        had,
+        "the block log was damaged in its middle: the node keeps the blocks before the damage, and fetches \
+         the others from peers; until they are here, the damaged log is kept as blocks.aside"
+    );
+    Ok(())
+}
+
+/// Gives an earlier `blocks.aside` a number. It may hold the only copy of good blocks, as after a kill during a cut.
+pub(super) fn keep_earlier_aside(config: &Config) -> Result<(), NodeError> {
+    let aside = config.folder.join(format!("{BLOCKS}.aside"));
+    let free = (1..u32::MAX)
+        .map(|number| aside.with_added_extension(number.to_string()))
+        .find(|path| !path.exists());
+    free.filter(|_| aside.is_dir()).map_or(Ok(()), |free| rename_durably(&aside, &free))
+}
+
+/// Puts a copy of the damaged segment, and all later ones, into `blocks.aside`.
+fn set_aside(config: &Config, damaged: u32) -> std::io::Result<()> {
+    let (log, aside) = (config.folder.join(BLOCKS), config.folder.join(format!("{BLOCKS}.aside")));
+    std::fs::create_dir(&aside)?;
+    for entry in std::fs::read_dir(&log)? {
+        let name = entry?.file_name();
+        let number = name.to_str().and_then(|name| name.strip_suffix(".seg")?.parse::<u32>().ok());
+        let (from, to) = (log.join(&name), aside.join(&name));
+        if number == Some(damaged) || (number > Some(damaged) && std::fs::hard_link(&from, &to).is_err()) {
+            std::fs::copy(from, &to).and_then(|_| std::fs::File::open(&to)?.sync_all())?;
+        }
+    }
+    [&aside, &config.folder].into_iter().try_for_each(|folder| std::fs::File::open(folder)?.sync_all())
+}
+
+/// Removes `blocks.aside` if the new log is as high as that one was.
+///
+/// # Errors
+/// The disk failed.
+pub(in crate::driver) fn forget_when_as_high(
+    config: &Config,
+    log: &BlockLog<NodeDisk>,
+    options: LogOptions,
+) -> Result<(), NodeError> {
+    let home = RealFolders(config.folder.clone());
+    let Some(aside) = replaced_log(&home, BLOCKS)? else { return Ok(()) };
+    let opened = BlockLog::open(open_disk(&config.folder.join(aside), config.storage.sync)?, options);
+    let had = match opened {
+        Ok(OpenedBlocks::Damaged(damaged)) => height(damaged.tip()),
+        Ok(OpenedBlocks::Whole(whole, _)) => height(whole.tip()),
+        Err(error) => {
+            tracing::warn!(%error, "blocks.aside cannot be read, so it is kept: remove it by hand once this \
+                                    node is up to date");
+            return Ok(());
+        }
+    };
+    if height(log.tip()) < had || has_moved(&config.folder) {
+        tracing::info!(had, "blocks.aside is kept until the chain is as high again");
+        return Ok(());
+    }
+    Ok(forget_replaced(&home, BLOCKS)?)
+}
+
+fn height(tip: Option<Tip>) -> u64 {
+    tip.map_or(0, |tip| tip.height.0)
+}

@@ -1,0 +1,103 @@
+//! A mended copy of the block log, which shares the older files. The next start adds the blocks that have come since, and puts
+//! the copy in the log's place.
+
+use std::fs;
+use std::path::Path;
+
+use synod_ledger::disk::{Folders, RealFolders};
+use synod_ledger::log::blocks::{OpenedBlocks, begin_copy, forget_replaced, replace_by_copy};
+use synod_ledger::{BlockHistory, LoggedHistory};
+use synod_types::{Block, Genesis, Height};
+
+use super::block_log::{BLOCKS, SharedBlocks, open_log};
+use super::cut::keep_earlier_aside;
+use super::disk::{NodeDisk, rename_durably};
+use super::jobs::Failed;
+use crate::config::Config;
+use crate::driver::error::NodeError;
+
+/// A copy that waits for the next start.
+pub(in crate::driver) const MENDED: &str = "blocks.mended";
+/// A copy commits about this many bytes together.
+const GROUP_BYTES: usize = 1 << 20;
+
+/// Replaces the log by a mended copy, if there is one. The log must be closed.
+pub(in crate::driver) fn adopt_copy(config: &Config, genesis: &Genesis) -> Result<(), NodeError> {
+    let (home, mended) = (RealFolders(config.folder.clone()), config.folder.join(MENDED));
+    if !mended.is_dir() {
+        return Ok(());
+    }
+    let complete =
+        || catch_up(open(config, genesis, MENDED)?, &open(config, genesis, BLOCKS)?, &mut |_| None, &|| true);
+    if let Err(error) = complete() {
+        tracing::warn!(%error, "the mended copy of the block log cannot be used, and is made again");
+        return home.remove_folder(MENDED).map_err(|error| NodeError::BlockLog(error.into()));
+    }
+    keep_earlier_aside(config)?;
+    rename_durably(&mended, &config.folder.join(begin_copy(&home, BLOCKS)?))?;
+    replace_by_copy(&home, BLOCKS)?;
+    Ok(forget_replaced(&home, BLOCKS)?)
+}
+
+pub(in crate::driver) fn not_sent(height: Height) -> Failed {
+    format!("block {height} is damaged, and no connected peer has sent it").into()
+}
+
+pub(in crate::driver) fn open(
+    config: &Config,
+    genesis: &Genesis,
+    name: &str,
+) -> Result<SharedBlocks<NodeDisk>, Failed> {
+    match open_log(config, genesis, name, &mut |_| {})? {
+        OpenedBlocks::Whole(log, _) => Ok(SharedBlocks::new(LoggedHistory::new(log, genesis))),
+        OpenedBlocks::Damaged(_) => Err("another segment is damaged, too".into()),
+    }
+}
+
+/// Makes a log of the segments below one. Files that never change again are linked.
+pub(in crate::driver) fn share_below(log: &Path, copy: &Path, segment: u32) -> std::io::Result<()> {
+    let duplicate = |name: &str| {
+        fs::copy(log.join(name), copy.join(name)).and_then(|_| fs::File::open(copy.join(name))?.sync_all())
+    };
+    fs::create_dir(copy)?;
+    for entry in fs::read_dir(log)? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        let number = name.split_once('.').and_then(|(number, _)| number.parse::<u32>().ok());
+        let Some(number) = number.filter(|number| *number < segment) else { continue };
+        if number + 1 == segment || fs::hard_link(log.join(&name), copy.join(&name)).is_err() {
+            duplicate(&name)?;
+        }
+    }
+    // The marker comes last, because pruning may have removed segments meanwhile.
+    ["shelf", "marker"].into_iter().try_for_each(duplicate)?;
+    fs::File::open(copy)?.sync_all()
+}
+
+/// Gives `copy` the chain of `log`. `fetch` supplies the blocks that cannot be read there.
+pub(in crate::driver) fn catch_up(
+    mut copy: SharedBlocks<NodeDisk>,
+    log: &SharedBlocks<NodeDisk>,
+    fetch: &mut dyn FnMut(Height) -> Option<Block>,
+    goes_on: &dyn Fn() -> bool,
+) -> Result<(), Failed> {
+    let base = log.base_height().unwrap_or_default();
+    let (mut shared, mut staged) = (copy.height().min(log.height()).max(base), 0);
+    while shared > base && copy.header_at(shared)? != log.header_at(shared)? {
+        shared.0 -= 1;
+    }
+    if shared < copy.height() {
+        copy.rewind(shared)?;
+    }
+    for height in (shared.0 + 1..=log.height().0).map(Height) {
+        goes_on().then_some(()).ok_or("the node stops")?;
+        let block = log.block_at(height).ok().flatten().or_else(|| fetch(height));
+        let block = block.ok_or_else(|| not_sent(height))?;
+        copy.append(&block)?;
+        staged += block.to_bytes().len();
+        if staged > GROUP_BYTES {
+            copy.commit().and_then(|_| copy.shelve())?;
+            staged = 0;
+        }
+    }
+    Ok(copy.commit().map(drop)?)
+}

@@ -1,0 +1,64 @@
+//! Moves the block log to `history/`, when a node must jump to a snapshot because no peer has the blocks between.
+
+use std::fs;
+use std::path::Path;
+
+use synod_types::Height;
+
+use super::block_log::BLOCKS;
+use super::disk::{failed, read_text, rename_durably, write_text};
+use crate::driver::error::NodeError;
+
+/// The folder of earlier block logs.
+const HISTORY: &str = "history";
+/// Names the folder in `history/` that the log moves to at the next start.
+const MOVE: &str = "blocks.move";
+
+/// Makes the next start move the log, which has the blocks above `base` up to `tip`, and begin a new one.
+pub(in crate::driver) fn plan_move(folder: &Path, base: Height, tip: Height) -> Result<(), NodeError> {
+    write_text(&folder.join(MOVE), &format!("{}-{tip}", base.0 + 1))
+}
+
+/// Moves the log, if that is planned. It must be closed. After a crash in here, the next start does the same again.
+pub(in crate::driver) fn move_if_planned(folder: &Path) -> Result<(), NodeError> {
+    let (plan, blocks, history) = (folder.join(MOVE), folder.join(BLOCKS), folder.join(HISTORY));
+    let Some(text) = read_text(&plan)? else { return Ok(()) };
+    if blocks.is_dir() {
+        fs::create_dir_all(&history).map_err(failed(&history))?;
+        let name: String = text.chars().filter(|one| one.is_ascii_digit() || *one == '-').take(41).collect();
+        let mut kept = history.join(format!("blocks-{name}"));
+        while kept.exists() {
+            kept.as_mut_os_string().push("+");
+        }
+        rename_durably(&blocks, &kept)?;
+        tracing::warn!(kept = %kept.display(), "this node begins a new block log, and keeps its old one aside");
+    }
+    fs::remove_file(&plan).and_then(|()| fs::File::open(folder)?.sync_all()).map_err(failed(&plan))
+}
+
+/// Whether the node has ever moved a log.
+pub(in crate::driver) fn has_moved(folder: &Path) -> bool {
+    folder.join(HISTORY).is_dir()
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_moved_log_replaces_no_earlier_one_and_moves_only_once() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        for content in ["first", "second"] {
+            fs::create_dir(folder.join(BLOCKS)).unwrap();
+            fs::write(folder.join(BLOCKS).join("segment"), content).unwrap();
+            move_if_planned(folder).unwrap();
+            assert!(folder.join(BLOCKS).is_dir());
+            plan_move(folder, Height(0), Height(7)).unwrap();
+            move_if_planned(folder).unwrap();
+        }
+        let kept = |name: &str| fs::read_to_string(folder.join(HISTORY).join(name).join("segment")).unwrap();
+        assert_eq!([kept("blocks-1-7"), kept("blocks-1-7+")], ["first", "second"]);
+    }
+}

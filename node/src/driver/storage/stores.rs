@@ -1,0 +1,165 @@
+//! Opens the snapshots and the ledger on a whole block log.
+
+use std::sync::Arc;
+
+use synod_ledger::history::LoggedHistory;
+use synod_ledger::log::blocks::{BlockLog, Tip};
+use synod_ledger::snapshot::{Bases, BeginError, SnapshotError, Snapshots, Untrue};
+use synod_ledger::{Alarm, Floor, IndexFound, Ledger, OpenError, Options};
+use synod_types::{Genesis, Height};
+
+use super::block_log::SharedBlocks;
+use super::disk::{NodeDisk, open_disk};
+use super::floor;
+use crate::config::Config;
+use crate::driver::clock::Clock;
+use crate::driver::error::{NodeError, random};
+use crate::driver::stop::Stop;
+
+/// The index's folder, and that of one that an import is making.
+pub(in crate::driver) const INDEX: &str = "index";
+pub(in crate::driver) const INDEX_COPY: &str = "index.copy";
+/// A checkpoint syncs two files, so it is written for this many blocks, unless they are large.
+const CHECKPOINT_BLOCKS: usize = 256;
+
+type Blocks = SharedBlocks<NodeDisk>;
+
+/// The opened stores.
+pub(in crate::driver) struct Stores {
+    /// The ledger.
+    pub(in crate::driver) ledger: Ledger<Blocks>,
+    /// Every block in the log.
+    pub(in crate::driver) blocks: Blocks,
+    /// Snapshots of the state. Those of a committee are also for nodes that join late.
+    pub(in crate::driver) snapshots: Arc<Snapshots<NodeDisk>>,
+}
+
+/// Opens what a node keeps beside its block log, then the ledger.
+pub(in crate::driver) fn open_stores(
+    config: &Config,
+    genesis: &Genesis,
+    log: BlockLog<NodeDisk>,
+    stop: &Stop,
+) -> Result<Stores, NodeError> {
+    replay(config, genesis, log, stop, synod_ledger::Progress::default())
+}
+
+/// As [`open_stores`], and reports how far the replay is.
+pub(in crate::driver) fn replay(
+    config: &Config,
+    genesis: &Genesis,
+    mut log: BlockLog<NodeDisk>,
+    stop: &Stop,
+    on_progress: synod_ledger::Progress,
+) -> Result<Stores, NodeError> {
+    let (stored, stop) = (floor::read(&config.folder), stop.clone());
+    let (snapshots, damaged) = open_snapshots(config, genesis)?;
+    begin_at_snapshot(config, genesis, &snapshots, &mut log, stored)?;
+    let blocks = SharedBlocks::new(LoggedHistory::new(log, genesis));
+    let floor = stored.unwrap_or_else(|| floor::allowed(&config.storage, &blocks, Clock::start().wall()));
+    let ledger = open_over(config, genesis, &blocks, INDEX, |options| Options {
+        floor: Some(floor),
+        snapshots: Bases::of(&snapshots),
+        on_progress,
+        // After an error sled's memory may be half changed. Only a restart, which rebuilds the index, is safe
+        // (STO-5).
+        on_index_failure: Alarm::new(move |error| stop.fail(format!("index/: {error}"))),
+        ..options
+    })?;
+    let reader = ledger.reader();
+    let lowered =
+        Floor { blocks: floor.blocks.min(reader.base()), state: floor.state.min(reader.state_base()) };
+    floor::write(&config.folder, lowered.at_least(blocks.base_height().unwrap_or_default()))?;
+    // Only now is it sure that the genesis is the right one.
+    damaged.into_iter().try_for_each(|height| snapshots.remove(height)).map_err(BeginError::from)?;
+    Ok(Stores { ledger, blocks, snapshots })
+}
+
+/// Opens a ledger with its index in this folder of the node's. `adjust` may change its options.
+pub(in crate::driver) fn open_ledger(
+    config: &Config,
+    genesis: &Genesis,
+    log: BlockLog<NodeDisk>,
+    index: &str,
+    adjust: impl FnOnce(Options) -> Options,
+) -> Result<(Ledger<Blocks>, Blocks), NodeError> {
+    let blocks = SharedBlocks::new(LoggedHistory::new(log, genesis));
+    Ok((open_over(config, genesis, &blocks, index, adjust)?, blocks))
+}
+
+fn open_over(
+    config: &Config,
+    genesis: &Genesis,
+    blocks: &Blocks,
+    index: &str,
+    adjust: impl FnOnce(Options) -> Options,
+) -> Result<Ledger<Blocks>, NodeError> {
+    let options = adjust(Options {
+        index: Some(config.folder.join(index)),
+        checkpoint_every: CHECKPOINT_BLOCKS,
+        cache_bytes: config.storage.cache_bytes(),
+        ..Options::new(random()?)
+    });
+    let (ledger, report) = Ledger::open(genesis.clone(), blocks.clone(), options)?;
+    if let IndexFound::Rebuilt { reason } = &report.index {
+        tracing::warn!(%reason, "the index was unusable, and was made again");
+    }
+    tracing::info!(?report, "the state is rebuilt");
+    Ok(ledger)
+}
+
+/// Opens the snapshots. Also returns the heights of those whose manifests are damaged.
+fn open_snapshots(
+    config: &Config,
+    genesis: &Genesis,
+) -> Result<(Arc<Snapshots<NodeDisk>>, Vec<Height>), NodeError> {
+    let disk = open_disk(&config.folder.join("snapshots"), config.storage.sync)?;
+    let (snapshots, damaged) = Snapshots::open(disk, genesis).map_err(BeginError::from)?;
+    // A wrong genesis.json must not make all snapshots count as damaged, and be removed.
+    let is_foreign = |error: &_| matches!(error, SnapshotError::Untrue { reason: Untrue::OtherNetwork, .. });
+    if snapshots.newest().is_none() && damaged.iter().any(is_foreign) {
+        return Err(NodeError::Ledger(OpenError::OtherNetwork));
+    }
+    let damaged = damaged.into_iter().filter_map(|error| {
+        tracing::warn!(%error, "a snapshot is damaged and is not used");
+        if let SnapshotError::Untrue { height, .. } = error { Some(height) } else { None }
+    });
+    Ok((Arc::new(snapshots), damaged.collect()))
+}
+
+/// A log without blocks begins at the newest snapshot that is not above the floor, so that all kept blocks are fetched
+/// again. Only a node that prunes may begin higher.
+fn begin_at_snapshot(
+    config: &Config,
+    genesis: &Genesis,
+    snapshots: &Snapshots<NodeDisk>,
+    log: &mut BlockLog<NodeDisk>,
+    floor: Option<Floor>,
+) -> Result<(), NodeError> {
+    if config.sync.full_history {
+        if let Some(base) = log.base()?.filter(|base| base.height > Height(0)) {
+            tracing::warn!(
+                base = %base.height,
+                "this node began at a snapshot, but sync.full_history asks for the whole chain: fill it in with \
+                 `synod chain import`; or remove blocks/, index/ and snapshots/, and the node fetches it"
+            );
+        }
+        return Ok(());
+    }
+    // An earlier release fetched snapshots without a floor.
+    let unknown = Height(if genesis.ordering.has_committee() { u64::MAX } else { 0 });
+    let (floor, tip) =
+        (floor.map_or(unknown, |floor| floor.blocks), log.tip().map_or(Height(0), |tip| tip.height));
+    if floor <= tip || log.tip() != log.base()? {
+        return Ok(());
+    }
+    let mut all = snapshots.manifests();
+    all.retain(|one| one.height() > tip && (one.height() <= floor || config.storage.prunes()));
+    all.sort_by_key(|one| (one.height() > floor, one.height().0.abs_diff(floor.0)));
+    if let Some(begun) = all.iter().find(|one| snapshots.verify(one.height()).is_ok()) {
+        log.restart(Tip { height: begun.height(), hash: begun.hash() })?;
+        log.commit()?;
+        tracing::info!(height = %begun.height(), block = %begun.hash(), "this node's chain begins at a snapshot");
+    }
+    Ok(())
+}
