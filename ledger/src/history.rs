@@ -144,13 +144,13 @@ impl<D: Disk> LoggedHistory<D> {
         &self.log
     }
 
-    /// Lets the log drop what it knows of newly shelved segments. Then removes those with nothing of the chain from
+    /// Lets the log drop what it knows of newly sealed segments. Then removes those with nothing of the chain from
     /// `height` on. The caller must have a durable snapshot at or above it (GEN-13).
     ///
     /// # Errors
     /// The log failed.
     pub fn shrink(&mut self, height: Height) -> Result<(), HistoryError> {
-        self.log.follow_shelf();
+        self.log.forget_sealed();
         let first = self.log.heights().start;
         let removed = self.log.remove_below(height);
         if self.log.heights().start != first {

@@ -192,7 +192,7 @@ impl<H: BlockHistory> Reader<H> {
         let to = to.min(head);
         let below = recent.first().map_or(Height(head.0 + 1), |lowest| lowest.height());
         let query = BloomQuery::of(filter);
-        let (indexed, last) = self.indexed_candidates((filter, &query), (from.height, to), below)?;
+        let (indexed, last) = self.indexed_candidates(filter, &query, from.height, to, below)?;
         let kept = recent.iter().filter(|block| (from.height..=last).contains(&block.height()));
         let kept = kept.filter(|block| query.may_match(&block.commitment.logs_bloom));
         let mut page = Page { from, limit: limit.clamp(1, PAGE_LOGS), logs: Vec::new(), bytes: 0 };
@@ -221,8 +221,10 @@ impl<H: BlockHistory> Reader<H> {
     /// last height that the page can cover.
     fn indexed_candidates(
         &self,
-        (filter, query): (&LogFilter, &BloomQuery),
-        (from, to): (Height, Height),
+        filter: &LogFilter,
+        query: &BloomQuery,
+        from: Height,
+        to: Height,
         below: Height,
     ) -> Result<(Vec<Height>, Height), LogsError> {
         let by_contract = (1..=FEW_CONTRACTS).contains(&filter.addresses.len());
@@ -238,7 +240,7 @@ impl<H: BlockHistory> Reader<H> {
         }
         let mut heights = BTreeSet::new();
         for contract in &filter.addresses {
-            heights.extend(index.blocks_with_events(contract, (from, top), PAGE_BLOCKS as usize)?);
+            heights.extend(index.blocks_with_events(contract, from, top, PAGE_BLOCKS as usize)?);
         }
         let last = heights.iter().nth(PAGE_BLOCKS as usize - 1).copied().unwrap_or(last);
         let mut found = Vec::new();

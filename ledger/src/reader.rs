@@ -193,8 +193,8 @@ impl<H: BlockHistory> Reader<H> {
     /// # Errors
     /// The index failed.
     #[doc(hidden)]
-    pub fn tidy(&self) -> Result<(), StoreError> {
-        while self.index.as_ref().map_or(Ok(false), |index| index.tidy())? {}
+    pub fn compact(&self) -> Result<(), StoreError> {
+        while self.index.as_ref().map_or(Ok(false), |index| index.compact())? {}
         Ok(())
     }
 

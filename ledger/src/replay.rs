@@ -9,7 +9,7 @@ use crate::chain::{apply_to_tree, push};
 use crate::execution::{BLOCK_HASHES, Beginning, Parent, Proposal, Rules, execute, genesis_entries};
 use crate::history::BlockHistory;
 use crate::index::writer::Writer;
-use crate::index::{Fit, Index};
+use crate::index::{Index, SharedPrefix};
 use crate::open::{IndexFound, OpenError, Options, Unusable};
 use crate::recent::{Executed, Recent, included};
 use crate::snapshot::Base;
@@ -95,13 +95,15 @@ impl<H: BlockHistory> Source<'_, H> {
     /// window would not cut them.
     fn restore(&self, index: &Index) -> Result<IndexFound, OpenError<H::Error>> {
         let log = self.history.height();
-        let (shared, found) = match index.fit((self.base(), log), |height| self.hash_at(height))? {
-            Fit::UpTo(height) => (Some(height), IndexFound::Empty),
-            Fit::Empty => (None, IndexFound::Empty),
-            Fit::Nothing(height) if height > log => {
+        let (shared, found) = match index.shared_prefix(self.base(), log, |height| self.hash_at(height))? {
+            SharedPrefix::UpTo(height) => (Some(height), IndexFound::Empty),
+            SharedPrefix::Empty => (None, IndexFound::Empty),
+            SharedPrefix::Nothing(height) if height > log => {
                 (None, IndexFound::Rebuilt { reason: Unusable::Newer { height, log } })
             }
-            Fit::Nothing(height) => (None, IndexFound::Rebuilt { reason: Unusable::OtherBranch { height } }),
+            SharedPrefix::Nothing(height) => {
+                (None, IndexFound::Rebuilt { reason: Unusable::OtherBranch { height } })
+            }
         };
         let is_usable = match shared.zip(index.checkpoint()) {
             Some((shared, (height, _))) if height > shared => match self.block_at(shared)? {
@@ -138,7 +140,7 @@ impl<H: BlockHistory> Source<'_, H> {
                     index.cut_above(
                         Some(snapshot.manifest.height()).filter(|height| Some(*height) <= shared),
                     )?;
-                    return Ok(index.begin_at(update, (&snapshot.block(), system), genesis)?);
+                    return Ok(index.begin_at(update, &snapshot.block(), system, genesis)?);
                 }
             }
         }
@@ -149,7 +151,7 @@ impl<H: BlockHistory> Source<'_, H> {
         let system = entries.system;
         Index::fill(&mut update, entries)?;
         index.cut_above(shared.and(Some(Height(0))))?;
-        Ok(index.begin_at(update, (self.beginning.block(), system), genesis)?)
+        Ok(index.begin_at(update, self.beginning.block(), system, genesis)?)
     }
 
     /// Notes the tables as lost that are missing above the floor, as far down as there is a state to make them from.

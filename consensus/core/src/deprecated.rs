@@ -1,4 +1,4 @@
-//! Names of the first release (97e80b5). Each protocol then had its own settings, faults and bookkeeping. They are
+//! Names of earlier releases. In the first one, each protocol had its own settings, faults and bookkeeping. They are
 //! shared now, in [`crate::committee`].
 
 #![allow(missing_docs, reason = "each note names the replacement, which has the documentation")]
@@ -13,6 +13,13 @@ use crate::views::messages as views;
 use crate::zab::{Zab, ZabEpoch, Zxid};
 
 pub(crate) mod committee {
+    #[deprecated(since = "0.4.0", note = "use `committee::timeout`, with `Measurements`")]
+    pub mod pace {
+        pub use crate::committee::timeout::Reach;
+
+        pub type Surroundings = crate::committee::timeout::Measurements;
+    }
+
     #[deprecated(since = "0.3.0", note = "use `committee::certificate`")]
     pub mod attestation {
         pub use crate::committee::certificate::{ATTESTATION_TAG, Attestation, Attested};

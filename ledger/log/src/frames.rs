@@ -13,8 +13,8 @@ use super::error::LogError;
 use super::layout::{FRAME_HEADER, FRAMES_START, FrameHeader, frame_space};
 use super::marker::Marker;
 use super::place::{Found, FrameIndex, Place};
+use super::sealed::{Boundary, SealedSegments};
 use super::segment::{Preparation, Segment, open_segment, segment_name, whole_bytes};
-use super::shelf::{Seam, Shelf};
 use super::{Durable, FrameNumber, LogOptions};
 use crate::disk::{Disk, DiskError, DiskFile, PendingSync};
 
@@ -251,16 +251,16 @@ impl<D: Disk> FrameLog<D> {
         Ok(floor)
     }
 
-    /// Forgets the places of the frames below a segment, because they are shelved.
+    /// Forgets the places of the frames below a segment, because they are sealed.
     pub fn forget_below(&mut self, segment: u32) {
         self.index.drop_below(segment);
     }
 
-    /// Removes the shelved segments below `floor`. A full disk changes nothing.
+    /// Removes the sealed segments below `floor`. A full disk changes nothing.
     ///
     /// # Errors
     /// The disk's.
-    pub fn remove_below(&mut self, floor: Seam, shelf: &Shelf<D>) -> Result<(), LogError> {
+    pub fn remove_below(&mut self, floor: Boundary, sealed: &SealedSegments<D>) -> Result<(), LogError> {
         self.check_running()?;
         if floor.segment <= self.marker.floor_segment {
             return Ok(());
@@ -269,7 +269,7 @@ impl<D: Disk> FrameLog<D> {
         let marked = marker.write(&self.disk, self.options.kind);
         self.fatal_unless_full(marked)?;
         self.marker = marker;
-        shelf.remove_below(floor)
+        sealed.remove_below(floor)
     }
 
     /// Records in the marker how far the log goes, so that a later boot notices if the log ends earlier.

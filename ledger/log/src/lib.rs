@@ -6,7 +6,7 @@
 //!   derived from it.
 //! - [`journal::Journal`]: the votes and promises over a frame log. It is never treated as empty when it is
 //!   missing, rolled back or damaged (GEN-3).
-//! - [`shelf`]: the old segments of a log that only grows. A start does not read them.
+//! - [`sealed`]: the old segments of a log that only grows. A start does not read them.
 //! - [`disk`]: the real and the simulated disk below a log.
 //!
 //! **Durable means [`Durable`]**: only a log makes one, after its sync has returned. A step's messages are
@@ -14,13 +14,14 @@
 //! returns [`LogError::Stopped`]. Only a restart, which reads what is really on the disk, can continue
 //! (GEN-4).
 //!
-//! **At boot** every frame that is not shelved is read and checked. If a later good frame chains past a bad one, the bad one is
+//! **At boot** every frame that is not sealed is read and checked. If a later good frame chains past a bad one, the bad one is
 //! damage, since it was synced before the later one was written. Then the log is [`Opened::Damaged`]: it says
 //! where, serves the rest, and accepts the lost payload from elsewhere if the chain of hashes confirms it.
 //! Any other bad frame is a torn tail that was never acknowledged: it is zeroed, synced and reported.
 
 pub mod bench;
 pub mod blocks;
+mod deprecated;
 pub mod disk;
 mod divide;
 mod error;
@@ -36,9 +37,11 @@ mod place;
 mod reading;
 mod repair;
 mod scan;
+pub mod sealed;
 mod segment;
-pub mod shelf;
 
+#[allow(deprecated)]
+pub use deprecated::shelf;
 pub use error::LogError;
 pub use frames::FrameLog;
 pub use open::{Opened, create, open, open_from, open_with, restore_marker};

@@ -9,7 +9,7 @@ use synod_types::B256;
 
 use super::error::LogError;
 use super::layout::{VERSION, array, number32, short_check};
-use super::shelf::Seam;
+use super::sealed::Boundary;
 use super::{FrameNumber, LogKind};
 use crate::disk::{Disk, DiskError, DiskFile};
 
@@ -45,9 +45,14 @@ impl Marker {
         }
     }
 
-    /// The same marker for a log that begins at `seam`.
-    pub(super) fn at(self, seam: Seam) -> Self {
-        Marker { floor_segment: seam.segment, floor: seam.frame, floor_previous: seam.previous, ..self }
+    /// The same marker for a log that begins at `boundary`.
+    pub(super) fn at(self, boundary: Boundary) -> Self {
+        Marker {
+            floor_segment: boundary.segment,
+            floor: boundary.frame,
+            floor_previous: boundary.previous,
+            ..self
+        }
     }
 
     /// Reads the marker; `None` when there is none.

@@ -13,8 +13,8 @@ use super::marker::Marker;
 use super::place::Place;
 use super::repair::DamagedLog;
 use super::scan::{Mend, Report, Scan, TornTail, scan};
+use super::sealed::Boundary;
 use super::segment::{Listing, make_segment, open_segment, segment_name, write_headers};
-use super::shelf::Seam;
 use super::{FrameNumber, LogKind, LogOptions};
 use crate::disk::{Disk, DiskError, DiskFile};
 
@@ -80,11 +80,11 @@ pub fn open_with<D: Disk>(
     open_from(disk, options, None, visit)
 }
 
-/// As [`open_with`]. With the seam of the log's shelf, it reads and knows only the frames from there on.
+/// As [`open_with`]. With the boundary of the sealed segments, it reads and knows only the frames from there on.
 pub fn open_from<D: Disk>(
     disk: D,
     options: LogOptions,
-    seam: Option<Seam>,
+    boundary: Option<Boundary>,
     visit: &mut dyn FnMut(FrameNumber, &[u8]),
 ) -> Result<Opened<D>, LogError> {
     let listing = Listing::read(&disk)?;
@@ -99,7 +99,7 @@ pub fn open_from<D: Disk>(
     if is_unfinished(&marker, options.kind) {
         return Err(LogError::Missing { kind: options.kind });
     }
-    let start = seam.map_or(marker, |seam| marker.at(seam));
+    let start = boundary.map_or(marker, |boundary| marker.at(boundary));
     let kept: Vec<u32> =
         listing.segments.iter().copied().filter(|segment| *segment >= start.floor_segment).collect();
     let scan = scan(&disk, &options, &start, &kept, visit)?;

@@ -9,8 +9,8 @@ use super::marker::Marker;
 use super::open::rebuilt_marker;
 use super::place::FrameIndex;
 use super::scan::scan;
+use super::sealed::Boundary;
 use super::segment::{Listing, segment_name};
-use super::shelf::Seam;
 use super::{Durable, FrameNumber, LogOptions};
 use crate::disk::Disk;
 
@@ -36,14 +36,14 @@ impl<D: Disk> ReadOnlyLog<D> {
         Self::open_from(disk, options, None, visit)
     }
 
-    /// As [`ReadOnlyLog::open`]. With the seam of the log's shelf, it reads and knows only the frames from there on.
+    /// As [`ReadOnlyLog::open`]. With the boundary of the sealed segments, it reads and knows only the frames from there on.
     ///
     /// # Errors
     /// [`LogError::Missing`] when there is no log.
     pub fn open_from(
         disk: D,
         options: LogOptions,
-        seam: Option<Seam>,
+        boundary: Option<Boundary>,
         visit: &mut dyn FnMut(FrameNumber, &[u8]),
     ) -> Result<Self, LogError> {
         let listing = Listing::read(&disk)?;
@@ -54,7 +54,7 @@ impl<D: Disk> ReadOnlyLog<D> {
             Ok(None) | Err(LogError::Unreadable { .. }) => rebuilt_marker(&disk, &options, &listing)?,
             Err(error) => return Err(error),
         };
-        let marker = seam.map_or(marker, |seam| marker.at(seam));
+        let marker = boundary.map_or(marker, |boundary| marker.at(boundary));
         let kept: Vec<u32> =
             listing.segments.into_iter().filter(|segment| *segment >= marker.floor_segment).collect();
         let found = scan(&disk, &options, &marker, &kept, visit)?;

@@ -123,7 +123,7 @@ struct Walk<'a, D> {
 /// Where the scan continues after a place without a good frame.
 enum Next {
     /// The expected frame is the first one of this segment.
-    Seam(SegmentImage),
+    Boundary(SegmentImage),
     /// A later frame starts here.
     Later(SegmentImage, usize, FrameHeader),
     End,
@@ -144,7 +144,7 @@ impl<D: Disk> Walk<'_, D> {
             }
             let place = Place { segment: image.segment, offset };
             match self.look_beyond(image, offset)? {
-                Next::Seam(seam) => (image, offset) = (seam, FRAMES_START),
+                Next::Boundary(boundary) => (image, offset) = (boundary, FRAMES_START),
                 Next::Later(later, at, header) => {
                     self.note_damage(place, &later, at, &header)?;
                     (image, offset) = (later, at);
@@ -183,7 +183,7 @@ impl<D: Disk> Walk<'_, D> {
                 // No frame is missing, so the rest of the previous segment was unused, and damage there is
                 // harmless.
                 self.scan.mends.append(&mut rest);
-                return Ok(Next::Seam(image));
+                return Ok(Next::Boundary(image));
             }
             if let Some((at, header)) = image.lowest_from(FRAMES_START, later) {
                 return Ok(Next::Later(image, at, header));

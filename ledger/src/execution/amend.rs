@@ -83,7 +83,8 @@ impl Constitution {
 pub(super) fn write<S: StateRead + ?Sized>(
     amendments: &[Amendment],
     next: &Constitution,
-    (since, index): (Height, u32),
+    since: Height,
+    index: u32,
     changes: &mut DiffBuilder<'_, S>,
 ) -> Vec<Payment> {
     let mut minted = Vec::new();

@@ -131,7 +131,7 @@ pub(super) fn write<S: StateRead + ?Sized>(
     let hash = stored.hash();
     changes.add_code(hash, Bytes::from(stored.to_bytes()));
     changes.set_slot(&COMMITTEE_ADDRESS, RECORD_SLOT, U256::from_be_bytes(hash.0));
-    amend::write(amendments, constitution, (Height(record.base.0.saturating_add(1)), index), changes)
+    amend::write(amendments, constitution, Height(record.base.0.saturating_add(1)), index, changes)
 }
 
 /// Encodes a reason as contracts do: `Error(string)`.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use synod_types::{B256, Height};
 
-use super::series::{Part, read_name};
+use super::sorted_tables::{Part, read_name};
 use super::table::Table;
 use crate::disk::{Disk, RealDisk};
 use crate::open::Floor;
@@ -14,11 +14,11 @@ use crate::snapshot::named_code;
 use crate::state::stored::Versions;
 use crate::store::{SledPages, StoreError};
 
-/// The files of a series with their ranges and levels, in the order in which a start takes them.
-fn listed(disk: &RealDisk, series: &str) -> Vec<((u64, u64, u8), String)> {
+/// The files of a table set with their ranges and levels, in the order in which a start takes them.
+fn listed(disk: &RealDisk, set: &str) -> Vec<((u64, u64, u8), String)> {
     let files = disk.list().unwrap_or_default().into_iter();
     let mut found: Vec<_> =
-        files.filter_map(|file| Some((read_name(file.strip_prefix(series)?)?, file))).collect();
+        files.filter_map(|file| Some((read_name(file.strip_prefix(set)?)?, file))).collect();
     found.sort_by_key(|((first, last, _), _)| (*first, Reverse(*last)));
     found
 }
@@ -33,12 +33,11 @@ pub fn indexed_height(index: &Path) -> Option<Height> {
 pub fn check_tables(index: &Path, genesis: B256, floor: Option<Floor>) -> Vec<(String, String)> {
     let Ok(disk) = RealDisk::open_to_read(&index.join("past")) else { return Vec::new() };
     let mut faults = Vec::new();
-    for (series, lowest) in [("receipts", floor.map(|it| it.blocks.0)), ("state", floor.map(|it| it.state.0))]
-    {
+    for (set, lowest) in [("receipts", floor.map(|it| it.blocks.0)), ("state", floor.map(|it| it.state.0))] {
         let mut next = lowest;
-        for (range @ (first, last, _), file) in listed(&disk, series) {
+        for (range @ (first, last, _), file) in listed(&disk, set) {
             if let Some(next) = next.filter(|next| *next < first) {
-                faults.push((format!("{series}.{next}-{}", first - 1), "this table is missing".to_owned()));
+                faults.push((format!("{set}.{next}-{}", first - 1), "this table is missing".to_owned()));
             }
             next = next.max(Some(last + 1));
             // Its owner may have merged it meanwhile.

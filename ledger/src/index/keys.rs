@@ -1,6 +1,6 @@
 //! The entries of the tables. Each key begins with its kind, and has the height of its block in six bytes.
 //!
-//! | series | key | value |
+//! | table set | key | value |
 //! |---|---|---|
 //! | receipts | `r` height, index | the receipt |
 //! | | `i` eight bytes of a transaction's id, height, index | |
@@ -125,7 +125,7 @@ impl Batch {
         self.add(HASH, &[short(&hash.0), &six(height.0)], |_| {});
     }
 
-    /// Adds a block's entries in the series of receipts.
+    /// Adds a block's entries in the table set of receipts.
     pub(super) fn receipts(&mut self, block: &Executed) {
         let height = six(block.height().0);
         self.hash(block.height(), &block.hash);
@@ -159,7 +159,7 @@ impl Batch {
         self.add(SYSTEM, &[&six(height.0)], |value| Item::System(system).write_value(value));
     }
 
-    /// Adds a block's entries in the series of the state.
+    /// Adds a block's entries in the table set of the state.
     pub(super) fn state(&mut self, block: &Executed) {
         self.system(block.height(), block.view.system());
         let Some(diff) = &block.diff else { return };

@@ -1,26 +1,26 @@
 //! The index: everything that the ledger derives from the block log and keeps on the disk.
 //!
 //! - The accounts, as of the last checkpoint, are in sled ([`crate::state::stored`]).
-//! - Receipts, look-up tables and earlier values are in two [`series`] of [`table`]s, with the entries of [`keys`].
-//!   [`past`] reads them.
+//! - Receipts, look-up tables and earlier values are in two sets of [`sorted_tables`], with the entries of [`keys`].
+//!   [`queries`] reads them.
 //!
 //! **A checkpoint** adds the blocks that have left the window ([`writer`]): first to the tables, which are synced, then
 //! to sled, which is not. So the accounts are never ahead of the tables. If sled's files are lost, a snapshot and the
 //! blocks above it give the accounts again, and the tables stay.
 //!
-//! **The log may go back**: in a deep reorganisation, or while another release had the folder. [`fit`] then takes the
+//! **The log may go back**: in a deep reorganisation, or while another release had the folder. [`reconcile`] then takes the
 //! accounts back with the earlier values.
 //!
 //! **A damaged table** fails only the reads that need it, until [`rebuild`] has made it again. [`check`] reads a whole index.
 
 pub(crate) mod check;
 mod files;
-mod fit;
 pub(crate) mod home;
 mod keys;
-mod past;
+mod queries;
 mod rebuild;
-mod series;
+mod reconcile;
+mod sorted_tables;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -32,11 +32,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use synod_types::{B256, Height};
 
-pub(crate) use self::fit::Fit;
 use self::home::Home;
 use self::keys::Batch;
-pub(crate) use self::past::Earlier;
-use self::series::{Compaction, STEP, Series};
+pub(crate) use self::queries::Earlier;
+pub(crate) use self::reconcile::SharedPrefix;
+use self::sorted_tables::{Compaction, STEP, SortedTables};
 use crate::recent::Executed;
 use crate::state::item::changed_by;
 use crate::state::stored::{Version, Versions};
@@ -51,8 +51,8 @@ const BACKOFF_STEPS: u64 = 20;
 
 pub(crate) struct Index {
     accounts: Versions,
-    receipts: Series,
-    state: Series,
+    receipts: SortedTables,
+    state: SortedTables,
     /// The first failure of writing the tables.
     trouble: Trouble,
     folder: Option<PathBuf>,
@@ -77,8 +77,8 @@ impl Index {
     /// Opens the index and removes leftovers of a crash. `cache_bytes` are for pages of accounts.
     pub(crate) fn open(home: &dyn Home, genesis: B256, cache_bytes: usize) -> Result<Self, Broken> {
         let (files, trouble) = home.tables().map_err(Broken::Tables)?;
-        let series = |name| Series::open(name, Arc::clone(&files), genesis).map_err(Broken::Tables);
-        let (receipts, state) = (series("receipts")?, series("state")?);
+        let set = |name| SortedTables::open(name, Arc::clone(&files), genesis).map_err(Broken::Tables);
+        let (receipts, state) = (set("receipts")?, set("state")?);
         let accounts = home.accounts(genesis, cache_bytes).map_err(Broken::Accounts)?;
         let (folder, (wanted_room, backoff, floors, changing)) = (home.folder(), Default::default());
         Ok(Self { accounts, receipts, state, trouble, folder, wanted_room, backoff, floors, changing })
@@ -122,7 +122,7 @@ impl Index {
         Height(self.state.span().map_or(0, |(first, _)| first)).max(self.base())
     }
 
-    /// Lets [`Index::tidy`] remove the receipts and the states below these heights.
+    /// Lets [`Index::compact`] remove the receipts and the states below these heights.
     pub(crate) fn forget_below(&self, receipts: Height, state: Height) {
         self.floors[0].store(receipts.0, Ordering::Relaxed);
         self.floors[1].store(state.max(receipts).0, Ordering::Relaxed);
@@ -141,7 +141,7 @@ impl Index {
         update.publish(last.header, last.commitment.clone())?;
         drop(changing);
         for _ in 0..=(receipts + state) * MERGE_PACE / STEP {
-            if !self.tidy()? {
+            if !self.compact()? {
                 break;
             }
         }
@@ -149,14 +149,14 @@ impl Index {
     }
 
     /// Does one step of pruning and merging. Returns true while there is more to do.
-    pub(crate) fn tidy(&self) -> Result<bool, StoreError> {
+    pub(crate) fn compact(&self) -> Result<bool, StoreError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         let (checkpoint, mut has_more) = (self.version().height().0, false);
         let (backoff, mut wanted) = (self.backoff.load(Ordering::Relaxed), 0);
-        for (series, floor) in [&self.receipts, &self.state].into_iter().zip(&self.floors) {
+        for (set, floor) in [&self.receipts, &self.state].into_iter().zip(&self.floors) {
             let step = self.trouble.run(|| {
-                series.cut_below(floor.load(Ordering::Relaxed).min(checkpoint.saturating_sub(1)))?;
-                series.merge_step(&|| if backoff > 0 { 0 } else { self.room() })
+                set.cut_below(floor.load(Ordering::Relaxed).min(checkpoint.saturating_sub(1)))?;
+                set.merge_step(&|| if backoff > 0 { 0 } else { self.room() })
             })?;
             match step {
                 Compaction::Idle => {}
@@ -188,17 +188,17 @@ impl Index {
     }
 }
 
-/// Adds those blocks that the series lacks. Returns the number of new entries.
+/// Adds those blocks that the table set lacks. Returns the number of new entries.
 fn add(
-    series: &Series,
+    set: &SortedTables,
     blocks: &[Arc<Executed>],
     entries: fn(&mut Batch, &Executed),
 ) -> Result<usize, StoreError> {
-    let had = series.span().map_or(0, |(_, last)| last);
+    let had = set.span().map_or(0, |(_, last)| last);
     let blocks = &blocks[blocks.partition_point(|block| block.height().0 <= had)..];
     let Some(last) = blocks.last() else { return Ok(0) };
     let mut batch = Batch::default();
     blocks.iter().for_each(|block| entries(&mut batch, block));
-    series.add((had + 1, last.height().0), batch.sorted())?;
+    set.add(had + 1, last.height().0, batch.sorted())?;
     Ok(batch.len())
 }

@@ -11,7 +11,7 @@ use synod_types::{Block, Height};
 use synod_vm::Vm;
 
 use super::home::Home;
-use super::series::{Part, Series};
+use super::sorted_tables::{Part, SortedTables};
 use super::writer::Writer;
 use super::{Broken, Index};
 use crate::chain::push;
@@ -31,14 +31,14 @@ const CHECKPOINT: Extent = Extent { blocks: 1_024, weight: 16 << 20 };
 type Failed = Box<dyn Error + Send + Sync>;
 
 impl Index {
-    fn series(&self) -> [&Series; 2] {
+    fn set(&self) -> [&SortedTables; 2] {
         [&self.receipts, &self.state]
     }
 
-    /// Every table, with the number of its series.
+    /// Every table, with the number of its table set.
     fn tables(&self) -> impl Iterator<Item = (usize, Part)> {
-        let each = self.series().into_iter().enumerate();
-        each.flat_map(|(kind, series)| series.parts().to_vec().into_iter().map(move |part| (kind, part)))
+        let each = self.set().into_iter().enumerate();
+        each.flat_map(|(kind, set)| set.parts().to_vec().into_iter().map(move |part| (kind, part)))
     }
 
     pub(crate) fn extend_down(&self, floor: Floor) -> Result<(), StoreError> {
@@ -67,7 +67,7 @@ impl<H: BlockHistory> Reader<H> {
         for (kind, part) in (0..count).filter_map(|step| index.tables().nth((first % count + step) % count)) {
             if part.verify(goes_on).is_ok() {
                 let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
-                index.series()[kind].check_file(&part);
+                index.set()[kind].check_file(&part);
             }
         }
     }
@@ -87,7 +87,7 @@ impl<H: BlockHistory> Reader<H> {
         let rebuilt =
             catch_unwind(AssertUnwindSafe(|| self.rebuild(index, kind, &part, &*home.scratch(), goes_on)));
         home.clear_scratch()?;
-        index.series()[kind].remove_draft()?;
+        index.set()[kind].remove_draft()?;
         rebuilt.unwrap_or_else(|_| Err("the scratch index cannot be read".into()))
     }
 
@@ -102,17 +102,17 @@ impl<H: BlockHistory> Reader<H> {
         let options = Options { cache_bytes: self.options.cache_bytes / 4, ..(*self.options).clone() };
         let scratch = Index::open(home, self.rules().genesis, options.cache().pages);
         let scratch = Arc::new(scratch.map_err(|(Broken::Accounts(error) | Broken::Tables(error))| error)?);
-        let series = index.series()[kind];
-        // The first block of a series needs only its hash and its state.
-        let is_lowest = series.span().is_some_and(|(first, _)| first == part.first);
+        let set = index.set()[kind];
+        // The first block of a table set needs only its hash and its state.
+        let is_lowest = set.span().is_some_and(|(first, _)| first == part.first);
         let wanted = Height(part.first.saturating_sub(u64::from(!is_lowest)));
         let start = match self.load_start(&scratch, wanted)? {
             Some(start) if start.height() <= wanted => start,
             above => {
                 let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
                 let first = above.map_or(u64::MAX, |start| start.height().0).min(part.last + 1);
-                series.cancel_merges()?;
-                series.cut_below(first)?;
+                set.cancel_merges()?;
+                set.cut_below(first)?;
                 return Err(
                     format!("no snapshot below it is left, so the past begins at block {first}").into()
                 );
@@ -122,10 +122,10 @@ impl<H: BlockHistory> Reader<H> {
         self.execute_into(&scratch, start, Height(part.last), &options, goes_on)?;
         scratch.failure().cloned().map_or(Ok(()), Err)?;
         if scratch.version().height().0 == part.last
-            && let Some(draft) = series.draft_from(scratch.series()[kind], part, goes_on)?
+            && let Some(draft) = set.draft_from(scratch.set()[kind], part, goes_on)?
         {
             let _changing = index.changing.lock().unwrap_or_else(PoisonError::into_inner);
-            series.install(part, draft)?;
+            set.install(part, draft)?;
         }
         Ok(())
     }
@@ -143,7 +143,7 @@ impl<H: BlockHistory> Reader<H> {
             }
             let mut update = scratch.begin_anew();
             match snapshot.fill(&mut update)? {
-                Ok(system) => scratch.begin_at(update, (&block, system), genesis)?,
+                Ok(system) => scratch.begin_at(update, &block, system, genesis)?,
                 Err(error @ SnapshotError::Disk(_)) => return Err(error.into()),
                 Err(_) => continue,
             }
@@ -153,7 +153,7 @@ impl<H: BlockHistory> Reader<H> {
         let (mut update, entries) = (scratch.begin_anew(), genesis_entries(genesis));
         let system = entries.system;
         Index::fill(&mut update, entries)?;
-        scratch.begin_at(update, (&block, system), genesis)?;
+        scratch.begin_at(update, &block, system, genesis)?;
         Ok(Some(block))
     }
 

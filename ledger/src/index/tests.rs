@@ -155,17 +155,17 @@ fn sto_4_no_table_reaches_above_the_checkpoint() {
 
 #[test]
 fn a_merge_without_room_writes_nothing() {
-    use super::series::{Compaction, Series};
+    use super::sorted_tables::{Compaction, SortedTables};
     let disk = SimDisk::new(0);
-    let series =
-        Series::open("state", std::sync::Arc::new(super::files::On(disk.clone())), Default::default())
+    let set =
+        SortedTables::open("state", std::sync::Arc::new(super::files::On(disk.clone())), Default::default())
             .unwrap();
-    (0..3).for_each(|height| series.add((height, height), std::iter::empty()).unwrap());
+    (0..3).for_each(|height| set.add(height, height, std::iter::empty()).unwrap());
     let writes = disk.writes();
-    let Ok(Compaction::NoRoom(bytes)) = series.merge_step(&|| 0) else { panic!("it does not wait") };
+    let Ok(Compaction::NoRoom(bytes)) = set.merge_step(&|| 0) else { panic!("it does not wait") };
     assert_eq!(disk.writes(), writes);
-    series.merge_step(&|| bytes).unwrap();
-    assert_eq!(series.parts().len(), 1);
+    set.merge_step(&|| bytes).unwrap();
+    assert_eq!(set.parts().len(), 1);
 }
 
 #[test]

@@ -87,7 +87,7 @@ fn run(index: &Index, jobs: &Receiver<Job>) {
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
             }
-            pause = if index.tidy()? { Duration::ZERO } else { PAUSE };
+            pause = if index.compact()? { Duration::ZERO } else { PAUSE };
         }
     };
     // An error has sounded the alarm (STO-5). A panic must do so, too.

@@ -30,7 +30,7 @@ pub(super) const ANSWER_QUEUE: usize = 4096;
 
 /// How many more waiting inputs join one group of records.
 const GROUP: usize = 64;
-/// Making a status costs as much as a step. So a busy thread makes one only this often, ...
+/// SnapshotMaker a status costs as much as a step. So a busy thread makes one only this often, ...
 const STATUS_PAUSE: Duration = Duration::from_millis(5);
 /// ... once it is this far ahead of that pace.
 const STATUS_BURST: Duration = Duration::from_secs(1);

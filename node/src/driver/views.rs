@@ -130,7 +130,8 @@ pub(super) fn outcomes(
 /// One line of an account's history: a transaction at its index in a block.
 pub(super) fn history_item(
     transaction: &Transaction,
-    (height, block_hash): (Height, BlockHash),
+    height: Height,
+    block_hash: BlockHash,
     time: UnixMillis,
     index: u32,
     receipt: &Receipt,

@@ -226,7 +226,7 @@ impl Common {
         cx: &mut Context<'_, P>,
     ) {
         let (now, limits) = (cx.now(), &self.config.limits);
-        if self.flight.since(digest).is_some_and(|at| now < at.plus_ms(2 * self.transit_ms(now))) {
+        if self.in_flight.since(digest).is_some_and(|at| now < at.plus_ms(2 * self.transit_ms(now))) {
             // The proposal is still on its way there.
             return;
         }

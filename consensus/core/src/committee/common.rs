@@ -3,7 +3,7 @@
 //!
 //! Each part has its own file: `proposing` (the pool, and this member's proposals), `bodies` (payloads,
 //! requested and served), `delivery` (decided slots for the ledger, and fetched blocks), `attestations`
-//! (certificates), `repeats` (retransmission), `pace` (the timeout), `flight` (the size of payloads), `watch` (the
+//! (certificates), `repeats` (retransmission), `timeout`, `in_flight` (the size of payloads), `watch` (the
 //! sender whose turn it is), `progress` (what the leader owes, and a ledger that is stuck).
 //!
 //! In return, an ordering reports the decided slots, the pending messages, and the slot up to which nothing
@@ -16,11 +16,11 @@ use synod_types::{Height, Position, Slot, mutant};
 
 use super::attestations::Attestations;
 use super::bodies::Bodies;
-use super::flight::Flight;
-use super::pace::Pace;
+use super::in_flight::InFlightWindow;
 use super::progress::Progress;
 use super::proposing::Proposing;
 use super::repeats::Repeats;
+use super::timeout::AdaptiveTimeout;
 use super::watch::Watch;
 use super::{Certificate, CommitteeProtocol, Config, History, Limits, MemberIndex, Standing};
 use crate::effects::Context;
@@ -38,8 +38,8 @@ pub struct Common {
     /// them.
     pub(crate) collector: Option<MemberIndex>,
     pub(crate) repeats: Repeats,
-    pub(crate) pace: Pace,
-    pub(crate) flight: Flight,
+    pub(crate) timeout: AdaptiveTimeout,
+    pub(crate) in_flight: InFlightWindow,
     pub(super) watch: Watch,
     pub(crate) progress: Progress,
     /// The last slot whose block is durable.
@@ -69,8 +69,8 @@ impl Common {
         let executed = history.executed;
         let mut common = Self {
             proposing: Proposing::starting_at(Slot(executed.0 + 1), now),
-            pace: Pace::new(&config.limits),
-            flight: Flight::new(&config.limits),
+            timeout: AdaptiveTimeout::new(&config.limits),
+            in_flight: InFlightWindow::new(&config.limits),
             watch: Watch::default(),
             progress: Progress::new(now),
             bodies: Bodies::default(),
@@ -88,20 +88,20 @@ impl Common {
             halted: None,
             config,
         };
-        common.keep_pace(now);
+        common.adapt_limits(now);
         common
     }
 
     /// Brings the timeouts in this member's limits up to date.
-    pub(super) fn keep_pace(&mut self, now: Time) {
-        self.config.limits.base_timeout_ms = self.pace.timeout_ms(now);
-        self.config.limits.shortest_timeout_ms = self.pace.shortest_ms(self.config.committee.len());
+    pub(super) fn adapt_limits(&mut self, now: Time) {
+        self.config.limits.base_timeout_ms = self.timeout.timeout_ms(now);
+        self.config.limits.shortest_timeout_ms = self.timeout.shortest_ms(self.config.committee.len());
     }
 
     /// How long a payload that others have may still be on its way to this member. Asking for it earlier would make it
     /// travel twice (GEN-15).
     pub(crate) fn transit_ms(&self, now: Time) -> u64 {
-        if mutant!("gen-15-asks-at-once") { 0 } else { self.pace.slack_ms(now) / 2 }
+        if mutant!("gen-15-asks-at-once") { 0 } else { self.timeout.slack_ms(now) / 2 }
     }
 
     /// The slot of the newest certificate. All slots up to it are settled.

@@ -17,8 +17,8 @@ use synod_types::{BlockHash, Height, Position, Slot};
 
 use super::rules::Rules;
 use super::{
-    Attestation, Certificate, Common, Config, Evidence, Fault, Footprint, Limits, MemberIndex, Payload,
-    Surroundings,
+    Attestation, Certificate, Common, Config, Evidence, Fault, Footprint, Limits, Measurements, MemberIndex,
+    Payload,
 };
 use crate::protocol::Protocol;
 
@@ -209,7 +209,7 @@ pub enum Outcome {
         position: Position,
     },
     /// The driver's latest measurements. Without any, the timeout stays near its floor.
-    Measured(Surroundings),
+    Measured(Measurements),
 }
 
 /// When a member proposes the transactions of other nodes' clients, under an ordering in which all members

@@ -21,11 +21,10 @@ pub mod config;
 mod delays;
 pub(crate) mod delivery;
 pub mod fault;
-pub(crate) mod flight;
 pub mod footprint;
+pub(crate) mod in_flight;
 pub mod interface;
 pub mod members;
-pub mod pace;
 pub mod payload;
 pub(crate) mod progress;
 pub(crate) mod proposing;
@@ -35,10 +34,11 @@ pub(crate) mod rules;
 #[cfg(any(test, feature = "mutants"))]
 pub(crate) mod stage;
 pub mod succession;
+pub mod timeout;
 pub(crate) mod watch;
 
 #[allow(deprecated)]
-pub use crate::deprecated::committee::{attestation, evidence, signatures};
+pub use crate::deprecated::committee::{attestation, evidence, pace, pace::Surroundings, signatures};
 pub use certificate::{Attestation, Attested, Certificate, CertificateError, Signatures};
 pub use common::Common;
 pub use config::{Config, Limits};
@@ -49,11 +49,11 @@ pub use interface::{
     CommitteeMessage, CommitteeProtocol, Event, History, Job, Outcome, Pickup, Standing, Validity,
 };
 pub use members::{Committee, MemberIndex, Signer};
-pub use pace::{Reach, Surroundings};
 pub use payload::{Payload, PayloadError};
 pub use reads::{ReadRound, Stand};
 pub use succession::{Succession, SuccessionError};
 pub use synod_types::committee::{EpochRecord, FaultModel, Member, QuorumError, Quorums, RecordError};
+pub use timeout::{Measurements, Reach};
 
 #[cfg(test)]
 mod last_block;

@@ -117,7 +117,7 @@ impl Common {
     pub(crate) fn ask_pool<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
         let is_busy = next.0 > self.delivered.0 + 1;
         if !is_busy {
-            self.flight.landed();
+            self.in_flight.clear();
         }
         if self.proposing.is_assembling || !self.has_room_at(next) {
             return;
@@ -127,7 +127,7 @@ impl Common {
         if self.proposing.is_due(at, cx.now()) {
             let limits = &self.config.limits;
             let (max_bytes, max_transactions) =
-                (self.flight.payload_bytes(limits), limits.batch_transactions);
+                (self.in_flight.payload_bytes(limits), limits.batch_transactions);
             self.request(Job::Assemble { max_bytes, max_transactions }, cx);
         }
     }
@@ -135,15 +135,15 @@ impl Common {
     /// The milliseconds from the last proposal to the next; `None` if too little waits, or too much is in flight.
     fn pause_before_proposal(&self, is_busy: bool) -> Option<u64> {
         let (limits, waiting) = (&self.config.limits, self.proposing.demand.bytes);
-        if waiting == 0 || (is_busy && self.flight.is_full()) {
+        if waiting == 0 || (is_busy && self.in_flight.is_full()) {
             return None;
         }
         let cap_ms = if mutant!("gen-17-any-interval") { u64::MAX } else { limits.shortest_timeout_ms / 2 };
         let interval_ms = limits.block_interval_ms.min(cap_ms);
-        if !is_busy || waiting >= limits.eager_bytes.min(self.flight.payload_bytes(limits) as u64) {
+        if !is_busy || waiting >= limits.eager_bytes.min(self.in_flight.payload_bytes(limits) as u64) {
             return Some(interval_ms);
         }
-        let distance_ms = self.pace.distance_ms().filter(|_| !mutant!("gen-15-one-small-payload"))?;
+        let distance_ms = self.timeout.distance_ms().filter(|_| !mutant!("gen-15-one-small-payload"))?;
         Some(interval_ms.max(distance_ms / SMALL_PAYLOADS))
     }
 
@@ -191,8 +191,8 @@ impl Common {
 
     /// Notes that a quorum has a payload. If it is this member's, its time sizes the next ones.
     pub(crate) fn payload_arrived(&mut self, digest: B256, now: Time) {
-        let target_ms = self.pace.measured_ms(now) * 3 / 4;
-        self.flight.decided(digest, target_ms, &self.config.limits, now);
+        let target_ms = self.timeout.measured_ms(now) * 3 / 4;
+        self.in_flight.decided(digest, target_ms, &self.config.limits, now);
     }
 
     /// Notes this member's proposal for a slot. Returns the slots that waited for its body.
@@ -214,7 +214,7 @@ impl Common {
         cx: &mut Context<'_, P>,
     ) {
         for digest in digests {
-            self.flight.given_up(digest);
+            self.in_flight.given_up(digest);
             cx.tell(Event::Abandoned { digest });
         }
     }

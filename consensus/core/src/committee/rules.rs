@@ -172,7 +172,7 @@ pub trait Rules: Sized + Debug {
             Input::Done(Outcome::Assembled(payload)) => {
                 common.proposing.assembled(payload.as_ref(), cx.now());
                 if let Some(payload) = payload {
-                    common.flight.began(&payload, cx.now());
+                    common.in_flight.add(&payload, cx.now());
                     self.propose(payload, cx);
                 }
             }
@@ -183,8 +183,8 @@ pub trait Rules: Sized + Debug {
                 }
             }
             Input::Done(Outcome::Ended { position }) => common.ended_at = Some(position.slot),
-            Input::Done(Outcome::Measured(surroundings)) => {
-                common.pace.measured(surroundings, common.quorum(), cx.now());
+            Input::Done(Outcome::Measured(measurements)) => {
+                common.timeout.measured(measurements, common.quorum(), cx.now());
             }
             Input::Wake => self.wake(cx),
             Input::Loaded { .. } => {}
@@ -292,7 +292,7 @@ impl<R: Rules> Protocol for R {
             return;
         }
         let common = self.common_mut();
-        common.keep_pace(cx.now());
+        common.adapt_limits(cx.now());
         common.watch_ledger(cx.now());
         common.proposing.due = None;
         self.pursue(cx);

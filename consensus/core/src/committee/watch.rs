@@ -52,7 +52,7 @@ impl Common {
         if self.delivered == self.executed {
             (self.watch.busy_since, self.watch.busy_ms) = (now, 0);
             if let Some(oldest) = self.proposing.demand.oldest_since {
-                self.pace.decided_after(now.ms_since(oldest.max(self.watch.moved_at)), now);
+                self.timeout.decided_after(now.ms_since(oldest.max(self.watch.moved_at)), now);
             }
         }
         self.watch.moved_at = now;

@@ -2,7 +2,7 @@
 //! rule holds.
 
 use crate::committee::stage::body;
-use crate::committee::{MemberIndex, Outcome, Reach, Surroundings};
+use crate::committee::{Measurements, MemberIndex, Outcome, Reach};
 use crate::pbft::messages::Phase;
 use crate::pbft::stage::{Stage, choice};
 use crate::pbft::{Message, View};
@@ -13,7 +13,7 @@ fn among(others: [fn(MemberIndex) -> Reach; 3]) -> Stage {
     let mut stage = Stage::new(1);
     let members =
         [0, 2, 3].into_iter().zip(others).map(|(member, reach)| reach(MemberIndex(member))).collect();
-    stage.step(Input::Done(Outcome::Measured(Surroundings { sync_ms: 0, members })));
+    stage.step(Input::Done(Outcome::Measured(Measurements { sync_ms: 0, members })));
     stage
 }
 

@@ -66,8 +66,11 @@ impl EPaxos {
     /// believe to be the lowest could interrupt each other for ever.
     fn after_timeout(&self, cx: &mut Cx<'_>) -> Time {
         // An instance may wait for the farthest member, and then need a second exchange.
-        let timeout_ms =
-            self.common.limits().timeout_ms(self.failed).saturating_add(2 * self.common.pace.farthest_ms());
+        let timeout_ms = self
+            .common
+            .limits()
+            .timeout_ms(self.failed)
+            .saturating_add(2 * self.common.timeout.farthest_ms());
         cx.now().plus_ms(timeout_ms.saturating_add(cx.random().below(timeout_ms / 2 + 1)))
     }
 
@@ -81,7 +84,7 @@ impl EPaxos {
     /// The lowest connected member, apart from those that say that they reach no quorum.
     pub(super) fn lowest(&self, now: Time) -> Option<MemberIndex> {
         let has_quorum =
-            |member: &MemberIndex| self.common.pace.reach(*member).is_none_or(|it| it.has_quorum);
+            |member: &MemberIndex| self.common.timeout.reach(*member).is_none_or(|it| it.has_quorum);
         self.common.config.committee.indexes().filter(has_quorum).find(|member| !self.is_gone(*member, now))
     }
 

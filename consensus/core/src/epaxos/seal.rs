@@ -109,8 +109,8 @@ impl EPaxos {
     /// The end of the seal's wait for this member's uncommitted payloads. It waits if all of them should be committed within
     /// half a round trip, because they would wait longer for the next seal. So under steady load it never waits.
     pub(super) fn seal_waits_until(&self, now: Time) -> Option<Time> {
-        let (since, half_ms) = (self.unsealed_since?, self.common.pace.distance_ms()? / 2);
-        let is_close = since.ms_since(self.common.flight.last_sent()?) >= half_ms;
+        let (since, half_ms) = (self.unsealed_since?, self.common.timeout.distance_ms()? / 2);
+        let is_close = since.ms_since(self.common.in_flight.last_sent()?) >= half_ms;
         Some(since.plus_ms(half_ms))
             .filter(|until| is_close && now < *until && !mutant!("gen-15-seal-never-waits"))
     }

@@ -11,7 +11,7 @@ use super::stage::{Members, Stage, ballot, payload, reach, value};
 use super::*;
 use crate::committee::rules::Rules as _;
 use crate::committee::stage::body;
-use crate::committee::{Event, Fault, History, Job, Outcome, Payload, Reach, Surroundings};
+use crate::committee::{Event, Fault, History, Job, Measurements, Outcome, Payload, Reach};
 use crate::protocol::{Input, Peer};
 
 fn anything(_: u8, _: u8, _: &Message) -> bool {
@@ -418,7 +418,7 @@ fn what_is_out_of_bounds_or_another_s_is_refused() {
 fn first_seal(gap_ms: u64, is_answered: bool) -> (Command, u64) {
     let mut stage = Members::new(3).0.remove(0);
     let members = [1, 2].map(|member| Reach::new(MemberIndex(member), 300)).to_vec();
-    stage.step(Input::Done(Outcome::Measured(Surroundings { sync_ms: 0, members })));
+    stage.step(Input::Done(Outcome::Measured(Measurements { sync_ms: 0, members })));
     stage.offer(&body("one"));
     stage.pass_ms(gap_ms);
     stage.offer(&body("two"));

@@ -37,7 +37,7 @@ impl FastPaxos {
     fn may_overlap(&self, now: Time) -> bool {
         let is_calm =
             |distance_ms| self.rival_at.is_none_or(|at| now.ms_since(at) / CALM_ROUND_TRIPS >= distance_ms);
-        self.common.pace.distance_ms().is_some_and(is_calm) && !mutant!("gen-15-one-fast-payload")
+        self.common.timeout.distance_ms().is_some_and(is_calm) && !mutant!("gen-15-one-fast-payload")
     }
 
     /// Reports when this member picks up other nodes' transactions, if this has changed. A leader that has

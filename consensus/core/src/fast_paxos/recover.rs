@@ -44,7 +44,8 @@ impl FastPaxos {
             return;
         }
         if !is_coordinated && !is_picked && silent > 0 && !mutant!("fpx-8-any-quorum") {
-            let patience_ms = self.common.limits().base_timeout_ms * 3 / 4 + self.common.pace.farthest_ms();
+            let patience_ms =
+                self.common.limits().base_timeout_ms * 3 / 4 + self.common.timeout.farthest_ms();
             let is_long = state.since.is_some_and(|at| cx.now().ms_since(at) >= patience_ms);
             if leads && (self.misses_a_member || (is_late && is_long)) {
                 self.fall_back(ballot, cx);
@@ -86,7 +87,7 @@ impl FastPaxos {
 
     /// Until when a leader proposes alone after a fast round has failed. Between near members, that is now.
     fn far_calm_until(&self, cx: &Cx<'_>) -> Time {
-        cx.now().plus_ms(self.common.pace.distance_ms().unwrap_or(0) * CALM_ROUND_TRIPS)
+        cx.now().plus_ms(self.common.timeout.distance_ms().unwrap_or(0) * CALM_ROUND_TRIPS)
     }
 
     pub(super) fn note_decision(&mut self, round: Round) {

@@ -203,7 +203,7 @@ impl Rules for FastPaxos {
         self.common.progress.note_open(is_open, cx.now());
         self.tell_pickup(cx);
         let Some(slot) = self.place_to_propose(cx.now()) else { return };
-        self.common.flight.is_one_at_a_time = self.is_open(slot);
+        self.common.in_flight.is_one_at_a_time = self.is_open(slot);
         if !self.is_open(slot) {
             return self.common.ask_pool_as_leader(slot, cx);
         }

@@ -90,7 +90,7 @@ impl Complaints {
             return Verdict::Stay;
         }
         let is_old = |member: &MemberIndex| {
-            common.pace.reach(*member).is_some_and(|reach| reach.is_old)
+            common.timeout.reach(*member).is_some_and(|reach| reach.is_old)
                 && !mutant!("pbft-25-old-are-content")
         };
         let agreeing = 1 + others().filter(|member| complains(member) || is_old(member)).count();

@@ -28,9 +28,9 @@ pub(crate) mod paxos;
 pub(crate) mod pbft;
 mod process;
 pub mod regions;
+mod round_trips;
 #[cfg(feature = "mutants")]
 pub mod strain;
-mod survey;
 mod switching;
 mod sync;
 pub mod twins;
@@ -155,7 +155,7 @@ enum Event<T, P: Protocol> {
     Held { from: u8, to: u8, message: Rc<P::Message> },
     Audit,
     Round(usize),
-    Survey,
+    RoundTripProbe,
     Urged { from: u8, to: u8, member: MemberIndex, transaction: T },
 }
 
@@ -399,7 +399,7 @@ impl<C: Chain> World<C> {
         self.scheduler.schedule(now.plus_ms(AUDIT_MS), Event::Audit);
         self.scheduler.schedule(now.plus_ms(500), Event::Chaos);
         self.scheduler.schedule(now, Event::Minds);
-        self.scheduler.schedule(now, Event::Survey);
+        self.scheduler.schedule(now, Event::RoundTripProbe);
         self.scheduler.schedule(now.plus_ms(5), Event::Submit);
     }
 
@@ -473,7 +473,7 @@ impl<C: Chain> World<C> {
             }
             Event::Audit => self.audit(),
             Event::Round(round) => self.begin_round(round),
-            Event::Survey => self.survey(),
+            Event::RoundTripProbe => self.probe_round_trips(),
             Event::Urged { from, to, member, transaction } => self.urged(from, to, member, &transaction),
         }
     }

@@ -6,7 +6,7 @@
 //! entry numbers (4 bytes each). 10 million blocks take about 370 MB, and a chain of a million 37 MB, plus
 //! the vectors' spare capacity while they grow.
 //!
-//! A log with a shelf has only its last segments here (`shelved.rs`).
+//! A log with sealed segments has only its last segments here (`sealed.rs`).
 //!
 //! The full hash is in the log. The reader compares it, so two hashes with equal 8 bytes are never confused.
 

@@ -15,16 +15,18 @@ mod lost;
 mod older;
 mod record;
 mod replace;
-mod shelved;
+mod sealed;
 mod view;
 
+#[allow(deprecated)]
+pub use crate::deprecated::open_shelf;
 pub use damaged::{DamagedBlockLog, LostBlocks};
 pub use error::BlockLogError;
 pub use lost::{Fetched, FetchedBlocks};
-pub use older::{Head, mend_segment, open_shelf};
+pub use older::{Head, mend_segment, open_sealed};
 pub use record::{Record, Tip};
 pub use replace::{begin_copy, finish_replacement, forget_replaced, replace_by_copy, replaced_log};
-pub use shelved::ReadOnlyBlocks;
+pub use sealed::ReadOnlyBlocks;
 
 use synod_types::{BlockHash, Height};
 
@@ -124,8 +126,8 @@ impl<D: Disk> BlockLog<D> {
 
     /// The heights of the chain that can be read, from the first one that is not trimmed to the tip.
     pub fn heights(&self) -> std::ops::Range<Height> {
-        let (index, shelved) = (self.view.index(), self.older().and_then(Older::first));
-        Height(shelved.map_or(u64::MAX, |first| first.low).min(index.first_height()))
+        let (index, sealed) = (self.view.index(), self.older().and_then(Older::first));
+        Height(sealed.map_or(u64::MAX, |first| first.low).min(index.first_height()))
             ..Height(index.next_height())
     }
 
@@ -198,7 +200,7 @@ impl<D: Disk> BlockLog<D> {
         let frame = self.frames.next_frame();
         let durable = self.frames.finish_commit(synced)?;
         let staged = std::mem::take(&mut self.staged);
-        shelved::replay(&mut self.view, self.older.as_mut(), frame, staged.payload())?;
+        sealed::replay(&mut self.view, self.older.as_mut(), frame, staged.payload())?;
         Ok(durable)
     }
 
@@ -284,8 +286,8 @@ impl<D: Disk> BlockLog<D> {
         if tip.height.next() == Some(first) {
             return Ok(Some(tip));
         }
-        let parent = match self.older().and_then(Older::first).filter(|shelved| shelved.low == first.0) {
-            Some(shelved) => BlockHash(shelved.below),
+        let parent = match self.older().and_then(Older::first).filter(|sealed| sealed.low == first.0) {
+            Some(sealed) => BlockHash(sealed.below),
             None => self.block_at(first)?.parent,
         };
         Ok(first.0.checked_sub(1).map(|below| Tip { height: Height(below), hash: parent }))
@@ -318,13 +320,13 @@ impl<D: Disk> BlockLog<D> {
         if self.frames.has_pending() {
             return Err(LogError::Uncommitted.into());
         }
-        let is_shelved = match record {
+        let is_sealed = match record {
             Record::Rewound(to) if self.older_for(to.height).is_some() => {
                 self.base()? == Some(*to) || (to.height >= self.heights().start && self.is_on_chain(*to))
             }
             _ => false,
         };
-        self.staged.add(&self.view, record, self.frames.largest_payload(), is_shelved)
+        self.staged.add(&self.view, record, self.frames.largest_payload(), is_sealed)
     }
 
     fn read(&self, place: BlockPlace) -> Result<StoredBlock, BlockLogError> {

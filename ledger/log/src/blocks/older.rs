@@ -1,4 +1,4 @@
-//! The blocks in shelved segments. A table has a row for each block that was on the chain at its segment's end, with the
+//! The blocks in sealed segments. A table has a row for each block that was on the chain at its segment's end, with the
 //! block's first bytes: its header.
 
 use std::collections::VecDeque;
@@ -12,26 +12,26 @@ use super::index::fingerprint;
 use super::record::{Record, Tip};
 use super::{BlockLogError, Fetched, StoredBlock};
 use crate::disk::Disk;
-use crate::shelf::{Contents, Frame, Row, Seam, Shelf, Summary, Tables};
+use crate::sealed::{Boundary, Contents, Frame, Row, SealedSegments, Summary, Tables};
 use crate::{LogError, LogOptions};
 
-/// Of the blocks that a rewind takes out of shelved segments, so many can still be read by hash.
+/// Of the blocks that a rewind takes out of sealed segments, so many can still be read by hash.
 const TAKEN: usize = 4_096;
 
 /// The first bytes of a block.
 pub type Head = [u8; HEADER_LENGTH];
 
-/// Opens the shelf of a block log. With `keeps_headers`, the tables of removed segments stay.
+/// Opens the sealed segments of a block log. With `keeps_headers`, the tables of removed segments stay.
 ///
 /// # Errors
 /// The disk's.
-pub fn open_shelf<D: Disk>(
+pub fn open_sealed<D: Disk>(
     disk: D,
     options: LogOptions,
     keeps_headers: bool,
-) -> Result<Arc<Shelf<D>>, LogError> {
+) -> Result<Arc<SealedSegments<D>>, LogError> {
     let tables = Tables { extra_bytes: 8 + HEADER_LENGTH, contents, outlive_segments: keeps_headers };
-    Shelf::open(disk, options, tables).map(Arc::new)
+    SealedSegments::open(disk, options, tables).map(Arc::new)
 }
 
 pub(super) fn head_of(bytes: &[u8]) -> Head {
@@ -75,13 +75,13 @@ fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
 /// found one.
 ///
 /// # Errors
-/// As [`Shelf::mend`]. A frame with a block that has left the chain cannot be made again.
+/// As [`SealedSegments::mend`]. A frame with a block that has left the chain cannot be made again.
 pub fn mend_segment<D: Disk>(
-    shelf: &Shelf<D>,
+    sealed: &SealedSegments<D>,
     summary: &Summary,
     fetch: &mut dyn FnMut(Height, &Head) -> Option<Fetched>,
 ) -> Result<bool, LogError> {
-    shelf.mend(summary, |frame, rows| {
+    sealed.mend(summary, |frame, rows| {
         let mut payload = Vec::new();
         if summary.restarts && frame == summary.begin.frame {
             let base = Tip { height: Height(summary.low.checked_sub(1)?), hash: BlockHash(summary.below) };
@@ -98,9 +98,9 @@ pub fn mend_segment<D: Disk>(
 /// The chain as of the last segment that the log has let go of.
 #[derive(Debug)]
 pub(super) struct Older<D> {
-    pub(super) shelf: Arc<Shelf<D>>,
+    pub(super) sealed: Arc<SealedSegments<D>>,
     /// Where the segments in memory begin.
-    pub(super) seam: Seam,
+    pub(super) boundary: Boundary,
     /// The segments with blocks of the chain, each with its lowest height. The heights ascend.
     spans: Vec<(u64, u32)>,
     pub(super) tip: Option<Tip>,
@@ -109,37 +109,37 @@ pub(super) struct Older<D> {
 }
 
 impl<D: Disk> Older<D> {
-    pub(super) fn new(shelf: Arc<Shelf<D>>) -> Self {
-        let seam =
-            shelf.summaries(|all| all.first().map(|first| first.begin)).unwrap_or_else(|| shelf.seam());
-        let mut older = Self { shelf, seam, spans: Vec::new(), tip: None, taken: VecDeque::new() };
+    pub(super) fn new(sealed: Arc<SealedSegments<D>>) -> Self {
+        let boundary =
+            sealed.summaries(|all| all.first().map(|first| first.begin)).unwrap_or_else(|| sealed.boundary());
+        let mut older = Self { sealed, boundary, spans: Vec::new(), tip: None, taken: VecDeque::new() };
         older.catch_up();
         older
     }
 
-    /// Takes over the segments that were shelved since the last call.
+    /// Takes over the segments that were sealed since the last call.
     pub(super) fn catch_up(&mut self) {
-        while let Some(summary) = self.shelf.summary(self.seam.segment) {
+        while let Some(summary) = self.sealed.summary(self.boundary.segment) {
             let kept = self.spans.partition_point(|(low, _)| *low < summary.low && !summary.restarts);
             self.spans.truncate(kept);
             self.spans.push((summary.low, summary.begin.segment));
             self.tip =
                 Some(Tip { height: Height(summary.next.saturating_sub(1)), hash: BlockHash(summary.top) });
-            self.seam = summary.end;
+            self.boundary = summary.end;
         }
     }
 
     /// The first segment of the chain that is not removed.
     pub(super) fn first(&self) -> Option<Summary> {
-        let floor = self.shelf.floor().segment;
-        self.shelf.summary(self.spans.get(self.spans.partition_point(|(_, segment)| *segment < floor))?.1)
+        let floor = self.sealed.floor().segment;
+        self.sealed.summary(self.spans.get(self.spans.partition_point(|(_, segment)| *segment < floor))?.1)
     }
 
     /// The segment with the chain's block at a height.
     pub(super) fn holding(&self, height: u64) -> Option<Summary> {
         let (_, segment) =
             self.spans[self.spans.partition_point(|(low, _)| *low <= height).checked_sub(1)?];
-        self.shelf.summary(segment).filter(|summary| height < summary.next)
+        self.sealed.summary(segment).filter(|summary| height < summary.next)
     }
 
     /// Calls `each` with the segment and the row of each block in a range of the chain.
@@ -154,7 +154,7 @@ impl<D: Disk> Older<D> {
             let next = self.spans.get(self.spans.partition_point(|(low, _)| *low <= heights.start));
             let end = next.map_or(u64::MAX, |(low, _)| *low).min(summary.next).min(heights.end);
             let rows = self
-                .shelf
+                .sealed
                 .rows(&summary, (heights.start - summary.low) as u32..(end - summary.low) as u32)?;
             rows.into_iter().for_each(|row| each(summary.begin.segment, row));
             heights.start = end;
@@ -169,7 +169,7 @@ impl<D: Disk> Older<D> {
     }
 
     pub(super) fn read(&self, (segment, row): &(u32, Row)) -> Result<StoredBlock, BlockLogError> {
-        super::stored_block(&self.shelf.read(*segment, row.frame, row.sector)?, row.frame, row.at)
+        super::stored_block(&self.sealed.read(*segment, row.frame, row.sector)?, row.frame, row.at)
     }
 
     pub(super) fn has(&self, block: Tip) -> bool {
@@ -190,7 +190,7 @@ impl<D: Disk> Older<D> {
 
     /// The blocks that have left the chain, oldest first. With a hash, only those that may have it.
     pub(super) fn taken(&self, hash: Option<BlockHash>) -> impl Iterator<Item = &(u32, Row)> {
-        let floor = self.shelf.floor().segment;
+        let floor = self.sealed.floor().segment;
         self.taken
             .iter()
             .filter(move |(segment, row)| *segment >= floor && hash.is_none_or(|hash| has_hash(row, hash)))

@@ -16,7 +16,7 @@ pub(super) struct View {
 }
 
 impl View {
-    /// The view before the first frame that follows shelved ones, which ended at `tip`.
+    /// The view before the first frame that follows sealed ones, which ended at `tip`.
     pub(super) fn above(tip: Option<Tip>) -> Self {
         let mut view = Self { tip, ..Self::default() };
         view.index.rewind_to(tip.map_or(0, |tip| tip.height.0 + 1));
@@ -120,19 +120,19 @@ impl Staged {
         &self.payload
     }
 
-    /// Checks the record against the staged chain, and adds it. `is_shelved` says that it rewinds to a shelved block of
+    /// Checks the record against the staged chain, and adds it. `is_sealed` says that it rewinds to a sealed block of
     /// the view's chain.
     pub(super) fn add(
         &mut self,
         view: &View,
         record: &Record<'_>,
         limit: usize,
-        is_shelved: bool,
+        is_sealed: bool,
     ) -> Result<(), BlockLogError> {
         let tip = if self.is_empty() { view.tip() } else { self.tip };
         match record {
             Record::Appended { .. } => check_follows(tip, record)?,
-            Record::Rewound(to) => self.check_rewind(view, tip, *to, is_shelved)?,
+            Record::Rewound(to) => self.check_rewind(view, tip, *to, is_sealed)?,
             Record::Restarted(from) => {
                 next_height(*from)?;
             }
@@ -174,7 +174,7 @@ impl Staged {
         view: &View,
         tip: Option<Tip>,
         to: Tip,
-        is_shelved: bool,
+        is_sealed: bool,
     ) -> Result<(), BlockLogError> {
         let next = next_height(to)?;
         let Some(tip) = tip else { return Err(disordered(to, "there is nothing to rewind")) };
@@ -182,8 +182,7 @@ impl Staged {
             return Err(disordered(to, "the rewind leads above the tip"));
         }
         let in_view = !self.restarted && self.kept_below.is_none_or(|start| to.height.0 < start);
-        let known =
-            tip == to || self.above.contains(&to) || (in_view && (is_shelved || view.is_on_chain(to)));
+        let known = tip == to || self.above.contains(&to) || (in_view && (is_sealed || view.is_on_chain(to)));
         // The block below the first one is not in the log, so its hash cannot be checked here.
         let base = in_view && next == view.index().first_height();
         if known || base || self.base == Some(to) {

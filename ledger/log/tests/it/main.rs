@@ -8,5 +8,5 @@ mod journal;
 mod real;
 mod repair;
 mod rot;
-mod shelf;
+mod sealed;
 mod support;

@@ -1,4 +1,4 @@
-//! The power fails, or the disk fills up, in the steps of migrating, shelving, checkpointing, merging, rewinding and
+//! The power fails, or the disk fills up, in the steps of migrating, sealing, checkpointing, merging, rewinding and
 //! pruning. `SYNOD_STORAGE_STRIDE=1` tries every step; by default, one in 23 is tried.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

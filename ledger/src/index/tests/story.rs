@@ -8,7 +8,7 @@ use synod_types::{Address, B256, Block, Height, NativeTransaction, U256, UnixMil
 
 use crate::disk::{Choices, SimDisk};
 use crate::execution::Proposal;
-use crate::log::blocks::{BlockLog, OpenedBlocks, open_shelf};
+use crate::log::blocks::{BlockLog, OpenedBlocks, open_sealed};
 use crate::log::{LogOptions, Salt};
 use crate::movements::{MovementKind, MovementPlace, Movements};
 use crate::snapshot::{Bases, Snapshots, make};
@@ -109,10 +109,10 @@ impl Machine {
 
     /// With a folder, the index is in it, and has its own thread.
     pub(super) fn start_with(disk: &SimDisk, index: Option<std::path::PathBuf>) -> Result<Self, Failed> {
-        let shelf = open_shelf(disk.folder("blocks"), log_options(), true)?;
-        while shelf.shelve_next()? {}
+        let sealed = open_sealed(disk.folder("blocks"), log_options(), true)?;
+        while sealed.seal_next()? {}
         let OpenedBlocks::Whole(log, found) =
-            BlockLog::open_shelved(disk.folder("blocks"), log_options(), shelf)?
+            BlockLog::open_after(disk.folder("blocks"), log_options(), sealed)?
         else {
             panic!("a crash damages nothing");
         };
@@ -142,8 +142,8 @@ impl Machine {
             self.ledger.append(block, &Trusted(reader.rules().genesis))?;
             self.ledger.commit()?;
             self.ledger.index_failure().cloned().map_or(Ok(()), Err)?;
-            let shelf = self.ledger.log().log().shelf().cloned().unwrap();
-            while shelf.shelve_next()? {}
+            let sealed = self.ledger.log().log().sealed().cloned().unwrap();
+            while sealed.seal_next()? {}
             self.ledger.log().shrink(Height(0))?;
         }
         Ok(())
@@ -168,7 +168,7 @@ impl Machine {
     pub(super) fn prune(&self, receipts: u64, state: u64) -> Result<(), Failed> {
         let reader = self.ledger.reader();
         reader.forget_below(Height(receipts), Height(state));
-        reader.tidy()?;
+        reader.compact()?;
         let kept = reader.base().min(Height(receipts));
         Ok(self.ledger.log().shrink(kept)?)
     }

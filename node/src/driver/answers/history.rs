@@ -62,8 +62,7 @@ impl NodeBackend {
             let header = reader.header_at(base_height).map_err(refusals::internal)?;
             let (hash, seconds) =
                 header.map(|header| (header.hash(), u64::from(header.time))).unwrap_or_default();
-            let opening =
-                blank(HistoryKind::Opening, (base_height, hash, UnixMillis(seconds * 1000)), height);
+            let opening = blank(HistoryKind::Opening, base_height, hash, UnixMillis(seconds * 1000), height);
             items.push(HistoryItem { to: Some(account), value: money, ..opening });
         }
         Ok(HistoryPage { items, next_cursor, height, base_height })
@@ -106,7 +105,8 @@ impl NodeBackend {
                     let transaction = block.transactions.get(place.index as usize)?;
                     return Some(views::history_item(
                         transaction,
-                        (height, hash),
+                        height,
+                        hash,
                         time,
                         place.index,
                         receipt?,
@@ -125,15 +125,7 @@ impl NodeBackend {
                 receipt.map(|receipt| receipt.transaction),
                 place.index.min(block.transactions.len() as u32),
             );
-            Some(HistoryItem {
-                id,
-                index,
-                sender,
-                to,
-                token,
-                value,
-                ..blank(kind, (height, hash, time), tip)
-            })
+            Some(HistoryItem { id, index, sender, to, token, value, ..blank(kind, height, hash, time, tip) })
         });
         Ok(items.collect())
     }
@@ -149,7 +141,9 @@ fn wanted(kinds: HistoryKinds) -> Movements {
 
 fn blank(
     kind: HistoryKind,
-    (height, block_hash, time): (Height, BlockHash, UnixMillis),
+    height: Height,
+    block_hash: BlockHash,
+    time: UnixMillis,
     tip: Height,
 ) -> HistoryItem {
     let (id, token, sender, to, value, fee) = Default::default();

@@ -12,7 +12,7 @@ use serde::Serialize;
 use synod_consensus_core::committee::{Certificate, Succession};
 use synod_ledger::disk::RealDisk;
 use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip};
-use synod_ledger::log::shelf::{Shelf, Summary};
+use synod_ledger::log::sealed::{SealedSegments, Summary};
 use synod_types::{Block, Genesis, Height};
 
 use super::check::End;
@@ -297,7 +297,7 @@ impl Output {
 
 /// A folder's certificates, for a reader that asks for ascending heights.
 struct Certified {
-    shelf: Shelf<RealDisk>,
+    sealed: SealedSegments<RealDisk>,
     /// The segments that were not read yet, the lowest last.
     ahead: Vec<Summary>,
     read: BTreeMap<Height, Certificate>,
@@ -306,18 +306,18 @@ struct Certified {
 
 impl Certified {
     fn read(folder: &Path) -> Result<Self, ArchiveError> {
-        let (shelf, tail, _) = read_certificates(folder)?;
+        let (sealed, tail, _) = read_certificates(folder)?;
         let read: BTreeMap<_, _> = tail.into_iter().map(|one| (one.statement.height, one)).collect();
-        let mut ahead = shelf.summaries(<[Summary]>::to_vec);
+        let mut ahead = sealed.summaries(<[Summary]>::to_vec);
         ahead.sort_by_key(|summary| std::cmp::Reverse(summary.low));
         let newest =
             ahead.iter().map(|one| one.next - 1).chain(read.keys().map(|height| height.0)).max().unwrap_or(0);
-        Ok(Self { shelf, ahead, read, newest })
+        Ok(Self { sealed, ahead, read, newest })
     }
 
     fn take(&mut self, height: Height) -> Option<Certificate> {
         while let Some(summary) = self.ahead.pop_if(|summary| summary.low <= height.0) {
-            let all = (summary.next > height.0).then(|| all_in(&self.shelf, &summary)).into_iter().flatten();
+            let all = (summary.next > height.0).then(|| all_in(&self.sealed, &summary)).into_iter().flatten();
             self.read.extend(
                 all.filter(|one| one.statement.height >= height).map(|one| (one.statement.height, one)),
             );

@@ -268,12 +268,12 @@ impl Target {
         let (group, _) = std::mem::take(&mut self.group);
         if let Some(certificates) = &self.certificates {
             let stored = group.chunks(GROUP).try_for_each(|group| certificates.secure_all(group));
-            stored.and_then(|()| certificates.shelve_next()).map_err(NodeError::Certificates)?;
+            stored.and_then(|()| certificates.seal_next()).map_err(NodeError::Certificates)?;
         }
         self.ledger.commit().map_err(of_node)?;
         if let Some(error) = self.ledger.index_failure() {
             return Err(of_node(synod_ledger::OpenError::Index(error.clone())));
         }
-        self.blocks.shelve().map_err(of_node)
+        self.blocks.seal().map_err(of_node)
     }
 }

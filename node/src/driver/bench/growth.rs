@@ -232,9 +232,9 @@ impl Growing {
         for group in [full, last].iter().filter(|group| !group.is_empty()) {
             self.certificates
                 .secure_all(group)
-                .and_then(|()| self.certificates.shelve_next())
+                .and_then(|()| self.certificates.seal_next())
                 .map_err(NodeError::Certificates)?;
-            self.blocks.shelve()?;
+            self.blocks.seal()?;
         }
         Ok(())
     }
@@ -270,7 +270,7 @@ impl Growing {
         self.certify(true)?;
         let (reader, height) = (self.ledger.reader(), self.ledger.head().height());
         self.ledger.close();
-        reader.tidy().map_err(synod_ledger::OpenError::Index)?;
+        reader.compact().map_err(synod_ledger::OpenError::Index)?;
         Ok((
             [BLOCKS, "certificates", "index/past"]
                 .iter()

@@ -42,7 +42,7 @@ pub(in crate::driver) struct Begun {
 }
 
 /// Begins epochs.
-pub(in crate::driver) struct Beginner {
+pub(in crate::driver) struct EpochStarter {
     pub(in crate::driver) folder: PathBuf,
     pub(in crate::driver) seat: OwnSeat,
     pub(in crate::driver) inquired: Inquired,
@@ -59,7 +59,7 @@ pub(in crate::driver) struct Beginner {
     pub(in crate::driver) syncs: SyncTimes,
 }
 
-impl Beginner {
+impl EpochStarter {
     /// Opens the epoch that this node was in when it stopped, and tells the chain how far it is certified.
     pub(in crate::driver) fn resume(&self) -> Result<Begun, NodeError> {
         let (committee, has_ended) = self.standing()?;
@@ -158,11 +158,11 @@ impl Beginner {
 
     /// Tells the ordering thread after each step whether the next epoch begins.
     pub(in crate::driver) fn successor(self, now: Now, writer: Writer) -> Successor<Agreement, VoteJournal> {
-        let beginner = Arc::new(self);
+        let starter = Arc::new(self);
         Box::new(move |replica| {
             let certificate = replica.protocol().end_certificate()?.clone();
-            let (beginner, now, writer) = (Arc::clone(&beginner), now.clone(), writer.clone());
-            Some(Box::new(move || beginner.succeed(&certificate, &now, &writer)))
+            let (starter, now, writer) = (Arc::clone(&starter), now.clone(), writer.clone());
+            Some(Box::new(move || starter.succeed(&certificate, &now, &writer)))
         })
     }
 

@@ -7,7 +7,7 @@ use synod_ledger::disk::RealDisk;
 use synod_ledger::indexed_height;
 use synod_ledger::log::LogError;
 use synod_ledger::log::blocks::ReadOnlyBlocks;
-use synod_ledger::log::shelf::Shelf;
+use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::snapshot::Snapshots;
 use synod_types::{Block, Genesis, Height};
 
@@ -42,7 +42,7 @@ pub struct FolderCheck {
 pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Result<FolderCheck, NodeError> {
     let genesis = read_genesis(folder)?;
     let known = known_height(folder);
-    let (blocks, shelf) = match read_blocks(folder) {
+    let (blocks, sealed) = match read_blocks(folder) {
         Err(error) if folder.join(INDEX).is_dir() => {
             let damaged = vec![Damage::of("blocks/", error)];
             return Ok(FolderCheck { first: Height(1), last: Height(0), snapshots: 0, damaged });
@@ -51,18 +51,18 @@ pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Resu
     };
     let (first, last) =
         (blocks.heights().start.max(Height(1)), Height(blocks.heights().end.0.saturating_sub(1)));
-    let mut damaged = check_log(folder, BLOCKS, &shelf, blocks.damaged(), reached);
+    let mut damaged = check_log(folder, BLOCKS, &sealed, blocks.damaged(), reached);
     if blocks.damaged() == 0 && (blocks.ends_early() || known > last) {
         damaged.push(Damage::of("blocks/", format!("the log ends at block {last}, and was longer")));
     }
     match genesis.ordering.has_committee().then(|| read_certificates(folder)) {
-        Some(Ok((shelf, tail, frames))) => {
-            damaged.extend(check_log(folder, "certificates", &shelf, frames, reached));
+        Some(Ok((sealed, tail, frames))) => {
+            damaged.extend(check_log(folder, "certificates", &sealed, frames, reached));
             let ends = stored_ends(folder, &genesis);
             let is_certified = |height: Height| {
                 ends.iter().any(|end| end.next.base == height)
                     || tail.iter().any(|one| one.statement.height == height)
-                    || sealed_certificates::lowest(&shelf, height, height.0 + 1).is_some()
+                    || sealed_certificates::lowest(&sealed, height, height.0 + 1).is_some()
             };
             let lost = epoch_ends(&blocks, last).filter(|end| !is_certified(*end));
             damaged.extend(lost.map(|end| {
@@ -123,25 +123,25 @@ fn check_snapshots(
 fn check_log(
     folder: &Path,
     name: &str,
-    shelf: &Shelf<RealDisk>,
+    sealed: &SealedSegments<RealDisk>,
     frames: u64,
     reached: &dyn Fn(&str, usize, usize),
 ) -> Vec<Damage> {
-    let (all, mut damaged) = (shelf.summaries(<[_]>::to_vec), Vec::new());
+    let (all, mut damaged) = (sealed.summaries(<[_]>::to_vec), Vec::new());
     for (done, summary) in all.iter().enumerate() {
         reached(name, done, all.len());
         let segment = summary.begin.segment;
-        let (kind, problem, at) = match shelf.check(summary) {
+        let (kind, problem, at) = match sealed.check(summary) {
             Ok(None) => continue,
             Ok(Some(_)) => (
                 "table",
                 "this derived table is wrong".to_owned(),
-                (0..summary.rows).find(|at| shelf.rows(summary, *at..at + 1).is_err()),
+                (0..summary.rows).find(|at| sealed.rows(summary, *at..at + 1).is_err()),
             ),
             Err(error) => {
                 let frame =
                     if let LogError::Damaged { frame, .. } = error { frame } else { summary.begin.frame };
-                let at = shelf
+                let at = sealed
                     .rows(summary, 0..summary.rows)
                     .unwrap_or_default()
                     .iter()
@@ -158,7 +158,7 @@ fn check_log(
             }
         };
         // A running node may have pruned it meanwhile.
-        let is_pruned = || disk(folder, name).is_ok_and(|disk| shelf.is_removed_on(&disk, segment));
+        let is_pruned = || disk(folder, name).is_ok_and(|disk| sealed.is_removed_on(&disk, segment));
         let block = at.filter(|_| name == BLOCKS).map(|at| Height(summary.low + u64::from(at)));
         damaged.extend((!is_pruned()).then(|| Damage {
             file: format!("{name}/{segment:010}.{kind}"),

@@ -7,8 +7,8 @@ use serde::Serialize;
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::disk::{Disk, RealDisk};
 use synod_ledger::indexed_height;
-use synod_ledger::log::blocks::{BlockLogError, ReadOnlyBlocks, open_shelf};
-use synod_ledger::log::shelf::Shelf;
+use synod_ledger::log::blocks::{BlockLogError, ReadOnlyBlocks, open_sealed};
+use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::log::{LogOptions, ReadOnlyLog, Salt};
 use synod_types::Height;
 
@@ -28,10 +28,10 @@ pub(super) fn disk(folder: &Path, name: &str) -> Result<RealDisk, NodeError> {
 
 pub(in crate::driver) fn read_blocks(
     folder: &Path,
-) -> Result<(ReadOnlyBlocks<RealDisk>, Arc<Shelf<RealDisk>>), NodeError> {
+) -> Result<(ReadOnlyBlocks<RealDisk>, Arc<SealedSegments<RealDisk>>), NodeError> {
     let options = LogOptions::blocks(SALT);
-    let shelf = open_shelf(disk(folder, BLOCKS)?, options, false).map_err(BlockLogError::from)?;
-    Ok((ReadOnlyBlocks::open(disk(folder, BLOCKS)?, options, Arc::clone(&shelf))?, shelf))
+    let sealed = open_sealed(disk(folder, BLOCKS)?, options, false).map_err(BlockLogError::from)?;
+    Ok((ReadOnlyBlocks::open(disk(folder, BLOCKS)?, options, Arc::clone(&sealed))?, sealed))
 }
 
 /// A height that the chain has reached, by the names of the index's tables and of the snapshots.
@@ -41,23 +41,23 @@ pub(in crate::driver) fn known_height(folder: &Path) -> Height {
     snapshots.chain(indexed_height(&folder.join(INDEX))).max().unwrap_or_default()
 }
 
-/// The shelf, the certificates after it, and how many of their frames are damaged.
+/// The sealed segments, the certificates after them, and how many of their frames are damaged.
 pub(in crate::driver) fn read_certificates(
     folder: &Path,
-) -> Result<(Shelf<RealDisk>, Vec<Certificate>, u64), NodeError> {
+) -> Result<(SealedSegments<RealDisk>, Vec<Certificate>, u64), NodeError> {
     let (options, mut tail) = (LogOptions::votes(SALT), Vec::new());
-    let shelf = sealed_certificates::open_shelf(disk(folder, "certificates")?, options)
+    let sealed = sealed_certificates::open_sealed(disk(folder, "certificates")?, options)
         .map_err(NodeError::Certificates)?;
     let log = ReadOnlyLog::open_from(
         disk(folder, "certificates")?,
         options,
-        Some(shelf.seam()),
+        Some(sealed.boundary()),
         &mut |_, payload| {
             tail.extend(sealed_certificates::decode(payload));
         },
     );
     let damaged = log.map_err(NodeError::Certificates)?.damaged();
-    Ok((shelf, tail, damaged))
+    Ok((sealed, tail, damaged))
 }
 
 /// A damaged file.

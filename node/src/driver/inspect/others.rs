@@ -6,7 +6,7 @@ use std::path::Path;
 
 use synod_ledger::disk::RealDisk;
 use synod_ledger::history::header_of;
-use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip, open_shelf};
+use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip, open_sealed};
 use synod_ledger::log::{LogError, LogOptions, ReadOnlyLog};
 use synod_ledger::{check_accounts, check_tables};
 use synod_types::{B256, Genesis, Height};
@@ -73,13 +73,13 @@ fn votes(folder: &Path) -> Option<String> {
 
 fn removed_headers(folder: &Path) -> Option<String> {
     let options = LogOptions::blocks(SALT);
-    let shelf = open_shelf(disk(folder, BLOCKS).ok()?, options, true).ok()?;
+    let sealed = open_sealed(disk(folder, BLOCKS).ok()?, options, true).ok()?;
     let blocks: ReadOnlyBlocks<RealDisk> =
-        ReadOnlyBlocks::open(disk(folder, BLOCKS).ok()?, options, shelf).ok()?;
+        ReadOnlyBlocks::open(disk(folder, BLOCKS).ok()?, options, sealed).ok()?;
     let first = Some(blocks.heights().start).filter(|first| first.0 > 1)?;
     let base = Tip { height: Height(first.0 - 1), hash: blocks.block_at(first).ok()?.parent };
     let (found, stored) =
-        headers::read(folder, base, |height| header_of(&blocks.shelved_head(height).ok()?).ok());
+        headers::read(folder, base, |height| header_of(&blocks.sealed_head(height).ok()?).ok());
     let is_whole = headers::reach(&found, base) && (stored == found.len() || !folder.join(HEADERS).exists());
     (!is_whole).then(|| "the headers of some pruned blocks cannot be read".to_owned())
 }

@@ -7,7 +7,7 @@ use synod_consensus_core::committee::{Certificate, Committee, Succession};
 use synod_types::{Epoch, Height, codec};
 
 use super::peers::Peers;
-use super::proofs::CommitteePast;
+use super::proofs::FinalityProofs;
 use crate::driver::committee::catch_up::questions::{ANSWER_LIMIT, Offer, Question};
 use crate::driver::committee::proofs::epoch_ends::{EPOCHS, proven, stored_ends};
 use crate::driver::committee::proofs::snapshot::Proof;
@@ -15,7 +15,7 @@ use crate::driver::committee::wire;
 use crate::driver::storage::archive_file::{Entry, whole_archive};
 use crate::driver::storage::jobs::Failed;
 
-impl CommitteePast {
+impl FinalityProofs {
     /// The newest epoch whose predecessor is known to have ended.
     pub(in crate::driver) fn settled_epoch(&self) -> Epoch {
         let reader = self.chain.reader();

@@ -8,7 +8,7 @@ use alloy_primitives::Bytes;
 use crossbeam_channel::{bounded, select};
 use synod_consensus_core::pow::Message;
 use synod_ledger::log::blocks::Tip;
-use synod_ledger::log::shelf::Summary;
+use synod_ledger::log::sealed::Summary;
 use synod_types::{Block, BlockHash, Genesis, Header, Height, codec};
 use tokio::runtime::Handle;
 

@@ -14,7 +14,7 @@ use crate::driver::error::NodeError;
 use crate::driver::storage::disk::NodeDisk;
 
 #[derive(Clone)]
-pub(in crate::driver) struct CommitteePast {
+pub(in crate::driver) struct FinalityProofs {
     /// The node's folder.
     pub(in crate::driver) folder: PathBuf,
     pub(in crate::driver) chain: Arc<Chain>,
@@ -22,7 +22,7 @@ pub(in crate::driver) struct CommitteePast {
     pub(in crate::driver) epochs: Epochs,
 }
 
-impl CommitteePast {
+impl FinalityProofs {
     /// The proof that a block is final. An epoch's last block gets none, and so no snapshot: a node that began there would
     /// need a certificate by the previous committee.
     pub(in crate::driver) fn proof(&self, block: &Commitment) -> Option<Vec<u8>> {
@@ -56,22 +56,22 @@ impl CommitteePast {
         self.certificates.remove_below(height).map_err(NodeError::Certificates)
     }
 
-    /// Shelves a segment of certificates. Returns whether one was due.
-    pub(in crate::driver) fn shelve_next(&self) -> Result<bool, LogError> {
-        self.certificates.shelve_next()
+    /// Seals a segment of certificates. Returns whether one was due.
+    pub(in crate::driver) fn seal_next(&self) -> Result<bool, LogError> {
+        self.certificates.seal_next()
     }
 
-    /// Checks one of `shares` parts of the shelved certificates.
+    /// Checks one of `shares` parts of the sealed certificates.
     pub(in crate::driver) fn check(&self, share: u32, shares: u32) -> Result<(), LogError> {
-        let shelf = self.certificates.shelf();
-        let own = shelf.summaries(|all| {
+        let sealed = self.certificates.sealed();
+        let own = sealed.summaries(|all| {
             all.iter().filter(|one| one.begin.segment % shares == share % shares).copied().collect::<Vec<_>>()
         });
         for summary in own {
-            match shelf.check(&summary) {
+            match sealed.check(&summary) {
                 Ok(None) => {}
-                _ if summary.begin.segment < shelf.floor().segment => {}
-                Ok(Some(table)) => shelf.replace_table(&summary, &table)?,
+                _ if summary.begin.segment < sealed.floor().segment => {}
+                Ok(Some(table)) => sealed.replace_table(&summary, &table)?,
                 Err(error) => {
                     tracing::warn!(%error, "some old certificates are damaged: later ones cover their blocks");
                 }

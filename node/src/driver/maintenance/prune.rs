@@ -8,11 +8,11 @@
 use synod_ledger::Floor;
 use synod_types::Height;
 
-use super::snapshots::{HEADERS, Making};
+use super::snapshots::{HEADERS, SnapshotMaker};
 use crate::driver::storage::jobs::Failed;
 use crate::driver::storage::{floor, headers};
 
-impl Making {
+impl SnapshotMaker {
     pub(super) fn prune(&mut self) -> Result<(), Failed> {
         if !self.config.storage.prunes() && self.config.storage.keep_state.is_none() {
             return Ok(());
@@ -77,8 +77,8 @@ impl Making {
 
     fn remove_below(&self, kept: Height) -> Result<(), Failed> {
         let (blocks, before) = (self.chain.blocks(), self.log_base());
-        let lows = blocks.shelf().map(|shelf| {
-            shelf.summaries(|all| all.iter().map(|one| one.low).filter(|low| *low <= kept.0).max())
+        let lows = blocks.sealed().map(|sealed| {
+            sealed.summaries(|all| all.iter().map(|one| one.low).filter(|low| *low <= kept.0).max())
         });
         if let Some(first) = lows.flatten().filter(|first| *first > before.0 + 1) {
             if self.committee.is_none() {

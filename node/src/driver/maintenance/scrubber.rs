@@ -9,14 +9,14 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use synod_ledger::log::LogError;
-use synod_ledger::log::shelf::Shelf;
+use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::snapshot::Snapshots;
 use synod_types::{Epoch, Height};
 
 use super::peers::Peers;
-use super::proofs::CommitteePast;
+use super::proofs::FinalityProofs;
 use super::segment::{Mended, mend};
-use super::snapshots::Making;
+use super::snapshots::SnapshotMaker;
 use crate::config::Config;
 use crate::driver::chain::Chain;
 use crate::driver::error::{NodeError, random};
@@ -39,15 +39,15 @@ pub(in crate::driver) fn spawn(
     config: &Config,
     shared: &Shared,
     snapshots: Arc<Snapshots<NodeDisk>>,
-    committee: Option<CommitteePast>,
+    committee: Option<FinalityProofs>,
 ) -> Result<[JoinHandle<()>; 3], NodeError> {
     let (chain, stop, first) =
         (Arc::clone(&shared.chain), shared.stop.clone(), u32::from_be_bytes(random()?));
-    let making = Making::new(config, shared, snapshots, committee.clone());
-    let keeper = Keeper {
+    let maker = SnapshotMaker::new(config, shared, snapshots, committee.clone());
+    let scrubber = Scrubber {
         config: config.clone(),
         chain: Arc::clone(&chain),
-        shelf: chain.blocks().shelf().expect("a node's block log has a shelf"),
+        sealed: chain.blocks().sealed().expect("a node's block log seals its segments"),
         committee,
         peers: Peers::new(&shared.network, &shared.peers, &stop),
         next: first,
@@ -59,15 +59,15 @@ pub(in crate::driver) fn spawn(
     };
     let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
     Ok([
-        thread("snapshots").spawn(move || making.run()).map_err(NodeError::System)?,
-        thread("shelves").spawn(move || keeper.run()).map_err(NodeError::System)?,
+        thread("snapshots").spawn(move || maker.run()).map_err(NodeError::System)?,
+        thread("scrubber").spawn(move || scrubber.run()).map_err(NodeError::System)?,
         thread("tables")
-            .spawn(move || keep_tables(&chain, first as usize, &stop))
+            .spawn(move || scrub_tables(&chain, first as usize, &stop))
             .map_err(NodeError::System)?,
     ])
 }
 
-fn keep_tables(chain: &Chain, first: usize, stop: &Stop) {
+fn scrub_tables(chain: &Chain, first: usize, stop: &Stop) {
     let (reader, mut scrub_at) = (chain.reader(), Instant::now());
     let rebuild = || {
         while let Some(damage) = reader.damaged_table().filter(|_| !stop.is_stopping()) {
@@ -88,11 +88,11 @@ fn keep_tables(chain: &Chain, first: usize, stop: &Stop) {
     }
 }
 
-struct Keeper {
+struct Scrubber {
     config: Config,
     chain: Arc<Chain>,
-    shelf: Arc<Shelf<NodeDisk>>,
-    committee: Option<CommitteePast>,
+    sealed: Arc<SealedSegments<NodeDisk>>,
+    committee: Option<FinalityProofs>,
     peers: Peers,
     /// Counts through the segments. `checked` of them were checked in this round.
     next: u32,
@@ -104,51 +104,51 @@ struct Keeper {
     stop: Stop,
 }
 
-impl Keeper {
+impl Scrubber {
     fn run(mut self) {
         let chain = Arc::clone(&self.chain);
         while self.stop.sleep(PAUSE) {
             let compaction = chain.reader().wanted_room().map_or(Ok(()), |bytes| Err(space::lack(bytes)));
             chain.jobs.note(Job::COMPACTION, compaction, Instant::now());
             chain.jobs.run(Job::SEALING, || self.scrub().and(self.seal()));
-            self.damaged.extend(self.shelf.take_suspect());
+            self.damaged.extend(self.sealed.take_suspect());
             chain.jobs.run(Job::SEGMENTS, || self.mend());
             chain.jobs.run(Job::EPOCHS, || self.restore_ends());
         }
     }
 
     fn seal(&self) -> Result<(), Failed> {
-        let sealed = loop {
-            match self.shelf.shelve_next() {
+        let outcome = loop {
+            match self.sealed.seal_next() {
                 Ok(true) if !self.stop.is_stopping() => {}
                 Err(error @ LogError::Damaged { .. }) => {
                     tracing::error!(%error, "the end of the block log is damaged: the node starts again to cut it");
                     self.stop.again();
                     return Ok(());
                 }
-                sealed => break sealed,
+                outcome => break outcome,
             }
         };
         self.chain.blocks().shrink(Height(0))?;
-        sealed?;
+        outcome?;
         while !self.stop.is_stopping()
-            && self.committee.as_ref().map_or(Ok(false), CommitteePast::shelve_next)?
+            && self.committee.as_ref().map_or(Ok(false), FinalityProofs::seal_next)?
         {}
         Ok(())
     }
 
     /// Reads the next segment and a share of the certificates, if that is due.
     fn scrub(&mut self) -> Result<(), Failed> {
-        let (now, floor) = (Instant::now(), self.shelf.floor().segment);
+        let (now, floor) = (Instant::now(), self.sealed.floor().segment);
         if now < self.check_at {
             return Ok(());
         }
-        let count = (self.shelf.seam().segment - floor).max(1);
+        let count = (self.sealed.boundary().segment - floor).max(1);
         (self.next, self.checked) = (self.next.wrapping_add(1), (self.checked + 1) % count);
-        let summary = self.shelf.summary(floor + self.next % count);
+        let summary = self.sealed.summary(floor + self.next % count);
         let pause = Duration::from_millis(summary.map_or(0, |summary| summary.bytes / BYTES_PER_MS).into());
         self.check_at = now + if self.checked == 0 { ROUND_PAUSE } else { pause };
-        let damaged = summary.filter(|summary| !matches!(self.shelf.check(summary), Ok(None)));
+        let damaged = summary.filter(|summary| !matches!(self.sealed.check(summary), Ok(None)));
         self.damaged.extend(damaged.map(|summary| summary.begin.segment));
         Ok(self.committee.iter().try_for_each(|committee| committee.check(self.next, count))?)
     }

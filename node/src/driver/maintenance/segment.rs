@@ -34,17 +34,17 @@ pub(in crate::driver) fn mend(
     segment: u32,
     peers: &Peers,
 ) -> Result<Mended, Failed> {
-    let shelf = blocks.shelf().expect("a node's block log has a shelf");
-    let Some(summary) = shelf.summary(segment).filter(|_| segment >= shelf.floor().segment) else {
+    let sealed = blocks.sealed().expect("a node's block log seals its segments");
+    let Some(summary) = sealed.summary(segment).filter(|_| segment >= sealed.floor().segment) else {
         return Ok(Mended::InPlace);
     };
-    if let Ok(table) = shelf.check(&summary) {
-        table.iter().try_for_each(|table| shelf.replace_table(&summary, table))?;
+    if let Ok(table) = sealed.check(&summary) {
+        table.iter().try_for_each(|table| sealed.replace_table(&summary, table))?;
         return Ok(Mended::InPlace);
     }
     space::ask_for(&config.folder, summary.bytes.into())?;
     let (mut refetch, mut has_left, mut wanted) = (Refetch::new(peers, genesis), false, Height(0));
-    let mended = mend_segment(&shelf, &summary, &mut |height, head| {
+    let mended = mend_segment(&sealed, &summary, &mut |height, head| {
         let header = header_of(head).ok()?;
         (wanted, has_left) = (height, blocks.header_at(height).ok()? != Some(header));
         let bytes = (!has_left).then(|| refetch.block(height, &header))??.to_bytes().into();
@@ -71,7 +71,10 @@ pub(in crate::driver) fn mend(
             blocks.header_at(height).ok().flatten().or_else(|| lost_headers.get(&height).copied())?;
         refetch.block(height, &header)
     };
-    space::ask_for(&config.folder, u64::from(shelf.seam().segment - segment + 4) * u64::from(summary.bytes))?;
+    space::ask_for(
+        &config.folder,
+        u64::from(sealed.boundary().segment - segment + 4) * u64::from(summary.bytes),
+    )?;
     let copy = begin_copy(&RealFolders(config.folder.clone()), BLOCKS)?;
     share_below(&config.folder.join(BLOCKS), &config.folder.join(&copy), segment)?;
     let goes_on = || !peers.stop.is_stopping();

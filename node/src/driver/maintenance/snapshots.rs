@@ -13,7 +13,7 @@ use synod_ledger::disk::Disk;
 use synod_ledger::snapshot::{MakeError, Manifest, SnapshotError, Snapshots, make_frozen};
 use synod_types::{Genesis, Height};
 
-use super::proofs::CommitteePast;
+use super::proofs::FinalityProofs;
 use crate::config::Config;
 use crate::driver::chain::Chain;
 use crate::driver::clock::Clock;
@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 const BLOCK_BYTES: u64 = 1 << 30;
 
 /// The thread's state.
-pub(in crate::driver) struct Making {
+pub(in crate::driver) struct SnapshotMaker {
     pub(super) config: Config,
     pub(in crate::driver) floor: Floor,
     /// The last floor at which a base snapshot was tried.
@@ -44,17 +44,17 @@ pub(in crate::driver) struct Making {
     /// Those that are damaged, and could not be made again at the last attempt.
     unmended: BTreeSet<Height>,
     pub(in crate::driver) chain: Arc<Chain>,
-    pub(super) committee: Option<CommitteePast>,
+    pub(super) committee: Option<FinalityProofs>,
     pub(super) clock: Clock,
     pub(in crate::driver) stop: Stop,
 }
 
-impl Making {
+impl SnapshotMaker {
     pub(in crate::driver) fn new(
         config: &Config,
         shared: &Shared,
         snapshots: Arc<Snapshots<NodeDisk>>,
-        committee: Option<CommitteePast>,
+        committee: Option<FinalityProofs>,
     ) -> Self {
         Self {
             config: config.clone(),
@@ -139,7 +139,7 @@ impl Making {
         let every = self.config.sync.snapshot_every;
         let settled = self.chain.settled_height();
         let regular = Height(settled.0.checked_div(every)? * every);
-        let since = self.chain.blocks().shelf()?.summaries(|all| {
+        let since = self.chain.blocks().sealed()?.summaries(|all| {
             let newer = all.iter().rev().take_while(|segment| segment.low > done.0);
             newer.map(|segment| u64::from(segment.bytes)).sum::<u64>()
         });

@@ -18,13 +18,13 @@ use super::twin;
 use crate::config::Config;
 use crate::driver::answers::OrderingSide;
 use crate::driver::chain::Chain;
-use crate::driver::committee::begin::{Beginner, Begun};
+use crate::driver::committee::begin::{Begun, EpochStarter};
 use crate::driver::committee::catch_up::fetch::Fetching;
 use crate::driver::committee::catch_up::questions::Question;
 use crate::driver::committee::catch_up::serving::{QUESTIONS, Serving};
 use crate::driver::committee::changes::outlook::Outlook;
 use crate::driver::committee::changes::readiness::Readiness;
-use crate::driver::committee::contacts::{Acquainting, Contacts, Own};
+use crate::driver::committee::contacts::{ContactExchange, Contacts, Own};
 use crate::driver::committee::epoch::{Current, Epochs, Now};
 use crate::driver::committee::execution::{Executor, Task};
 use crate::driver::committee::payload::checked::CheckedPayloads;
@@ -39,13 +39,13 @@ use crate::driver::committee::seat::vote_journal::{SyncTimes, VoteJournal};
 use crate::driver::committee::side::CommitteeSide;
 use crate::driver::committee::wire::evidence_sync::EvidenceSync;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
-use crate::driver::committee::wire::round_trips::Survey;
+use crate::driver::committee::wire::round_trips::RoundTripProbe;
 use crate::driver::committee::wire::{Reader, Writer};
 use crate::driver::error::NodeError;
 use crate::driver::execution::{COMMAND_QUEUE, Command, ExecutionThread};
 use crate::driver::intake::Intake;
 use crate::driver::liar;
-use crate::driver::maintenance::proofs::CommitteePast;
+use crate::driver::maintenance::proofs::FinalityProofs;
 use crate::driver::maintenance::scrubber;
 use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
 use crate::driver::shared::Shared;
@@ -70,12 +70,12 @@ pub(in crate::driver) fn start(
     let wiring = Wiring::new(config, genesis, shared, keys, seat, certificates, stores.snapshots)?;
 
     let (waiting, inquired) = Inquired::new();
-    let beginner = wiring.beginner(inquired.clone());
-    let begun = beginner.resume()?;
+    let starter = wiring.starter(inquired.clone());
+    let begun = starter.resume()?;
     let (votes, now) =
         (begun.config.signer().is_some(), Now::new(Current::new(begun.config.clone(), inputs.network)));
     if config.p2p.attack.is_none() {
-        beginner.begin_inquiry(&begun)?;
+        starter.begin_inquiry(&begun)?;
     }
 
     let (commands, command_queue) = bounded(COMMAND_QUEUE);
@@ -84,7 +84,7 @@ pub(in crate::driver) fn start(
     let kept = EvidenceFolder::of(&config.folder);
     let execution = wiring.execution(&now, stores.ledger, inputs.answers, command_queue)?;
     let outlet = wiring.outlet(&now, &kept, commands.clone(), fetches);
-    let ordering = wiring.ordering(beginner, begun, outlet, inbox);
+    let ordering = wiring.ordering(starter, begun, outlet, inbox);
     let status = ordering.status.subscribe();
     let side = wiring.side(now, kept);
 
@@ -174,8 +174,8 @@ impl<'a> Wiring<'a> {
         }
     }
 
-    fn beginner(&self, inquired: Inquired) -> Beginner {
-        Beginner {
+    fn starter(&self, inquired: Inquired) -> EpochStarter {
+        EpochStarter {
             folder: self.config.folder.clone(),
             seat: self.seat.clone(),
             inquired,
@@ -238,14 +238,14 @@ impl<'a> Wiring<'a> {
 
     fn ordering(
         &self,
-        beginner: Beginner,
+        starter: EpochStarter,
         begun: Begun,
         outlet: CommitteeOutlet,
         inbox: Inbox<Agreement>,
     ) -> OrderingThread<Agreement, VoteJournal, CommitteeOutlet> {
         OrderingThread {
             status: watch::Sender::new(begun.replica.status()),
-            successor: beginner.successor(outlet.writer.now.clone(), outlet.writer.clone()),
+            successor: starter.successor(outlet.writer.now.clone(), outlet.writer.clone()),
             replica: begun.replica,
             journal: Some(begun.journal),
             outlet,
@@ -296,7 +296,7 @@ impl<'a> Wiring<'a> {
 
     fn spawn_tasks(&self, side: &CommitteeSide) -> Vec<(&'static str, AbortHandle)> {
         let Shared { chain, network, stop, .. } = self.shared;
-        let acquainting = Acquainting {
+        let exchange = ContactExchange {
             contacts: side.contacts.clone(),
             network: network.clone(),
             now: side.now.clone(),
@@ -311,25 +311,25 @@ impl<'a> Wiring<'a> {
             stop: stop.clone(),
         };
         let writer = Writer { network: network.clone(), now: side.now.clone() };
-        let survey = Survey {
+        let probe = RoundTripProbe {
             writer: writer.clone(),
             syncs: self.syncs.clone(),
             timeout_ms: self.config.committee.timeout.ms(),
             demand: Arc::clone(&self.shared.intake.demand),
             stop: stop.clone(),
         };
-        let acquainting = tokio::spawn(acquainting.run()).abort_handle();
+        let exchange = tokio::spawn(exchange.run()).abort_handle();
         let evidence_sync = tokio::spawn(evidence_sync.run()).abort_handle();
         let saying = tokio::spawn(writer.keep_saying(Arc::clone(chain), stop.clone())).abort_handle();
         vec![
-            ("the task that exchanges the members' addresses", acquainting),
+            ("the task that exchanges the members' addresses", exchange),
             ("the task that tells peers how far this node is", saying),
             ("the task that asks peers for evidence", evidence_sync),
             (
                 "the task that looks for a next key",
                 tokio::spawn(self.keys.clone().watch(network.clone(), stop.clone())).abort_handle(),
             ),
-            ("the task that measures links and disks", tokio::spawn(survey.run()).abort_handle()),
+            ("the task that measures links and disks", tokio::spawn(probe.run()).abort_handle()),
         ]
     }
 
@@ -388,8 +388,8 @@ impl<'a> Wiring<'a> {
         }
     }
 
-    fn past(&self) -> CommitteePast {
-        CommitteePast {
+    fn past(&self) -> FinalityProofs {
+        FinalityProofs {
             folder: self.config.folder.clone(),
             chain: Arc::clone(&self.shared.chain),
             certificates: self.certificates.clone(),

@@ -14,7 +14,7 @@
 //! | `certificates` | committee | writes certificates |
 //! | `fetch`, `serving` | committee | fetch blocks and snapshots from peers, and serve them |
 //! | `snapshots` | always | makes snapshots, and prunes the past below them |
-//! | `shelves` | always | shelves, checks and mends old segments |
+//! | `scrubber` | always | seals, checks and mends old segments |
 //! | `tables` | always | checks the index's tables, and rebuilds damaged ones |
 //! | `twin` | a lying member of a test network | runs a second node with the member's key |
 //!

@@ -40,7 +40,7 @@ impl Progress {
         Arc::new(move || ReadyView::not_yet(sentence.borrow().clone()))
     }
 
-    /// Follows the reading of the block log. It is told how many bytes of old segments were shelved.
+    /// Follows the reading of the block log. It is told how many bytes of old segments were sealed.
     pub(super) fn reading(&self, folder: &Path) -> impl FnMut(u64) {
         self.say("reading the block log");
         let (mut all, folder) = (None, folder.to_owned());

@@ -28,8 +28,8 @@ impl Startup<'_> {
             (BTreeSet::new(), !config.p2p.peers.is_empty() || genesis.members.len() > 1);
         loop {
             let log = self.opening().block_log(progress)?;
-            let (shelf, heights) =
-                (Arc::clone(log.shelf().expect("a node's block log has a shelf")), log.heights());
+            let (sealed, heights) =
+                (Arc::clone(log.sealed().expect("a node's block log seals its segments")), log.heights());
             progress.say("opening the ledger");
             let error = match stores::replay(config, genesis, log, stop, progress.replaying()) {
                 Ok(stores) => match self.headers(&stores, keys).await {
@@ -41,8 +41,8 @@ impl Startup<'_> {
                 },
                 Err(error) => error,
             };
-            let suspect = shelf.take_suspect().filter(|segment| mended.insert(*segment));
-            drop(shelf);
+            let suspect = sealed.take_suspect().filter(|segment| mended.insert(*segment));
+            drop(sealed);
             let lacks_state = matches!(error, NodeError::Ledger(OpenError::NoBase(_) | OpenError::Base(_)))
                 && !matches!(error, NodeError::Ledger(OpenError::Base(SnapshotError::Disk(_))));
             match suspect {

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_ledger::BlockHistory;
 use synod_ledger::disk::{Disk, DiskError, PendingSync};
 use synod_ledger::history::{HistoryError, LoggedHistory, Undecoded, header_of};
-use synod_ledger::log::blocks::{BlockLog, BlockLogError, OpenedBlocks, Tip, open_shelf};
-use synod_ledger::log::shelf::Shelf;
+use synod_ledger::log::blocks::{BlockLog, BlockLogError, OpenedBlocks, Tip, open_sealed};
+use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::log::{Durable, LogError, LogOptions, Salt};
 use synod_types::{Block, BlockHash, Genesis, Header, Height};
 
@@ -79,9 +79,9 @@ impl<D: Disk> SharedBlocks<D> {
         Ok(headers)
     }
 
-    /// The log's old segments, if it shelves them.
-    pub fn shelf(&self) -> Option<Arc<Shelf<D>>> {
-        self.lock().log().shelf().cloned()
+    /// The log's old segments, if it seals them.
+    pub fn sealed(&self) -> Option<Arc<SealedSegments<D>>> {
+        self.lock().log().sealed().cloned()
     }
 
     /// The height below the log's first block, unless that is block 1.
@@ -89,14 +89,29 @@ impl<D: Disk> SharedBlocks<D> {
         self.base().map(|base| base.height)
     }
 
-    /// Shelves the segments that are due.
+    /// Seals the segments that are due.
     ///
     /// # Errors
     /// [`HistoryError`].
-    pub fn shelve(&self) -> Result<(), HistoryError> {
-        let Some(shelf) = self.shelf() else { return Ok(()) };
-        while shelf.shelve_next().map_err(BlockLogError::from)? {}
+    pub fn seal(&self) -> Result<(), HistoryError> {
+        let Some(sealed) = self.sealed() else { return Ok(()) };
+        while sealed.seal_next().map_err(BlockLogError::from)? {}
         self.shrink(Height(0))
+    }
+
+    /// The earlier name of [`Self::sealed`].
+    #[deprecated(since = "0.4.0", note = "use `sealed`")]
+    pub fn shelf(&self) -> Option<Arc<SealedSegments<D>>> {
+        self.sealed()
+    }
+
+    /// The earlier name of [`Self::seal`].
+    ///
+    /// # Errors
+    /// [`HistoryError`].
+    #[deprecated(since = "0.4.0", note = "use `seal`")]
+    pub fn shelve(&self) -> Result<(), HistoryError> {
+        self.seal()
     }
 
     /// See [`LoggedHistory::shrink`].
@@ -168,22 +183,23 @@ impl<D: Disk> BlockHistory for SharedBlocks<D> {
     }
 }
 
-/// Opens a block log in the node's folder. Full segments that are not shelved yet, as in the folder of an earlier release,
-/// are shelved first: `shelving` is told how many bytes are done.
+/// Opens a block log in the node's folder. Full segments that are not sealed yet, as in the folder of an earlier release,
+/// are sealed first: `sealing` is told how many bytes are done.
 pub(in crate::driver) fn open_log(
     config: &Config,
     genesis: &Genesis,
     name: &str,
-    shelving: &mut dyn FnMut(u64),
+    sealing: &mut dyn FnMut(u64),
 ) -> Result<OpenedBlocks<NodeDisk>, NodeError> {
     let (disk, options) =
         (open_disk(&config.folder.join(name), config.storage.sync)?, LogOptions::blocks(Salt(random()?)));
     let is_mined = !genesis.ordering.has_committee();
-    let shelf = open_shelf(disk.clone(), options, is_mined).map_err(BlockLogError::from)?;
+    let sealed = open_sealed(disk.clone(), options, is_mined).map_err(BlockLogError::from)?;
     loop {
-        match shelf.shelve_next() {
-            Ok(true) => shelving(
-                u64::from(shelf.seam().segment - shelf.floor().segment) * u64::from(options.segment_bytes),
+        match sealed.seal_next() {
+            Ok(true) => sealing(
+                u64::from(sealed.boundary().segment - sealed.floor().segment)
+                    * u64::from(options.segment_bytes),
             ),
             // Opening finds the damage, and needs no room.
             Ok(false) | Err(LogError::Damaged { .. }) => break,
@@ -191,5 +207,5 @@ pub(in crate::driver) fn open_log(
             Err(error) => return Err(BlockLogError::from(error).into()),
         }
     }
-    Ok(BlockLog::open_shelved(disk, options, shelf)?)
+    Ok(BlockLog::open_after(disk, options, sealed)?)
 }

@@ -4,6 +4,7 @@
 //! the tables of the removed segments, or from peers.
 
 use std::fs::File;
+use std::io::Read;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
@@ -37,7 +38,10 @@ pub(in crate::driver) fn read(
     base: Tip,
     in_tables: impl Fn(Height) -> Option<Header>,
 ) -> (Vec<Header>, usize) {
-    let (bytes, mut headers) = (std::fs::read(folder.join(HEADERS)).unwrap_or_default(), Vec::new());
+    let (mut bytes, mut headers) = (Vec::new(), Vec::new());
+    let length = base.height.0.saturating_mul(HEADER_LENGTH as u64);
+    // A failed read counts as damage at that place.
+    let _short = File::open(folder.join(HEADERS)).and_then(|file| file.take(length).read_to_end(&mut bytes));
     extend(&mut headers, base, bytes.as_chunks().0.iter().map(Header::from_bytes));
     if !reach(&headers, base) {
         // Nothing confirms the last one.

@@ -95,7 +95,7 @@ pub(in crate::driver) fn catch_up(
         copy.append(&block)?;
         staged += block.to_bytes().len();
         if staged > GROUP_BYTES {
-            copy.commit().and_then(|_| copy.shelve())?;
+            copy.commit().and_then(|_| copy.seal())?;
             staged = 0;
         }
     }

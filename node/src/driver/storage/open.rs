@@ -1,4 +1,4 @@
-//! Opens the block log with its shelf. Only the newest segments are read.
+//! Opens the block log. Only the newest segments are read.
 
 use synod_ledger::disk::{Folders, RealFolders};
 use synod_ledger::indexed_height;
@@ -21,7 +21,7 @@ use crate::driver::error::NodeError;
 pub(in crate::driver) fn open_own_log(
     config: &Config,
     genesis: &Genesis,
-    shelving: &mut dyn FnMut(u64),
+    sealing: &mut dyn FnMut(u64),
 ) -> Result<BlockLog<NodeDisk>, NodeError> {
     let folders = RealFolders(config.folder.clone());
     finish_replacement(&folders, BLOCKS)?;
@@ -38,7 +38,7 @@ pub(in crate::driver) fn open_own_log(
         note_loss(None)?;
     }
     loop {
-        match open_log(config, genesis, BLOCKS, shelving)? {
+        match open_log(config, genesis, BLOCKS, sealing)? {
             OpenedBlocks::Whole(log, report) => {
                 tracing::info!(?report, "the block log is whole");
                 if report.torn.is_some()

@@ -27,7 +27,7 @@ use synod_types::committee::EpochRecord;
 
 pub(in crate::driver) use self::book::Contacts;
 use self::statement::{ADDRESSES, Links};
-pub(in crate::driver) use self::task::Acquainting;
+pub(in crate::driver) use self::task::ContactExchange;
 use super::epoch::Current;
 use super::seat::keys::OwnKeys;
 use crate::config::P2pConfig;

@@ -25,7 +25,7 @@ const OLD_RELEASE: Duration = Duration::from_secs(60);
 type Answered = (PeerName, Result<Bytes, RequestError>);
 
 /// The task that exchanges contacts.
-pub(in crate::driver) struct Acquainting {
+pub(in crate::driver) struct ContactExchange {
     pub(in crate::driver) contacts: Contacts,
     pub(in crate::driver) network: Network,
     pub(in crate::driver) now: Now,
@@ -33,7 +33,7 @@ pub(in crate::driver) struct Acquainting {
     pub(in crate::driver) stop: Stop,
 }
 
-impl Acquainting {
+impl ContactExchange {
     /// Runs until the node stops.
     pub(in crate::driver) async fn run(self) {
         let mut ticks = tokio::time::interval(PAUSE);

@@ -4,7 +4,7 @@
 //! members sign these blocks again, because the blocks themselves are in the block log. The one exception is
 //! the certificate of an epoch's last block: it is synced before the next epoch begins.
 //!
-//! Full segments are shelved ([`super::sealed_certificates`]), so a start reads only the newest. Each member's last
+//! Full segments are sealed ([`super::sealed_certificates`]), so a start reads only the newest. Each member's last
 //! signature is kept in a file of its own, because it may be much older.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -16,14 +16,14 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, Sender, bounded, select};
 use synod_consensus_core::committee::{Certificate, MemberIndex};
 use synod_ledger::disk::{Disk, DiskError, DiskFile};
-use synod_ledger::log::shelf::Shelf;
+use synod_ledger::log::sealed::SealedSegments;
 use synod_ledger::log::{
     FrameLog, FrameNumber, LogError, LogOptions, Opened, Salt, create, open_from, restore_marker,
 };
 use synod_types::hash::sha256;
 use synod_types::{Height, codec};
 
-use super::sealed_certificates::{FRAME_LIMIT, decode, lowest, open_shelf};
+use super::sealed_certificates::{FRAME_LIMIT, decode, lowest, open_sealed};
 use crate::driver::error::{NodeError, random};
 use crate::driver::stop::Stop;
 use crate::driver::storage::disk::{NodeDisk, open_disk};
@@ -45,7 +45,7 @@ pub(in crate::driver) struct Certificates<D: Disk> {
     /// Locked from a frame's append until its sync. The log takes one frame at a time, and readers do not
     /// wait for it.
     writing: Arc<Mutex<()>>,
-    shelf: Arc<Shelf<D>>,
+    sealed: Arc<SealedSegments<D>>,
     disk: Arc<D>,
     news: Arc<Condvar>,
     queue: Sender<Certificate>,
@@ -56,7 +56,7 @@ impl<D: Disk> Clone for Certificates<D> {
         Self {
             shared: Arc::clone(&self.shared),
             writing: Arc::clone(&self.writing),
-            shelf: Arc::clone(&self.shelf),
+            sealed: Arc::clone(&self.sealed),
             disk: Arc::clone(&self.disk),
             news: Arc::clone(&self.news),
             queue: self.queue.clone(),
@@ -66,7 +66,7 @@ impl<D: Disk> Clone for Certificates<D> {
 
 struct Store<D: Disk> {
     log: FrameLog<D>,
-    /// The frame that holds the certificate of a height, unless it is shelved.
+    /// The frame that holds the certificate of a height, unless it is sealed.
     frames: BTreeMap<Height, FrameNumber>,
     recent: VecDeque<Certificate>,
     newest: Option<Certificate>,
@@ -92,13 +92,13 @@ where
         D: Clone,
     {
         let mut saved = Vec::new();
-        let (log, shelf) = loop {
+        let (log, sealed) = loop {
             if let Err(error @ LogError::Disk(_)) = restore_marker(&disk, &options) {
                 return Err(error);
             }
-            let shelf = open_shelf(disk.clone(), options)?;
-            match open_from(disk.clone(), options, Some(shelf.seam()), &mut |_, _| {}) {
-                Ok(Opened::Whole(log, _)) => break (log, shelf),
+            let sealed = open_sealed(disk.clone(), options)?;
+            match open_from(disk.clone(), options, Some(sealed.boundary()), &mut |_, _| {}) {
+                Ok(Opened::Whole(log, _)) => break (log, sealed),
                 Err(error @ LogError::Disk(_)) => return Err(error),
                 Ok(Opened::Damaged(log)) => {
                     let later = (log.damage()[0].first.0..log.span().end.0).map(FrameNumber);
@@ -111,7 +111,7 @@ where
                     for name in disk.list()? {
                         disk.remove(&name)?;
                     }
-                    break (create(disk.clone(), options, 0)?, open_shelf(disk.clone(), options)?);
+                    break (create(disk.clone(), options, 0)?, open_sealed(disk.clone(), options)?);
                 }
             }
         };
@@ -133,8 +133,9 @@ where
         }
         let (queue, waiting) = bounded(QUEUE);
         let shared = Arc::new(Mutex::new(store));
-        let (shelf, disk) = (Arc::new(shelf), Arc::new(disk));
-        let certificates = Self { shared, writing: Arc::default(), shelf, disk, news: Arc::default(), queue };
+        let (sealed, disk) = (Arc::new(sealed), Arc::new(disk));
+        let certificates =
+            Self { shared, writing: Arc::default(), sealed, disk, news: Arc::default(), queue };
         saved.chunks(GROUP).try_for_each(|group| certificates.secure_all(group))?;
         Ok((certificates, waiting))
     }
@@ -180,30 +181,30 @@ where
         Ok(())
     }
 
-    pub(in crate::driver) fn shelf(&self) -> &Shelf<D> {
-        &self.shelf
+    pub(in crate::driver) fn sealed(&self) -> &SealedSegments<D> {
+        &self.sealed
     }
 
-    /// Shelves a full segment, and forgets where its certificates are. Returns whether it did.
-    pub(in crate::driver) fn shelve_next(&self) -> Result<bool, LogError> {
-        if !self.shelf.is_due()? {
+    /// Seals a full segment, and forgets where its certificates are. Returns whether it did.
+    pub(in crate::driver) fn seal_next(&self) -> Result<bool, LogError> {
+        if !self.sealed.is_due()? {
             return Ok(false);
         }
         write_signers(&*self.disk, &self.newest_of_each_signer())?;
-        self.shelf.shelve_next()?;
-        let (seam, mut store) = (self.shelf.seam(), self.store());
-        store.frames.retain(|_, frame| *frame >= seam.frame);
-        store.log.forget_below(seam.segment);
+        self.sealed.seal_next()?;
+        let (boundary, mut store) = (self.sealed.boundary(), self.store());
+        store.frames.retain(|_, frame| *frame >= boundary.frame);
+        store.log.forget_below(boundary.segment);
         Ok(true)
     }
 
-    /// Removes the oldest shelved segments, as far as all their certificates are below a height.
+    /// Removes the oldest sealed segments, as far as all their certificates are below a height.
     pub(in crate::driver) fn remove_below(&self, height: Height) -> Result<(), LogError> {
         // The last one stays: a start may have to read it again.
         let first = self
-            .shelf
+            .sealed
             .summaries(|all| all.iter().find(|one| one.next > height.0).or(all.last()).map(|one| one.begin));
-        first.map_or(Ok(()), |floor| self.store().log.remove_below(floor, &self.shelf))
+        first.map_or(Ok(()), |floor| self.store().log.remove_below(floor, &self.sealed))
     }
 
     /// The newest certificate.
@@ -235,11 +236,11 @@ where
     /// The lowest certificate that covers the block at `height`: its own, or that of a block above it.
     pub(in crate::driver) fn covering(&self, height: Height) -> Option<Certificate> {
         let newer = self.covering_in_memory(height);
-        lowest(&self.shelf, height, newer.as_ref().map_or(u64::MAX, |newer| newer.statement.height.0))
+        lowest(&self.sealed, height, newer.as_ref().map_or(u64::MAX, |newer| newer.statement.height.0))
             .or(newer)
     }
 
-    /// The same among those that are not shelved.
+    /// The same among those that are not sealed.
     fn covering_in_memory(&self, height: Height) -> Option<Certificate> {
         let store = self.store();
         let known = store.recent.iter().filter(|one| one.statement.height >= height);

@@ -1,13 +1,16 @@
-//! The certificates in shelved segments. A table has a row for each of them, sorted by height.
+//! The certificates in sealed segments. A table has a row for each of them, sorted by height.
 
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::disk::Disk;
-use synod_ledger::log::shelf::{Contents, Frame, Row, Shelf, Summary, Tables};
+use synod_ledger::log::sealed::{Contents, Frame, Row, SealedSegments, Summary, Tables};
 use synod_ledger::log::{LogError, LogOptions};
 use synod_types::{Height, codec};
 
-pub(in crate::driver) fn open_shelf<D: Disk>(disk: D, options: LogOptions) -> Result<Shelf<D>, LogError> {
-    Shelf::open(disk, options, Tables { extra_bytes: 0, contents, outlive_segments: false })
+pub(in crate::driver) fn open_sealed<D: Disk>(
+    disk: D,
+    options: LogOptions,
+) -> Result<SealedSegments<D>, LogError> {
+    SealedSegments::open(disk, options, Tables { extra_bytes: 0, contents, outlive_segments: false })
 }
 
 /// The certificates in a frame; none if it is malformed.
@@ -33,18 +36,19 @@ fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
 
 /// The lowest certificate from `height` on and below `end`. Damaged ones are left out.
 pub(in crate::driver) fn lowest<D: Disk>(
-    shelf: &Shelf<D>,
+    sealed: &SealedSegments<D>,
     height: Height,
     mut end: u64,
 ) -> Option<Certificate> {
     let (mut best, mut segment) = (None, 0);
     // Heights mostly ascend with the segments, so the first one that reaches the height is mostly the only one to read.
-    while let Some(summary) = shelf.summaries(|all| {
+    while let Some(summary) = sealed.summaries(|all| {
         all.iter()
             .find(|one| one.begin.segment >= segment && one.next > height.0 && one.low.max(height.0) < end)
             .copied()
     }) {
-        if let Some(found) = lowest_in(shelf, &summary, height).filter(|found| found.statement.height.0 < end)
+        if let Some(found) =
+            lowest_in(sealed, &summary, height).filter(|found| found.statement.height.0 < end)
         {
             (end, best) = (found.statement.height.0, Some(found));
         }
@@ -53,26 +57,26 @@ pub(in crate::driver) fn lowest<D: Disk>(
     best
 }
 
-fn lowest_in<D: Disk>(shelf: &Shelf<D>, summary: &Summary, height: Height) -> Option<Certificate> {
-    let row = |at| shelf.rows(summary, at..at + 1).ok()?.pop();
+fn lowest_in<D: Disk>(sealed: &SealedSegments<D>, summary: &Summary, height: Height) -> Option<Certificate> {
+    let row = |at| sealed.rows(summary, at..at + 1).ok()?.pop();
     let (mut low, mut high) = (0, summary.rows);
     while low < high {
         let middle = low.midpoint(high);
         if row(middle)?.height < height.0 { low = middle + 1 } else { high = middle }
     }
-    (low..summary.rows).find_map(|at| read(shelf, summary, &row(at)?))
+    (low..summary.rows).find_map(|at| read(sealed, summary, &row(at)?))
 }
 
-fn read<D: Disk>(shelf: &Shelf<D>, summary: &Summary, row: &Row) -> Option<Certificate> {
-    decode(&shelf.read(summary.begin.segment, row.frame, row.sector).ok()?).into_iter().nth(row.at as usize)
+fn read<D: Disk>(sealed: &SealedSegments<D>, summary: &Summary, row: &Row) -> Option<Certificate> {
+    decode(&sealed.read(summary.begin.segment, row.frame, row.sector).ok()?).into_iter().nth(row.at as usize)
 }
 
 /// All certificates of a segment that can be read.
-pub(in crate::driver) fn all_in<D: Disk>(shelf: &Shelf<D>, summary: &Summary) -> Vec<Certificate> {
-    let mut frames = shelf.rows(summary, 0..summary.rows).unwrap_or_default();
+pub(in crate::driver) fn all_in<D: Disk>(sealed: &SealedSegments<D>, summary: &Summary) -> Vec<Certificate> {
+    let mut frames = sealed.rows(summary, 0..summary.rows).unwrap_or_default();
     frames.retain(|row| row.at == 0);
     let payloads =
-        frames.iter().filter_map(|row| shelf.read(summary.begin.segment, row.frame, row.sector).ok());
+        frames.iter().filter_map(|row| sealed.read(summary.begin.segment, row.frame, row.sector).ok());
     payloads.flat_map(|payload| decode(&payload)).collect()
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus_core::Input;
-use synod_consensus_core::committee::{Outcome, Reach, Surroundings};
+use synod_consensus_core::committee::{Measurements, Outcome, Reach};
 
 use super::Writer;
 use crate::driver::committee::epoch::Current;
@@ -23,7 +23,7 @@ const TICK: Duration = Duration::from_millis(250);
 const TICKS_BETWEEN_CLAIMS: u64 = 4;
 
 /// The task that measures.
-pub(in crate::driver) struct Survey {
+pub(in crate::driver) struct RoundTripProbe {
     pub(in crate::driver) writer: Writer,
     pub(in crate::driver) syncs: SyncTimes,
     /// The floor of this member's timeout, in milliseconds.
@@ -32,7 +32,7 @@ pub(in crate::driver) struct Survey {
     pub(in crate::driver) stop: Stop,
 }
 
-impl Survey {
+impl RoundTripProbe {
     pub(in crate::driver) async fn run(self) {
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -55,7 +55,7 @@ impl Survey {
         }
         self.demand.measured(members.iter().map(|reach| reach.round_trip_ms).max().unwrap_or(0));
         // A full queue loses one measurement, and the next one follows soon.
-        let _ = current.ordering.try_send(Input::Done(Outcome::Measured(Surroundings { sync_ms, members })));
+        let _ = current.ordering.try_send(Input::Done(Outcome::Measured(Measurements { sync_ms, members })));
     }
 }
 

@@ -1,6 +1,6 @@
-//! A block log whose old segments are on a [`Shelf`]: it reads only the others when it opens.
+//! A block log whose old segments are [`SealedSegments`]: it reads only the others when it opens.
 //!
-//! Its shelved blocks are found by height. By hash it finds only those in memory, and those that a rewind has lately taken
+//! Its sealed blocks are found by height. By hash it finds only those in memory, and those that a rewind has lately taken
 //! off the chain.
 
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use super::view::{Staged, View};
 use super::{BlockLog, BlockLogError, DamagedBlockLog, OpenedBlocks, StoredBlock, stored_block};
 use crate::disk::Disk;
 use crate::open::{is_missing, open_from};
-use crate::shelf::Shelf;
+use crate::sealed::SealedSegments;
 use crate::{FrameNumber, LogOptions, Opened, ReadOnlyLog, Report};
 
-/// Replays a frame. Shelved blocks that it takes off the chain can still be read by hash.
+/// Replays a frame. Sealed blocks that it takes off the chain can still be read by hash.
 pub(super) fn replay<D: Disk>(
     view: &mut View,
     older: Option<&mut Older<D>>,
@@ -34,20 +34,20 @@ pub(super) fn replay<D: Disk>(
 }
 
 impl<D: Disk> BlockLog<D> {
-    /// As [`BlockLog::open`], from the shelf's seam on. `shelf` comes from [`super::open_shelf`] on the same folder. A
-    /// damaged log knows only the blocks after the seam.
-    pub fn open_shelved(
+    /// As [`BlockLog::open`], from the end of the sealed segments on. `sealed` comes from [`super::open_sealed`] on the same folder. A
+    /// damaged log knows only the blocks after the sealed segments.
+    pub fn open_after(
         disk: D,
         options: LogOptions,
-        shelf: Arc<Shelf<D>>,
+        sealed: Arc<SealedSegments<D>>,
     ) -> Result<OpenedBlocks<D>, BlockLogError> {
-        let mut older = Older::new(shelf);
+        let mut older = Older::new(sealed);
         if is_missing(&disk, &options)? {
             let log = Self { older: Some(older), ..Self::create(disk, options)? };
             return Ok(OpenedBlocks::Whole(log, Report::default()));
         }
         let (mut view, mut refused) = (View::above(older.tip), None);
-        let opened = open_from(disk, options, Some(older.seam), &mut |frame, payload| {
+        let opened = open_from(disk, options, Some(older.boundary), &mut |frame, payload| {
             refused = refused.take().or_else(|| replay(&mut view, Some(&mut older), frame, payload).err());
         })?;
         match (opened, refused) {
@@ -60,30 +60,30 @@ impl<D: Disk> BlockLog<D> {
         }
     }
 
-    /// Its shelf, if it has one.
-    pub fn shelf(&self) -> Option<&Arc<Shelf<D>>> {
-        self.older.as_ref().map(|older| &older.shelf)
+    /// Its sealed segments, if it seals any.
+    pub fn sealed(&self) -> Option<&Arc<SealedSegments<D>>> {
+        self.older.as_ref().map(|older| &older.sealed)
     }
 
-    /// Drops from memory what it knows of the segments that were shelved since the last call.
-    pub fn follow_shelf(&mut self) {
+    /// Drops from memory what it knows of the segments that were sealed since the last call.
+    pub fn forget_sealed(&mut self) {
         if let Some(older) = &mut self.older {
             older.catch_up();
-            self.view.trim_below(older.seam.frame);
-            self.frames.forget_below(older.seam.segment);
+            self.view.trim_below(older.boundary.frame);
+            self.frames.forget_below(older.boundary.segment);
         }
     }
 
-    /// Removes the shelved segments that hold nothing of the chain from `height` on. The caller must have a durable
+    /// Removes the sealed segments that hold nothing of the chain from `height` on. The caller must have a durable
     /// snapshot at or above it (GEN-13).
     pub fn remove_below(&mut self, height: Height) -> Result<(), BlockLogError> {
         let Some(older) = self.older() else { return Ok(()) };
         let floor = older.holding(height.0.min(self.view.index().first_height().saturating_sub(1)));
-        let (Some(floor), shelf) = (floor, Arc::clone(&older.shelf)) else { return Ok(()) };
-        Ok(self.frames.remove_below(floor.begin, &shelf)?)
+        let (Some(floor), sealed) = (floor, Arc::clone(&older.sealed)) else { return Ok(()) };
+        Ok(self.frames.remove_below(floor.begin, &sealed)?)
     }
 
-    /// The first bytes of the chain's block at a height. A shelf that keeps headers has them for removed blocks, too.
+    /// The first bytes of the chain's block at a height. A log that keeps headers has them for removed blocks, too.
     pub fn head_at(&self, height: Height) -> Result<Head, BlockLogError> {
         match self.older_for(height) {
             Some(older) => Ok(head_of(&older.row(height)?.1.extra[8..])),
@@ -115,11 +115,11 @@ impl<D: Disk> BlockLog<D> {
         Ok(())
     }
 
-    /// The shelved part of the chain, if it has one.
+    /// The sealed part of the chain, if it has one.
     pub(super) fn older(&self) -> Option<&Older<D>> {
         self.older
             .as_ref()
-            .filter(|older| older.tip.is_some() && self.view.restarted() < Some(older.seam.frame))
+            .filter(|older| older.tip.is_some() && self.view.restarted() < Some(older.boundary.frame))
     }
 
     /// The same, if the block at a height would be there.
@@ -137,11 +137,11 @@ pub struct ReadOnlyBlocks<D: Disk> {
 }
 
 impl<D: Disk> ReadOnlyBlocks<D> {
-    /// Reads the segments after the shelf's seam. The chain ends before their first damaged frame.
-    pub fn open(disk: D, options: LogOptions, shelf: Arc<Shelf<D>>) -> Result<Self, BlockLogError> {
-        let older = Older::new(shelf);
-        let (mut view, mut next) = (View::above(older.tip), older.seam.frame);
-        let frames = ReadOnlyLog::open_from(disk, options, Some(older.seam), &mut |frame, payload| {
+    /// Reads the segments after the sealed ones. The chain ends before their first damaged frame.
+    pub fn open(disk: D, options: LogOptions, sealed: Arc<SealedSegments<D>>) -> Result<Self, BlockLogError> {
+        let older = Older::new(sealed);
+        let (mut view, mut next) = (View::above(older.tip), older.boundary.frame);
+        let frames = ReadOnlyLog::open_from(disk, options, Some(older.boundary), &mut |frame, payload| {
             if frame == next && view.replay(frame, payload).is_ok() {
                 next = next.next();
             }
@@ -149,7 +149,7 @@ impl<D: Disk> ReadOnlyBlocks<D> {
         Ok(Self { frames, view, older })
     }
 
-    /// How many frames after the seam are damaged.
+    /// How many frames after the sealed segments are damaged.
     pub fn damaged(&self) -> u64 {
         self.frames.damaged()
     }
@@ -159,8 +159,8 @@ impl<D: Disk> ReadOnlyBlocks<D> {
         self.frames.ends_early()
     }
 
-    /// The first bytes of a shelved block. A shelf that keeps headers has them for removed blocks, too.
-    pub fn shelved_head(&self, height: Height) -> Result<Head, BlockLogError> {
+    /// The first bytes of a sealed block. A log that keeps headers has them for removed blocks, too.
+    pub fn sealed_head(&self, height: Height) -> Result<Head, BlockLogError> {
         Ok(head_of(&self.older.row(height)?.1.extra[8..]))
     }
 

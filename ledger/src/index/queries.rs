@@ -8,7 +8,7 @@ use super::keys::{
     BEFORE, BLOCK, BLOOM, CODE, EVENTS, HASH, ID, MONEY, NAMED, RECEIPT, SYSTEM, TOKENS, height_of,
     place_bytes, read_before, read_movement, read_receipt, short, six,
 };
-use super::series::{Part, Parts};
+use super::sorted_tables::{Part, Parts};
 use crate::compact::Input;
 use crate::movements::{Movement, MovementPlace, Movements};
 use crate::reader::Located;
@@ -21,7 +21,8 @@ const UNREADABLE: StoreError = StoreError::Damaged("an entry of a table");
 /// Reads at most `limit` entries whose keys begin with `prefix`, in each part from `prefix ‖ from` on.
 fn collect<'a, T>(
     parts: impl Iterator<Item = &'a Part>,
-    (prefix, from): (&[u8], &[u8]),
+    prefix: &[u8],
+    from: &[u8],
     limit: usize,
     read: impl Fn(&[u8], &[u8]) -> Option<T>,
 ) -> Result<Vec<T>, StoreError> {
@@ -61,7 +62,7 @@ impl Index {
         // A damaged table matters only if no other one has the transaction.
         let mut absent = Ok(None);
         for part in self.receipts.parts().iter().rev() {
-            let places = collect([part].into_iter(), (&key(ID, &[short(&id.0)]), &[]), usize::MAX, place);
+            let places = collect([part].into_iter(), &key(ID, &[short(&id.0)]), &[], usize::MAX, place);
             for (height, index) in places.map_err(|error| absent = Err(error)).unwrap_or_default() {
                 if let Some(receipt) =
                     self.receipt(height, index)?.filter(|receipt| receipt.transaction == *id)
@@ -91,9 +92,8 @@ impl Index {
     /// The heights at which a block with this hash may be, as far as the tables can be read.
     pub(crate) fn heights_of(&self, hash: &BlockHash) -> Vec<Height> {
         let (parts, prefix) = (self.receipts.parts(), key(HASH, &[short(&hash.0)]));
-        let within = |part| {
-            collect([part].into_iter(), (&prefix, &[]), usize::MAX, |key, _| height_of(key).map(Height))
-        };
+        let within =
+            |part| collect([part].into_iter(), &prefix, &[], usize::MAX, |key, _| height_of(key).map(Height));
         parts.iter().flat_map(within).flatten().collect()
     }
 
@@ -104,14 +104,14 @@ impl Index {
         read: impl Fn(&[u8]) -> Option<T>,
     ) -> Result<Vec<T>, StoreError> {
         let parts = self.receipts.parts();
-        collect(between(&parts, height, height), (prefix, &[]), usize::MAX, |_, value| read(value))
+        collect(between(&parts, height, height), prefix, &[], usize::MAX, |_, value| read(value))
     }
 
     /// The bloom filters of the blocks with events in a short range.
     pub(crate) fn blooms(&self, from: Height, to: Height) -> Result<Vec<(Height, Bloom)>, StoreError> {
         let (parts, limit) = (self.receipts.parts(), (to.0 - from.0 + 1) as usize);
         let read = |key: &[u8], value: &[u8]| Some((Height(height_of(key)?), Bloom::try_from(value).ok()?));
-        let mut found = collect(between(&parts, from, to), (&[BLOOM], &six(from.0)), limit, read)?;
+        let mut found = collect(between(&parts, from, to), &[BLOOM], &six(from.0), limit, read)?;
         found.retain(|(height, _)| *height <= to);
         Ok(found)
     }
@@ -120,11 +120,12 @@ impl Index {
     pub(crate) fn blocks_with_events(
         &self,
         contract: &Address,
-        (from, to): (Height, Height),
+        from: Height,
+        to: Height,
         limit: usize,
     ) -> Result<Vec<Height>, StoreError> {
         let (parts, prefix) = (self.receipts.parts(), key(EVENTS, &[contract.as_slice()]));
-        let found = collect(between(&parts, from, to), (&prefix, &six(from.0)), limit, |key, _| {
+        let found = collect(between(&parts, from, to), &prefix, &six(from.0), limit, |key, _| {
             height_of(key).map(Height)
         });
         Ok(found?.into_iter().filter(|height| *height <= to).collect())
@@ -144,7 +145,7 @@ impl Index {
         for (_, kind, length) in kinds.into_iter().filter(|(is_wanted, ..)| *is_wanted) {
             let (older, prefix) =
                 (between(&parts, Height(0), last.height).rev(), key(kind, &[account.as_slice()]));
-            found.extend(collect(older, (&prefix, &from[..length]), limit, read_movement)?);
+            found.extend(collect(older, &prefix, &from[..length], limit, read_movement)?);
         }
         found.sort_unstable_by_key(|movement| std::cmp::Reverse(movement.place));
         found.truncate(limit);
@@ -161,8 +162,7 @@ impl Index {
             Item::System(system) => Some(system),
             _ => None,
         };
-        let system =
-            collect(between(&parts, height, height), (&key(SYSTEM, &[&six(height.0)]), &[]), 1, read);
+        let system = collect(between(&parts, height, height), &key(SYSTEM, &[&six(height.0)]), &[], 1, read);
         Ok(system?.pop().map(|system| Earlier { parts, height, system }))
     }
 }
@@ -185,7 +185,7 @@ impl Earlier {
     pub(crate) fn value(&self, name: Name) -> Result<Option<Option<Item>>, StoreError> {
         let (mut prefix, next) = (vec![BEFORE], Height(self.height.0 + 1));
         name.write(&mut prefix);
-        let found = collect(between(&self.parts, next, LAST), (&prefix, &six(next.0)), 1, read_before);
+        let found = collect(between(&self.parts, next, LAST), &prefix, &six(next.0), 1, read_before);
         Ok(found?.pop().map(|(_, item)| item))
     }
 
@@ -203,7 +203,8 @@ impl Earlier {
         let read = |key: &[u8], code: &[u8]| Some((B256::from_slice(key.get(1..33)?), code.to_vec().into()));
         collect(
             between(&self.parts, Height(self.height.0 + 1), LAST),
-            (&key(CODE, &[prefix]), &[]),
+            &key(CODE, &[prefix]),
+            &[],
             limit,
             read,
         )

@@ -26,14 +26,14 @@ struct Sent {
 
 /// This member's undecided payloads, and how many bytes they may have.
 #[derive(Debug, Clone)]
-pub(crate) struct Flight {
+pub(crate) struct InFlightWindow {
     sent: BTreeMap<B256, Sent>,
     budget: usize,
     /// Whether this member may have only one payload in flight now.
     pub(crate) is_one_at_a_time: bool,
 }
 
-impl Flight {
+impl InFlightWindow {
     pub(crate) fn new(limits: &Limits) -> Self {
         Self { sent: BTreeMap::new(), budget: 2 * limits.least_batch_bytes, is_one_at_a_time: false }
     }
@@ -53,7 +53,7 @@ impl Flight {
         piece.max(limits.least_batch_bytes).min(limits.batch_bytes)
     }
 
-    pub(crate) fn began(&mut self, payload: &Payload, now: Time) {
+    pub(crate) fn add(&mut self, payload: &Payload, now: Time) {
         let bytes = payload.bytes().len();
         self.sent.insert(payload.digest(), Sent { at: now, bytes, queued: self.bytes() + bytes });
     }
@@ -86,7 +86,7 @@ impl Flight {
     }
 
     /// Notes that no instance of this member is open.
-    pub(crate) fn landed(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.sent.clear();
     }
 }

@@ -1,9 +1,9 @@
-//! A log with a shelf has the chain of one that reads everything.
+//! A log with sealed segments has the chain of one that reads everything.
 
 use std::sync::Arc;
 
 use synod_log::LogError;
-use synod_log::blocks::{BlockLog, Fetched, OpenedBlocks, ReadOnlyBlocks, Tip, mend_segment, open_shelf};
+use synod_log::blocks::{BlockLog, Fetched, OpenedBlocks, ReadOnlyBlocks, Tip, mend_segment, open_sealed};
 use synod_log::disk::{Choices, Disk, SimDisk};
 use synod_types::hash::sha256;
 use synod_types::{BlockHash, Height};
@@ -19,11 +19,11 @@ fn whole(opened: OpenedBlocks<SimDisk>) -> (BlockLog<SimDisk>, u64) {
 
 /// The log, and how many frames were read.
 fn open(disk: &SimDisk) -> (BlockLog<SimDisk>, u64) {
-    let shelf = open_shelf(disk.clone(), options(2), true).unwrap();
-    whole(BlockLog::open_shelved(disk.clone(), options(2), shelf).unwrap())
+    let sealed = open_sealed(disk.clone(), options(2), true).unwrap();
+    whole(BlockLog::open_after(disk.clone(), options(2), sealed).unwrap())
 }
 
-/// Appends some blocks in one frame, and shelves what is due. `chain` begins with the block below the first.
+/// Appends some blocks in one frame, and seals what is due. `chain` begins with the block below the first.
 fn grow(log: &mut BlockLog<SimDisk>, chain: &mut Vec<Fetched>, choices: &mut Choices) {
     for _ in 0..=choices.below(3) {
         let (below, bytes) =
@@ -33,8 +33,8 @@ fn grow(log: &mut BlockLog<SimDisk>, chain: &mut Vec<Fetched>, choices: &mut Cho
         chain.push(Fetched { block, parent: below.hash, bytes: bytes.into() });
     }
     log.commit().unwrap();
-    while log.shelf().is_some_and(|shelf| shelf.shelve_next().unwrap()) {}
-    log.follow_shelf();
+    while log.sealed().is_some_and(|sealed| sealed.seal_next().unwrap()) {}
+    log.forget_sealed();
 }
 
 fn base(height: u64) -> Vec<Fetched> {
@@ -72,7 +72,7 @@ fn appends_rewinds_removals_and_another_release_leave_one_chain() {
                         "seed {seed}"
                     );
                 }
-                1 if log.shelf().is_some() => {
+                1 if log.sealed().is_some() => {
                     log.remove_below(Height(first + choices.below(end - first))).unwrap();
                 }
                 2 => log = whole(BlockLog::open(disk.clone(), options(3)).unwrap()).0,
@@ -90,7 +90,7 @@ fn appends_rewinds_removals_and_another_release_leave_one_chain() {
         let reading = ReadOnlyBlocks::open(
             disk.clone(),
             options(2),
-            open_shelf(disk.clone(), options(2), false).unwrap(),
+            open_sealed(disk.clone(), options(2), false).unwrap(),
         )
         .unwrap();
         assert_eq!(reading.heights(), log.heights());
@@ -120,7 +120,7 @@ fn a_start_reads_two_segments_and_memory_has_only_their_blocks() {
     check(&log, &chain);
 }
 
-/// An earlier release cuts a damaged log and writes other blocks there. It knows nothing of the shelf.
+/// An earlier release cuts a damaged log and writes other blocks there. It knows nothing of sealed segments.
 #[test]
 fn a_summary_of_a_segment_that_was_written_again_is_not_used() {
     let disk = SimDisk::new(0);
@@ -146,17 +146,17 @@ fn a_damaged_or_missing_segment_is_found_and_takes_back_only_its_own_blocks() {
             assert!(disk.flip(&name, 8_400, 1));
         }
         let log = open(&disk).0;
-        let shelf = Arc::clone(log.shelf().unwrap());
-        let summary = shelf.summary(segment).unwrap();
-        assert!(log.block_at(Height(summary.low)).is_err() && shelf.take_suspect() == Some(segment));
-        assert!(matches!(shelf.check(&summary), Err(LogError::Damaged { .. })));
+        let sealed = Arc::clone(log.sealed().unwrap());
+        let summary = sealed.summary(segment).unwrap();
+        assert!(log.block_at(Height(summary.low)).is_err() && sealed.take_suspect() == Some(segment));
+        assert!(matches!(sealed.check(&summary), Err(LogError::Damaged { .. })));
         let at = |height: Height| chain[(height.0 - first) as usize].clone();
-        let lie = mend_segment(&shelf, &summary, &mut |height, _| {
+        let lie = mend_segment(&sealed, &summary, &mut |height, _| {
             Some(Fetched { bytes: chain[1].bytes.slice(1..), ..at(height) })
         });
         assert!(matches!(lie, Err(LogError::WrongRepair { .. })));
-        assert!(!mend_segment(&shelf, &summary, &mut |_, _| None).unwrap());
-        assert!(mend_segment(&shelf, &summary, &mut |height, _| Some(at(height))).unwrap());
+        assert!(!mend_segment(&sealed, &summary, &mut |_, _| None).unwrap());
+        assert!(mend_segment(&sealed, &summary, &mut |height, _| Some(at(height))).unwrap());
         check(&log, &chain);
         check(&whole(BlockLog::open(disk, options(3)).unwrap()).0, &chain);
     }
@@ -166,10 +166,10 @@ fn a_damaged_or_missing_segment_is_found_and_takes_back_only_its_own_blocks() {
 fn a_damaged_table_or_manifest_is_made_again() {
     let disk = SimDisk::new(0);
     let (log, chain) = long_log(&disk, 0);
-    let shelf = log.shelf().unwrap();
-    let summary = shelf.summary(2).unwrap();
+    let sealed = log.sealed().unwrap();
+    let summary = sealed.summary(2).unwrap();
     assert!(disk.flip("0000000002.table", 9, 1) && log.block_at(Height(summary.low)).is_err());
-    shelf.replace_table(&summary, &shelf.check(&summary).unwrap().unwrap()).unwrap();
+    sealed.replace_table(&summary, &sealed.check(&summary).unwrap().unwrap()).unwrap();
     check(&log, &chain);
     assert!(disk.flip("shelf", 400, 1));
     let (log, frames) = open(&disk);

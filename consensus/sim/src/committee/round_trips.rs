@@ -4,14 +4,14 @@ use super::application::{Chain, Node};
 use super::ordering::Simulated;
 use super::{Event, MessageOf, Packet, World};
 use crate::swarm::Fault;
-use synod_consensus_core::committee::{MemberIndex, Outcome, Reach, Surroundings};
+use synod_consensus_core::committee::{Measurements, MemberIndex, Outcome, Reach};
 use synod_consensus_core::protocol::Input;
 
 /// Milliseconds between two measurements.
-const SURVEY_MS: u64 = 500;
+const PROBE_MS: u64 = 500;
 
 impl<C: Chain> World<C> {
-    pub(super) fn survey(&mut self) {
+    pub(super) fn probe_round_trips(&mut self) {
         for at in 0..self.processes.len() {
             let (process, now) = (&self.processes[at], self.scheduler.now());
             if process.replica.is_none() || process.paused_until > now {
@@ -19,10 +19,10 @@ impl<C: Chain> World<C> {
             }
             let others = process.committee.indexes().filter(|member| *member != process.member);
             let members = others.filter_map(|member| self.reach(at, member)).collect();
-            let surroundings = Surroundings { sync_ms: process.sync_us / 1_000, members };
-            self.feed(at, Input::Done(Outcome::Measured(surroundings)));
+            let measurements = Measurements { sync_ms: process.sync_us / 1_000, members };
+            self.feed(at, Input::Done(Outcome::Measured(measurements)));
         }
-        self.scheduler.schedule(self.scheduler.now().plus_ms(SURVEY_MS), Event::Survey);
+        self.scheduler.schedule(self.scheduler.now().plus_ms(PROBE_MS), Event::RoundTripProbe);
     }
 
     fn reach(&self, at: usize, member: MemberIndex) -> Option<Reach> {

@@ -1,6 +1,6 @@
 //! Fits the timeout to the network (GEN-14).
 //!
-//! The driver measures the links and the disks ([`Surroundings`]). They give the *measured* timeout, on which the
+//! The driver measures the links and the disks ([`Measurements`]). They give the *measured* timeout, on which the
 //! leader has no influence. If decisions have recently taken longer than half of it, the timeout follows them, up to
 //! twice the measured one. It rises at once, and shrinks over a minute.
 
@@ -19,7 +19,7 @@ const FAR_MS: u64 = 20;
 
 /// The links and disks of a committee, as one member's driver has measured them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Surroundings {
+pub struct Measurements {
     /// How long a sync of this member's journal takes, in milliseconds.
     pub sync_ms: u64,
     /// The other members that are connected.
@@ -73,11 +73,11 @@ impl Peak {
 
 /// One member's knowledge of how fast its committee can be.
 #[derive(Debug, Clone)]
-pub(crate) struct Pace {
+pub(crate) struct AdaptiveTimeout {
     /// The timeout is never shorter, nor longer before a back-off.
     floor_ms: u64,
     ceiling_ms: u64,
-    surroundings: Surroundings,
+    measurements: Measurements,
     /// The time that the links and disks of a quorum need for a decision.
     needed: Peak,
     /// The round trip in which a quorum answers.
@@ -86,12 +86,12 @@ pub(crate) struct Pace {
     taken: Peak,
 }
 
-impl Pace {
+impl AdaptiveTimeout {
     pub(crate) fn new(limits: &Limits) -> Self {
         Self {
             floor_ms: limits.base_timeout_ms,
             ceiling_ms: (limits.timeout_cap_ms / 4).max(limits.base_timeout_ms),
-            surroundings: Surroundings::default(),
+            measurements: Measurements::default(),
             needed: Peak::default(),
             round_trip_ms: 0,
             taken: Peak::default(),
@@ -99,18 +99,18 @@ impl Pace {
     }
 
     /// Takes the driver's measurements. Only the fastest quorum counts, so f members cannot stretch the timeout.
-    pub(crate) fn measured(&mut self, surroundings: Surroundings, quorum: usize, now: Time) {
+    pub(crate) fn measured(&mut self, measurements: Measurements, quorum: usize, now: Time) {
         let of_quorum = |of: fn(&Reach) -> u64| {
-            let mut all: Vec<u64> = surroundings.members.iter().map(of).chain([0]).collect();
+            let mut all: Vec<u64> = measurements.members.iter().map(of).chain([0]).collect();
             all.sort_unstable();
             let last = if mutant!("gen-14-slowest-member") { all.len() } else { quorum };
             all.get(last.saturating_sub(1)).copied().unwrap_or(0)
         };
         let others = of_quorum(|reach| needed_ms(reach.round_trip_ms, reach.sync_ms));
         self.round_trip_ms = of_quorum(|reach| reach.round_trip_ms).min(self.ceiling_ms);
-        let needed = others.max(needed_ms(self.round_trip_ms, surroundings.sync_ms));
+        let needed = others.max(needed_ms(self.round_trip_ms, measurements.sync_ms));
         self.needed.note(needed.min(self.ceiling_ms), now);
-        self.surroundings = surroundings;
+        self.measurements = measurements;
     }
 
     /// Notes how long a transaction has waited for the next decision.
@@ -146,7 +146,7 @@ impl Pace {
         if members == 1 && !mutant!("gen-17-never-alone") {
             return self.floor_ms;
         }
-        let claims = self.surroundings.members.iter().map(|reach| reach.timeout_ms);
+        let claims = self.measurements.members.iter().map(|reach| reach.timeout_ms);
         let others = claims.min().unwrap_or(Limits::USUAL_TIMEOUT_MS);
         self.floor_ms.min(others.max(Limits::LEAST_TIMEOUT_MS))
     }
@@ -158,13 +158,13 @@ impl Pace {
 
     /// The longest round trip. A liar can stretch it, so only orderings that trust their members use it.
     pub(crate) fn farthest_ms(&self) -> u64 {
-        let all = self.surroundings.members.iter().map(|reach| reach.round_trip_ms);
+        let all = self.measurements.members.iter().map(|reach| reach.round_trip_ms);
         all.max().unwrap_or(0).min(self.ceiling_ms)
     }
 
     /// What is known about a connected member.
     pub(crate) fn reach(&self, member: MemberIndex) -> Option<&Reach> {
-        self.surroundings.members.iter().find(|reach| reach.member == member)
+        self.measurements.members.iter().find(|reach| reach.member == member)
     }
 }
 

@@ -1,20 +1,20 @@
 //! The old segments of a log that only grows. A start does not read them, and memory holds nothing for their frames.
 //!
-//! A segment is *shelved* once the one after it is full, too. It is read and checked again, and gets a table with the
+//! A segment is *sealed* once the one after it is full, too. It is read and checked again, and gets a table with the
 //! place of each height (`N.table`), and a summary in the manifest (`shelf`). Both are derived: without them, a start
 //! reads the segments. Releases that do not know them leave them alone.
 //!
 //! **The manifest cannot mislead.** A summary names the frame that follows its segment, and the hash before that frame.
 //! That hash covers every earlier byte. A start uses the last summary with which the log on the disk really goes on.
 //!
-//! Since no start reads these segments, their owner must [`Shelf::check`] them from time to time.
+//! Since no start reads these segments, their owner must [`SealedSegments::check`] them from time to time.
 
 mod mend;
 mod summary;
 
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 
-pub use self::summary::{Contents, Row, Seam, Summary};
+pub use self::summary::{Boundary, Contents, Row, Summary};
 use self::summary::{ROW_BYTES, SUMMARY_BYTES};
 use crate::disk::{Disk, DiskError, DiskFile};
 use crate::frames::read_frame;
@@ -29,7 +29,7 @@ use crate::{FrameNumber, LogError, LogOptions};
 const MANIFEST: &str = "shelf";
 const DRAFT: &str = "table.draft";
 
-/// A frame of a segment that is being shelved.
+/// A frame of a segment that is being sealed.
 #[derive(Debug, Clone, Copy)]
 pub struct Frame<'a> {
     /// Its number.
@@ -51,9 +51,9 @@ pub struct Tables {
     pub outlive_segments: bool,
 }
 
-/// The shelved segments of one log. One thread changes it, and any number read.
+/// The sealed segments of one log. One thread changes it, and any number read.
 #[derive(Debug)]
-pub struct Shelf<D> {
+pub struct SealedSegments<D> {
     disk: D,
     options: LogOptions,
     tables: Tables,
@@ -67,12 +67,12 @@ pub struct Shelf<D> {
 #[derive(Debug)]
 struct Known {
     /// Where the log begins.
-    floor: Seam,
+    floor: Boundary,
     /// Of consecutive segments. Those below the floor are of removed ones.
     summaries: Vec<Summary>,
 }
 
-impl<D: Disk> Shelf<D> {
+impl<D: Disk> SealedSegments<D> {
     /// Reads the manifest. It changes nothing, so the log's owner may be running.
     ///
     /// # Errors
@@ -84,22 +84,24 @@ impl<D: Disk> Shelf<D> {
             _ => rebuilt_marker(&disk, &options, &Listing::read(&disk)?).unwrap_or(Marker::new(0)),
         };
         let floor =
-            Seam { segment: marker.floor_segment, frame: marker.floor, previous: marker.floor_previous };
+            Boundary { segment: marker.floor_segment, frame: marker.floor, previous: marker.floor_previous };
         let lowest = if tables.outlive_segments { 0 } else { floor.segment };
         let bytes = read_from(&disk, MANIFEST, u64::from(lowest) * SUMMARY_BYTES as u64)?;
         let mut all: Vec<_> = bytes.as_chunks().0.iter().map(Summary::decode).collect();
         let kept = all.split_off(all.len().min((floor.segment - lowest) as usize));
-        let (mut below, mut above) = (floor, floor);
-        let removed = all
-            .into_iter()
-            .rev()
-            .map_while(|one| one.filter(|one| one.end == std::mem::replace(&mut below, one.begin)));
-        let mut summaries: Vec<_> = removed.collect();
+        // From the floor outwards, a summary counts only if it joins its neighbour.
+        let (mut summaries, mut below, mut above) = (Vec::new(), floor, floor);
+        for removed in all.into_iter().rev() {
+            let Some(summary) = removed.filter(|summary| summary.end == below) else { break };
+            below = summary.begin;
+            summaries.push(summary);
+        }
         summaries.reverse();
-        summaries.extend(
-            kept.into_iter()
-                .map_while(|one| one.filter(|one| one.begin == std::mem::replace(&mut above, one.end))),
-        );
+        for kept in kept {
+            let Some(summary) = kept.filter(|summary| summary.begin == above) else { break };
+            above = summary.end;
+            summaries.push(summary);
+        }
         while let Some(last) = summaries.last().filter(|last| last.begin.segment >= floor.segment) {
             if first_frame(&disk, last.end.segment)? == Some(last.end) {
                 break;
@@ -121,12 +123,12 @@ impl<D: Disk> Shelf<D> {
     }
 
     /// Where the log begins.
-    pub fn floor(&self) -> Seam {
+    pub fn floor(&self) -> Boundary {
         self.known().floor
     }
 
-    /// Where the segments that are not shelved begin.
-    pub fn seam(&self) -> Seam {
+    /// Where the segments that are not sealed begin.
+    pub fn boundary(&self) -> Boundary {
         let known = self.known();
         known.summaries.last().map_or(known.floor, |last| last.end)
     }
@@ -150,7 +152,7 @@ impl<D: Disk> Shelf<D> {
         *self.suspect.lock().unwrap_or_else(PoisonError::into_inner) = Some(segment);
     }
 
-    /// Whether the log's owner has removed a segment since this shelf was opened. `disk` is the same folder.
+    /// Whether the log's owner has removed a segment since these were opened. `disk` is the same folder.
     pub fn is_removed_on(&self, disk: &D, segment: u32) -> bool {
         Marker::read(disk, self.options.kind)
             .ok()
@@ -158,24 +160,24 @@ impl<D: Disk> Shelf<D> {
             .is_some_and(|marker| segment < marker.floor_segment)
     }
 
-    /// Whether the next segment can be shelved.
+    /// Whether the next segment can be sealed.
     ///
     /// # Errors
     /// The disk's.
     pub fn is_due(&self) -> Result<bool, LogError> {
-        Ok(first_frame(&self.disk, self.seam().segment.saturating_add(2))?.is_some())
+        Ok(first_frame(&self.disk, self.boundary().segment.saturating_add(2))?.is_some())
     }
 
-    /// Shelves the next segment, if it is due. Returns whether it was.
+    /// Seals the next segment, if it is due. Returns whether it was.
     ///
     /// # Errors
     /// [`LogError::Damaged`] if it is not whole, or the disk's.
-    pub fn shelve_next(&self) -> Result<bool, LogError> {
+    pub fn seal_next(&self) -> Result<bool, LogError> {
         if !self.is_due()? {
             return Ok(false);
         }
-        let begin = self.seam();
-        let (summary, table) = self.survey(begin, first_frame(&self.disk, begin.segment + 1)?)?;
+        let begin = self.boundary();
+        let (summary, table) = self.summarise(begin, first_frame(&self.disk, begin.segment + 1)?)?;
         self.write_file(DRAFT, &table_name(begin.segment), &table)?;
         self.write_summary(begin.segment, &summary.encode())?;
         self.known.write().unwrap_or_else(PoisonError::into_inner).summaries.push(summary);
@@ -186,20 +188,20 @@ impl<D: Disk> Shelf<D> {
     ///
     /// # Errors
     /// The disk's.
-    pub fn unshelve(&self, segment: u32) -> Result<(), LogError> {
+    pub fn unseal(&self, segment: u32) -> Result<(), LogError> {
         self.write_summary(segment, &[0; SUMMARY_BYTES])
     }
 
-    /// Reads a shelved segment, and checks every frame. Returns the right table if its own is wrong.
+    /// Reads a sealed segment, and checks every frame. Returns the right table if its own is wrong.
     ///
     /// # Errors
     /// [`LogError::Damaged`] if it is not whole, or the disk's.
     pub fn check(&self, summary: &Summary) -> Result<Option<Vec<u8>>, LogError> {
-        let (_, table) = self.survey(summary.begin, Some(summary.end))?;
+        let (_, table) = self.summarise(summary.begin, Some(summary.end))?;
         Ok((read_from(&self.disk, &table_name(summary.begin.segment), 0)? != table).then_some(table))
     }
 
-    /// Replaces a segment's table by the one that [`Shelf::check`] returned.
+    /// Replaces a segment's table by the one that [`SealedSegments::check`] returned.
     ///
     /// # Errors
     /// The disk's.
@@ -230,7 +232,7 @@ impl<D: Disk> Shelf<D> {
         decoded.collect::<Option<_>>().ok_or_else(damaged)
     }
 
-    /// The payload of a frame in a shelved segment.
+    /// The payload of a frame in a sealed segment.
     ///
     /// # Errors
     /// [`LogError::Damaged`], or the disk's.
@@ -252,7 +254,7 @@ impl<D: Disk> Shelf<D> {
     }
 
     /// Notes that the log now begins at `floor`, and removes the segments below it.
-    pub(crate) fn remove_below(&self, floor: Seam) -> Result<(), LogError> {
+    pub(crate) fn remove_below(&self, floor: Boundary) -> Result<(), LogError> {
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
         known.floor = floor;
         known.summaries.retain(|one| self.tables.outlive_segments || one.begin.segment >= floor.segment);
@@ -268,7 +270,7 @@ impl<D: Disk> Shelf<D> {
     }
 
     /// Reads a segment whose frames must lead from `begin` to `end`. Returns its summary and its table.
-    fn survey(&self, begin: Seam, end: Option<Seam>) -> Result<(Summary, Vec<u8>), LogError> {
+    fn summarise(&self, begin: Boundary, end: Option<Boundary>) -> Result<(Summary, Vec<u8>), LogError> {
         let bytes = read_whole(&self.disk, begin.segment)?.unwrap_or_default();
         let (mut frames, mut offset, mut at) = (Vec::new(), FRAMES_START, begin);
         while let Some((header, payload)) = frame_at(&bytes, offset, at) {
@@ -284,7 +286,7 @@ impl<D: Disk> Shelf<D> {
             _ => return Err(damaged),
         };
         let contents = (self.tables.contents)(&frames).ok_or(damaged)?;
-        let summary = Summary::of((begin, at), size, &contents);
+        let summary = Summary::of(begin, at, size, &contents);
         let table = (0..).zip(&contents.rows).flat_map(|(at, row)| row.encode(&summary, at)).collect();
         Ok((summary, table))
     }
@@ -312,22 +314,22 @@ impl<D: Disk> Shelf<D> {
     }
 }
 
-/// The frame at `offset` of a segment, if it is whole and follows `seam`.
-fn frame_at(bytes: &[u8], offset: usize, seam: Seam) -> Option<(FrameHeader, &[u8])> {
+/// The frame at `offset` of a segment, if it is whole and follows `boundary`.
+fn frame_at(bytes: &[u8], offset: usize, boundary: Boundary) -> Option<(FrameHeader, &[u8])> {
     let header = FrameHeader::decode(bytes.get(offset..)?)?;
     let payload = bytes.get(offset + FRAME_HEADER..)?.get(..header.length as usize)?;
-    let follows = header.number == seam.frame && header.previous == seam.previous;
+    let follows = header.number == boundary.frame && header.previous == boundary.previous;
     (follows && header.vouches_for(payload)).then_some((header, payload))
 }
 
 /// How a segment begins; `None` if it has no first frame.
-fn first_frame<D: Disk>(disk: &D, segment: u32) -> Result<Option<Seam>, LogError> {
+fn first_frame<D: Disk>(disk: &D, segment: u32) -> Result<Option<Boundary>, LogError> {
     let mut bytes = [0; FRAME_HEADER];
     match disk.open(&segment_name(segment)).and_then(|file| file.read_at(FRAMES_START as u64, &mut bytes)) {
         Err(DiskError::NotFound { .. } | DiskError::ShortRead { .. }) => return Ok(None),
         read => read?,
     }
-    Ok(FrameHeader::decode(&bytes).map(|header| Seam {
+    Ok(FrameHeader::decode(&bytes).map(|header| Boundary {
         segment,
         frame: header.number,
         previous: header.previous,
@@ -340,8 +342,10 @@ fn read_from<D: Disk>(disk: &D, name: &str, offset: u64) -> Result<Vec<u8>, LogE
         Err(DiskError::NotFound { .. }) => return Ok(Vec::new()),
         file => file?,
     };
-    let length = Some(file.length()?.saturating_sub(offset)).filter(|length| (1..1 << 30).contains(length));
-    let Some(length) = length else { return Ok(Vec::new()) };
+    let length = file.length()?.saturating_sub(offset);
+    if length == 0 || length >= 1 << 30 {
+        return Ok(Vec::new());
+    }
     let mut bytes = vec![0; length as usize];
     file.read_at(offset, &mut bytes)?;
     Ok(bytes)

@@ -15,7 +15,7 @@ use crate::store::StoreError;
 
 /// How much of the index belongs to the log's chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fit {
+pub(crate) enum SharedPrefix {
     /// The index has no blocks yet.
     Empty,
     /// None of its blocks. The highest one has this height.
@@ -26,13 +26,14 @@ pub(crate) enum Fit {
 
 impl Index {
     /// Finds the last block that the tables share with a chain, of which `hash_at` knows the heights `from` to `to`.
-    pub(crate) fn fit<E: From<StoreError>>(
+    pub(crate) fn shared_prefix<E: From<StoreError>>(
         &self,
-        (from, to): (Height, Height),
+        from: Height,
+        to: Height,
         hash_at: impl Fn(Height) -> Result<BlockHash, E>,
-    ) -> Result<Fit, E> {
-        let Some(((first, last), (_, last_state))) = self.receipts.span().zip(self.state.span()) else {
-            return Ok(Fit::Empty);
+    ) -> Result<SharedPrefix, E> {
+        let (Some((first, last)), Some((_, last_state))) = (self.receipts.span(), self.state.span()) else {
+            return Ok(SharedPrefix::Empty);
         };
         let (mut low, mut high) = (first.max(from.0), last.min(last_state).min(to.0));
         // Each table names its genesis, so block 0 needs no check.
@@ -41,16 +42,20 @@ impl Index {
             Ok::<_, E>(is_known || self.has_block(Height(height), &hash_at(Height(height))?)?)
         };
         if low <= high && is_shared(high)? {
-            return Ok(Fit::UpTo(Height(high)));
+            return Ok(SharedPrefix::UpTo(Height(high)));
         }
         if low >= high || !is_shared(low)? {
-            return Ok(Fit::Nothing(Height(last)));
+            return Ok(SharedPrefix::Nothing(Height(last)));
         }
         while high - low > 1 {
             let middle = low.midpoint(high);
-            *(if is_shared(middle)? { &mut low } else { &mut high }) = middle;
+            if is_shared(middle)? {
+                low = middle;
+            } else {
+                high = middle;
+            }
         }
-        Ok(Fit::UpTo(Height(low)))
+        Ok(SharedPrefix::UpTo(Height(low)))
     }
 
     /// The height and the hash of the stored accounts' block.
@@ -69,7 +74,7 @@ impl Index {
         update.publish(block.header, block.commitment.clone()).map(|()| true)
     }
 
-    /// Removes the tables' blocks above a height, or all of them. Pruning waits for new orders.
+    /// Removes the tables' blocks above a height, or all of them. Pruning stops until its floors are set again.
     pub(crate) fn cut_above(&self, height: Option<Height>) -> Result<(), StoreError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         self.forget_below(Height(0), Height(0));
@@ -96,18 +101,19 @@ impl Index {
         entries.code.iter().try_for_each(|(hash, code)| update.add_code(hash, code))
     }
 
-    /// Makes a filled state the checkpoint at `block`. A series without tables begins there.
+    /// Makes a filled state the checkpoint at `block`. A table set without tables begins there.
     pub(crate) fn begin_at(
         &self,
         update: Update<'_>,
-        (block, system): (&Block, System),
+        block: &Block,
+        system: System,
         genesis: &Genesis,
     ) -> Result<(), StoreError> {
         let height = block.height();
         if self.state.span().is_none() {
             let mut batch = Batch::default();
             batch.system(height, system);
-            self.trouble.run(|| self.state.add((height.0, height.0), batch.sorted()))?;
+            self.trouble.run(|| self.state.add(height.0, height.0, batch.sorted()))?;
         }
         if self.receipts.span().is_none() {
             let mut batch = Batch::default();
@@ -118,7 +124,7 @@ impl Index {
             {
                 batch.movement(account, &Movement::genesis(*account, *balance));
             }
-            self.trouble.run(|| self.receipts.add((height.0, height.0), batch.sorted()))?;
+            self.trouble.run(|| self.receipts.add(height.0, height.0, batch.sorted()))?;
         }
         update.publish(block.header, block.commitment.clone())
     }

@@ -1,6 +1,6 @@
-//! A series of tables, each for a range of blocks. The ranges follow each other without gaps.
+//! Sorted tables, each for a range of blocks. The ranges follow each other without gaps.
 //!
-//! **The names are the manifest**: `SERIES.FIRST-LAST.LEVEL`. A table is written under another name, synced, and
+//! **The names are the manifest**: `NAME.FIRST-LAST.LEVEL`. A table is written under another name, synced, and
 //! renamed. Entries outside the range in its name do not count, so pruning and rewinding only rename and remove files.
 //! They work from one end inwards, and sync each step. So after a crash there is no gap.
 //!
@@ -118,7 +118,7 @@ impl Entries {
 /// The parts at one moment, oldest first. They stay readable when their files are removed.
 pub(super) type Parts = Arc<Vec<Part>>;
 
-pub(super) struct Series {
+pub(super) struct SortedTables {
     name: &'static str,
     files: Arc<dyn Files>,
     genesis: B256,
@@ -143,16 +143,16 @@ struct Merge {
     output: TableWriter,
 }
 
-impl Series {
+impl SortedTables {
     pub(super) fn open(name: &'static str, files: Arc<dyn Files>, genesis: B256) -> Result<Self, StoreError> {
-        let series = Self { name, files, genesis, parts: RwLock::default(), merges: Mutex::default() };
+        let set = Self { name, files, genesis, parts: RwLock::default(), merges: Mutex::default() };
         // A rename may be visible and not durable. Nothing may be removed because of it before it is.
-        series.files.sync_folder()?;
+        set.files.sync_folder()?;
         let mut found = Vec::new();
-        for file in series.files.list()? {
+        for file in set.files.list()? {
             match file.strip_prefix(name).map(read_name) {
                 Some(Some(range)) => found.push((range, file)),
-                Some(None) => series.files.remove(&file)?,
+                Some(None) => set.files.remove(&file)?,
                 None => {}
             }
         }
@@ -160,18 +160,18 @@ impl Series {
         let mut parts: Vec<Part> = Vec::new();
         for ((first, last, level), file) in found {
             let next = parts.last().map_or(first, |before| before.last + 1);
-            match (first >= next).then(|| series.open_table(&file)) {
+            match (first >= next).then(|| set.open_table(&file)) {
                 Some(Err(FOREIGN)) => return Err(FOREIGN),
-                None | Some(Err(StoreError::Damaged(_))) => series.files.remove(&file)?,
+                None | Some(Err(StoreError::Damaged(_))) => set.files.remove(&file)?,
                 Some(table) => {
                     parts.extend((first > next).then(|| Part::new(None, (next, first - 1, level))));
                     parts.push(Part::new(Some(table?), (first, last, level)));
                 }
             }
         }
-        series.files.sync_folder()?;
-        series.change(|all| *all = parts);
-        Ok(series)
+        set.files.sync_folder()?;
+        set.change(|all| *all = parts);
+        Ok(set)
     }
 
     fn open_table(&self, file: &str) -> Result<Table, StoreError> {
@@ -190,12 +190,12 @@ impl Series {
         self.parts().iter().find(|now| Arc::ptr_eq(&now.is_damaged, &part.is_damaged)).cloned()
     }
 
-    /// Notes that the tables from a height on are lost, if the series begins above it.
+    /// Notes that the tables from a height on are lost, if the table set begins above it.
     pub(super) fn extend_down(&self, height: u64) -> Result<(), StoreError> {
         let Some(lowest) = self.parts().first().filter(|lowest| lowest.first > height).cloned() else {
             return Ok(());
         };
-        // A series that began at a snapshot lacks the entries of its first block.
+        // A table set that began at a snapshot lacks the entries of its first block.
         self.cancel_merges()?;
         self.narrow(&lowest, (lowest.first < lowest.last).then_some((lowest.first + 1, lowest.last)))?;
         self.change(|parts| parts.insert(0, Part::new(None, (height, lowest.first, lowest.level))));
@@ -210,7 +210,7 @@ impl Series {
         Ok(!damaged.is_empty())
     }
 
-    /// Copies the entries for a damaged part from another series into a draft. `None` if `goes_on` says no.
+    /// Copies the entries for a damaged part from another table set into a draft. `None` if `goes_on` says no.
     pub(super) fn draft_from(
         &self,
         source: &Self,
@@ -270,7 +270,8 @@ impl Series {
     /// Adds the table for the next blocks, durably. The entries are sorted.
     pub(super) fn add<'a>(
         &self,
-        (first, last): (u64, u64),
+        first: u64,
+        last: u64,
         entries: impl Iterator<Item = (&'a [u8], &'a [u8])>,
     ) -> Result<(), StoreError> {
         let draft = format!("{}.new", self.name);

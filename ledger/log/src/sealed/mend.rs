@@ -1,7 +1,7 @@
 //! Writes a damaged segment again. Its table says what each frame held, and its summary has the hash that confirms every
 //! byte. So the source of the lost content need not be trusted.
 
-use super::{Row, Shelf, Summary, frame_at};
+use super::{Row, SealedSegments, Summary, frame_at};
 use crate::disk::Disk;
 use crate::frames::fill_frame;
 use crate::layout::{
@@ -11,7 +11,7 @@ use crate::scan::read_whole;
 use crate::segment::{new_name, segment_name};
 use crate::{FrameNumber, LogError};
 
-impl<D: Disk> Shelf<D> {
+impl<D: Disk> SealedSegments<D> {
     /// Replaces a segment, in one step. `rebuild` gets each damaged frame with its rows, and returns its payload. Returns
     /// false, and changes nothing, if it has none.
     ///

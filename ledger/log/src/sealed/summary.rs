@@ -1,7 +1,7 @@
 //! The records of the manifest and the rows of the tables. Each has a fixed length, and ends with its CRC-32.
 //!
 //! ```text
-//! summary  two seams (segment u32, frame u64, hash [32]), size of the segment u32, rows u32, low u64, next u64,
+//! summary  two boundaries (segment u32, frame u64, hash [32]), size of the segment u32, rows u32, low u64, next u64,
 //!          restarts u8, below [32], top [32]
 //! row      height u64, frame u64, sector u32, place in the payload u32, the owner's bytes
 //! ```
@@ -17,7 +17,7 @@ pub(super) const ROW_BYTES: usize = 24 + 4;
 
 /// The beginning of a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Seam {
+pub struct Boundary {
     /// The segment.
     pub segment: u32,
     /// Its first frame.
@@ -58,14 +58,14 @@ pub struct Contents {
     pub top: B256,
 }
 
-/// A shelved segment. The fields from `low` on are those of its [`Contents`].
+/// A sealed segment. The fields from `low` on are those of its [`Contents`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(missing_docs, reason = "see Contents")]
 pub struct Summary {
     /// Its beginning.
-    pub begin: Seam,
+    pub begin: Boundary,
     /// The next one's beginning.
-    pub end: Seam,
+    pub end: Boundary,
     /// Its size in bytes.
     pub bytes: u32,
     /// The number of rows in its table.
@@ -78,33 +78,34 @@ pub struct Summary {
 }
 
 impl Summary {
-    pub(super) fn of((begin, end): (Seam, Seam), bytes: u32, contents: &Contents) -> Self {
+    pub(super) fn of(begin: Boundary, end: Boundary, bytes: u32, contents: &Contents) -> Self {
         let Contents { low, next, restarts, below, top, .. } = *contents;
         Self { begin, end, bytes, rows: contents.rows.len() as u32, low, next, restarts, below, top }
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
-        let seam = |seam: Seam| {
-            [&seam.segment.to_be_bytes()[..], &seam.frame.0.to_be_bytes(), &seam.previous.0].concat()
+        let boundary = |boundary: Boundary| {
+            [&boundary.segment.to_be_bytes()[..], &boundary.frame.0.to_be_bytes(), &boundary.previous.0]
+                .concat()
         };
         let sizes = [self.bytes, self.rows].map(u32::to_be_bytes).concat();
         let heights = [self.low, self.next].map(u64::to_be_bytes).concat();
         let chain = [&[u8::from(self.restarts)][..], &self.below.0, &self.top.0].concat();
-        checked([seam(self.begin), seam(self.end), sizes, heights, chain].concat(), &[])
+        checked([boundary(self.begin), boundary(self.end), sizes, heights, chain].concat(), &[])
     }
 
     pub(super) fn decode(bytes: &[u8; SUMMARY_BYTES]) -> Option<Self> {
         let bytes = unchecked(bytes, &[])?;
         let (number, hash) =
             (|at| u64::from_be_bytes(array(&bytes[at..])), |at| B256::new(array(&bytes[at..])));
-        let seam = |at| Seam {
+        let boundary = |at| Boundary {
             segment: number32(&bytes[at..]),
             frame: FrameNumber(number(at + 4)),
             previous: hash(at + 12),
         };
         Some(Self {
-            begin: seam(0),
-            end: seam(44),
+            begin: boundary(0),
+            end: boundary(44),
             bytes: number32(&bytes[88..]),
             rows: number32(&bytes[92..]),
             low: number(96),
