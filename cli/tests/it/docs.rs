@@ -25,12 +25,13 @@ fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).unwrap()
 }
 
-/// The README, the changelog and every page of `docs/`.
+/// The pages at the top level, and those of `docs/`.
 fn pages() -> Vec<PathBuf> {
     let folders = ["docs", "docs/protocols"].map(|folder| std::fs::read_dir(root().join(folder)).unwrap());
     let docs = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
     let markdown = docs.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
-    markdown.chain(["README.md", "CHANGELOG.md"].map(|name| root().join(name))).collect()
+    let top = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
+    markdown.chain(top.map(|name| root().join(name))).collect()
 }
 
 /// A heading as GitHub names it in links.
