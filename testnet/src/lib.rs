@@ -12,7 +12,6 @@
 //! - [`simulation`]: whole nodes in the simulator, on simulated disks.
 //! - [`client`], [`load`], [`soak`]: transfers over RPC, kills under load, and checks that nothing is lost.
 
-pub mod accounts;
 pub mod client;
 mod copying;
 pub mod error;
@@ -29,3 +28,4 @@ pub mod simulation;
 pub mod snapshots;
 pub mod soak;
 mod time;
+pub use synod_types::test_accounts as accounts;

@@ -2,18 +2,13 @@
 
 use synod_types::codec;
 use synod_types::hash::{sha256, sha256_each};
+use synod_types::proof::account::ACCOUNT_TAG;
+pub use synod_types::proof::account::{account_key, account_value};
 use synod_types::{Address, B256, Height};
 
 use super::stored::or_stop;
 use super::{Account, AccountChange, Diff, Entries, Record, RecordChange, RecordKey, System, View};
 use crate::trie::{Change, Leaf, Trie};
-
-const ACCOUNT_TAG: &[u8] = b"synod/state/account/v1";
-
-/// An account's key.
-pub fn account_key(address: &Address) -> B256 {
-    sha256(&[ACCOUNT_TAG, address.as_slice()])
-}
 
 /// A storage slot's key.
 pub fn slot_key(address: &Address, slot: &B256) -> B256 {
@@ -28,11 +23,6 @@ pub fn reward_key(height: Height) -> B256 {
 /// The system record's key.
 pub fn system_key() -> B256 {
     sha256(&[b"synod/state/system/v1"])
-}
-
-/// The hash of an account's value, or `None` for the empty account, which has no leaf.
-pub fn account_value(account: &Account) -> Option<B256> {
-    (!account.is_empty()).then(|| sha256(&[&account.to_leaf_bytes()]))
 }
 
 /// The hash of a record's value.

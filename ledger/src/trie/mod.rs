@@ -20,16 +20,18 @@
 mod batch;
 mod bulk;
 pub(crate) mod cold;
-mod hash;
 #[cfg(test)]
 mod naive;
 pub mod proof;
 mod shape;
 pub mod spine;
 
+#[doc(inline)]
 pub use hash::empty_root;
 pub use proof::{Proof, ProofError};
 use synod_types::B256;
+use synod_types::proof::hash;
+use synod_types::proof::hash::bit;
 
 /// The change of one key: the hash of its new value, or `None` to remove it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -156,11 +158,6 @@ impl Trie {
             + self.leaves.capacity() * size_of::<Leaf>()
             + (self.free_nodes.capacity() + self.free_leaves.capacity()) * size_of::<u32>()
     }
-}
-
-/// Bit `depth` of a key, the most significant first.
-fn bit(key: &B256, depth: u8) -> usize {
-    usize::from(key.0[usize::from(depth / 8)] >> (7 - depth % 8) & 1)
 }
 
 /// The first bit in which two different keys differ.

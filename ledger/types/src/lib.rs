@@ -14,6 +14,7 @@
 //! - [`committee`]: the members by epoch, and how one committee follows another.
 //! - [`rules`]: the rules that a committee can change, and who may take part.
 //! - [`number`]: separate types for heights, slots, epochs, gas and times.
+//! - [`proof`]: proofs against the roots of a block. [`test_accounts`]: the accounts that test networks fund.
 //! - [`hostile`]: hostile inputs for the tests of every crate.
 
 pub mod address;
@@ -31,9 +32,11 @@ pub mod keys;
 mod median;
 pub mod mutant;
 pub mod number;
+pub mod proof;
 pub mod receipt;
 pub mod rules;
 pub mod signature;
+pub mod test_accounts;
 pub mod transaction;
 #[doc(hidden)]
 pub mod version;

@@ -9,10 +9,10 @@
 
 use std::sync::LazyLock;
 
+use crate::B256;
+use crate::hash::words::INITIAL_STATE;
+use crate::hash::{digest_of, sha256};
 use sha2::block_api::compress256;
-use synod_types::B256;
-use synod_types::hash::words::INITIAL_STATE;
-use synod_types::hash::{digest_of, sha256};
 
 const INNER_TAG: &[u8] = b"synod/trie/inner/v1";
 const LEAF_TAG: &[u8] = b"synod/trie/leaf/v1";
@@ -25,27 +25,32 @@ static INNER: LazyLock<[[u32; 8]; 256]> =
 static LEAF: LazyLock<[u32; 8]> = LazyLock::new(|| midstate(LEAF_TAG, 0));
 
 /// The midstates of inner nodes, fetched once for a batch.
-pub(super) fn inner_midstates() -> &'static [[u32; 8]; 256] {
+#[inline]
+pub fn inner_midstates() -> &'static [[u32; 8]; 256] {
     &INNER
 }
 
 /// The midstate of leaves.
-pub(super) fn leaf_midstate() -> [u32; 8] {
+#[inline]
+pub fn leaf_midstate() -> [u32; 8] {
     *LEAF
 }
 
 /// An inner node that splits at bit `depth`. The hash covers the depth and both children, in order.
-pub(super) fn inner_hash(depth: u8, left: &B256, right: &B256) -> B256 {
+#[inline]
+pub fn inner_hash(depth: u8, left: &B256, right: &B256) -> B256 {
     compress(INNER[usize::from(depth)], &joined(left, right))
 }
 
 /// A leaf. The hash covers the whole key and the hash of the value.
-pub(super) fn leaf_hash(key: &B256, value_hash: &B256) -> B256 {
+#[inline]
+pub fn leaf_hash(key: &B256, value_hash: &B256) -> B256 {
     compress(*LEAF, &joined(key, value_hash))
 }
 
 /// Two hashes as the 64 bytes of one block.
-pub(super) fn joined(first: &B256, second: &B256) -> [u8; 64] {
+#[inline]
+pub fn joined(first: &B256, second: &B256) -> [u8; 64] {
     let mut content = [0; 64];
     content[..32].copy_from_slice(first.as_slice());
     content[32..].copy_from_slice(second.as_slice());
@@ -58,9 +63,16 @@ pub fn empty_root() -> B256 {
 }
 
 /// One compression of `content` under `state`.
-pub(super) fn compress(mut state: [u32; 8], content: &[u8; 64]) -> B256 {
+#[inline]
+pub fn compress(mut state: [u32; 8], content: &[u8; 64]) -> B256 {
     compress256(&mut state, std::slice::from_ref(content));
     digest_of(state)
+}
+
+/// Bit `depth` of a key, the most significant first.
+#[inline]
+pub fn bit(key: &B256, depth: u8) -> usize {
+    usize::from(key.0[usize::from(depth / 8)] >> (7 - depth % 8) & 1)
 }
 
 fn midstate(tag: &[u8], depth: u8) -> [u32; 8] {

@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use crate::SecretKey;
+use crate::address::address_of;
+use crate::amount::SYN;
+use crate::hash::sha256;
 use alloy_primitives::{Address, U256, address};
-use synod_types::SecretKey;
-use synod_types::address::address_of;
-use synod_types::amount::SYN;
-use synod_types::hash::sha256;
 
 /// The number of `devN` accounts.
 pub const DEV_ACCOUNTS: u8 = 10;
@@ -68,9 +68,6 @@ mod tests {
         assert_eq!(funded().len(), 20);
         let (name, address) = dev_accounts().swap_remove(0);
         assert_eq!(name, "dev0");
-        assert_eq!(
-            synod_types::address::format_address(&address),
-            "0xCae9A72D31695F0D84FD1080CfCc1E6FC71d9883"
-        );
+        assert_eq!(crate::address::format_address(&address), "0xCae9A72D31695F0D84FD1080CfCc1E6FC71d9883");
     }
 }

@@ -1,0 +1,6 @@
+//! Proofs against the roots in a block's commitment. Checking them needs no ledger.
+
+pub mod account;
+#[doc(hidden)]
+pub mod hash;
+pub mod path;
