@@ -6,21 +6,15 @@ mod choice;
 mod client;
 mod commands;
 mod context;
-mod contract;
-mod date;
 mod duration;
-mod failure;
 mod genesis;
 #[cfg(test)]
 mod hint_tests;
-mod home;
 mod output;
 mod progress;
 mod reader;
 mod review;
 mod rules;
-mod suggest;
-mod table;
 mod usage;
 mod wallet;
 
@@ -29,6 +23,8 @@ use std::process::ExitCode;
 use std::sync::LazyLock;
 
 use clap::{Args, CommandFactory, Parser, Subcommand};
+use synod_client::failure;
+use synod_wallet::{contract, date, home, suggest, table};
 
 use crate::client::access::Access;
 use crate::context::Context;

@@ -3,20 +3,16 @@
 //! With `--json` stdout carries one bare object (or one object a line for streams) and stderr nothing but
 //! an error object. Colours and spinners appear only on a terminal, and never where `NO_COLOR` is set.
 
-use std::borrow::Cow;
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 
 use serde::Serialize;
-pub(crate) use synod_api::shell::shell_word;
-pub(crate) use synod_files::escape::{in_quotes, shown};
+use synod_client::observer::{self, Observer};
 use synod_files::escape::{shown_json, shown_lines};
+pub(crate) use synod_wallet::text::{briefly, count, in_quotes, shell_word, shown};
 
 use crate::failure::{Failure, Outcome};
 use crate::progress::Progress;
-
-/// How many characters of a long name are shown.
-const BRIEF: usize = 50;
 
 /// The output of one run: JSON or text, coloured or plain.
 #[derive(Debug, Clone, Copy)]
@@ -128,6 +124,20 @@ impl Output {
     }
 }
 
+impl Observer for Output {
+    fn note(&self, note: &dyn Display) {
+        Self::note(self, note);
+    }
+
+    fn warning(&self, warning: &dyn Display) {
+        Self::warning(self, warning);
+    }
+
+    fn progress(&self, message: &str) -> Box<dyn observer::Progress> {
+        Box::new(Self::progress(self, message))
+    }
+}
+
 /// As `writeln!`, for a line with texts from a node or a file: they cannot add another line.
 macro_rules! row {
     ($formatter:expr, $($text:tt)*) => {
@@ -136,25 +146,7 @@ macro_rules! row {
 }
 pub(crate) use row;
 
-/// A number with its noun: `1 node`, `4 nodes`.
-pub(crate) fn count(number: impl Into<u64>, thing: &str) -> String {
-    match number.into() {
-        1 => format!("1 {thing}"),
-        number => format!("{number} {thing}s"),
-    }
-}
-
-/// A name as [`shown`], cut to a length that fits into one line of a terminal: a name with many spaces could otherwise
-/// fill that line and forge the next one.
-pub(crate) fn briefly(text: &str) -> Cow<'_, str> {
-    let shown = shown(text);
-    match shown.char_indices().nth(BRIEF) {
-        Some((end, _)) => Cow::Owned(format!("{}…", &shown[..end])),
-        None => shown,
-    }
-}
-
-/// The same for a name in a list: quoted if it has spaces or commas, which could make two names of it.
+/// A name in a list: quoted if it has spaces or commas, which could make two names of it.
 pub(crate) fn quoted(name: &str) -> String {
     let is_one_word = name.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter));
     if is_one_word { name.to_owned() } else { in_quotes(name) }

@@ -4,10 +4,7 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use crate::output::{count, shown};
-
-/// The characters of a bar.
-const BAR: u64 = 24;
+use crate::output::shown;
 
 /// A running spinner; it disappears when dropped.
 #[derive(Debug)]
@@ -37,26 +34,14 @@ impl Progress {
     }
 }
 
-/// A message with a bar: `████░░░░ 2 of 4 rows`.
-pub(crate) fn bar(done: u64, all: u64, thing: &str) -> String {
-    let full = (done.min(all) * BAR / all.max(1)) as usize;
-    format!("{}{} {done} of {}", "█".repeat(full), "░".repeat(BAR as usize - full), count(all, thing))
+impl synod_client::observer::Progress for Progress {
+    fn say(&self, message: &str) {
+        Self::say(self, message);
+    }
 }
 
 impl Drop for Progress {
     fn drop(&mut self) {
         self.0.finish_and_clear();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_bar_fills_and_never_overflows() {
-        assert_eq!(bar(0, 4, "block"), format!("{} 0 of 4 blocks", "░".repeat(24)));
-        assert_eq!(bar(1, 4, "block"), format!("{}{} 1 of 4 blocks", "█".repeat(6), "░".repeat(18)));
-        assert_eq!(bar(7, 5, "row"), format!("{} 7 of 5 rows", "█".repeat(24)));
     }
 }

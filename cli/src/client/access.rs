@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use clap::Args;
-use synod_api::client::{Credentials, Roots, TlsError, Url};
+use synod_api::client::{Credentials, Roots, Url};
+use synod_client::node::denial::exposed;
 use synod_node::files;
 use zeroize::Zeroizing;
 
-use crate::failure::{Exit, Failure, Outcome};
+use crate::failure::{Failure, Outcome};
 
 /// The most bytes of a file of tokens, and of one of certificates. Debian's has 200 KiB of those.
 const TOKENS_LIMIT: usize = 64 * 1024;
@@ -66,6 +67,12 @@ impl Access {
     }
 }
 
+impl synod_client::node::Authorize for Access {
+    fn authorize(&self, url: Url) -> Outcome<Url> {
+        self.apply(url)
+    }
+}
+
 /// Containers and shells pass an unset variable as an empty one.
 fn given(value: Option<&OsString>) -> Option<PathBuf> {
     value.filter(|value| !value.is_empty()).map(PathBuf::from)
@@ -110,35 +117,4 @@ fn line_of(line: &str) -> Option<Line> {
         }
         _ => None,
     }
-}
-
-/// The failure for a token that would cross a network unencrypted.
-pub(super) fn exposed(url: &Url) -> Failure {
-    Failure::usage("token_over_http", format!("no token is sent to {url}: others could read it on the way"))
-        .hint("use the https:// address of the node's proxy, or an SSH tunnel to 127.0.0.1")
-}
-
-/// The failure for HTTP 401.
-pub(super) fn unauthorized(url: &Url) -> Failure {
-    match url.has_credentials() {
-        true => Failure::failed("unauthorized", format!("the node at {url} does not accept the token"))
-            .hint("it is mistyped, withdrawn, or another node's; the node's operator makes one with `synod node token NAME`"),
-        false => Failure::failed("unauthorized", format!("the node at {url} demands a token"))
-            .hint("name a file with yours: --rpc-token-file FILE; the node's operator makes one with `synod node token NAME`"),
-    }
-}
-
-/// The failure for a handshake that failed.
-pub(super) fn insecure(url: &Url, error: &TlsError) -> Failure {
-    let hint = match error {
-        TlsError::UnknownAuthority => "name the proxy's certificate, or that of its authority: --rpc-ca FILE",
-        TlsError::AuthorityAsServer => {
-            "the proxy needs another one: add `-addext basicConstraints=CA:FALSE` to `openssl req`"
-        }
-        TlsError::Certificate(_) => {
-            "call the proxy by a name in its certificate, or ask for a new certificate"
-        }
-        TlsError::Handshake(_) => "a node itself speaks only http://; https:// needs the port of its proxy",
-    };
-    Failure::new(Exit::Unreachable, "tls", format!("no secure connection to {url}: {error}")).hint(hint)
 }

@@ -7,11 +7,11 @@
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use synod_client::node::INTERRUPTED;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::failure::Exit;
 
-static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 static ARMED: Once = Once::new();
 
 /// The flag; true after a signal.

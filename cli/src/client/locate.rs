@@ -7,31 +7,13 @@ use super::access::Access;
 use crate::failure::{Failure, Outcome};
 use crate::home::Home;
 use synod_api::client::Url;
+pub(crate) use synod_client::node::Located;
 
 /// The node to ask when nothing names one.
 const DEFAULT_URL: &str = "http://127.0.0.1:8545";
 
 /// Numbers from here on are ports of this machine; smaller ones are numbers of local nodes.
 const FIRST_PORT: u16 = 1024;
-
-/// A node's address, and the hint to print when nothing answers there.
-#[derive(Debug, Clone)]
-pub(crate) struct Located {
-    /// Its address.
-    pub(crate) url: Url,
-    /// How to get a node to answer there.
-    pub(crate) how_to_start: String,
-}
-
-impl Located {
-    /// The same with its token and its authorities.
-    ///
-    /// # Errors
-    /// As [`Access::apply`].
-    pub(crate) fn with(self, access: &Access) -> Outcome<Self> {
-        Ok(Self { url: access.apply(self.url)?, ..self })
-    }
-}
 
 /// The part of the test network's `endpoints.json` that this command reads.
 #[derive(Debug, Deserialize)]

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each package's folder and name, with the packages of ours that it may depend on. Names are without `synod-`.
-const PACKAGES: [(&str, &str, &str); 16] = [
+const PACKAGES: [(&str, &str, &str); 18] = [
     ("ledger/types", "types", ""),
     ("ledger/hostile", "hostile", "types"),
     ("ledger/log", "log", "types"),
@@ -21,8 +21,10 @@ const PACKAGES: [(&str, &str, &str); 16] = [
     ("node/network", "network", "types"),
     ("node/pool", "pool", "types vm consensus-core api files"),
     ("node", "node", "types vm ledger consensus-core api files miner network pool"),
-    ("testnet", "testnet", "types ledger consensus api files node"),
-    ("cli", "cli", "types vm ledger consensus api files node testnet"),
+    ("cli/client", "client", "types consensus-core api files"),
+    ("cli/wallet", "wallet", "types api files client"),
+    ("testnet", "testnet", "types ledger consensus api files node client"),
+    ("cli", "cli", "types vm ledger consensus api files node testnet client wallet"),
 ];
 
 fn root() -> PathBuf {

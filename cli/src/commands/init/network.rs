@@ -46,7 +46,7 @@ pub(super) struct NetworkOptions {
     #[arg(long, value_name = "FILE")]
     pub(super) alloc_file: Option<PathBuf>,
     /// The decimal mark of that table, if its amounts do not show it
-    #[arg(long, value_enum, ignore_case = true, value_name = "MARK", requires = "alloc_file")]
+    #[arg(long, value_parser = crate::wallet::values::mark(), ignore_case = true, value_name = "MARK", requires = "alloc_file")]
     decimal: Option<crate::table::Mark>,
     /// Intended seconds between blocks [default: 30]
     #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=86_400))]

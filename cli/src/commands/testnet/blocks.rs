@@ -20,11 +20,11 @@ use crate::client::{Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shown};
-use crate::progress::bar;
 use crate::wallet::accounts;
 use crate::wallet::draft;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::outbox::Record;
+use crate::wallet::text::bar;
 
 /// The most blocks of one command.
 const MOST: u64 = 100_000;

@@ -39,7 +39,7 @@ pub(crate) struct Import {
     /// The kind of account [default: native]
     ///
     /// Choose `ethereum` for words and private keys from MetaMask and other Ethereum tools.
-    #[arg(long, value_enum, ignore_case = true)]
+    #[arg(long, value_parser = crate::wallet::values::kind(), ignore_case = true)]
     kind: Option<Kind>,
     /// The number of the account to derive from the words
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..1 << 31))]

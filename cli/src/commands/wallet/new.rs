@@ -28,7 +28,7 @@ pub(crate) struct New {
     /// The account's name: a to z, 0 to 9 and -, beginning with a letter
     name: String,
     /// The kind of account
-    #[arg(long, value_enum, ignore_case = true, default_value_t)]
+    #[arg(long, value_parser = crate::wallet::values::kind(), ignore_case = true, default_value = "native")]
     kind: Kind,
     /// A note about the account
     #[arg(long, value_name = "TEXT")]

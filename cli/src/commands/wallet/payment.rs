@@ -28,7 +28,7 @@ use crate::wallet::token::{Token, TokenAmount};
 #[derive(Debug, Clone, Args)]
 pub(crate) struct WaitOptions {
     /// How long to wait
-    #[arg(long, value_enum, ignore_case = true, default_value_t = Wait::Included)]
+    #[arg(long, value_parser = crate::wallet::values::wait(), ignore_case = true, default_value = "included")]
     pub(crate) wait: Wait,
     /// Give up with exit code 5 after this many seconds without progress
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = crate::duration::seconds::<u64>(1..=86_400))]

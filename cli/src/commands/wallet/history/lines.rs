@@ -4,12 +4,12 @@ use synod_api::types::{HistoryItem, HistoryKind, PoolEntry};
 use synod_types::amount::format_syn;
 use synod_types::{Address, U256};
 
-use super::book::Book;
 use crate::amount::decimal;
 use crate::commands::wallet::payment::depth_words;
 use crate::date;
 use crate::failure::Outcome;
 use crate::output::{briefly, in_quotes, shown};
+use crate::wallet::statement::book::Book;
 
 /// The width of a date with its time zone, and of an amount's number.
 const WHEN: usize = 20;

@@ -2,11 +2,7 @@
 //! [`statement`] for spreadsheets. [`book`] has the names and notes for both. A statement takes its [`blocks`] from
 //! its period, and its [`rows`] from the history and the balances.
 
-mod blocks;
-mod book;
 mod lines;
-mod rows;
-mod statement;
 
 use std::fmt;
 
@@ -16,7 +12,6 @@ use synod_api::types::{HistoryItem, HistoryKinds, HistoryPage, PoolEntry};
 use synod_types::address::format_address;
 use synod_types::{Address, Height};
 
-use self::book::Book;
 use crate::client::{Node, Settle};
 use crate::context::Context;
 use crate::date::{self, Period};
@@ -24,10 +19,8 @@ use crate::failure::{Failure, Outcome};
 use crate::output::shell_word;
 use crate::table::Mark;
 use crate::wallet::pages::{PAGE, Pages};
-
-/// The warning for a node that lists only transactions.
-const OF_AN_EARLIER_RELEASE: &str = "this node is of an earlier release, so the history may lack items: payments by \
-                                     contracts, rewards, the genesis, and tokens";
+use crate::wallet::statement::book::Book;
+use crate::wallet::statement::{self, OF_AN_EARLIER_RELEASE};
 
 /// List the payments from and to an account, newest first; or write its statement
 ///
@@ -56,7 +49,7 @@ pub(crate) struct History {
     #[arg(long, value_name = "DATE", value_parser = date::period)]
     until: Option<Period>,
     /// The decimal mark of the table; with a comma, semicolons separate the cells [default: point]
-    #[arg(long, value_enum, ignore_case = true, value_name = "MARK", requires = "csv")]
+    #[arg(long, value_parser = crate::wallet::values::mark(), ignore_case = true, value_name = "MARK", requires = "csv")]
     decimal: Option<Mark>,
 }
 
@@ -88,11 +81,16 @@ impl History {
             return Err(Failure::usage("usage", "--csv and --json are two formats: choose one"));
         }
         let session = context.session()?;
-        let mut book = Book::open(context, &session, session.names.account(&self.account)?)?;
+        let mut book =
+            Book::open(&context.wallet()?, &context.output, &session, session.names.account(&self.account)?)?;
         let mut warnings = Vec::from_iter(session.lag());
         warnings.iter().for_each(|warning| context.output.warning(warning));
         if self.csv {
-            return statement::write(context, &mut book, &period, self.decimal.unwrap_or(Mark::Point));
+            let statement =
+                statement::make(&context.output, &mut book, &period, self.decimal.unwrap_or(Mark::Point))?;
+            context.output.text(&statement.csv);
+            statement.warnings.iter().for_each(|warning| context.output.warning(warning));
+            return Ok(());
         }
         let address = book.of.address;
         let mut pages = Pages::new(&session.node, address, HistoryKinds::All, self.cursor.clone());

@@ -69,7 +69,7 @@ pub(crate) struct Pay {
     #[arg(long, value_name = "TOKEN")]
     token: Option<String>,
     /// The file's decimal mark, if its amounts do not show it
-    #[arg(long, value_enum, ignore_case = true, value_name = "MARK")]
+    #[arg(long, value_parser = crate::wallet::values::mark(), ignore_case = true, value_name = "MARK")]
     decimal: Option<Mark>,
     /// Stop after the summary, and pay nothing
     #[arg(long)]

@@ -14,11 +14,11 @@ use crate::client::{CallError, Settle, refused};
 use crate::commands::wallet::trial::{payment_gas, request_for, token_gas, token_warning};
 use crate::contract::book::Directory;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::progress::bar;
 use crate::table::{Faults, ranges};
 use crate::wallet::draft::no_expiry;
 use crate::wallet::list::{Entry, List};
 use crate::wallet::names::Account;
+use crate::wallet::text::bar;
 use crate::wallet::token::Token;
 
 impl Paying<'_> {

@@ -1,0 +1,44 @@
+//! The wallet's enums as values of flags.
+
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+
+use super::delivery::Wait;
+use super::mnemonic::Kind;
+use crate::table::Mark;
+
+pub(crate) fn wait() -> impl TypedValueParser<Value = Wait> {
+    one_of([Wait::Submitted, Wait::Included, Wait::Final], |wait| match wait {
+        Wait::Submitted => PossibleValue::new("submitted").help("Until a node holds it"),
+        Wait::Included => PossibleValue::new("included").help("Until it is in a block"),
+        Wait::Final => {
+            PossibleValue::new("final").help("Until its block is final, or settled under proof of work")
+        }
+    })
+}
+
+pub(crate) fn kind() -> impl TypedValueParser<Value = Kind> {
+    one_of([Kind::Native, Kind::Ethereum], |kind| match kind {
+        Kind::Native => {
+            PossibleValue::new("native").help("Synod's own, with ed25519 keys: m/44'/501'/INDEX'")
+        }
+        Kind::Ethereum => {
+            PossibleValue::new("ethereum").help("As in MetaMask, with secp256k1 keys: m/44'/60'/0'/0/INDEX")
+        }
+    })
+}
+
+pub(crate) fn mark() -> impl TypedValueParser<Value = Mark> {
+    one_of([Mark::Point, Mark::Comma], |mark| match mark {
+        Mark::Point => PossibleValue::new("point").alias(".").help("1,234.50"),
+        Mark::Comma => PossibleValue::new("comma").alias(",").help("1.234,50"),
+    })
+}
+
+fn one_of<T: Copy + Send + Sync + 'static, const N: usize>(
+    all: [T; N],
+    word: fn(T) -> PossibleValue,
+) -> impl TypedValueParser<Value = T> {
+    PossibleValuesParser::new(all.map(word)).map(move |text| {
+        all.into_iter().find(|one| word(*one).matches(&text, true)).expect("clap has found it")
+    })
+}

@@ -1,0 +1,235 @@
+//! Reads a function or an event from its signature or its Solidity declaration, as copied from a source or an
+//! explorer.
+//!
+//! ```text
+//! transfer(address,uint)
+//! function total() external view returns (uint256)
+//! function pay(address payable to, Kind kind) public virtual onlyOwner payable {
+//! ```
+//!
+//! A type that the source declares itself (`Kind`, `IERC20`) is recognised if the interface names it.
+
+use alloy_json_abi::{AbiItem, EventParam, Function, InternalType, Param};
+
+use super::nesting::{self, DEEPEST};
+
+/// A declaration. Types are in their full form: `uint256` for `uint`.
+#[derive(Debug, PartialEq)]
+pub struct Declaration<'a> {
+    /// The function's name, or the event's.
+    pub name: &'a str,
+    inputs: Vec<Declared<'a>>,
+    outputs: Vec<Declared<'a>>,
+    mutability: &'static str,
+}
+
+#[derive(Debug, PartialEq)]
+struct Declared<'a> {
+    kind: String,
+    name: &'a str,
+}
+
+/// Words between a parameter's type and its name.
+const PLACES: [&str; 5] = ["memory", "calldata", "storage", "indexed", "payable"];
+const MUTABILITIES: [(&str, &str); 4] =
+    [("view", "view"), ("pure", "pure"), ("payable", "payable"), ("constant", "view")];
+
+impl<'a> Declaration<'a> {
+    /// Reads `text`; `None` when it has no list of parameters, or is not a declaration.
+    pub fn read(text: &'a str) -> Option<Self> {
+        let text = text.trim();
+        let text = ["function ", "event "].iter().find_map(|word| text.strip_prefix(word)).unwrap_or(text);
+        let text = text.split(['{', ';']).next().filter(|text| nesting::of_text(text) <= DEEPEST)?;
+        let name = text[..text.find('(')?].trim();
+        let is_name = |letter: char| letter.is_ascii_alphanumeric() || "_$".contains(letter);
+        if name.is_empty() || !name.chars().all(is_name) {
+            return None;
+        }
+        let (inputs, rest) = brackets(&text[text.find('(')?..])?;
+        let (attributes, outputs) = match rest.split_once("returns") {
+            Some((attributes, outputs)) => (attributes, brackets(outputs.trim_start())?.0),
+            None => match rest.trim_start_matches([' ', ':']).starts_with('(') {
+                true => ("", brackets(rest.trim_start_matches([' ', ':']))?.0),
+                false => (rest, ""),
+            },
+        };
+        let words = || attributes.split(|letter: char| !is_name(letter));
+        let mutability = MUTABILITIES.iter().find(|(word, _)| words().any(|one| one == *word));
+        Some(Self {
+            name,
+            inputs: list(inputs)?,
+            outputs: list(outputs)?,
+            mutability: mutability.map_or("", |(_, whole)| whole),
+        })
+    }
+
+    /// Whether a function has these parameters.
+    pub fn is_of(&self, function: &Function) -> bool {
+        let types =
+            function.inputs.iter().map(|param: &Param| (param.selector_type(), param.internal_type()));
+        self.fits(types)
+    }
+
+    /// Whether an event has these parameters.
+    pub fn is_of_event(&self, inputs: &[EventParam]) -> bool {
+        self.fits(inputs.iter().map(|param| (param.selector_type(), param.internal_type())))
+    }
+
+    fn fits<'p, T: AsRef<str>>(
+        &self,
+        mut types: impl ExactSizeIterator<Item = (T, Option<&'p InternalType>)>,
+    ) -> bool {
+        types.len() == self.inputs.len()
+            && self.inputs.iter().all(|input| {
+                let is_same = |(whole, internal): (T, Option<&InternalType>)| {
+                    whole.as_ref() == input.kind || internal.is_some_and(|one| is_called(one, &input.kind))
+                };
+                types.next().is_some_and(is_same)
+            })
+    }
+
+    /// The declared function, for a contract without a known interface.
+    pub fn function(&self) -> Option<Function> {
+        let params = |list: &[Declared<'_>]| {
+            list.iter()
+                .map(|one| format!("{} {}", one.kind, one.name).trim_end().to_owned())
+                .collect::<Vec<_>>()
+                .join(",")
+        };
+        let mut whole = format!("function {}({}) {}", self.name, params(&self.inputs), self.mutability);
+        if !self.outputs.is_empty() {
+            whole += &format!(" returns ({})", params(&self.outputs));
+        }
+        match AbiItem::parse(whole.trim_end()) {
+            Ok(AbiItem::Function(function)) => Some(function.into_owned()),
+            _ => None,
+        }
+    }
+}
+
+/// Whether `written` is the type's name in the source, with or without the contract that declares it.
+fn is_called(internal: &InternalType, written: &str) -> bool {
+    let name = match internal {
+        InternalType::AddressPayable(_) => return false,
+        InternalType::Contract(name) => name,
+        InternalType::Enum { ty, .. } | InternalType::Struct { ty, .. } | InternalType::Other { ty, .. } => {
+            ty
+        }
+    };
+    written.rsplit('.').next() == Some(name)
+}
+
+/// The text between the first bracket and its partner, and the text after it.
+fn brackets(text: &str) -> Option<(&str, &str)> {
+    let mut open = 0_usize;
+    for (at, letter) in text.char_indices() {
+        match letter {
+            '(' => open += 1,
+            ')' => open = open.checked_sub(1)?,
+            _ => {}
+        }
+        if open == 0 {
+            return text.starts_with('(').then(|| (&text[1..at], &text[at + 1..]));
+        }
+    }
+    None
+}
+
+fn list(text: &str) -> Option<Vec<Declared<'_>>> {
+    if text.trim().is_empty() {
+        return Some(Vec::new());
+    }
+    let (mut parts, mut open, mut from) = (Vec::new(), 0_usize, 0);
+    for (at, letter) in text.char_indices() {
+        match letter {
+            '(' => open += 1,
+            ')' => open = open.checked_sub(1)?,
+            ',' if open == 0 => {
+                parts.push(&text[from..at]);
+                from = at + 1;
+            }
+            _ => {}
+        }
+    }
+    parts.push(&text[from..]);
+    parts.into_iter().map(parameter).collect()
+}
+
+/// `uint[] memory amounts`, `(address,uint) order`
+fn parameter(text: &str) -> Option<Declared<'_>> {
+    let text = text.trim();
+    let tuple = text.strip_prefix("tuple").unwrap_or(text);
+    let (kind, rest) = if tuple.starts_with('(') {
+        let (members, rest) = brackets(tuple)?;
+        let members: Vec<String> = list(members)?.into_iter().map(|member| member.kind).collect();
+        let end = rest.find(|letter: char| !"[]0123456789".contains(letter)).unwrap_or(rest.len());
+        (format!("({}){}", members.join(","), &rest[..end]), &rest[end..])
+    } else {
+        let end = text.find(char::is_whitespace).unwrap_or(text.len());
+        let (base, lists) = text[..end].split_at(text[..end].find('[').unwrap_or(end));
+        let base = match base {
+            "" => return None,
+            "uint" => "uint256",
+            "int" => "int256",
+            "byte" => "bytes1",
+            other => other,
+        };
+        (format!("{base}{lists}"), &text[end..])
+    };
+    let name = rest.split_whitespace().find(|word| !PLACES.contains(word)).unwrap_or_default();
+    Some(Declared { kind, name })
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    fn signature(text: &str) -> Option<String> {
+        Some(Declaration::read(text)?.function()?.signature_with_outputs())
+    }
+
+    #[test]
+    fn what_solidity_declares_becomes_a_signature() {
+        for (text, whole) in [
+            ("f()", "f()()"),
+            ("f(uint)", "f(uint256)()"),
+            ("f( uint , int[] , byte[2][] )", "f(uint256,int256[],bytes1[2][])()"),
+            ("until() view returns (uint)", "until()(uint256)"),
+            ("function until() external view returns (uint256);", "until()(uint256)"),
+            ("balanceOf(address owner)(uint balance)", "balanceOf(address)(uint256)"),
+            ("function pay(address payable to, string memory why) public payable", "pay(address,string)()"),
+            (
+                "function take(uint[] calldata ids) external onlyRole(ADMIN) nonReentrant returns (bool) {",
+                "take(uint256[])(bool)",
+            ),
+            ("order((address,uint)[] orders, tuple(uint a) b)", "order((address,uint256)[],(uint256))()"),
+        ] {
+            assert_eq!(signature(text).as_deref(), Some(whole), "{text}");
+        }
+        for text in ["", "f", "f(", "f(,)", "(uint)", "a b(uint)", "f(uint) returns bool"] {
+            assert_eq!(signature(text), None, "{text}");
+        }
+        let payable = Declaration::read("deposit(uint256) payable").unwrap().function().unwrap();
+        assert_eq!(payable.state_mutability, alloy_json_abi::StateMutability::Payable);
+    }
+
+    #[test]
+    fn a_sources_own_types_are_known_from_the_interface() {
+        let input = |kind: &str, internal: &str| serde_json::json!({"name": "", "type": kind, "internalType": internal});
+        let function = serde_json::json!({"type": "function", "name": "set", "outputs": [], "stateMutability": "view",
+            "inputs": [input("uint8", "enum Box.Kind"), input("address", "contract IERC20"), input("uint256", "uint256")]});
+        let function: Function = serde_json::from_value(function).unwrap();
+        for text in [
+            "set(Kind kind, IERC20 token, uint amount)",
+            "set(Box.Kind,IERC20,uint256)",
+            "set(uint8,address,uint)",
+        ] {
+            assert!(Declaration::read(text).unwrap().is_of(&function), "{text}");
+        }
+        for text in ["set(Kind,IERC20)", "set(Sort,IERC20,uint256)", "set(uint256,address,uint256)", "set()"]
+        {
+            assert!(!Declaration::read(text).unwrap().is_of(&function), "{text}");
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Dates and times, always in UTC.
+
+use std::ops::Range;
+
+use jiff::civil::{Date, DateTime};
+use jiff::tz::Offset;
+use jiff::{Span, Timestamp, ToSpan};
+use synod_types::UnixMillis;
+
+/// A month, a day or a second, in milliseconds since 1970.
+pub type Period = Range<i64>;
+
+/// Reads `2026-03`, `2026-03-31`, `2026-03-31 14:30` or `2026-03-31T14:30:00+02:00`.
+///
+/// # Errors
+/// For any other form: `01/02/2026` is one day in London and another in New York.
+pub fn period(text: &str) -> Result<Period, String> {
+    let text = text.trim().trim_end_matches("UTC").trim_end();
+    let lasting = |start: DateTime, length: Span| {
+        let millis = |time| Some(Offset::UTC.to_timestamp(time).ok()?.as_millisecond());
+        Some(millis(start)?..millis(start.checked_add(length).ok()?)?)
+    };
+    let from_day = |text: &str, length| lasting(text.parse::<Date>().ok()?.into(), length);
+    let period = match (text.len(), text.parse::<Timestamp>()) {
+        _ if text.as_bytes().get(4) != Some(&b'-') => None,
+        (_, Ok(time)) => Some(time.as_millisecond()..time.as_millisecond() + millis_of_last_unit(text)),
+        (7, _) => from_day(&format!("{text}-01"), 1.month()),
+        (10, _) => from_day(text, 1.day()),
+        _ => text.parse().ok().and_then(|time| lasting(time, millis_of_last_unit(text).milliseconds())),
+    };
+    period.ok_or_else(|| {
+        "write a day as 2026-03-31, a month as 2026-03, or a time as \"2026-03-31 14:30\", in UTC".to_owned()
+    })
+}
+
+/// The length of the hour, the minute or the second with which a time ends, before its zone.
+fn millis_of_last_unit(text: &str) -> i64 {
+    let clock = text.bytes().skip("2026-03-31T".len()).filter(|byte| *byte != b':');
+    match clock.take_while(u8::is_ascii_digit).count() {
+        2 => 3_600_000,
+        4 => 60_000,
+        _ => 1_000,
+    }
+}
+
+/// This machine's time.
+pub fn now() -> UnixMillis {
+    UnixMillis(std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64)
+}
+
+/// A block's time in milliseconds, as periods count them.
+pub fn millis(time: UnixMillis) -> i64 {
+    i64::try_from(time.0).unwrap_or(i64::MAX)
+}
+
+/// `2026-03-31T14:30:05Z`.
+pub fn exact(time: UnixMillis) -> String {
+    written(time, "%Y-%m-%dT%H:%M:%SZ")
+}
+
+/// `2026-03-31 14:30`.
+pub fn brief(time: UnixMillis) -> String {
+    written(time, "%Y-%m-%d %H:%M")
+}
+
+fn written(time: UnixMillis, form: &str) -> String {
+    Timestamp::from_millisecond(millis(time)).unwrap_or(Timestamp::MAX).strftime(form).to_string()
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_period_lasts_to_the_end_of_its_last_unit() {
+        for (text, start, end) in [
+            ("2024-02", "2024-02-01T00:00:00Z", "2024-03-01T00:00:00Z"),
+            ("2026-12-31", "2026-12-31T00:00:00Z", "2027-01-01T00:00:00Z"),
+            ("2026-03-31 14:30 UTC", "2026-03-31T14:30:00Z", "2026-03-31T14:31:00Z"),
+            ("2026-03-31T14:30:05", "2026-03-31T14:30:05Z", "2026-03-31T14:30:06Z"),
+            ("2026-12-31T23:59+01:00", "2026-12-31T22:59:00Z", "2026-12-31T23:00:00Z"),
+            ("2026-12-31 23:59Z", "2026-12-31T23:59:00Z", "2027-01-01T00:00:00Z"),
+            ("2026-03-31T00:30:00+02:00", "2026-03-30T22:30:00Z", "2026-03-30T22:30:01Z"),
+        ] {
+            let period = period(text).unwrap();
+            assert_eq!(
+                [period.start, period.end].map(|time| exact(UnixMillis(time as u64))),
+                [start, end],
+                "{text}"
+            );
+        }
+        for wrong in ["01/02/2026", "31.03.2026", "2026", "20260331", "2026-02-30", "2026-13", "soon", ""] {
+            assert!(period(wrong).is_err(), "{wrong}");
+        }
+    }
+}

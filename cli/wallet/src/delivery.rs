@@ -1,0 +1,439 @@
+//! Takes a signed transaction from its record on disk to a known outcome.
+//!
+//! Submitting and waiting survive a node that is down, a lost answer, and a pool that drops the transaction. A
+//! submission is retried until the node accepts or refuses it, since submitting the same transaction again is
+//! harmless. If the outcome is still unknown at the time-out, it is reported as unknown, never as failed. The
+//! time-out counts from the last progress, so it does not end a wait for depth while blocks arrive.
+
+use std::time::{Duration, Instant};
+
+use synod_api::types::{ErrorCode, TransactionStatus, TransactionStatusView};
+use synod_client::failure::{Exit, Failure, Outcome};
+use synod_client::node::{CallError, Node, Settle, is_ledgers, is_passing, refused};
+use synod_client::observer::{Observer, Progress};
+use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
+use synod_types::{Height, TransactionId};
+
+use super::obstacle::{Advice, Obstacle};
+use super::outbox::{Outbox, Record, Slot};
+use crate::text::shown;
+
+/// Depth at which a block is called safe.
+pub const SAFE_DEPTH: u64 = 6;
+/// How often to ask where a transaction stands.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How long to wait between two attempts to submit.
+const RETRY_EVERY: Duration = Duration::from_millis(300);
+
+/// How long to wait for a payment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Wait {
+    /// Until a node holds it
+    Submitted,
+    /// Until it is in a block
+    Included,
+    /// Until its block is final, or settled under proof of work
+    Final,
+}
+
+/// Delivers one account's transactions through one node.
+#[derive(Debug)]
+pub struct Delivery<'a> {
+    /// The node to submit to.
+    pub node: &'a Node,
+    /// The account's records.
+    pub outbox: &'a Outbox,
+    /// Where to report progress.
+    pub output: &'a dyn Observer,
+    /// How long to wait without progress.
+    pub timeout: Duration,
+    /// How the user can go on waiting.
+    pub rerun: Rerun,
+}
+
+/// What happens if the command runs again after a time-out or Ctrl-C.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rerun {
+    /// It resumes the payment.
+    Resumes,
+    /// It has `--again`, so it would pay once more.
+    PaysAgain,
+    /// It would replace the payment once more.
+    Replaces,
+}
+
+impl Rerun {
+    /// How to wait for the payment with this id.
+    pub fn advice(self, id: TransactionId) -> String {
+        match self {
+            Self::Resumes => {
+                "run the same command again to wait for this payment (it does not pay twice)".to_owned()
+            }
+            Self::PaysAgain => {
+                "run the command without --again to wait for this payment (with --again it pays once more)"
+                    .to_owned()
+            }
+            Self::Replaces => format!("see where it stands with `synod chain tx {id}`"),
+        }
+    }
+}
+
+/// The account's transactions that are in flight.
+#[derive(Debug, Default)]
+pub struct Open {
+    /// The payments that no command has reported, by nonce.
+    pub unreported: Vec<Unreported>,
+    /// The nonce after the highest one in use; 0 if there is none.
+    pub next_nonce: u64,
+}
+
+/// A payment whose command ended before it reported the outcome.
+#[derive(Debug)]
+pub struct Unreported {
+    /// The records of its nonce.
+    pub slot: Slot,
+    /// The record that a block holds, else the newest.
+    pub record: Record,
+    /// The node has pruned the blocks up to this height, and one of them may hold the payment.
+    pub doubt: Option<Height>,
+}
+
+/// The state of a slot, after it was submitted again if necessary.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fate {
+    Pending,
+    Included,
+    Settled,
+    /// No block can include it any more.
+    Void,
+    /// Its nonce is used, and the node cannot tell by which transaction: it lacks the blocks up to this height.
+    Doubtful(Height),
+}
+
+impl Delivery<'_> {
+    /// Brings the outbox up to date with the chain: removes transactions that are settled and reported, and submits
+    /// again those that the node does not know. Call this before you sign anything new.
+    ///
+    /// # Errors
+    /// When the node does not answer, or refuses an earlier transaction.
+    pub fn reconcile(&self) -> Outcome<Open> {
+        let mut open = Open::default();
+        for slot in self.outbox.slots()? {
+            let view = self.look(&slot).settle()?;
+            let fate = match view.status {
+                TransactionStatus::Included if view.settled => Fate::Settled,
+                TransactionStatus::Included => Fate::Included,
+                TransactionStatus::Pending => Fate::Pending,
+                TransactionStatus::Unknown => self.offer_again(&slot)?,
+            };
+            // An earlier release's payment counts as reported once it is in a block.
+            let is_reported = slot.reported().unwrap_or(fate != Fate::Pending);
+            let doubt = if let Fate::Doubtful(base) = fate { Some(base) } else { None };
+            if fate == Fate::Void || is_reported && (fate == Fate::Settled || doubt.is_some()) {
+                self.outbox.remove(&slot.records)?;
+                continue;
+            }
+            open.next_nonce = slot.nonce.saturating_add(1);
+            if !is_reported {
+                let is_included = view.status == TransactionStatus::Included;
+                let record = if is_included { slot.record(view.id) } else { slot.latest() }.clone();
+                open.unreported.push(Unreported { slot, record, doubt });
+            }
+        }
+        Ok(open)
+    }
+
+    /// Submits a new record, and retries until the node accepts or refuses it.
+    ///
+    /// # Errors
+    /// The node's refusal, and then the record is deleted. Exit 5 at the time-out and 130 at Ctrl-C, and then the
+    /// record stays.
+    pub fn submit(&self, record: &Record) -> Outcome<()> {
+        let progress = self.output.progress("submitting");
+        let begun = Instant::now();
+        let mut doubtful = false;
+        loop {
+            match self.node.submit(&record.raw) {
+                Ok(_) => return Ok(()),
+                Err(CallError::Interrupted) => return Err(self.interrupted(record.id)),
+                Err(CallError::Refused(refusal)) if is_passing(refusal.code) => {
+                    progress.say(&shown(&refusal.message));
+                }
+                Err(CallError::Refused(refusal)) if !doubtful => {
+                    self.outbox.remove([record])?;
+                    return Err(match self.doubt(record, refusal.code)? {
+                        Some(base) => outcome_unknown(record.id, base),
+                        None => refused(&refusal),
+                    });
+                }
+                Err(CallError::Refused(refusal)) => return self.after_doubt(record, &refusal),
+                Err(CallError::Denied(failure)) => return Err(self.shut_out(record.id, &failure)),
+                Err(CallError::Unreachable(_)) => progress.say("the node is not reachable; trying again"),
+                Err(CallError::Silent(_)) => {
+                    doubtful = true;
+                    progress.say("no answer; asking again");
+                }
+            }
+            self.pause(begun, RETRY_EVERY, record.id, || self.no_progress(record, 0, false))?;
+        }
+    }
+
+    /// Watches a slot until it has reached the stage `wait`. The result is about the record that the chain included.
+    /// The slot gains the records of a `bump` that runs meanwhile.
+    ///
+    /// # Errors
+    /// Exit 5 at the time-out, 3 when another transaction took the nonce, 130 at Ctrl-C.
+    pub fn watch(&self, slot: &mut Slot, wait: Wait, settled_depth: u64) -> Outcome<TransactionStatusView> {
+        let progress = self.output.progress("waiting for a block");
+        let (mut last_depth, mut last_progress) = (0, Instant::now());
+        let (mut first_tip, mut has_grown) = (None, false);
+        loop {
+            let id = slot.latest().id;
+            let seen = self.look(slot);
+            if let Ok(view) = &seen {
+                has_grown = view.tip_height > *first_tip.get_or_insert(view.tip_height);
+            }
+            match seen {
+                Ok(view) if view.status == TransactionStatus::Included => {
+                    if view.settled || wait <= Wait::Included {
+                        return Ok(view);
+                    }
+                    let depth = view.depth.unwrap_or_default();
+                    if depth != last_depth {
+                        (last_depth, last_progress) = (depth, Instant::now());
+                    }
+                    say_depth(&*progress, &view, settled_depth);
+                }
+                Ok(view) if view.status == TransactionStatus::Pending => {
+                    if wait == Wait::Submitted {
+                        return Ok(view);
+                    }
+                    last_depth = 0;
+                    let reason = view.reason.unwrap_or_else(|| "waiting for a block".to_owned());
+                    progress.say(&format!("{} ({} s)", shown(&reason), last_progress.elapsed().as_secs()));
+                }
+                Ok(_) if self.follow_bump(slot)? => continue,
+                Ok(_) => self.revive(slot, &*progress)?,
+                Err(CallError::Interrupted) => return Err(self.interrupted(id)),
+                Err(CallError::Refused(refusal)) => progress.say(&shown(&refusal.message)),
+                Err(CallError::Denied(failure)) => return Err(self.shut_out(id, &failure)),
+                Err(CallError::Unreachable(_) | CallError::Silent(_)) => {
+                    progress.say("the node does not answer; trying again");
+                }
+            }
+            self.pause(last_progress, LOOK_EVERY, id, || {
+                self.no_progress(slot.latest(), last_depth, has_grown)
+            })?;
+        }
+    }
+
+    /// Where a slot stands: the status of its included record if there is one, else of the latest that the node
+    /// knows, else of the latest.
+    pub fn look(&self, slot: &Slot) -> Result<TransactionStatusView, CallError> {
+        let mut found: Option<TransactionStatusView> = None;
+        for record in slot.records.iter().rev() {
+            let view = self.node.transaction(record.id)?;
+            if view.status == TransactionStatus::Included {
+                return Ok(view);
+            }
+            let better = view.status == TransactionStatus::Pending
+                && found.as_ref().is_none_or(|found| found.status == TransactionStatus::Unknown);
+            if found.is_none() || better {
+                found = Some(view);
+            }
+        }
+        Ok(found.expect("a slot has a record"))
+    }
+
+    /// Adds the records with which another process has raised the payment's fee. Returns whether there are any.
+    fn follow_bump(&self, slot: &mut Slot) -> Outcome<bool> {
+        let stored = self.outbox.slots()?.into_iter().filter(|stored| stored.nonce == slot.nonce);
+        let own = &slot.latest().transaction;
+        let is_bump = |record: &Record| {
+            record.does(own.to, own.value, &own.data)
+                && slot.records.iter().all(|known| known.id != record.id)
+        };
+        let bumps: Vec<Record> = stored.flat_map(|stored| stored.records).filter(is_bump).collect();
+        let has_bumps = !bumps.is_empty();
+        slot.records.extend(bumps);
+        Ok(has_bumps)
+    }
+
+    /// Submits a transaction again that the node does not know.
+    fn offer_again(&self, slot: &Slot) -> Outcome<Fate> {
+        let record = slot.latest();
+        match self.node.submit(&record.raw) {
+            Ok(_) => {
+                self.output.note(&format_args!("submitted an earlier payment again: {}", record.id));
+                Ok(Fate::Pending)
+            }
+            Err(CallError::Refused(refusal)) if self.is_over(record, refusal.code)? => {
+                if let Some(base) = self.doubt(record, refusal.code)? {
+                    return Ok(Fate::Doubtful(base));
+                }
+                let why = shown(&refusal.message);
+                self.output
+                    .note(&format_args!("an earlier payment can no longer be made ({why}): {}", record.id));
+                Ok(Fate::Void)
+            }
+            Err(CallError::Refused(refusal)) if is_ledgers(refusal.code) => {
+                Err(stuck(record, &refused(&refusal)))
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Submits a transaction again that the node no longer knows: its pool or a reorganisation dropped it.
+    fn revive(&self, slot: &Slot, progress: &dyn Progress) -> Outcome<()> {
+        let record = slot.latest();
+        progress.say("the node no longer knows it; submitting again");
+        match self.node.submit(&record.raw) {
+            Err(CallError::Interrupted) => Err(self.interrupted(record.id)),
+            Err(CallError::Refused(refusal)) if self.is_over(record, refusal.code)? => {
+                if let Some(base) = self.doubt(record, refusal.code)? {
+                    return Err(outcome_unknown(record.id, base));
+                }
+                self.outbox.remove(&slot.records)?;
+                Err(lost(record, &refused(&refusal)))
+            }
+            Err(CallError::Refused(refusal)) if is_ledgers(refusal.code) => {
+                Err(stuck(record, &refused(&refusal)))
+            }
+            // A node that does not answer now may do so at the next attempt.
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+
+    /// Handles a refusal after a lost answer: the node may have accepted the earlier attempt.
+    fn after_doubt(&self, record: &Record, refusal: &synod_api::types::Refusal) -> Outcome<()> {
+        let known = self.node.transaction(record.id).settle()?;
+        if known.status != TransactionStatus::Unknown {
+            return Ok(());
+        }
+        if let Some(base) = self.doubt(record, refusal.code)? {
+            return Err(outcome_unknown(record.id, base));
+        }
+        if self.is_over(record, refusal.code)? {
+            self.outbox.remove([record])?;
+            return Err(refused(refusal));
+        }
+        Err(stuck(record, &refused(refusal)))
+    }
+
+    /// Whether this refusal means that the transaction can have no effect any more. A change of the committee has none
+    /// after its epoch, and an account that is not listed could not even cancel it.
+    fn is_over(&self, record: &Record, refusal: ErrorCode) -> Outcome<bool> {
+        if matches!(refusal, ErrorCode::NonceTooLow | ErrorCode::Expired) {
+            return Ok(true);
+        }
+        let is_change = is_ledgers(refusal) && record.transaction.to == Some(COMMITTEE_ADDRESS);
+        match is_change.then(|| SignedChange::from_bytes(&record.transaction.data)) {
+            Some(Ok(signed)) => {
+                let view = self.node.validators().settle()?;
+                Ok(signed.change.epoch.0 < view.epoch.saturating_add(view.ends.into()))
+            }
+            _ => Ok(false),
+        }
+    }
+
+    /// The height up to which the node has pruned its blocks, if one of them may hold the refused transaction. The
+    /// node is asked now, because it may have pruned since the command began.
+    fn doubt(&self, record: &Record, refusal: ErrorCode) -> Outcome<Option<Height>> {
+        let transaction = &record.transaction;
+        // A pool checks the last height before the nonce, so it calls a payment expired even if that was made.
+        let is_nonce_used = match refusal {
+            ErrorCode::NonceTooLow => true,
+            _ if refusal == ErrorCode::Expired || transaction.to == Some(COMMITTEE_ADDRESS) => {
+                self.node.account(transaction.sender).settle()?.nonce > transaction.nonce
+            }
+            _ => false,
+        };
+        let base = if is_nonce_used { self.node.status().settle()?.base_height } else { Height(0) };
+        Ok((base > Height(0)).then_some(base))
+    }
+
+    fn pause(
+        &self,
+        since: Instant,
+        duration: Duration,
+        id: TransactionId,
+        give_up: impl FnOnce() -> Failure,
+    ) -> Outcome<()> {
+        if since.elapsed() >= self.timeout {
+            return Err(give_up());
+        }
+        self.node.pause(duration).map_err(|_| self.interrupted(id))
+    }
+
+    /// The failure at the time-out. `has_grown` tells whether blocks came during the wait.
+    fn no_progress(&self, record: &Record, depth: u64, has_grown: bool) -> Failure {
+        let (id, seconds) = (record.id, self.timeout.as_secs());
+        let Obstacle { code, reason, advice } =
+            Obstacle::ask(self.node, &record.transaction, depth > 0, has_grown);
+        let state = match depth {
+            0 => format!("no progress for {seconds} s"),
+            _ => format!("in a block, at depth {depth} for {seconds} s"),
+        };
+        let message = format!("still pending: {id} ({state}): {}", shown(&reason));
+        let hint = match advice {
+            Advice::First(step) => format!("{step}; then {}", self.rerun.advice(id)),
+            Advice::Bump => format!(
+                "either offer a higher fee with `synod wallet bump {id}`, or {}",
+                self.rerun.advice(id)
+            ),
+        };
+        Failure::new(Exit::Indeterminate, "still_pending", message)
+            .hint(shown(&hint))
+            .details(serde_json::json!({"id": id.to_string(), "depth": depth, "reason": code}))
+    }
+
+    /// The failure when the node no longer admits this command. The payment's record stays.
+    fn shut_out(&self, id: TransactionId, denial: &Failure) -> Failure {
+        Failure::new(Exit::Indeterminate, "still_pending", format!("still pending: {id}: {denial}"))
+            .hint(format!("{}; then {}", denial.next_step().unwrap_or_default(), self.rerun.advice(id)))
+            .details(serde_json::json!({"id": id.to_string(), "reason": denial.code()}))
+    }
+
+    fn interrupted(&self, id: TransactionId) -> Failure {
+        Failure::new(
+            Exit::Interrupted,
+            "interrupted",
+            format!("interrupted; the payment is still on its way: {id}"),
+        )
+        .hint(self.rerun.advice(id))
+        .details(serde_json::json!({"id": id.to_string()}))
+    }
+}
+
+fn say_depth(progress: &dyn Progress, view: &TransactionStatusView, settled_depth: u64) {
+    let height = view.height.map(|height| height.to_string()).unwrap_or_default();
+    let depth = view.depth.unwrap_or_default();
+    progress.say(&format!("in block {height}, {depth} of {settled_depth} confirmations"));
+}
+
+/// The failure for a payment that may be in one of the blocks up to `base`, which the node has pruned.
+pub fn outcome_unknown(id: TransactionId, base: Height) -> Failure {
+    let message = format!(
+        "the payment may have been made: its nonce is used, and this node has pruned the blocks up to {base}: {id}"
+    );
+    Failure::new(Exit::Indeterminate, "outcome_unknown", message)
+        .hint(format!("ask a node that has all blocks: synod chain tx {id} --rpc URL"))
+        .details(serde_json::json!({"id": id.to_string()}))
+}
+
+fn stuck(record: &Record, cause: &Failure) -> Failure {
+    let id = record.id;
+    let message = format!("an earlier payment is still pending, and the node now refuses it: {cause}: {id}");
+    Failure::new(Exit::Refused, cause.code().to_owned(), message)
+        .hint(format!(
+            "cancel it with `synod wallet cancel {id}`, or offer a higher fee with `synod wallet bump {id}`"
+        ))
+        .details(serde_json::json!({"id": id.to_string()}))
+}
+
+fn lost(record: &Record, cause: &Failure) -> Failure {
+    let id = record.id;
+    Failure::new(Exit::Refused, cause.code().to_owned(), format!("the payment was not made: {cause}: {id}"))
+        .hint("another transaction used its nonce, or it expired; send it again")
+        .details(serde_json::json!({"id": id.to_string()}))
+}

@@ -1,0 +1,88 @@
+//! The wallet: keys under passwords, names for accounts, and payments that are never made twice by accident.
+//!
+//! - [`mnemonic`], [`slip10`], [`bip32`]: the words, and the keys derived from them. [`synod_files::keyfile`]: the key
+//!   file's format. [`v3`]: Ethereum's keystores.
+//! - [`keystore`]: the keys of this home. [`labels`]: notes about addresses.
+//! - [`names`]: names that work in place of addresses. [`contacts`]: those of other people's addresses.
+//! - [`network`]: the chain that this wallet signs for, pinned at first use.
+//! - [`accounts`]: the lock that gives each account's nonces to one process at a time, and claims on payments.
+//! - [`outbox`]: every signed transaction, written to disk before it is submitted.
+//! - [`draft`], [`fees`]: a transaction before it is signed.
+//! - [`delivery`]: submitting and waiting, until the outcome is known or the time is up. [`obstacle`]: why a payment
+//!   is stuck. [`maturity`]: when mining rewards can be spent.
+//! - [`list`]: many payments at once, each exactly once.
+//! - [`token`], [`asset`]: ERC-20 tokens, and payments in them. [`pages`]: an account's history.
+//! - [`effect`]: what a transfer of a token moved. [`recipients`]: warnings about addresses where money gets lost.
+
+#[doc(hidden)]
+pub mod accounts;
+#[doc(hidden)]
+pub mod amount;
+#[doc(hidden)]
+pub mod asset;
+mod bip32;
+#[doc(hidden)]
+pub mod contacts;
+#[doc(hidden)]
+pub mod contract;
+#[doc(hidden)]
+pub mod date;
+#[doc(hidden)]
+pub mod delivery;
+#[doc(hidden)]
+pub mod draft;
+#[doc(hidden)]
+pub mod effect;
+#[doc(hidden)]
+pub mod fees;
+#[doc(hidden)]
+pub mod home;
+#[doc(hidden)]
+pub mod keystore;
+#[doc(hidden)]
+pub mod labels;
+#[doc(hidden)]
+pub mod list;
+#[doc(hidden)]
+pub mod maturity;
+#[doc(hidden)]
+pub mod mnemonic;
+#[doc(hidden)]
+pub mod names;
+#[doc(hidden)]
+pub mod network;
+mod obstacle;
+#[doc(hidden)]
+pub mod outbox;
+#[doc(hidden)]
+pub mod pages;
+#[doc(hidden)]
+pub mod questions;
+#[doc(hidden)]
+pub mod recipients;
+#[doc(hidden)]
+pub mod session;
+mod slip10;
+#[doc(hidden)]
+pub mod statement;
+#[doc(hidden)]
+pub mod suggest;
+#[doc(hidden)]
+pub mod table;
+#[doc(hidden)]
+pub mod text;
+#[doc(hidden)]
+pub mod token;
+#[doc(hidden)]
+pub mod v3;
+
+/// The text of an official vector file. Without the vectors: `None`, and a line on stderr.
+#[cfg(test)]
+fn vectors(file: &str) -> Option<String> {
+    let Some(folder) = std::env::var_os("SYNOD_VECTORS") else {
+        eprintln!("skipped: SYNOD_VECTORS is not set, so {file} was not read");
+        return None;
+    };
+    let path = std::path::Path::new(&folder).join("wallet").join(file);
+    Some(std::fs::read_to_string(path).expect("the vectors are readable"))
+}

@@ -1,0 +1,38 @@
+//! "Did you mean …?": the nearest known word to a mistyped one.
+
+/// Comparing two words takes the product of their lengths.
+const LONGEST: usize = 200;
+
+/// The known word nearest to `typed`, if it is near enough to be what was meant.
+pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let length = typed.chars().count();
+    let limit = (length / 3).clamp(1, 3);
+    known
+        .into_iter()
+        .filter(|word| length <= LONGEST && word.chars().count().abs_diff(length) <= limit)
+        .map(|word| (strsim::osa_distance(typed, word), word))
+        .filter(|(distance, _)| *distance <= limit)
+        .min()
+        .map(|(_, word)| word)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slip_of_the_finger_is_recognised_and_another_word_is_not() {
+        let known = ["alice", "bob", "savings", "dev0"];
+        for (typed, meant) in [
+            ("alcie", Some("alice")),
+            ("alce", Some("alice")),
+            ("bobb", Some("bob")),
+            ("saving", Some("savings")),
+            ("dev", Some("dev0")),
+            ("mallory", None),
+            ("", None),
+        ] {
+            assert_eq!(nearest(typed, known), meant, "{typed}");
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! Finds a table's separator, its header, and the columns that matter.
+//!
+//! With a header, the columns are known by their titles. Without one, they are known by their content, and only if
+//! exactly one column holds recipients and exactly one holds numbers.
+
+use std::collections::BTreeSet;
+
+use synod_client::failure::{Failure, Outcome};
+
+use super::assets::Standard;
+use super::number::Number;
+use super::records::{PAIRS, Record, records};
+use super::titles::{Role, Titles, units_in};
+use super::{Reader, is_address_like, quote};
+
+/// Commas come late, because the cells of other files may contain them without quotes.
+const SEPARATORS: [u8; 4] = [b'\t', b';', b',', PAIRS];
+/// How many rows are searched for the header, and examined for the separator and the recipients.
+const SAMPLE: usize = 100;
+const TOTALS: [&str; 9] =
+    ["total", "totals", "subtotal", "sum", "summe", "gesamt", "gesamtsumme", "totale", "totaal"];
+const ADD_A_HEADER: &str =
+    "put a header above the payments, with the titles to, amount and, if you like, note";
+
+/// The places of a table's parts. Columns count from 0.
+#[derive(Debug, Default)]
+pub(super) struct Layout {
+    pub(super) separator: u8,
+    pub(super) header: Option<Record>,
+    /// The number of the first row that may be a payment.
+    pub(super) first_row: usize,
+    /// The cells of the header, or of the first payment.
+    pub(super) width: usize,
+    pub(super) to: usize,
+    pub(super) amount: usize,
+    pub(super) note: Option<usize>,
+    /// The role of each column, where it is known.
+    roles: Vec<Role>,
+    /// The units in the title of the amounts, as in `Amount (gwei)`.
+    pub(super) units: Vec<String>,
+}
+
+impl Layout {
+    /// Examines a table.
+    ///
+    /// # Errors
+    /// When its columns are not clear.
+    pub(super) fn find(text: &str, reader: &Reader<'_>) -> Outcome<Self> {
+        let samples = SEPARATORS
+            .map(|separator| (separator, records(text, separator).take(SAMPLE).collect::<Vec<_>>()));
+        let payments = |sample: &[Record]| sample.iter().filter(|row| reader.is_payment(row.cells())).count();
+        let best = samples.iter().rev().max_by_key(|(_, sample)| payments(sample)).ok_or_else(no_rows)?;
+        // Any sentence can be split at a space, so that needs payments to speak for it.
+        let likely = samples.iter().filter(|(separator, _)| *separator != PAIRS || best.0 == PAIRS);
+        let headers = likely.flat_map(|(separator, sample)| {
+            let rows = sample.iter().enumerate().filter(|(_, row)| !has_address_and_number(row));
+            rows.filter_map(move |(at, row)| Some((Titles::of(row).rank()?, *separator, &sample[at..])))
+        });
+        match headers.min_by_key(|(rank, ..)| *rank) {
+            Some((_, separator, rows)) => Self::of_header(separator, &rows[0], &rows[1..], reader),
+            None => Self::of_content(text, best.0, &best.1, reader),
+        }
+    }
+
+    /// Whether a row is the header, or says the same.
+    pub(super) fn is_header(&self, row: &Record) -> bool {
+        !row.cell(self.to).starts_with("0x")
+            && self.header.as_ref().is_some_and(|header| Titles::of(header) == Titles::of(row))
+    }
+
+    /// Whether a row is a title or a comment. One with a recipient and a number never is, whatever separates them.
+    pub(super) fn is_remark(&self, row: &Record, reader: &Reader<'_>) -> bool {
+        let first = row.cell(0);
+        let is_comment = (first.starts_with("# ") || first.starts_with("```")) && row.filled_width() == 1;
+        (is_comment || row.number < self.first_row)
+            && !has_address_and_number(row)
+            && !reader.is_payment(row.cells().flat_map(|cell| cell.split(SEPARATORS.map(char::from))))
+            && !reader.is_payment(first.splitn(2, ' '))
+    }
+
+    /// The cells of a row beside its recipient and its amount, with their columns and roles.
+    pub(super) fn others<'r>(&self, row: &'r Record) -> impl Iterator<Item = (usize, Role, &'r str)> {
+        let columns =
+            (0..row.width().max(self.roles.len())).filter(|column| ![self.to, self.amount].contains(column));
+        columns.map(|column| {
+            (column, self.roles.get(column).copied().unwrap_or(Role::Ignored), row.cell(column))
+        })
+    }
+
+    /// Whether a column has this role.
+    pub(super) fn has(&self, role: Role) -> bool {
+        self.roles.contains(&role)
+    }
+
+    /// A column's title, if it has one.
+    pub(super) fn title(&self, column: usize) -> Option<&str> {
+        self.header.as_ref().map(|header| header.cell(column)).filter(|title| !title.is_empty())
+    }
+
+    /// `column "invoice"`, or `column 3`.
+    pub(super) fn name(&self, column: usize) -> String {
+        format!("column {}", self.title(column).map_or_else(|| (column + 1).to_string(), quote))
+    }
+
+    /// The amount that a row means if a comma without quotes has split it: `12,50` or `1,234.50`.
+    pub(super) fn split_amount(&self, row: &Record) -> Option<String> {
+        let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+        let (whole, next) = (row.cell(self.amount), row.cell(self.amount + 1));
+        let digits = next.split(['.', ' ']).next().unwrap_or_default();
+        let is_split = self.separator == b',' && is_digits(whole) && is_digits(digits) && digits.len() <= 3;
+        is_split.then(|| format!("{whole},{}", crate::text::briefly(next)))
+    }
+
+    fn of_header(separator: u8, header: &Record, below: &[Record], reader: &Reader<'_>) -> Outcome<Self> {
+        let titles = Titles::of(header);
+        // A table may have a person's name as `recipient`, or a street as `address`.
+        let mut recipients = titles.recipients();
+        let tests: [&dyn Fn(&str) -> bool; 2] = [&is_address_like, &|cell| reader.is_recipient(cell)];
+        let holding = |test: &dyn Fn(&str) -> bool| {
+            Vec::from_iter(
+                recipients.iter().copied().filter(|column| below.iter().any(|row| test(row.cell(*column)))),
+            )
+        };
+        recipients =
+            tests.into_iter().map(holding).find(|found| !found.is_empty()).unwrap_or(vec![recipients[0]]);
+        let only =
+            |columns: Vec<usize>, content: &str| match columns[..] {
+                [column] => Ok(column),
+                _ => Err(several(header, &columns, content)
+                    .hint("keep one of them, or give the others other titles")),
+            };
+        let amount = only(titles.amounts(), "amounts")?;
+        if let Some(rival) = titles.rival_of(amount, reader.units) {
+            return Err(several(header, &[rival.min(amount), rival.max(amount)], "amounts")
+                .hint("give the column to pay the title amount"));
+        }
+        let roles = Vec::from_iter((0..header.filled_width()).map(|column| titles.role(column)));
+        Ok(Self {
+            separator,
+            header: Some(header.clone()),
+            first_row: header.number + 1,
+            width: header.width(),
+            to: only(recipients, "recipients")?,
+            amount,
+            note: roles.iter().position(|role| *role == Role::Note),
+            roles,
+            units: units_in(header.cell(amount), reader.units),
+        })
+    }
+
+    fn of_content(text: &str, separator: u8, sample: &[Record], reader: &Reader<'_>) -> Outcome<Self> {
+        let is_number = |cell: &str| Number::is_one(cell, reader.units);
+        let first = sample.iter().find(|row| reader.is_payment(row.cells())).ok_or_else(no_rows)?;
+        if Standard::of(first.cell(0)).is_some() && is_address_like(first.cell(2)) {
+            // Safe's columns, without their header.
+            let (roles, first_row) = (vec![Role::Standard, Role::Contract], sample[0].number);
+            return Ok(Self {
+                separator,
+                first_row,
+                width: first.width(),
+                to: 2,
+                amount: 3,
+                roles,
+                ..Self::default()
+            });
+        }
+        let columns = |test: &dyn Fn(&str) -> bool| {
+            Vec::from_iter((0..first.width()).filter(|at| test(first.cell(*at))))
+        };
+        let addresses = Some(columns(&is_address_like)).filter(|found| !found.is_empty());
+        let recipients = addresses.unwrap_or_else(|| columns(&|cell| reader.is_recipient(cell)));
+        let [to] = recipients[..] else {
+            return Err(several(first, &recipients, "recipients").hint(ADD_A_HEADER));
+        };
+        let (mut numbers, mut texts) = (BTreeSet::new(), BTreeSet::new());
+        for row in records(text, separator).skip_while(|row| row.number < first.number).take(reader.most_rows)
+        {
+            for (column, cell) in row
+                .cells()
+                .enumerate()
+                .filter(|(column, cell)| *column != to && reader.units.places(cell).is_none())
+            {
+                if is_number(cell) { &mut numbers } else { &mut texts }.insert(column);
+            }
+            if numbers.len() > 1 {
+                let columns = Vec::from_iter(numbers);
+                return Err(several(&row, &columns, "numbers, and there is no header").hint(ADD_A_HEADER));
+            }
+        }
+        let amount = numbers.first().copied().ok_or_else(no_rows)?;
+        let above = Vec::from_iter(sample.iter().take_while(|row| row.number < first.number));
+        // A row with a mistyped recipient or amount is no title.
+        let is_faulty = |row: &&&Record| is_number(row.cell(amount)) || is_address_like(row.cell(to));
+        let first_row = above.iter().find(is_faulty).map_or(first.number, |row| row.number);
+        let titles =
+            above.iter().rfind(|row| row.number < first_row && (separator != PAIRS || row.cell(0) != "#"));
+        if let Some(row) = titles.filter(|row| !row.cell(to).is_empty() && !row.cell(amount).is_empty()) {
+            let (to, amount) = (quote(row.cell(to)), quote(row.cell(amount)));
+            let message =
+                format!("row {}: {to} and {amount} are neither a payment nor known titles", row.number);
+            return Err(Failure::usage("bad_table", message).hint("call these columns to and amount"));
+        }
+        let note = texts.into_iter().rfind(|column| *column != amount);
+        Ok(Self { separator, first_row, width: first.width(), to, amount, note, ..Self::default() })
+    }
+}
+
+/// Whether a cell says that its row is one of totals.
+pub(super) fn is_total(cell: &str) -> bool {
+    cell.split(|character: char| !character.is_alphabetic())
+        .any(|word| TOTALS.iter().any(|total| word.eq_ignore_ascii_case(total)))
+}
+
+/// The failure for a table without payments.
+pub(super) fn no_rows() -> Failure {
+    Failure::usage("bad_table", "no row has a recipient and an amount")
+        .hint("write a header with the titles to, amount and, if you like, note; and one payment in each row below it")
+}
+
+fn has_address_and_number(row: &Record) -> bool {
+    let mut words =
+        row.cells().flat_map(|cell| cell.split(|character: char| !character.is_ascii_alphanumeric()));
+    // A mistyped address counts, too.
+    let is_address = |word: &str| word.bytes().filter(u8::is_ascii_hexdigit).count() > 30;
+    words.clone().any(is_address)
+        && words.any(|word| !is_address(word) && word.bytes().any(|byte| byte.is_ascii_digit()))
+}
+
+fn several(row: &Record, columns: &[usize], content: &str) -> Failure {
+    let columns: Vec<String> = columns.iter().map(|column| (column + 1).to_string()).collect();
+    let message = format!("row {}: several columns ({}) hold {content}", row.number, columns.join(" and "));
+    Failure::usage("bad_table", message)
+}

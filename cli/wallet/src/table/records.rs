@@ -1,0 +1,96 @@
+//! Turns a file into rows of cells.
+
+use std::path::Path;
+
+use csv::{ReaderBuilder, StringRecord};
+use synod_client::failure::{Failure, Outcome};
+use synod_files::read::{EncodingError, FileError, decode, read_bytes};
+
+/// The separator of lines with two cells, as Disperse takes them: `ADDRESS 12.5` or `ADDRESS=12.5`.
+pub(super) const PAIRS: u8 = b'=';
+
+/// A row of a table.
+#[derive(Debug, Clone)]
+pub(super) struct Record {
+    /// Its number in a spreadsheet.
+    pub(super) number: usize,
+    cells: StringRecord,
+}
+
+/// Reads the text of a table in a file of at most `limit` bytes.
+///
+/// # Errors
+/// When it cannot be read, or is no text.
+pub fn read_text(path: &Path, limit: usize) -> Outcome<String> {
+    let bytes = read_bytes(path, limit).map_err(|error| match error {
+        FileError::TooLarge { .. } => Failure::usage("file_too_long", error.to_string()),
+        error => error.into(),
+    })?;
+    text_of(&bytes).map_err(|failure| failure.at(&path.display().to_string()))
+}
+
+/// The text of a table: UTF-8, UTF-16, or else Windows-1252, in which Excel saves CSV files.
+///
+/// # Errors
+/// When it is no text.
+pub(super) fn text_of(bytes: &[u8]) -> Outcome<String> {
+    if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xD0\xCF\x11\xE0") {
+        return Err(
+            Failure::failed("file", "this is a spreadsheet's own format").hint("save the sheet as CSV")
+        );
+    }
+    let text = match decode(bytes) {
+        Err(EncodingError::NotUtf8 { .. }) => decode(encoding_rs::WINDOWS_1252.decode(bytes).0.as_bytes()),
+        text => text,
+    };
+    text.map_err(|error| Failure::failed("file", error.to_string()))
+}
+
+/// The rows of a text whose lines end with `\n`, without the empty ones.
+pub(super) fn records(text: &str, separator: u8) -> impl Iterator<Item = Record> {
+    let reader = ReaderBuilder::new()
+        .delimiter(separator)
+        .has_headers(false)
+        .flexible(true)
+        .from_reader(text.as_bytes());
+    let mut number = 0;
+    let numbered = reader.into_records().map(move |cells| {
+        let cells = cells.expect("a text in memory is UTF-8, and rows may have any length");
+        // The reader passes over empty lines, and a spreadsheet counts them.
+        let start =
+            cells.position().and_then(|position| usize::try_from(position.byte()).ok()).unwrap_or_default();
+        number += 1 + text.as_bytes()[start..].iter().take_while(|byte| **byte == b'\n').count();
+        Record { number, cells: if separator == PAIRS { pair(cells) } else { cells } }
+    });
+    numbered.filter(|record| record.cells().any(|cell| !cell.is_empty()))
+}
+
+/// Splits a line without an equals sign at its first space.
+fn pair(cells: StringRecord) -> StringRecord {
+    match cells.as_slice().trim().split_once(char::is_whitespace) {
+        Some((first, rest)) if cells.len() == 1 => StringRecord::from(vec![first, rest]),
+        _ => cells,
+    }
+}
+
+impl Record {
+    /// The cells, without spaces around them.
+    pub(super) fn cells(&self) -> impl Iterator<Item = &str> + Clone {
+        self.cells.iter().map(str::trim)
+    }
+
+    /// The cell in a column; empty if the row is shorter.
+    pub(super) fn cell(&self, column: usize) -> &str {
+        self.cells.get(column).unwrap_or_default().trim()
+    }
+
+    /// The number of cells.
+    pub(super) fn width(&self) -> usize {
+        self.cells.len()
+    }
+
+    /// The number of cells up to the last one that is not empty.
+    pub(super) fn filled_width(&self) -> usize {
+        (0..self.width()).rfind(|column| !self.cell(*column).is_empty()).map_or(0, |last| last + 1)
+    }
+}
