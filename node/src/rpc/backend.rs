@@ -23,8 +23,8 @@ use synod_types::block::HEADER_LENGTH;
 use synod_types::ethereum::Authorization;
 use synod_types::transaction::Chain;
 use synod_types::{
-    Address, B256, Block, BlockHash, Bytes, Commitment, Header, Height, Receipt, Transaction, TransactionId,
-    U256, VerifiedTransaction,
+    Address, B256, Block, BlockHash, Bytes, Commitment, Epoch, Header, Height, Receipt, Transaction,
+    TransactionId, U256, VerifiedTransaction,
 };
 use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
@@ -312,6 +312,27 @@ pub trait Backend: Send + Sync + 'static {
     /// # Errors
     /// Only when the node cannot read.
     fn proof(&self, address: Address) -> Result<ProofView, Refusal>;
+
+    /// The same for a client that knows the committees.
+    ///
+    /// # Errors
+    /// As [`Backend::proof`].
+    fn proof_without_epochs(&self, address: Address) -> Result<ProofView, Refusal> {
+        Ok(ProofView { epochs: Vec::new(), ..self.proof(address)? })
+    }
+
+    /// The ends of these epochs, as far as they have ended. Empty while the node lacks one of them.
+    ///
+    /// # Errors
+    /// Under proof of work.
+    fn epoch_ends(&self, _epochs: std::ops::Range<Epoch>) -> Result<Vec<Bytes>, Refusal> {
+        Err(Refusal::no_committee())
+    }
+
+    /// The lowest certificate at or above `height`.
+    fn covering_certificate(&self, _height: Height) -> Option<Bytes> {
+        None
+    }
 
     /// The pending transactions, of one sender or of all.
     ///

@@ -9,7 +9,7 @@ use synod_types::{Height, Transaction};
 use super::backend::Backend;
 use super::caller::Lane;
 use super::context::{Answer, Call, json, json_within, too_long};
-use super::types::{ErrorCode, Refusal};
+use super::types::{ErrorCode, InclusionView, Refusal};
 
 pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
     Ok(json(&call.context()?.backend.status()))
@@ -75,7 +75,26 @@ pub(super) async fn headers<B: Backend>(mut call: Call<'_, B>) -> Answer {
 
 pub(super) async fn proof<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let address = call.arguments.address()?;
-    call.read(move |backend| backend.proof(address)).await
+    let with_epochs = call.arguments.optional()?.unwrap_or(true);
+    call.read(
+        move |backend| {
+            if with_epochs { backend.proof(address) } else { backend.proof_without_epochs(address) }
+        },
+    )
+    .await
+}
+
+pub(super) async fn inclusion<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let (reference, indexes) = (call.arguments.required()?, call.arguments.required()?);
+    call.read(move |backend| {
+        let block = backend.whole_block(reference)?;
+        let receipts = backend.block_receipts(&block)?;
+        if receipts.len() != block.transactions.len() {
+            return Err(Refusal::new(ErrorCode::NotFound, "this node does not have the block's receipts"));
+        }
+        Ok(InclusionView::new(&block, &receipts, indexes, backend.covering_certificate(block.height())))
+    })
+    .await
 }
 
 pub(super) async fn pool<B: Backend>(mut call: Call<'_, B>) -> Answer {

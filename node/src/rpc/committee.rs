@@ -1,5 +1,7 @@
 //! The methods about committees and certificates.
 
+use synod_types::Epoch;
+
 use super::backend::Backend;
 use super::context::{Answer, Call, json};
 
@@ -15,6 +17,12 @@ pub(super) async fn rules<B: Backend>(mut call: Call<'_, B>) -> Answer {
 pub(super) async fn certificate<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let at = call.arguments.optional()?;
     call.read(move |backend| backend.certificate(at)).await
+}
+
+pub(super) async fn epochs<B: Backend>(mut call: Call<'_, B>) -> Answer {
+    let first: u64 = call.arguments.required()?;
+    let end = first.saturating_add(call.arguments.count()?.into());
+    call.read(move |backend| backend.epoch_ends(Epoch(first)..Epoch(end))).await
 }
 
 pub(super) async fn evidence<B: Backend>(call: Call<'_, B>) -> Answer {

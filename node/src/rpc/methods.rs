@@ -103,8 +103,10 @@ methods! {
         "a block with the ids of its transactions, or with whole transactions if `full`";
     "synod_headers" [FROM_HEIGHT, COUNT] => chain::headers,
         "80-byte headers";
-    "synod_proof" [ADDRESS] => chain::proof,
-        "a balance with its proof, for `synod chain verify`";
+    "synod_proof" [ADDRESS, EPOCHS.optional()] => chain::proof,
+        "a balance with its proof, for `synod chain verify`; without the ends of the epochs if `epochs` is false";
+    "synod_inclusion" [BLOCK, INDEXES] => chain::inclusion,
+        "the transactions at these places of a block and their receipts, with Merkle proofs and a certificate";
     "synod_pool" [ADDRESS.optional()] => chain::pool,
         "pending transactions, and why each is still pending";
     "synod_submit" [TRANSACTION] => chain::submit,
@@ -127,6 +129,8 @@ methods! {
         "the rules after a block and since when they hold, the listed nodes and accounts, and the supply";
     "synod_certificate" [BLOCK.optional()] => committee::certificate,
         "the signatures that make a block final";
+    "synod_epochs" [FROM_EPOCH, EPOCH_COUNT] => committee::epochs,
+        "the ends of epochs, each with the proof of the next committee";
     "synod_evidence" [] => committee::evidence,
         "members that contradicted themselves, with both statements";
     "synod_recent" [] => committee::recent,
@@ -166,10 +170,14 @@ const CALL: Parameter = Parameter::new(
 );
 const COUNT: Parameter = Parameter::count("count", HEADERS_LIMIT, None);
 const CURSOR: Parameter = Parameter::new("cursor", "a former page's next_cursor");
+const EPOCH_COUNT: Parameter = Parameter::count("count", 500, None);
+const EPOCHS: Parameter = Parameter::new("epochs", "true or false");
 const EXTRA_NONCE: Parameter = Parameter::new("extra_nonce", "a number, or a decimal string");
+const FROM_EPOCH: Parameter = Parameter::new("from_epoch", "the number of an epoch");
 const FROM_HEIGHT: Parameter = Parameter::new("from_height", "a height");
 const FULL: Parameter = Parameter::new("full", "true or false");
 const ID: Parameter = Parameter::new("id", "a transaction's id: 0x and 64 hex digits");
+const INDEXES: Parameter = Parameter::new("indexes", "a list of places in the block, from 0");
 const KINDS: Parameter = Parameter::new("kinds", "transactions, balance, tokens or all");
 const LIMIT: Parameter = Parameter::count("limit", HISTORY_LIMIT, Some(50));
 const LOGS: Parameter = Parameter::new(

@@ -103,19 +103,20 @@ pub fn sha256d(bytes: &[u8]) -> B256 {
 /// node can be taken for a leaf, and no list for another (CVE-2012-2459; POW-6). An odd last node moves up
 /// without a partner.
 pub fn list_root<T: AsRef<[u8]>>(items: impl IntoIterator<Item = T>) -> B256 {
-    root_of(items, |item, bytes| bytes.extend_from_slice(item.as_ref()))
+    root_above(leaves_of(items, |item, bytes| bytes.extend_from_slice(item.as_ref())))
 }
 
 /// The [`list_root`] of the values' canonical bytes.
 pub fn encoded_root<T: Serialize>(values: &[T]) -> B256 {
-    root_of(values, |value, bytes| codec::encode_into(bytes, value))
+    root_above(leaves_of(values, |value, bytes| codec::encode_into(bytes, value)))
 }
 
-fn root_of<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> B256 {
-    root_above(sha256_each(items, |item, bytes| {
+/// The leaves of a list.
+pub(crate) fn leaves_of<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> Vec<B256> {
+    sha256_each(items, |item, bytes| {
         bytes.extend_from_slice(LEAF_TAG);
         write(item, bytes);
-    }))
+    })
 }
 
 pub(crate) const LEAF_TAG: &[u8] = b"synod/list/leaf/v1";
@@ -124,16 +125,24 @@ pub(crate) const LEAF_TAG: &[u8] = b"synod/list/leaf/v1";
 pub(crate) fn root_above(mut level: Vec<B256>) -> B256 {
     let length = level.len() as u64;
     while level.len() > 1 {
-        let (pairs, odd) = level.as_chunks();
-        let mut above = sha256_each(pairs, |[left, right], bytes| {
-            bytes.extend_from_slice(b"synod/list/node/v1");
-            bytes.extend_from_slice(left.as_slice());
-            bytes.extend_from_slice(right.as_slice());
-        });
-        above.extend_from_slice(odd);
-        level = above;
+        level = level_above(&level);
     }
-    let top = level.first().copied().unwrap_or(B256::ZERO);
+    root_with_length(level.first().copied().unwrap_or(B256::ZERO), length)
+}
+
+/// The parents of the nodes of one level.
+pub(crate) fn level_above(level: &[B256]) -> Vec<B256> {
+    let (pairs, odd) = level.as_chunks();
+    let mut above = sha256_each(pairs, |[left, right], bytes| {
+        bytes.extend_from_slice(b"synod/list/node/v1");
+        bytes.extend_from_slice(left.as_slice());
+        bytes.extend_from_slice(right.as_slice());
+    });
+    above.extend_from_slice(odd);
+    above
+}
+
+pub(crate) fn root_with_length(top: B256, length: u64) -> B256 {
     sha256(&[b"synod/list/root/v1", &length.to_be_bytes(), top.as_slice()])
 }
 

@@ -3,4 +3,6 @@
 pub mod account;
 #[doc(hidden)]
 pub mod hash;
+#[doc(hidden)]
+pub mod list;
 pub mod path;

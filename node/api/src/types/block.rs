@@ -4,7 +4,9 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
-use synod_types::{Address, B256, BlockHash, Bloom, Gas, Height, Position, TransactionId, U256, UnixMillis};
+use synod_types::{
+    Address, B256, Block, BlockHash, Bloom, Gas, Height, Position, TransactionId, U256, UnixMillis,
+};
 
 use super::text;
 use super::transaction::TransactionView;
@@ -212,6 +214,65 @@ pub struct BlockView {
     /// The reward paid to the fee recipient beside the tips, in wei.
     #[serde(with = "text")]
     pub reward: U256,
+}
+
+impl BlockView {
+    /// The fields that follow from the block alone. The others are zero.
+    #[doc(hidden)]
+    pub fn new(block: &Block, full: bool, genesis: B256) -> Self {
+        let ids = block.transactions.iter().map(|one| one.id(genesis));
+        let transactions = if full {
+            let views = block
+                .transactions
+                .iter()
+                .zip(ids)
+                .map(|(one, id)| TransactionView::new(one, id, one.sender()));
+            BlockTransactions::Full(views.collect())
+        } else {
+            BlockTransactions::Ids(ids.collect())
+        };
+        Self {
+            hash: block.hash(),
+            height: block.height(),
+            time: block.time(),
+            header: HeaderView {
+                version: block.header.version,
+                parent: block.header.parent,
+                commitment: block.header.commitment,
+                time: block.header.time,
+                bits: block.header.bits,
+                nonce: block.header.nonce,
+                raw: alloy_primitives::hex::encode_prefixed(block.header.to_bytes()),
+            },
+            commitment: commitment(block),
+            transactions,
+            size: u32::try_from(block.to_bytes().len()).unwrap_or(u32::MAX),
+            depth: 0,
+            settled: false,
+            work: U256::ZERO,
+            reward: U256::ZERO,
+        }
+    }
+}
+
+fn commitment(block: &Block) -> CommitmentView {
+    let commitment = &block.commitment;
+    CommitmentView {
+        format: commitment.format,
+        position: commitment.position,
+        millis: commitment.millis,
+        transactions_root: commitment.transactions_root,
+        state_root: commitment.state_root,
+        receipts_root: commitment.receipts_root,
+        logs_bloom: commitment.logs_bloom,
+        gas_used: commitment.gas_used,
+        gas_limit: commitment.gas_limit,
+        base_fee: commitment.base_fee,
+        proposer: commitment.proposer,
+        fee_recipient: commitment.fee_recipient,
+        next_committee: commitment.next_committee,
+        extra_nonce: commitment.extra_nonce,
+    }
 }
 
 #[cfg(test)]

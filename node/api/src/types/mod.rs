@@ -13,6 +13,7 @@ mod block;
 mod committee;
 mod contract;
 mod event;
+mod inclusion;
 mod mining;
 mod no_vote;
 mod node;
@@ -36,6 +37,7 @@ pub use contract::{
     TraceView, TracedCall, revert_reason,
 };
 pub use event::{Cursor, Event, EventKind, SubscribeOptions, Topic, TransactionOutcome};
+pub use inclusion::InclusionView;
 pub use mining::{SolveOutcome, SolveView, TemplateView};
 pub use no_vote::{NoVote, Remedy};
 pub use node::{Concern, FeesView, MempoolSummary, MiningView, StatusView, SyncView, TestTimeView};

@@ -1,5 +1,6 @@
 //! Answers the RPC from the ledger's reader, the pool, the network and ordering's status.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,8 +14,8 @@ use synod_ledger::simulation::{Plan, SimulatedBlock};
 use synod_ledger::state::StateRead;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{
-    Address, B256, Block, BlockHash, Height, Receipt, Transaction, TransactionId, UnixMillis, codec,
-    transaction,
+    Address, B256, Block, BlockHash, Bytes, Epoch, Height, Receipt, Transaction, TransactionId, UnixMillis,
+    codec, transaction,
 };
 use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
@@ -312,7 +313,7 @@ where
         let work = if is_best { self.chain.work_at(height).unwrap_or_default() } else { U256::ZERO };
         let rules = self.chain.reader().rules();
         let reward = if rules.ordering.has_committee() { U256::ZERO } else { rules.pow.reward_at(height.0) };
-        Ok(views::block(&block, full, self.genesis_hash(), views::Place { depth, settled, work, reward }))
+        Ok(BlockView { depth, settled, work, reward, ..BlockView::new(&block, full, self.genesis_hash()) })
     }
 
     fn whole_block(&self, reference: BlockReference) -> Result<Block, Refusal> {
@@ -355,11 +356,28 @@ where
         self.history_page(address, cursor, limit as usize, kinds)
     }
 
+    fn covering_certificate(&self, height: Height) -> Option<Bytes> {
+        Some(self.side.committee()?.covering(height)?.to_bytes().into())
+    }
+
+    fn epoch_ends(&self, epochs: Range<Epoch>) -> Result<Vec<Bytes>, Refusal> {
+        let ends = self.committee()?.ends_of(epochs).unwrap_or_default();
+        Ok(ends.iter().map(|end| end.to_bytes().into()).collect())
+    }
+
     fn proof(&self, address: Address) -> Result<ProofView, Refusal> {
+        let view = self.proof_without_epochs(address)?;
+        match view.certificate.as_ref().and_then(|bytes| Certificate::from_bytes(bytes).ok()) {
+            Some(Certificate { statement, .. }) => {
+                Ok(ProofView { epochs: self.epoch_ends(Epoch(0)..statement.position.epoch)?, ..view })
+            }
+            None => Ok(view),
+        }
+    }
+
+    fn proof_without_epochs(&self, address: Address) -> Result<ProofView, Refusal> {
         let (proof, certificate) = self.certified_proof(address)?;
         let is_absent = proof.account.is_empty();
-        let epoch = certificate.as_ref().map(|certificate| certificate.statement.position.epoch);
-        let epochs = epoch.and_then(|epoch| self.side.committee()?.successions(epoch)).unwrap_or_default();
         Ok(ProofView {
             address,
             account: (!is_absent).then(|| codec::encode(&proof.account).into()),
@@ -370,7 +388,7 @@ where
             header: proof.header.to_bytes().into(),
             commitment: codec::encode(&proof.commitment).into(),
             certificate: certificate.map(|certificate| certificate.to_bytes().into()),
-            epochs: epochs.iter().map(|end| end.to_bytes().into()).collect(),
+            epochs: Vec::new(),
         })
     }
 

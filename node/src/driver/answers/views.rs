@@ -4,23 +4,7 @@ use synod_ledger::Executed;
 use synod_types::{Block, BlockHash, Height, Receipt, Transaction, TransactionId, U256, UnixMillis};
 
 use crate::mempool::{Listed, Origin};
-use crate::rpc::types::{
-    BlockSummary, BlockTransactions, BlockView, CommitmentView, HeaderView, HistoryItem, PoolEntry,
-    TransactionOutcome, TransactionView,
-};
-
-/// Where a block is in the chain.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Place {
-    /// 1 for the tip, 0 off the best chain.
-    pub(super) depth: u64,
-    /// Whether it is settled.
-    pub(super) settled: bool,
-    /// Cumulative work up to this block.
-    pub(super) work: U256,
-    /// The block reward, without tips.
-    pub(super) reward: U256,
-}
+use crate::rpc::types::{BlockSummary, HistoryItem, PoolEntry, TransactionOutcome, TransactionView};
 
 /// A block in one line.
 pub(in crate::driver) fn summary(block: &Block) -> BlockSummary {
@@ -56,58 +40,6 @@ pub(super) fn transaction(transaction: &Transaction, id: TransactionId) -> Trans
 /// The ids of a block's transactions.
 pub(super) fn ids(block: &Block, genesis: synod_types::B256) -> Vec<TransactionId> {
     block.transactions.iter().map(|one| one.id(genesis)).collect()
-}
-
-/// A whole block.
-pub(super) fn block(block: &Block, full: bool, genesis: synod_types::B256, place: Place) -> BlockView {
-    let ids = ids(block, genesis);
-    let transactions = if full {
-        let views = block.transactions.iter().zip(&ids).map(|(one, id)| transaction(one, *id));
-        BlockTransactions::Full(views.collect())
-    } else {
-        BlockTransactions::Ids(ids)
-    };
-    BlockView {
-        hash: block.hash(),
-        height: block.height(),
-        time: block.time(),
-        header: HeaderView {
-            version: block.header.version,
-            parent: block.header.parent,
-            commitment: block.header.commitment,
-            time: block.header.time,
-            bits: block.header.bits,
-            nonce: block.header.nonce,
-            raw: alloy_primitives::hex::encode_prefixed(block.header.to_bytes()),
-        },
-        commitment: commitment(block),
-        transactions,
-        size: count(block.to_bytes().len()),
-        depth: place.depth,
-        settled: place.settled,
-        work: place.work,
-        reward: place.reward,
-    }
-}
-
-fn commitment(block: &Block) -> CommitmentView {
-    let commitment = &block.commitment;
-    CommitmentView {
-        format: commitment.format,
-        position: commitment.position,
-        millis: commitment.millis,
-        transactions_root: commitment.transactions_root,
-        state_root: commitment.state_root,
-        receipts_root: commitment.receipts_root,
-        logs_bloom: commitment.logs_bloom,
-        gas_used: commitment.gas_used,
-        gas_limit: commitment.gas_limit,
-        base_fee: commitment.base_fee,
-        proposer: commitment.proposer,
-        fee_recipient: commitment.fee_recipient,
-        next_committee: commitment.next_committee,
-        extra_nonce: commitment.extra_nonce,
-    }
 }
 
 /// The result of each of a block's transactions. Without receipts (the block left the chain) none succeeded.

@@ -203,6 +203,11 @@ where
     /// How the committees followed each other up to `epoch`, oldest first. `None` while a certificate is
     /// missing.
     pub(in crate::driver) fn successions(&self, epoch: Epoch) -> Option<Vec<Succession>> {
+        self.ends_of(Epoch(0)..epoch)
+    }
+
+    /// The same for the ends of these epochs only.
+    pub(super) fn ends_of(&self, epochs: std::ops::Range<Epoch>) -> Option<Vec<Succession>> {
         let reader = self.chain.reader();
         let prove = |next: EpochRecord| {
             if let Some(end) = self.inherited(|known| known.epoch == next.epoch) {
@@ -213,13 +218,16 @@ where
             let (header, commitment) = (end.block.header, end.block.commitment);
             Some(Succession { header, commitment, certificate, next })
         };
-        let later = self.records().filter(|record| record.epoch.0 > 0 && record.epoch <= epoch);
+        let later = self
+            .records()
+            .skip_while(|record| record.epoch > epochs.end)
+            .take_while(|record| record.epoch > epochs.start);
         let mut ends: Vec<Succession> = later.map(prove).collect::<Option<_>>()?;
         ends.reverse();
         // The records end early if an epoch's last block cannot be read.
         let is_whole = match ends.first() {
-            Some(first) => first.next.epoch == Epoch(1),
-            None => epoch == Epoch(0) || self.record(Epoch(0)).is_some(),
+            Some(first) => first.commitment.position.epoch == epochs.start,
+            None => epochs.is_empty() || self.record(epochs.start).is_some(),
         };
         is_whole.then_some(ends)
     }

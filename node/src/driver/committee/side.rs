@@ -71,10 +71,14 @@ where
         self.readiness.ask().await
     }
 
-    /// How the committees followed each other from the genesis to `epoch`. `None` while a certificate is
-    /// missing here.
-    pub(in crate::driver) fn successions(&self, epoch: Epoch) -> Option<Vec<Succession>> {
-        self.epochs.successions(epoch)
+    /// The ends of these epochs. `None` while a certificate is missing here.
+    pub(in crate::driver) fn ends_of(&self, epochs: std::ops::Range<Epoch>) -> Option<Vec<Succession>> {
+        self.epochs.ends_of(epochs)
+    }
+
+    /// The lowest certificate at or above `height`.
+    pub(in crate::driver) fn covering(&self, height: Height) -> Option<Certificate> {
+        self.certificates.covering(height)
     }
 
     /// The height of the newest snapshot here.

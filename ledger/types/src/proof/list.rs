@@ -1,0 +1,72 @@
+//! Proofs that items stand at given places of a list with a [`list_root`](crate::hash::list_root).
+//!
+//! A proof holds the hashes that cannot be computed from the items: level by level from the leaves, and from left to right.
+
+use serde::Serialize;
+
+use crate::hash::{leaves_of, level_above, root_with_length};
+use crate::{B256, Bytes, codec};
+
+/// The proof for the values at `indexes`, which must increase.
+pub fn prove<T: Serialize>(values: &[T], indexes: &[u32]) -> Vec<B256> {
+    let mut level = leaves_of(values, |value, bytes| codec::encode_into(bytes, value));
+    let (mut known, mut proof) = (indexes.to_vec(), Vec::new());
+    while level.len() > 1 {
+        let missing =
+            known.iter().map(|index| index ^ 1).filter(|sibling| known.binary_search(sibling).is_err());
+        proof.extend(missing.filter_map(|sibling| level.get(sibling as usize)));
+        (level, known) = (level_above(&level), parents(&known));
+    }
+    proof
+}
+
+/// The root of a list of `length` that has `items` at `indexes`. `None` without items, or if the parts do not fit.
+pub fn root(length: u32, indexes: &[u32], items: &[Bytes], proof: &[B256]) -> Option<B256> {
+    if indexes.len() != items.len()
+        || !indexes.is_sorted_by(|one, next| one < next)
+        || *indexes.last()? >= length
+    {
+        return None;
+    }
+    let mut hashes = leaves_of(items, |item, bytes| bytes.extend_from_slice(item));
+    let (mut known, mut width, mut proof) = (indexes.to_vec(), length, proof.iter());
+    while width > 1 {
+        let mut paired = Vec::new();
+        for (index, hash) in known.iter().zip(hashes) {
+            match index ^ 1 {
+                sibling if sibling >= width || known.binary_search(&sibling).is_ok() => paired.push(hash),
+                sibling if sibling < *index => paired.extend([*proof.next()?, hash]),
+                _ => paired.extend([hash, *proof.next()?]),
+            }
+        }
+        (hashes, known, width) = (level_above(&paired), parents(&known), width.div_ceil(2));
+    }
+    proof.next().is_none().then(|| root_with_length(hashes[0], length.into()))
+}
+
+fn parents(indexes: &[u32]) -> Vec<u32> {
+    let mut parents = Vec::from_iter(indexes.iter().map(|index| index / 2));
+    parents.dedup();
+    parents
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_subset_is_proven_at_its_own_places_only() {
+        for length in 1..=7 {
+            let values = Vec::from_iter(0..length);
+            let subset = |bits: u32| Vec::from_iter((0..=length).filter(|index| bits >> index & 1 == 1));
+            for indexes in (1..1 << length).map(subset) {
+                let items = Vec::from_iter(indexes.iter().map(|value| Bytes::from(codec::encode(value))));
+                let (proof, expected) = (prove(&values, &indexes), Some(crate::hash::encoded_root(&values)));
+                for claimed in (0..2 << length).map(subset) {
+                    assert_eq!(root(length, &claimed, &items, &proof) == expected, claimed == indexes);
+                }
+                assert_ne!(root(length + 1, &indexes, &items, &proof), expected);
+            }
+        }
+    }
+}
