@@ -5,11 +5,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use synod_api::types::StatusView;
-use synod_types::Genesis;
+use synod_client::Check;
+use synod_types::{B256, Genesis};
 use synod_wallet::session::genesis_of;
 pub(crate) use synod_wallet::session::{Session, has_committee};
 
 use crate::client::access::Access;
+use crate::client::checks::Checking;
 use crate::client::locate::{Located, endpoints, locate, locate_all};
 use crate::client::{CallError, Node, Settle};
 use crate::failure::{Exit, Failure, Outcome};
@@ -17,8 +19,9 @@ use crate::home::Home;
 use crate::output::Output;
 use crate::wallet::keystore::Keystore;
 use crate::wallet::names::Names;
-use crate::wallet::network::{Network, Pin, Pinned};
+use crate::wallet::network::{Network, Pin, Pinned, proven_folder, trust};
 use crate::wallet::questions::Questions;
+use crate::wallet::refused;
 
 /// How long a node may take to answer before another one is asked.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -30,6 +33,8 @@ pub(crate) struct Context {
     pub(crate) output: Output,
     /// Tokens and certificates for the nodes.
     pub(crate) access: Access,
+    /// Whether answers must be proven.
+    pub(crate) checking: Checking,
     rpc: Vec<String>,
 }
 
@@ -42,6 +47,14 @@ pub(crate) struct Answering {
     pub(crate) status: StatusView,
     /// The genesis hash of this home's own test network, if another network answers at its address.
     own_genesis: Option<String>,
+}
+
+/// A node for a command that only reads.
+pub(crate) struct Reading {
+    pub(crate) node: Node,
+    pub(crate) status: StatusView,
+    /// The outcome of every check, if the wallet has not pinned the node's network.
+    pub(crate) unpinned: Option<Check>,
 }
 
 impl Answering {
@@ -72,13 +85,13 @@ impl Answering {
 
 impl Context {
     /// A context that asks the first node of `rpc` that listens; without any, the places that [`locate`] knows.
-    pub(crate) fn new(output: Output, rpc: Vec<String>, access: Access) -> Self {
-        Self { output, access, rpc }
+    pub(crate) fn new(output: Output, rpc: Vec<String>, access: Access, checking: Checking) -> Self {
+        Self { output, access, checking, rpc }
     }
 
     /// The context of a command that this one runs at another node. It prints nothing.
     pub(crate) fn within(&self, rpc: String) -> Self {
-        Self::new(self.output.muted(), vec![rpc], self.access.clone())
+        Self::new(self.output.muted(), vec![rpc], self.access.clone(), self.checking)
     }
 
     /// The home folder.
@@ -200,9 +213,10 @@ impl Context {
         let home = self.home()?;
         let answering = self.answering()?;
         let stranger = answering.stranger();
-        let Answering { node, status, .. } = answering;
-        let network = Network::from(&status);
         let pin = Pin::new(&home.wallet());
+        let Answering { node, mut status, .. } = self.prefer_pinned(answering)?;
+        let node = self.start_checks(node, &mut status)?;
+        let network = Network::from(&status);
         // A user who accepted the other network by its hash wants it.
         if let Some(stranger) = stranger.filter(|_| pin.read().ok().flatten().as_ref() != Some(&network)) {
             return Err(stranger);
@@ -212,8 +226,69 @@ impl Context {
             self.output
                 .note(format_args!("the local network was reset; the wallet now uses {}", network.title()));
         }
+        if node.checks_answers() {
+            refused::warn_of_made(&node, &home.wallet(), &network)?;
+        } else {
+            self.checking.admit(&Check::Skipped)?;
+        }
+        let decimals = (self.checking != Checking::Off).then(|| proven_folder(&home, network.genesis_hash));
         let names = Names::on(home, &network);
-        Ok(Session { node, status, network, names, questions: Questions::default() })
+        Ok(Session { node, status, network, names, questions: Questions::default(), decimals })
+    }
+
+    /// A node of any network, whose answers are checked if the wallet has pinned that. It pins nothing.
+    ///
+    /// # Errors
+    /// When no node answers.
+    pub(crate) fn reading(&self) -> Outcome<Reading> {
+        let (node, status) = self.first_answer()?;
+        let Answering { node, mut status, .. } =
+            self.prefer_pinned(Answering { node, status, own_genesis: None })?;
+        let (node, unpinned) = match self.pinned() {
+            _ if self.checking == Checking::Off => (node, None),
+            Some(hash) if hash == status.genesis_hash => (self.start_checks(node, &mut status)?, None),
+            Some(_) => (node, Some("the node belongs to another network than the wallet")),
+            None => (
+                node,
+                has_committee(&status).then_some(
+                    "the wallet has no network yet; `synod wallet network --accept HASH` names it",
+                ),
+            ),
+        };
+        Ok(Reading { node, status, unpinned: unpinned.map(|reason| Check::Unproven(reason.to_owned())) })
+    }
+
+    fn pinned(&self) -> Option<B256> {
+        Some(Pin::new(&self.wallet().ok()?).read().ok()??.genesis_hash)
+    }
+
+    /// Replaces a node of another network by one of `--rpc` that belongs to the wallet's, if there is one.
+    fn prefer_pinned(&self, first: Answering) -> Outcome<Answering> {
+        let Some(pinned) = self.pinned().filter(|hash| *hash != first.status.genesis_hash) else {
+            return Ok(first);
+        };
+        for node in self.named_nodes()?.into_iter().filter(|other| other.url() != first.node.url()) {
+            if let Some(status) =
+                node.status_within(PATIENCE).ok().filter(|status| status.genesis_hash == pinned)
+            {
+                self.output.warning(format_args!(
+                    "the node at {} belongs to another network; asking {} instead",
+                    first.node.url(),
+                    node.url()
+                ));
+                return Ok(Answering { node, status, own_genesis: None });
+            }
+        }
+        Ok(first)
+    }
+
+    fn start_checks(&self, node: Node, status: &mut StatusView) -> Outcome<Node> {
+        let home = self.home()?;
+        let mut node = node.with_fallbacks(locate_all(&self.rpc, &home, &self.access)?, self.output);
+        if self.checking != Checking::Off {
+            node.start_checks(trust(&home, status.genesis_hash), status)?;
+        }
+        Ok(node)
     }
 
     /// Asks a yes-or-no question on the terminal. Without a terminal, `yes` must be set by a flag.

@@ -27,6 +27,7 @@ use synod_client::failure;
 use synod_wallet::{contract, date, home, suggest, table};
 
 use crate::client::access::Access;
+use crate::client::checks::Checking;
 use crate::context::Context;
 use crate::output::Output;
 use crate::wallet::terminal::NothingLeft;
@@ -62,6 +63,8 @@ struct Options {
     rpc: Vec<String>,
     #[command(flatten)]
     access: Access,
+    #[command(flatten)]
+    checking: Checking,
 }
 
 #[derive(Debug, Subcommand)]
@@ -101,7 +104,12 @@ pub fn run() -> ExitCode {
         Ok(synod) => synod,
         Err(exit) => return exit,
     };
-    let context = Context::new(Output::new(synod.options.json), synod.options.rpc, synod.options.access);
+    let context = Context::new(
+        Output::new(synod.options.json),
+        synod.options.rpc,
+        synod.options.access,
+        synod.options.checking,
+    );
     if let Some(warning) = home::Home::warning() {
         context.output.warning(warning);
     }

@@ -1,15 +1,15 @@
-//! A client for a node's JSON-RPC, used by loads and checks.
+//! The calls of [`synod_client`] for loads and checks, which are async. Each waits on a thread of tokio's blocking pool.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use serde::de::DeserializeOwned;
-use serde_json::Value;
-use synod_api::client::{AsyncClient, Url};
+use synod_api::client::{Pool, Url};
 use synod_api::types::{
     AccountView, BlockReference, BlockView, CommitteeView, FeesView, ReadIndexView, StatusView, SubmitView,
     TransactionStatusView,
 };
-use synod_types::address::format_address;
+use synod_client::node::{CallError, Node, Settle};
 use synod_types::{Address, Transaction, TransactionId};
 
 use crate::error::TestnetError;
@@ -19,7 +19,17 @@ use crate::folder::Endpoint;
 #[derive(Debug, Clone)]
 pub struct Client {
     name: String,
-    http: AsyncClient,
+    url: Url,
+    pool: Pool,
+}
+
+/// Frees the waiting thread when the call's future is dropped.
+struct Abandon(Arc<AtomicBool>);
+
+impl Drop for Abandon {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
 }
 
 impl Client {
@@ -38,7 +48,7 @@ impl Client {
 
     fn at(name: &str, url: Result<Url, String>) -> Result<Self, TestnetError> {
         let url = url.map_err(|problem| TestnetError::Rpc { node: name.to_owned(), problem })?;
-        Ok(Self { name: name.to_owned(), http: AsyncClient::new(url, Duration::from_secs(5)) })
+        Ok(Self { name: name.to_owned(), url, pool: Pool::default() })
     }
 
     /// The node's name.
@@ -46,13 +56,17 @@ impl Client {
         &self.name
     }
 
-    async fn call<T: DeserializeOwned>(
+    async fn call<T: Send + 'static>(
         &self,
-        method: &str,
-        parameters: Vec<Value>,
+        ask: impl FnOnce(Node) -> Result<T, CallError> + Send + 'static,
     ) -> Result<T, TestnetError> {
-        let answer = self.http.call(method, parameters.into()).await;
-        answer.map_err(|error| TestnetError::Rpc { node: self.name.clone(), problem: error.to_string() })
+        let abandon = Abandon(Arc::default());
+        let node =
+            Node::pooled(self.url.clone(), self.pool.clone(), Duration::from_secs(5), Arc::clone(&abandon.0));
+        let answer = tokio::task::spawn_blocking(|| ask(node)).await.unwrap_or(Err(CallError::Interrupted));
+        answer
+            .settle()
+            .map_err(|error| TestnetError::Rpc { node: self.name.clone(), problem: error.to_string() })
     }
 
     /// `synod_status`.
@@ -60,7 +74,7 @@ impl Client {
     /// # Errors
     /// [`TestnetError::Rpc`], as for every call.
     pub async fn status(&self) -> Result<StatusView, TestnetError> {
-        self.call("synod_status", Vec::new()).await
+        self.call(|node| node.status()).await
     }
 
     /// `synod_validators`.
@@ -68,7 +82,7 @@ impl Client {
     /// # Errors
     /// [`TestnetError::Rpc`].
     pub async fn validators(&self) -> Result<CommitteeView, TestnetError> {
-        self.call("synod_validators", Vec::new()).await
+        self.call(|node| node.validators()).await
     }
 
     /// `synod_fees`.
@@ -76,7 +90,7 @@ impl Client {
     /// # Errors
     /// [`TestnetError::Rpc`].
     pub async fn fees(&self) -> Result<FeesView, TestnetError> {
-        self.call("synod_fees", Vec::new()).await
+        self.call(|node| node.fees()).await
     }
 
     /// `synod_account` at the tip.
@@ -84,7 +98,8 @@ impl Client {
     /// # Errors
     /// [`TestnetError::Rpc`].
     pub async fn account(&self, address: &Address) -> Result<AccountView, TestnetError> {
-        self.call("synod_account", vec![format_address(address).into()]).await
+        let address = *address;
+        self.call(move |node| node.account(address)).await
     }
 
     /// `synod_account` at a block.
@@ -96,8 +111,8 @@ impl Client {
         address: &Address,
         block: BlockReference,
     ) -> Result<AccountView, TestnetError> {
-        let block = serde_json::to_value(block).expect("references serialize");
-        self.call("synod_account", vec![format_address(address).into(), block]).await
+        let address = *address;
+        self.call(move |node| node.account_at(address, block)).await
     }
 
     /// `synod_readIndex`.
@@ -105,7 +120,7 @@ impl Client {
     /// # Errors
     /// [`TestnetError::Rpc`].
     pub async fn read_index(&self) -> Result<ReadIndexView, TestnetError> {
-        self.call("synod_readIndex", Vec::new()).await
+        self.call(|node| node.read_index()).await
     }
 
     /// `synod_submit`.
@@ -113,8 +128,8 @@ impl Client {
     /// # Errors
     /// [`TestnetError::Rpc`].
     pub async fn submit(&self, transaction: &Transaction) -> Result<SubmitView, TestnetError> {
-        let raw = alloy_primitives::hex::encode_prefixed(transaction.to_bytes());
-        self.call("synod_submit", vec![raw.into()]).await
+        let raw = transaction.to_bytes();
+        self.call(move |node| node.submit(&raw)).await
     }
 
     /// `synod_transaction`.
@@ -122,7 +137,7 @@ impl Client {
     /// # Errors
     /// [`TestnetError::Rpc`].
     pub async fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, TestnetError> {
-        self.call("synod_transaction", vec![id.to_string().into()]).await
+        self.call(move |node| node.transaction(id)).await
     }
 
     /// `synod_block`, with transaction ids.
@@ -130,7 +145,6 @@ impl Client {
     /// # Errors
     /// [`TestnetError::Rpc`].
     pub async fn block(&self, reference: BlockReference) -> Result<BlockView, TestnetError> {
-        let reference = serde_json::to_value(reference).expect("references serialize");
-        self.call("synod_block", vec![reference, false.into()]).await
+        self.call(move |node| node.block(reference, false)).await
     }
 }

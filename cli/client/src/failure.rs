@@ -16,8 +16,9 @@ use synod_files::read::FileError;
 /// A command's result.
 pub type Outcome<T> = Result<T, Failure>;
 
-/// The process's exit code.
+/// The kind of a failure. Its number is the command's exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Exit {
     /// The command failed.
     Failed = 1,
@@ -32,14 +33,16 @@ pub enum Exit {
     /// A proof, a signature or a network's name does not hold.
     Verification = 6,
     /// The simulator found a broken rule.
+    #[doc(hidden)]
     Violation = 7,
     /// The node's chain differs from its committee's, so it must not be restarted.
+    #[doc(hidden)]
     Forked = 8,
     /// Ctrl-C.
     Interrupted = 130,
 }
 
-/// A command's failure.
+/// A failure: its kind, a stable code, a sentence, and the next step.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Failure(Box<Parts>);
 
@@ -52,6 +55,24 @@ struct Parts {
     details: Option<Value>,
 }
 
+impl Failure {
+    /// The stable code.
+    pub fn code(&self) -> &str {
+        &self.0.code
+    }
+
+    /// Its kind.
+    pub fn exit(&self) -> Exit {
+        self.0.exit
+    }
+
+    /// The hint: the next step.
+    pub fn next_step(&self) -> Option<&str> {
+        self.0.hint.as_deref()
+    }
+}
+
+#[doc(hidden)]
 impl Failure {
     /// A failure with its exit code, its stable snake_case code and one sentence. The sentence may quote what the user
     /// typed, so tokens are taken out of it.
@@ -103,26 +124,20 @@ impl Failure {
         self
     }
 
+    /// The same while a payment may be on its way: a refuted answer then leaves its outcome open.
+    #[must_use]
+    pub fn with_payment_in_flight(mut self) -> Self {
+        if self.0.exit == Exit::Verification {
+            self.0.exit = Exit::Indeterminate;
+        }
+        self
+    }
+
     /// The same with an object of details for programs.
     #[must_use]
     pub fn details(mut self, details: Value) -> Self {
         self.0.details = Some(details);
         self
-    }
-
-    /// The stable code.
-    pub fn code(&self) -> &str {
-        &self.0.code
-    }
-
-    /// The process's exit code.
-    pub fn exit(&self) -> Exit {
-        self.0.exit
-    }
-
-    /// The hint: the next step.
-    pub fn next_step(&self) -> Option<&str> {
-        self.0.hint.as_deref()
     }
 
     /// The object that `--json` prints on stderr.
@@ -158,6 +173,8 @@ impl fmt::Display for Failure {
         formatter.write_str(&self.0.message)
     }
 }
+
+impl std::error::Error for Failure {}
 
 /// A file from the user that cannot be read.
 impl From<FileError> for Failure {

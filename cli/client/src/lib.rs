@@ -1,8 +1,29 @@
-//! A client for the nodes of a Synod network.
+//! A client for the nodes of a Synod network. Under a committee it believes none of them: it checks their answers against the
+//! genesis hash. It prints nothing. To pay, use `synod-wallet`.
+//!
+//! A shop waits for a payment to its address:
+//!
+//! ```
+#![doc = include_str!("example.rs")]
+//! ```
+//!
+//! Every call blocks. From tokio, move the [`Client`] into `tokio::task::spawn_blocking`, or share it in an `Arc<Mutex<_>>`.
 
+#[doc(hidden)]
+pub mod check;
+mod client;
 #[doc(hidden)]
 pub mod failure;
 #[doc(hidden)]
 pub mod node;
 #[doc(hidden)]
 pub mod observer;
+
+pub use synod_api::types;
+pub use synod_types::{Address, B256, Height, Transaction, TransactionId, U256};
+
+#[doc(inline)]
+pub use self::check::{Check, Checked};
+pub use self::client::{Client, Endpoint, Payment, connect};
+#[doc(inline)]
+pub use self::failure::{Exit, Failure};

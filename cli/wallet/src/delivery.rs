@@ -4,6 +4,8 @@
 //! submission is retried until the node accepts or refuses it, since submitting the same transaction again is
 //! harmless. If the outcome is still unknown at the time-out, it is reported as unknown, never as failed. The
 //! time-out counts from the last progress, so it does not end a wait for depth while blocks arrive.
+//!
+//! Under a committee, "made" and "not made" both need a proof.
 
 use std::time::{Duration, Instant};
 
@@ -11,9 +13,11 @@ use synod_api::types::{ErrorCode, TransactionStatus, TransactionStatusView};
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::node::{CallError, Node, Settle, is_ledgers, is_passing, refused};
 use synod_client::observer::{Observer, Progress};
+use synod_client::{Check, Checked};
 use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
 use synod_types::{Height, TransactionId};
 
+use super::nonces::{self, Verdict};
 use super::obstacle::{Advice, Obstacle};
 use super::outbox::{Outbox, Record, Slot};
 use crate::text::shown;
@@ -85,6 +89,8 @@ pub struct Open {
     pub unreported: Vec<Unreported>,
     /// The nonce after the highest one in use; 0 if there is none.
     pub next_nonce: u64,
+    /// The refused transactions that may have run, or still may.
+    pub refused: Vec<Record>,
 }
 
 /// A payment whose command ended before it reported the outcome.
@@ -94,7 +100,8 @@ pub struct Unreported {
     pub slot: Slot,
     /// The record that a block holds, else the newest.
     pub record: Record,
-    /// The node has pruned the blocks up to this height, and one of them may hold the payment.
+    /// The node has pruned the blocks up to this height, and one of them may hold the payment. 0 if it gives no proof for
+    /// another reason.
     pub doubt: Option<Height>,
 }
 
@@ -118,13 +125,19 @@ impl Delivery<'_> {
     /// When the node does not answer, or refuses an earlier transaction.
     pub fn reconcile(&self) -> Outcome<Open> {
         let mut open = Open::default();
+        if self.node.checks_answers() {
+            open.refused = crate::refused::reconcile(self.node, self.outbox)?;
+        }
         for slot in self.outbox.slots()? {
-            let view = self.look(&slot).settle()?;
+            let failed = |failure: Failure| {
+                if slot.reported() == Some(true) { failure } else { failure.with_payment_in_flight() }
+            };
+            let view = self.look(&slot).settle().map_err(failed)?.value;
             let fate = match view.status {
                 TransactionStatus::Included if view.settled => Fate::Settled,
                 TransactionStatus::Included => Fate::Included,
                 TransactionStatus::Pending => Fate::Pending,
-                TransactionStatus::Unknown => self.offer_again(&slot)?,
+                TransactionStatus::Unknown => self.offer_again(&slot).map_err(failed)?,
             };
             // An earlier release's payment counts as reported once it is in a block.
             let is_reported = slot.reported().unwrap_or(fate != Fate::Pending);
@@ -146,7 +159,7 @@ impl Delivery<'_> {
     /// Submits a new record, and retries until the node accepts or refuses it.
     ///
     /// # Errors
-    /// The node's refusal, and then the record is deleted. Exit 5 at the time-out and 130 at Ctrl-C, and then the
+    /// The node's refusal, and then the record leaves the outbox. Exit 5 at the time-out and 130 at Ctrl-C, and then the
     /// record stays.
     pub fn submit(&self, record: &Record) -> Outcome<()> {
         let progress = self.output.progress("submitting");
@@ -154,13 +167,16 @@ impl Delivery<'_> {
         let mut doubtful = false;
         loop {
             match self.node.submit(&record.raw) {
-                Ok(_) => return Ok(()),
+                Ok(_) => return self.outbox.refused().remove([record]),
                 Err(CallError::Interrupted) => return Err(self.interrupted(record.id)),
                 Err(CallError::Refused(refusal)) if is_passing(refusal.code) => {
                     progress.say(&shown(&refusal.message));
                 }
                 Err(CallError::Refused(refusal)) if !doubtful => {
-                    self.outbox.remove([record])?;
+                    match self.node.checks_answers() {
+                        true => self.outbox.refuse(record)?,
+                        false => self.outbox.remove([record])?,
+                    }
                     return Err(match self.doubt(record, refusal.code)? {
                         Some(base) => outcome_unknown(record.id, base),
                         None => refused(&refusal),
@@ -183,20 +199,33 @@ impl Delivery<'_> {
     ///
     /// # Errors
     /// Exit 5 at the time-out, 3 when another transaction took the nonce, 130 at Ctrl-C.
-    pub fn watch(&self, slot: &mut Slot, wait: Wait, settled_depth: u64) -> Outcome<TransactionStatusView> {
+    pub fn watch(
+        &self,
+        slot: &mut Slot,
+        wait: Wait,
+        settled_depth: u64,
+    ) -> Outcome<Checked<TransactionStatusView>> {
         let progress = self.output.progress("waiting for a block");
         let (mut last_depth, mut last_progress) = (0, Instant::now());
         let (mut first_tip, mut has_grown) = (None, false);
         loop {
             let id = slot.latest().id;
             let seen = self.look(slot);
+            let check = seen.as_ref().map_or(Check::Skipped, |seen| seen.check.clone());
+            let seen = seen.map(|seen| seen.value);
+            let claimed =
+                seen.as_ref().ok().filter(|view| view.index.is_some() && matches!(check, Check::Unproven(_)));
+            let unproven = claimed.and_then(|_| check.demand().err());
             if let Ok(view) = &seen {
                 has_grown = view.tip_height > *first_tip.get_or_insert(view.tip_height);
             }
             match seen {
                 Ok(view) if view.status == TransactionStatus::Included => {
                     if view.settled || wait <= Wait::Included {
-                        return Ok(view);
+                        if check.is_proven() {
+                            self.forget_refused(slot.record(view.id))?;
+                        }
+                        return Ok(Checked { value: view, check });
                     }
                     let depth = view.depth.unwrap_or_default();
                     if depth != last_depth {
@@ -206,14 +235,14 @@ impl Delivery<'_> {
                 }
                 Ok(view) if view.status == TransactionStatus::Pending => {
                     if wait == Wait::Submitted {
-                        return Ok(view);
+                        return Ok(Checked { value: view, check });
                     }
                     last_depth = 0;
                     let reason = view.reason.unwrap_or_else(|| "waiting for a block".to_owned());
                     progress.say(&format!("{} ({} s)", shown(&reason), last_progress.elapsed().as_secs()));
                 }
                 Ok(_) if self.follow_bump(slot)? => continue,
-                Ok(_) => self.revive(slot, &*progress)?,
+                Ok(_) => self.revive(slot, &*progress).map_err(Failure::with_payment_in_flight)?,
                 Err(CallError::Interrupted) => return Err(self.interrupted(id)),
                 Err(CallError::Refused(refusal)) => progress.say(&shown(&refusal.message)),
                 Err(CallError::Denied(failure)) => return Err(self.shut_out(id, &failure)),
@@ -222,41 +251,82 @@ impl Delivery<'_> {
                 }
             }
             self.pause(last_progress, LOOK_EVERY, id, || {
-                self.no_progress(slot.latest(), last_depth, has_grown)
+                match unproven {
+                    // A committee without a quorum is the better explanation.
+                    Some(failure) if self.node.status().is_ok_and(|status| status.reason.is_none()) => {
+                        self.shut_out(id, &failure)
+                    }
+                    _ => self.no_progress(slot.latest(), last_depth, has_grown),
+                }
             })?;
         }
     }
 
     /// Where a slot stands: the status of its included record if there is one, else of the latest that the node
-    /// knows, else of the latest.
-    pub fn look(&self, slot: &Slot) -> Result<TransactionStatusView, CallError> {
-        let mut found: Option<TransactionStatusView> = None;
+    /// knows, else of the latest. A record whose block is not proven counts as pending.
+    pub fn look(&self, slot: &Slot) -> Result<Checked<TransactionStatusView>, CallError> {
+        let mut found: Option<Checked<TransactionStatusView>> = None;
         for record in slot.records.iter().rev() {
-            let view = self.node.transaction(record.id)?;
+            let mut seen = self.node.checked_transaction(record.id)?;
+            let view = &mut seen.value;
+            match &seen.check {
+                Check::Proven(_) => {
+                    self.node.keep_nonce(record.transaction.sender, slot.nonce.saturating_add(1))
+                }
+                Check::Unproven(reason) if view.status == TransactionStatus::Included => {
+                    (view.status, view.reason) = (TransactionStatus::Pending, Some(reason.clone()));
+                    (view.receipt, view.height, view.block_hash, view.depth) = (None, None, None, None);
+                }
+                _ => {}
+            }
             if view.status == TransactionStatus::Included {
-                return Ok(view);
+                return Ok(seen);
             }
             let better = view.status == TransactionStatus::Pending
-                && found.as_ref().is_none_or(|found| found.status == TransactionStatus::Unknown);
+                && found.as_ref().is_none_or(|found| found.value.status == TransactionStatus::Unknown);
             if found.is_none() || better {
-                found = Some(view);
+                found = Some(seen);
             }
         }
         Ok(found.expect("a slot has a record"))
     }
 
-    /// Adds the records with which another process has raised the payment's fee. Returns whether there are any.
+    /// Adds the other records of the same payment: refused ones, and those with which another process has raised its fee. Returns
+    /// whether there are any.
     fn follow_bump(&self, slot: &mut Slot) -> Outcome<bool> {
-        let stored = self.outbox.slots()?.into_iter().filter(|stored| stored.nonce == slot.nonce);
-        let own = &slot.latest().transaction;
-        let is_bump = |record: &Record| {
-            record.does(own.to, own.value, &own.data)
-                && slot.records.iter().all(|known| known.id != record.id)
+        let is_new = |record: &Record| {
+            record.is_like(slot.latest()) && slot.records.iter().all(|known| known.id != record.id)
         };
-        let bumps: Vec<Record> = stored.flat_map(|stored| stored.records).filter(is_bump).collect();
-        let has_bumps = !bumps.is_empty();
-        slot.records.extend(bumps);
-        Ok(has_bumps)
+        let (mut refused, mut bumps) =
+            (self.outbox.refused().records_of(slot.nonce)?, self.outbox.records_of(slot.nonce)?);
+        refused.retain(is_new);
+        bumps.retain(is_new);
+        let has_more = !refused.is_empty() || !bumps.is_empty();
+        // Only the last record is submitted again.
+        slot.records = [refused, std::mem::take(&mut slot.records), bumps].concat();
+        Ok(has_more)
+    }
+
+    /// Settles the refused transactions of a nonce whose outcome is proven.
+    fn forget_refused(&self, made: &Record) -> Outcome<()> {
+        let refused = self.outbox.refused().records_of(made.transaction.nonce)?;
+        if refused.iter().any(|record| record.id == made.id) {
+            self.outbox.write(made)?;
+        }
+        self.outbox.refused().remove(&refused)
+    }
+
+    /// The fate of a slot that the node refuses for good. `None` while it does not prove that the slot is over.
+    fn ending(&self, slot: &Slot, refusal: ErrorCode) -> Outcome<Option<Fate>> {
+        if !self.node.checks_answers() {
+            return Ok(Some(self.doubt(slot.latest(), refusal)?.map_or(Fate::Void, Fate::Doubtful)));
+        }
+        Ok(match nonces::verdict(self.node, slot)? {
+            Verdict::Made(_) => Some(Fate::Included),
+            Verdict::NotMade => Some(Fate::Void),
+            Verdict::NonceUsed => Some(Fate::Doubtful(self.node.status()?.base_height)),
+            Verdict::Open => None,
+        })
     }
 
     /// Submits a transaction again that the node does not know.
@@ -268,8 +338,12 @@ impl Delivery<'_> {
                 Ok(Fate::Pending)
             }
             Err(CallError::Refused(refusal)) if self.is_over(record, refusal.code)? => {
-                if let Some(base) = self.doubt(record, refusal.code)? {
-                    return Ok(Fate::Doubtful(base));
+                match self.ending(slot, refusal.code)? {
+                    Some(Fate::Void) => {}
+                    Some(fate) => return Ok(fate),
+                    None => {
+                        return Err(outcome_unknown(record.id, Height(0)).at("an earlier payment comes first"));
+                    }
                 }
                 let why = shown(&refusal.message);
                 self.output
@@ -290,8 +364,10 @@ impl Delivery<'_> {
         match self.node.submit(&record.raw) {
             Err(CallError::Interrupted) => Err(self.interrupted(record.id)),
             Err(CallError::Refused(refusal)) if self.is_over(record, refusal.code)? => {
-                if let Some(base) = self.doubt(record, refusal.code)? {
-                    return Err(outcome_unknown(record.id, base));
+                match self.ending(slot, refusal.code)? {
+                    Some(Fate::Void) => {}
+                    Some(Fate::Doubtful(base)) => return Err(outcome_unknown(record.id, base)),
+                    _ => return Ok(()),
                 }
                 self.outbox.remove(&slot.records)?;
                 Err(lost(record, &refused(&refusal)))
@@ -307,7 +383,8 @@ impl Delivery<'_> {
     /// Handles a refusal after a lost answer: the node may have accepted the earlier attempt.
     fn after_doubt(&self, record: &Record, refusal: &synod_api::types::Refusal) -> Outcome<()> {
         let known = self.node.transaction(record.id).settle()?;
-        if known.status != TransactionStatus::Unknown {
+        // `watch` asks for the proofs.
+        if known.status != TransactionStatus::Unknown || self.node.checks_answers() {
             return Ok(());
         }
         if let Some(base) = self.doubt(record, refusal.code)? {
@@ -387,7 +464,7 @@ impl Delivery<'_> {
             .details(serde_json::json!({"id": id.to_string(), "depth": depth, "reason": code}))
     }
 
-    /// The failure when the node no longer admits this command. The payment's record stays.
+    /// The failure when the node no longer admits this command, or is not believed. The payment's record stays.
     fn shut_out(&self, id: TransactionId, denial: &Failure) -> Failure {
         Failure::new(Exit::Indeterminate, "still_pending", format!("still pending: {id}: {denial}"))
             .hint(format!("{}; then {}", denial.next_step().unwrap_or_default(), self.rerun.advice(id)))
@@ -411,11 +488,16 @@ fn say_depth(progress: &dyn Progress, view: &TransactionStatusView, settled_dept
     progress.say(&format!("in block {height}, {depth} of {settled_depth} confirmations"));
 }
 
-/// The failure for a payment that may be in one of the blocks up to `base`, which the node has pruned.
+/// The failure for a payment that may be in one of the blocks up to `base`, which the node has pruned; with 0, in any block.
 pub fn outcome_unknown(id: TransactionId, base: Height) -> Failure {
-    let message = format!(
-        "the payment may have been made: its nonce is used, and this node has pruned the blocks up to {base}: {id}"
-    );
+    let message = match base {
+        Height(0) => format!(
+            "the payment may have been made, or may still be: the node does not prove what became of it: {id}"
+        ),
+        _ => format!(
+            "the payment may have been made: its nonce is used, and this node has pruned the blocks up to {base}: {id}"
+        ),
+    };
     Failure::new(Exit::Indeterminate, "outcome_unknown", message)
         .hint(format!("ask a node that has all blocks: synod chain tx {id} --rpc URL"))
         .details(serde_json::json!({"id": id.to_string()}))

@@ -1,4 +1,4 @@
-//! What a transfer of a token moved.
+//! What a transfer of a token moved, and whether a transaction changed the committee.
 //!
 //! The result of `transfer` tells nothing: some tokens move the money and return `false`, and others return nothing and
 //! move nothing. So the token's `Transfer` events decide, and without one, the balances before and after the block.
@@ -7,10 +7,11 @@ use std::collections::HashMap;
 
 use alloy_primitives::b256;
 use serde::{Deserialize, Serialize};
-use synod_api::types::{BlockReference, CallView, LogView, ReceiptView, text};
+use synod_api::types::{BlockReference, CallView, LogView, ReceiptView, TransactionStatusView, text};
 use synod_client::failure::Outcome;
 use synod_client::node::{Node, Settle};
-use synod_types::{Address, B256, Height, U256};
+use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
+use synod_types::{Address, B256, Height, Transaction, U256};
 
 use super::list::journal::Transfer;
 use super::token::{balance_of, number};
@@ -79,12 +80,22 @@ pub fn foresee(transfer: &Transfer, trial: &CallView) -> Effect {
     by_events(transfer, &trial.logs).unwrap_or(if says_true { Effect::Unclear } else { Effect::Nothing })
 }
 
+/// The change of the committee that took effect with a final transaction.
+pub fn change_made_by(view: &TransactionStatusView) -> Option<SignedChange> {
+    let transaction = Transaction::from_bytes(&view.transaction.as_ref()?.raw).ok()?;
+    let body = transaction.body();
+    // A transaction with authorizations succeeds as a plain call, whatever its data.
+    let is_change = body.to == Some(COMMITTEE_ADDRESS) && body.authorizations.is_empty();
+    (is_change && view.settled && view.receipt.as_ref()?.succeeded)
+        .then(|| SignedChange::from_bytes(body.data).ok())?
+}
+
 fn by_receipt((transfer, _, receipt): &Included<'_>) -> Option<Effect> {
     if receipt.succeeded { by_events(transfer, &receipt.logs) } else { Some(Effect::Nothing) }
 }
 
 /// `None` if the token reports no transfer at all.
-fn by_events(transfer: &Transfer, logs: &[LogView]) -> Option<Effect> {
+pub fn by_events(transfer: &Transfer, logs: &[LogView]) -> Option<Effect> {
     let (mut arrived, mut has_moved) = (U256::ZERO, false);
     for log in logs.iter().filter(|log| Some(log.address) == transfer.token) {
         let ([TRANSFER, from, to], Some(value)) = (&log.topics[..], number(&log.data)) else { continue };

@@ -1,19 +1,26 @@
 //! The fees of a transaction: sensible defaults, and flags to change them.
 //!
 //! The default tip is the one that the node suggests. The default maximum fee leaves room for the base fee to double
-//! before a block includes the transaction; only the actual fee is charged.
+//! before a block includes the transaction; only the actual fee is charged. Under a committee the node's figures are capped,
+//! because the tip goes to a member.
 
-use synod_api::types::FeesView;
+use synod_api::types::{BlockReference, BlockTransactions, FeesView};
 use synod_client::failure::{Failure, Outcome};
-use synod_types::amount::{format_gwei, parse_amount};
+use synod_client::node::Node;
+use synod_types::amount::{GWEI, format_gwei, parse_amount};
+use synod_types::committee::COMMITTEE_ADDRESS;
+use synod_types::rules::{Amendment, Setting};
 use synod_types::{Gas, Height, U256};
 
 use super::draft::Unsigned;
+use super::effect::change_made_by;
 
 /// The gas of a plain transfer.
 pub const TRANSFER_GAS: u64 = 21_000;
 /// A higher fee per unit of gas is refused as a mistake: a transfer would cost more than 21 SYN.
 const MOST_SENSIBLE_FEE: u128 = 1_000_000_000_000_000;
+/// The suggested tip and next base fee are each at most this many times the proven base fee, or one gwei if that is more.
+const CAP: u128 = 4;
 
 /// The parts of [`Fees`] that the user has set.
 #[derive(Debug, Clone, Default)]
@@ -106,6 +113,53 @@ impl FeeChoice {
     }
 }
 
+/// The node's figures, capped.
+///
+/// # Errors
+/// When the node does not answer.
+pub fn suggested(node: &Node) -> Outcome<FeesView> {
+    let (url, said) = (node.url(), node.fees()?);
+    let highest = said.suggested_tip.max(said.next_base_fee);
+    if !node.checks_answers() || highest <= CAP * GWEI {
+        return Ok(said);
+    }
+    let cap = proven_base_fee(node)?.max(GWEI).saturating_mul(CAP);
+    if highest > cap {
+        let [highest, cap] = [highest, cap].map(|wei| format_gwei(U256::from(wei)));
+        node.warn(format!("the node at {url} suggests {highest} gwei for each gas, which is capped at {cap} gwei; --max-fee and --tip set other prices"));
+    }
+    Ok(FeesView {
+        suggested_tip: said.suggested_tip.min(cap),
+        next_base_fee: said.next_base_fee.min(cap),
+        ..said
+    })
+}
+
+/// The base fee of the newest certified block. If that ends an epoch, a higher floor may hold from the next block on.
+fn proven_base_fee(node: &Node) -> Outcome<u128> {
+    let Some(commitment) = node.proven_commitment()? else {
+        return Ok(node.first_base_fee().unwrap_or_default());
+    };
+    if commitment.next_committee.is_zero() {
+        return Ok(commitment.base_fee);
+    }
+    let mut fee = commitment.base_fee.max(node.first_base_fee().unwrap_or_default());
+    let BlockTransactions::Full(all) =
+        node.block(BlockReference::Height(commitment.height), true)?.transactions
+    else {
+        return Ok(fee);
+    };
+    let ids = Vec::from_iter(all.iter().filter(|one| one.to == Some(COMMITTEE_ADDRESS)).map(|one| one.id));
+    for view in node.checked_transactions(&ids)? {
+        for amendment in change_made_by(&view.value).iter().flat_map(|signed| signed.change.amendments()) {
+            if let Amendment::Set(Setting::BaseFeeFloor(floor)) = amendment {
+                fee = fee.max(floor.into());
+            }
+        }
+    }
+    Ok(fee)
+}
+
 /// Reads a fee per unit of gas. A number without a unit would be SYN, which cannot be meant here.
 pub fn parse_fee(text: &str) -> Result<u128, String> {
     if text.ends_with(|last: char| last.is_ascii_digit()) {
@@ -119,7 +173,6 @@ pub fn parse_fee(text: &str) -> Result<u128, String> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use synod_types::amount::GWEI;
 
     fn seen() -> FeesView {
         FeesView {

@@ -9,11 +9,12 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use synod_api::types::StatusView;
+use synod_client::check::Trust;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_files::write::{Existing, write_private};
 use synod_types::B256;
 
-use crate::home::private_folder;
+use crate::home::{Home, private_folder};
 
 /// A network, as a signature binds it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +44,17 @@ impl Network {
         let kind = if self.testnet { "test network" } else { "network" };
         format!("{kind} {} (genesis {})", self.chain_id, self.short())
     }
+}
+
+/// Where the checks of a home start from, on the network with this genesis hash.
+pub fn trust(home: &Home, genesis_hash: B256) -> Trust {
+    let genesis_files = [home.wallet(), home.testnet()].map(|folder| folder.join("genesis.json")).into();
+    Trust { genesis_hash, folder: Some(proven_folder(home, genesis_hash)), genesis_files }
+}
+
+/// The folder for what the wallet has proven on a network, and for the decimals of its tokens.
+pub fn proven_folder(home: &Home, genesis_hash: B256) -> PathBuf {
+    home.wallet().join("proven").join(genesis_hash.to_string())
 }
 
 /// The pinned network's file.

@@ -10,6 +10,9 @@
 //!
 //! Several records may share a nonce: a bumped payment and the one that it replaces. Only the newest is submitted
 //! again. Once the chain includes any of them, the others are void.
+//!
+//! A node may refuse a transaction and keep its bytes. So that record moves to the account's folder `refused`, from which no release
+//! submits it again.
 
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -131,6 +134,11 @@ impl Record {
         })
     }
 
+    /// Whether both make the same payment.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        self.does(other.transaction.to, other.transaction.value, &other.transaction.data)
+    }
+
     /// Whether the transaction does exactly this: pays `value` to `to`, with this data.
     pub fn does(&self, to: Option<Address>, value: U256, data: &Bytes) -> bool {
         let transaction = &self.transaction;
@@ -143,6 +151,30 @@ impl Outbox {
     pub fn new(wallet: &Path, network: &Network, sender: Address) -> Self {
         let folder = Self::folder(wallet, network).join(format_address(&sender));
         Self { folder, network: network.clone() }
+    }
+
+    /// The account's transactions that a node has refused.
+    #[must_use]
+    pub fn refused(&self) -> Self {
+        Self { folder: self.folder.join("refused"), network: self.network.clone() }
+    }
+
+    /// Moves a record to the refused ones, if it is on disk.
+    pub(crate) fn refuse(&self, record: &Record) -> Outcome<()> {
+        if self.path(record).exists() {
+            self.refused().write(record)?;
+        }
+        self.remove([record])
+    }
+
+    /// The records of one nonce.
+    pub(crate) fn records_of(&self, nonce: u64) -> Outcome<Vec<Record>> {
+        Ok(self
+            .slots()?
+            .into_iter()
+            .filter(|slot| slot.nonce == nonce)
+            .flat_map(|slot| slot.records)
+            .collect())
     }
 
     /// The folder with the outboxes of all accounts on `network`.

@@ -46,8 +46,8 @@ impl<'a> Pages<'a> {
             }
             page => page?,
         };
+        self.has_ended = page.next_cursor.is_none() || page.next_cursor == self.cursor;
         self.cursor.clone_from(&page.next_cursor);
-        self.has_ended = self.cursor.is_none();
         Ok(Some(page))
     }
 

@@ -1,5 +1,6 @@
 //! A wallet's connection to its network.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use synod_api::types::StatusView;
@@ -28,6 +29,8 @@ pub struct Session {
     pub names: Names,
     /// The budget for questions to strangers' tokens.
     pub questions: Questions,
+    /// The folder with the decimals that tokens had at their first use; `None` if the node is believed.
+    pub decimals: Option<PathBuf>,
 }
 
 /// Whether a committee orders the transactions of the node's network.

@@ -8,8 +8,9 @@ use std::collections::BTreeSet;
 use alloy_dyn_abi::{DynSolType, DynSolValue};
 use serde::Serialize;
 use synod_api::types::{BlockReference, CallRequest, HistoryKind, HistoryKinds};
-use synod_client::failure::{Failure, Outcome};
+use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::node::Settle;
+use synod_files::write::{Existing, write_private};
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, U256};
 
@@ -17,8 +18,9 @@ use super::names::{Account, Name};
 use super::pages::{PAGE, Pages};
 use super::questions;
 use crate::amount::{decimal, is_coin_unit};
+use crate::home::private_folder;
 use crate::session::Session;
-use crate::text::{briefly, in_quotes};
+use crate::text::{briefly, count, in_quotes};
 
 const BALANCE_OF: [u8; 4] = [0x70, 0xa0, 0x82, 0x31];
 const DECIMALS: [u8; 4] = [0x31, 0x3c, 0xe5, 0x67];
@@ -89,7 +91,39 @@ impl Token {
     /// # Errors
     /// When the node does not answer.
     pub fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
-        Self::ask_by(session, addresses, |calls| session.node.outputs(calls).settle())
+        let tokens = Self::ask_by(session, addresses, |calls| session.node.outputs(calls).settle())?;
+        tokens.iter().flatten().try_for_each(|token| token.pin_decimals(session))?;
+        Ok(tokens)
+    }
+
+    /// Stores the decimals at the token's first use, and refuses others later. Nothing proves them, and they scale every amount.
+    fn pin_decimals(&self, session: &Session) -> Outcome<()> {
+        let Some(folder) = &session.decimals else { return Ok(()) };
+        let (path, said) =
+            (folder.join(format!("decimals-{}", self.contract.address)), self.decimals.to_string());
+        if !path.exists() {
+            private_folder(folder)?;
+            match write_private(&path, said.as_bytes(), Existing::Keep) {
+                Err(error) if !path.exists() => return Err(Failure::file(&path, &error)),
+                _ => {}
+            }
+        }
+        let first = synod_files::read::read_text(&path, 16)?;
+        if first.trim() == said {
+            return Ok(());
+        }
+        let (url, name, first) = (session.node.url(), self.contract.short(), briefly(first.trim()));
+        let message = format!(
+            "the node at {url} says that {name} has {said} decimals, but it had {first} at its first use"
+        );
+        let hint =
+            format!("ask another node with --rpc; if several agree on {said}, delete {}", path.display());
+        Err(Failure::new(Exit::Verification, "decimals_changed", message).hint(hint))
+    }
+
+    /// The line that shows its decimals before a payment.
+    pub fn decimals_line(&self) -> String {
+        format!("  token    {} has {}", self.contract.short(), count(self.decimals as u64, "decimal"))
     }
 
     fn ask_by(

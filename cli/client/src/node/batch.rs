@@ -2,13 +2,13 @@
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use synod_api::client::{self, Answers, Patience, http};
+use synod_api::client::{self, Answers};
 use synod_api::types::{
     AccountView, BlockReference, CallRequest, CallView, ErrorCode, SubmitView, TransactionStatusView,
 };
 use synod_types::{Address, Bytes, TransactionId};
 
-use super::{CALL_TIMEOUT, CallError, Node, TOO_LARGE};
+use super::{CallError, Node};
 
 /// The most calls in one request. A node on another machine answers as many in a second.
 pub const BATCH: usize = 500;
@@ -87,14 +87,7 @@ impl Node {
         while !arguments.is_empty() {
             let (now, later) = arguments.split_at(size.min(arguments.len()));
             match self.one_batch(method, now.iter().map(&params)) {
-                Err(CallError::Refused(refusal))
-                    if refusal.code == ErrorCode::LimitExceeded && now.len() > 1 =>
-                {
-                    size = now.len() / 2;
-                }
-                Err(CallError::Denied(failure)) if failure.code() == TOO_LARGE && now.len() > 1 => {
-                    size = now.len() / 2;
-                }
+                Err(error) if error.is_too_large() && now.len() > 1 => size = now.len() / 2,
                 answered => {
                     answers.extend(answered?);
                     arguments = later;
@@ -110,9 +103,7 @@ impl Node {
         params: impl ExactSizeIterator<Item = Value>,
     ) -> Result<Answers<T>, CallError> {
         let (calls, request) = (params.len(), client::batch_request(method, params));
-        let patience = Patience::of(CALL_TIMEOUT).unless(self.interrupted);
-        let body =
-            http::post(&self.url, &request, patience).map_err(|error| self.no_answer_to(method, error))?;
+        let body = self.post(method, &request, self.timeout)?;
         client::batch_answer(&body, calls)
             .map_err(|error| self.garbled(method, &error))?
             .map_err(CallError::Refused)

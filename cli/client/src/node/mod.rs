@@ -7,12 +7,13 @@
 pub mod batch;
 pub mod denial;
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use synod_api::client::{self, HttpError, Patience, Url, http};
+use synod_api::client::{self, HttpError, Patience, Pool, Url, http};
 use synod_api::types::{
     AccountView, BlockReference, BlockView, CallRequest, CallView, CertificateView, CodeView, CommitteeView,
     ErrorCode, EstimateView, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
@@ -23,6 +24,7 @@ use synod_files::escape::shown;
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, TransactionId};
 
+use crate::check::Checks;
 use crate::failure::{Exit, Failure, Outcome};
 
 /// How long an ordinary call may take.
@@ -60,12 +62,18 @@ impl Located {
     }
 }
 
-/// A node that answers.
+/// A node that answers, and those that take its place if it is caught in a lie.
 #[derive(Debug)]
 pub struct Node {
-    url: Url,
-    how_to_start: String,
-    interrupted: &'static AtomicBool,
+    pub(crate) candidates: Vec<Located>,
+    /// The index of the one that is asked.
+    pub(crate) current: AtomicUsize,
+    pub(crate) checks: Checks,
+    /// Without it, each call has a connection of its own.
+    pool: Option<Pool>,
+    timeout: Duration,
+    /// Takes the place of [`INTERRUPTED`].
+    abandoned: Option<Arc<AtomicBool>>,
     next_request: AtomicU64,
 }
 
@@ -76,7 +84,8 @@ pub enum CallError {
     Refused(Refusal),
     /// Nothing listens there, so nothing was sent.
     Unreachable(Failure),
-    /// The token, the certificate or the request's size was not accepted, so nothing was done. Asking again does not help.
+    /// The token, the certificate or the request's size was not accepted, so nothing was done; or the last node was caught
+    /// in a lie. Asking again does not help.
     Denied(Failure),
     /// The request may have been sent, but no valid answer came back.
     Silent(Failure),
@@ -88,16 +97,25 @@ impl Node {
     /// The node that was found.
     pub fn new(located: Located) -> Self {
         Self {
-            url: located.url,
-            how_to_start: located.how_to_start,
-            interrupted: &INTERRUPTED,
+            candidates: vec![located],
+            current: AtomicUsize::new(0),
+            checks: Checks::default(),
+            pool: None,
+            timeout: CALL_TIMEOUT,
+            abandoned: None,
             next_request: AtomicU64::new(1),
         }
     }
 
+    /// A node that is called over open connections, until `abandoned` is set.
+    pub fn pooled(url: Url, pool: Pool, timeout: Duration, abandoned: Arc<AtomicBool>) -> Self {
+        let node = Self::new(Located { url, how_to_start: String::new() });
+        Self { pool: Some(pool), timeout, abandoned: Some(abandoned), ..node }
+    }
+
     /// Where it answers.
     pub fn url(&self) -> &Url {
-        &self.url
+        &self.located().url
     }
 
     /// `synod_status`.
@@ -125,7 +143,8 @@ impl Node {
 
     /// `synod_account` at the tip.
     pub fn account(&self, address: Address) -> Result<AccountView, CallError> {
-        self.call("synod_account", json!([format_address(&address)]))
+        // The wallet reads the sender of a list from this answer.
+        Ok(AccountView { address, ..self.call("synod_account", json!([format_address(&address)]))? })
     }
 
     /// `synod_account` at a block.
@@ -265,7 +284,7 @@ impl Node {
     pub fn pause(&self, duration: Duration) -> Result<(), CallError> {
         let end = Instant::now() + duration;
         loop {
-            if self.interrupted.load(Ordering::Relaxed) {
+            if self.interrupted().load(Ordering::Relaxed) {
                 return Err(CallError::Interrupted);
             }
             let left = end.saturating_duration_since(Instant::now());
@@ -276,8 +295,8 @@ impl Node {
         }
     }
 
-    fn call<T: DeserializeOwned>(&self, method: &str, params: Value) -> Result<T, CallError> {
-        self.call_within(method, params, CALL_TIMEOUT)
+    pub(crate) fn call<T: DeserializeOwned>(&self, method: &str, params: Value) -> Result<T, CallError> {
+        self.call_within(method, params, self.timeout)
     }
 
     fn call_within<T: DeserializeOwned>(
@@ -287,10 +306,26 @@ impl Node {
         timeout: Duration,
     ) -> Result<T, CallError> {
         let id = self.next_request.fetch_add(1, Ordering::Relaxed);
-        let patience = Patience::of(timeout).unless(self.interrupted);
-        let body = http::post(&self.url, &client::request(id, method, params), patience)
-            .map_err(|error| self.no_answer_to(method, error))?;
+        let body = self.post(method, &client::request(id, method, params), timeout)?;
         client::answer(&body).map_err(|error| self.garbled(method, &error))?.map_err(CallError::Refused)
+    }
+
+    fn post(&self, method: &str, request: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
+        let patience = Patience::of(timeout).unless(self.interrupted());
+        match &self.pool {
+            Some(pool) => pool.post(self.url(), request, patience).map_err(|error| self.no_answer(error)),
+            None => {
+                http::post(self.url(), request, patience).map_err(|error| self.no_answer_to(method, error))
+            }
+        }
+    }
+
+    fn located(&self) -> &Located {
+        &self.candidates[self.current.load(Ordering::Relaxed)]
+    }
+
+    fn interrupted(&self) -> &AtomicBool {
+        self.abandoned.as_deref().unwrap_or(&INTERRUPTED)
     }
 
     /// A node tells its status without a thread. So one that still does after a timeout is busy, not down.
@@ -300,7 +335,7 @@ impl Node {
             return self.no_answer(error);
         }
         let message =
-            format!("the node at {} is busy: it runs, but did not answer {method} in time", self.url);
+            format!("the node at {} is busy: it runs, but did not answer {method} in time", self.url());
         CallError::Silent(
             Failure::new(Exit::Unreachable, "busy", message)
                 .hint("try again shortly, or ask another node with --rpc"),
@@ -308,16 +343,17 @@ impl Node {
     }
 
     fn no_answer(&self, error: HttpError) -> CallError {
-        let message = format!("the node at {} does not answer: {error}", self.url);
-        let failure = Failure::new(Exit::Unreachable, "node_unreachable", message).hint(&self.how_to_start);
+        let message = format!("the node at {} does not answer: {error}", self.url());
+        let failure =
+            Failure::new(Exit::Unreachable, "node_unreachable", message).hint(&self.located().how_to_start);
         match error {
             HttpError::Interrupted => CallError::Interrupted,
             HttpError::Connect(_) => CallError::Unreachable(failure),
-            HttpError::Unauthorized => CallError::Denied(denial::unauthorized(&self.url)),
-            HttpError::Exposed => CallError::Denied(denial::exposed(&self.url)),
-            HttpError::Tls(error) => CallError::Denied(denial::insecure(&self.url, &error)),
+            HttpError::Unauthorized => CallError::Denied(denial::unauthorized(self.url())),
+            HttpError::Exposed => CallError::Denied(denial::exposed(self.url())),
+            HttpError::Tls(error) => CallError::Denied(denial::insecure(self.url(), &error)),
             HttpError::TooLarge => CallError::Denied(
-                Failure::failed(TOO_LARGE, format!("the proxy at {} answers {error}", self.url))
+                Failure::failed(TOO_LARGE, format!("the proxy at {} answers {error}", self.url()))
                     .hint("raise the proxy's limit on the size of requests, or ask another node with --rpc"),
             ),
             HttpError::Answer(_) => CallError::Silent(self.stranger(&error.to_string())),
@@ -332,9 +368,20 @@ impl Node {
     }
 
     fn stranger(&self, problem: &str) -> Failure {
-        let message = format!("{} is not a Synod node of this version: {problem}", self.url);
+        let message = format!("{} is not a Synod node of this version: {problem}", self.url());
         Failure::new(Exit::Unreachable, "not_a_node", message)
             .hint("name a node's RPC address with --rpc http://HOST:PORT, or its proxy's with https://")
+    }
+}
+
+impl CallError {
+    /// Whether a smaller request may be answered.
+    pub(crate) fn is_too_large(&self) -> bool {
+        match self {
+            Self::Refused(refusal) => refusal.code == ErrorCode::LimitExceeded,
+            Self::Denied(failure) => failure.code() == TOO_LARGE,
+            _ => false,
+        }
     }
 }
 

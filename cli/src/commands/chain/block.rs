@@ -5,14 +5,15 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{BlockReference, BlockTransactions, BlockView};
+use synod_client::{Check, Checked};
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Position, U256};
 
 use super::status::block_age;
-use crate::client::Settle;
+use crate::client::checks::{CheckFlags, or_not_checked, remark};
 use crate::commands::wallet::payment::finality_words;
-use crate::context::{Context, has_committee};
+use crate::context::{Context, Reading, has_committee};
 use crate::failure::Outcome;
 
 /// How many transactions the text lists; JSON has all.
@@ -28,13 +29,19 @@ pub(crate) struct Block {
     /// Show full transactions instead of their ids
     #[arg(long)]
     full: bool,
+    #[command(flatten)]
+    checks: CheckFlags,
 }
 
-/// The node's answer, unchanged in JSON.
+/// The node's answer, and the outcome of its check.
 #[derive(Debug, Serialize)]
 struct Shown {
     #[serde(flatten)]
     block: BlockView,
+    #[serde(flatten)]
+    check: Check,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
     #[serde(skip)]
     has_committee: bool,
     #[serde(skip)]
@@ -43,11 +50,14 @@ struct Shown {
 
 impl Block {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let node = context.node()?;
-        let block = node.block(self.reference, self.full).settle()?;
-        let status = node.status().settle()?;
+        let Reading { node, status, unpinned } = context.reading()?;
+        let Checked { value: block, check } = node.checked_block(self.reference, self.full)?;
+        let check = unpinned.unwrap_or(check);
+        context.checking.admit(&check)?;
         context.output.result(&Shown {
             block,
+            check,
+            warnings: node.take_warnings(),
             has_committee: has_committee(&status),
             ahead_ms: status.ahead_ms(),
         });
@@ -57,11 +67,11 @@ impl Block {
 
 impl fmt::Display for Shown {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { block, has_committee, ahead_ms } = self;
+        let Self { block, check, has_committee, ahead_ms, .. } = self;
         let commitment = &block.commitment;
         let depth = match block.depth {
             0 => "not on the best chain".to_owned(),
-            depth => finality_words(depth, block.settled, *has_committee),
+            depth => or_not_checked(finality_words(depth, block.settled, *has_committee), check),
         };
         writeln!(formatter, "block {}, {depth}, {}", block.height, block_age(block.time, *ahead_ms))?;
         writeln!(formatter, "  hash     {}", block.hash)?;
@@ -101,7 +111,8 @@ impl fmt::Display for Shown {
                     )
                 }),
             ),
-        }
+        }?;
+        formatter.write_str(&remark(check))
     }
 }
 

@@ -1,26 +1,33 @@
-//! `synod chain proof`: fetches an account's balance with a proof, so that nobody has to trust the node.
+//! `synod chain proof`: fetches a proof of a balance or of a payment, so that nobody has to trust the node.
 
 use std::fmt;
 use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
-use synod_types::Height;
+use synod_api::types::ProofView;
+use synod_client::check::proofs;
 use synod_types::address::format_address;
+use synod_types::{BlockHash, Bytes, Height, TransactionId};
 
 use crate::client::Settle;
-use crate::context::Context;
+use crate::commands::wallet::payment::parse_id;
+use crate::context::{Context, Session};
 use crate::failure::{Failure, Outcome};
 use crate::output::shell_word;
 
-/// Fetch a proof of an account's balance, for `synod chain verify`
+/// Fetch a proof of an account's balance or of a payment, for `synod chain verify`
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Example:\n  synod chain proof alice --out alice.proof.json\n  synod chain verify alice.proof.json"
+    after_help = "Example:\n  synod chain proof alice --out alice.proof.json\n  synod chain verify alice.proof.json\n  synod chain proof --payment 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8 --out receipt.json"
 )]
 pub(crate) struct Proof {
     /// A name or an address
-    account: String,
+    #[arg(required_unless_present = "payment")]
+    account: Option<String>,
+    /// Prove this transaction and its receipt instead
+    #[arg(long, value_name = "ID", value_parser = parse_id, conflicts_with = "account")]
+    payment: Option<TransactionId>,
     /// Write to this file instead of standard output
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -30,7 +37,8 @@ pub(crate) struct Proof {
 #[derive(Debug, Serialize)]
 struct Written {
     file: String,
-    address: String,
+    #[serde(flatten)]
+    subject: Subject,
     height: Height,
     block_hash: String,
     /// The flag for `synod chain verify` that says which network or block to trust.
@@ -38,12 +46,28 @@ struct Written {
     trust: String,
 }
 
+/// What a proof is about.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Subject {
+    Address(String),
+    Id(String),
+}
+
+/// A proof as text, and its block.
+struct Fetched {
+    text: String,
+    subject: Subject,
+    height: Height,
+    block_hash: BlockHash,
+    certificate: Option<Bytes>,
+}
+
 impl Proof {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let session = context.session()?;
-        let account = session.names.account(&self.account)?;
-        let proof = session.node.proof(account.address).settle()?;
-        let text = serde_json::to_string_pretty(&proof).expect("a proof always serializes") + "\n";
+        let proof = self.fetch(&session)?;
+        let text = proof.text + "\n";
         let Some(path) = self.out else {
             context.output.text(&text);
             return Ok(());
@@ -63,19 +87,42 @@ impl Proof {
         };
         context.output.result(&Written {
             file: path.display().to_string(),
-            address: format_address(&account.address),
+            subject: proof.subject,
             height: proof.height,
             block_hash: proof.block_hash.to_string(),
             trust,
         });
         Ok(())
     }
+
+    fn fetch(&self, session: &Session) -> Outcome<Fetched> {
+        let Some(id) = self.payment else {
+            let account = session.names.account(self.account.as_deref().unwrap_or_default())?;
+            let proof = session.node.proof(account.address).settle()?;
+            let (text, subject) = (pretty(&proof), Subject::Address(format_address(&account.address)));
+            let ProofView { height, block_hash, certificate, .. } = proof;
+            return Ok(Fetched { text, subject, height, block_hash, certificate });
+        };
+        let proof = session.node.payment_proof(id)?;
+        let block = proofs::inclusion(&proof.inclusion).map_err(super::verify::refuted)?;
+        let (text, subject) = (pretty(&proof), Subject::Id(id.to_string()));
+        let (height, block_hash) = (block.commitment.height, block.header.hash());
+        Ok(Fetched { text, subject, height, block_hash, certificate: proof.inclusion.certificate })
+    }
+}
+
+fn pretty(proof: &impl Serialize) -> String {
+    serde_json::to_string_pretty(proof).expect("a proof always serializes")
 }
 
 impl fmt::Display for Written {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { file, address, height, trust, .. } = self;
-        writeln!(formatter, "✓ {file} proves the balance of {address} at block {height}")?;
+        let Self { file, subject, height, trust, .. } = self;
+        let what = match subject {
+            Subject::Address(address) => format!("the balance of {address} at"),
+            Subject::Id(id) => format!("the transaction {id} in"),
+        };
+        writeln!(formatter, "✓ {file} proves {what} block {height}")?;
         write!(formatter, "  next     synod chain verify {} {trust}", shell_word(file))
     }
 }

@@ -6,19 +6,22 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::json;
 use synod_api::types::{StatusView, TransactionStatus, TransactionStatusView};
+use synod_client::{Check, Checked};
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{TransactionId, U256};
 
+use crate::client::checks::{CheckFlags, or_not_checked, remark};
 use crate::client::{Node, Settle};
 use crate::commands::wallet::payment::{finality_words, parse_id};
-use crate::context::{Context, has_committee};
+use crate::context::{Context, Reading, has_committee};
 use crate::contract::book::Directory;
 use crate::contract::reason::Reason;
 use crate::failure::{Failure, Outcome};
 use crate::output::row;
 use crate::wallet::names::Names;
 use crate::wallet::network::Network;
+use crate::wallet::nonces::{self, Verdict};
 use crate::wallet::outbox::Outbox;
 
 /// Show a transaction, its state and its result
@@ -30,13 +33,19 @@ pub(crate) struct Tx {
     /// The transaction's id
     #[arg(value_parser = parse_id)]
     id: TransactionId,
+    #[command(flatten)]
+    checks: CheckFlags,
 }
 
-/// The node's answer, unchanged in JSON, and why the transaction failed.
+/// The node's answer, the outcome of its check, and why the transaction failed.
 #[derive(Debug, Serialize)]
 struct Shown {
     #[serde(flatten)]
     view: TransactionStatusView,
+    #[serde(flatten)]
+    check: Check,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     failure: Option<Reason>,
     #[serde(skip)]
@@ -45,14 +54,22 @@ struct Shown {
 
 impl Tx {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let node = context.node()?;
-        let view = node.transaction(self.id).settle()?;
-        let status = node.status().settle()?;
+        let Reading { node, status, unpinned } = context.reading()?;
+        let Checked { value: view, check } = node.checked_transaction(self.id)?;
         if view.status == TransactionStatus::Unknown {
             return Err(self.missing(context, &node, &status, view.replaced_by)?);
         }
+        let check = unpinned.unwrap_or(check);
+        context.checking.admit(&check)?;
+        let warnings = node.take_warnings();
         let failure = why_failed(&view, &node, &Names::on(context.home()?, &Network::from(&status)));
-        context.output.result(&Shown { view, failure, has_committee: has_committee(&status) });
+        context.output.result(&Shown {
+            view,
+            check,
+            warnings,
+            failure,
+            has_committee: has_committee(&status),
+        });
         Ok(())
     }
 
@@ -67,20 +84,24 @@ impl Tx {
     ) -> Outcome<Failure> {
         let has_committee = has_committee(status);
         if let Some(rival) = replaced_by {
-            return Ok(self.replaced(&node.transaction(rival).settle()?, has_committee));
+            let failure = self.replaced(&node.checked_transaction(rival)?.value, has_committee);
+            // Without the transaction, nothing shows that the other one has its nonce.
+            return Ok(if node.checks_answers() { failure.at("not checked") } else { failure });
         }
         let network = Network::from(status);
         for outbox in Outbox::all(&context.wallet()?, &network)? {
             for slot in outbox.slots()? {
                 let Some(own) = slot.records.iter().find(|record| record.id == self.id) else { continue };
                 for rival in slot.records.iter().rev().filter(|record| record.id != self.id) {
-                    let view = node.transaction(rival.id).settle()?;
+                    let view = node.checked_transaction(rival.id)?.value;
                     if view.status != TransactionStatus::Unknown {
                         return Ok(self.replaced(&view, has_committee));
                     }
                 }
                 let account = node.account(own.transaction.sender).settle()?;
-                if account.nonce > slot.nonce {
+                if account.nonce > slot.nonce
+                    && (!node.checks_answers() || nonces::verdict(node, &slot)? == Verdict::NotMade)
+                {
                     let message = format!(
                         "{} was replaced: another transaction of its sender has used its nonce {}, so no block can \
                          include it any more",
@@ -125,10 +146,10 @@ fn why_failed(view: &TransactionStatusView, node: &Node, names: &Names) -> Optio
 
 impl fmt::Display for Shown {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { view, failure, has_committee } = self;
+        let Self { view, check, failure, has_committee, .. } = self;
         match (view.status, view.height, view.depth) {
             (TransactionStatus::Included, Some(height), Some(depth)) => {
-                let how_deep = finality_words(depth, view.settled, *has_committee);
+                let how_deep = or_not_checked(finality_words(depth, view.settled, *has_committee), check);
                 row!(formatter, "in block {height}, {how_deep}")?;
             }
             _ => row!(formatter, "pending: {}", view.reason.as_deref().unwrap_or("in the pool"))?,
@@ -157,6 +178,7 @@ impl fmt::Display for Shown {
         if let Some(hash) = &view.block_hash {
             row!(formatter, "  block    {hash}")?;
         }
-        write!(formatter, "  id       {}", view.id)
+        let remark = if view.status == TransactionStatus::Included { remark(check) } else { String::new() };
+        write!(formatter, "  id       {}{remark}", view.id)
     }
 }

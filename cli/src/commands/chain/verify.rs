@@ -1,7 +1,8 @@
-//! `synod chain verify`: checks an account's proof without any node.
+//! `synod chain verify`: checks the proof of an account or of a payment without any node.
 //!
 //! The check goes from the header to the account: the header's hash meets its own target; the header contains the
-//! commitment's hash; the commitment contains the state root; the account is in the tree below that root. No file can
+//! commitment's hash; the commitment contains the state root; the account is in the tree below that root. A payment
+//! and its receipt are below two other roots. No file can
 //! prove that the header is on the best chain. For that, compare its hash with a trusted one (`--block`), or consider
 //! the work that it shows.
 //!
@@ -14,33 +15,35 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::ProofView;
+use synod_api::types::{ProofView, ReceiptView, TransactionView};
+use synod_client::check::proofs::{self, Entry, PaymentProof};
 use synod_consensus::committee::succession::follow_all;
 use synod_consensus::committee::{Certificate, Committee, EpochRecord, Succession};
 use synod_consensus::pow::Target;
-use synod_ledger::prove::AccountProof;
-use synod_ledger::state::Account;
-use synod_ledger::trie::Proof;
 use synod_node::files;
 use synod_types::address::format_address;
-use synod_types::block::HEADER_LENGTH;
-use synod_types::{B256, BlockHash, Bytes, Commitment, Genesis, Header, Height, U256, codec};
+use synod_types::{Address, B256, BlockHash, Bytes, Genesis, Header, Height, U256};
 
+use crate::commands::wallet::payment::verdict_of;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::output::count;
 use crate::wallet::draft::{Wei, both};
+use crate::wallet::effect::{Effect, by_events};
+use crate::wallet::list::journal::Transfer;
 use crate::wallet::names::{Names, address_in};
+use crate::wallet::token::Token;
 
 /// The longest proof that is read. A proof has a few kilobytes, 17 at most, and 2 to 20 more for each epoch.
 const LENGTH_LIMIT: usize = 32 * 1024 * 1024;
 
-/// Check an account's proof without any node
+/// Check the proof of a balance or of a payment without any node
 ///
 /// Exit code 6 means that the proof does not hold. Under proof of work, without --block, the check shows how much
 /// work was spent on this block, but not that it is on the best chain. Under a committee, --genesis also checks the
-/// block's certificate: then the balance is final.
+/// block's certificate: then the balance is final. The proof of a transaction that failed ends
+/// with exit code 3.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  synod chain proof alice --out alice.proof.json\n  synod chain verify alice.proof.json --block 0x0000…\n  synod chain verify alice.proof.json --genesis genesis.json --account alice"
@@ -54,7 +57,7 @@ pub(crate) struct Verify {
     /// The network's genesis document, from a source that you trust
     #[arg(long, value_name = "FILE")]
     genesis: Option<PathBuf>,
-    /// The account that the proof must be about: a name or an address
+    /// The account that the proof must be about, or the payment's recipient: a name or an address
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
 }
@@ -93,15 +96,34 @@ struct Weakest {
 /// The result of a proof that holds.
 #[derive(Debug, Serialize)]
 struct Verified {
-    address: String,
-    exists: bool,
-    balance: Wei,
-    nonce: u64,
+    #[serde(flatten)]
+    subject: Subject,
     height: u64,
     block_hash: String,
     trusted: bool,
     #[serde(flatten)]
     ground: Ground,
+}
+
+/// What a proof shows.
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+enum Subject {
+    Account { address: String, exists: bool, balance: Wei, nonce: u64 },
+    Payment { id: String, transaction: Box<TransactionView>, receipt: ReceiptView },
+}
+
+/// A proof whose subject matches its header.
+struct Claim {
+    subject: Subject,
+    /// The account, or the payment's recipient.
+    about: Option<Address>,
+    header: Header,
+    height: Height,
+    /// The headers above it, up to the certified one.
+    headers: Vec<Bytes>,
+    certificate: Option<Bytes>,
+    epochs: Vec<Bytes>,
 }
 
 fn parse_hash(text: &str) -> Result<BlockHash, String> {
@@ -112,28 +134,37 @@ fn parse_hash(text: &str) -> Result<BlockHash, String> {
 impl Verify {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let text = files::read_input(&self.file, LENGTH_LIMIT)?;
-        let view: ProofView = serde_json::from_str(&files::json(&text)).map_err(|error| {
+        let malformed = |error: serde_json::Error| {
             Failure::usage("malformed", format!("{} is not a proof: {error}", self.file.display()))
                 .hint("make a proof with `synod chain proof ACCOUNT --out FILE`")
-        })?;
-        let proof = decode(&view).map_err(refuted)?;
+        };
+        let text = files::json(&text);
+        let claim = match serde_json::from_str::<serde_json::Value>(&text).map_err(malformed)?.get("receipts")
+        {
+            Some(_) => payment(serde_json::from_str(&text).map_err(malformed)?),
+            None => account(serde_json::from_str(&text).map_err(malformed)?),
+        };
+        let claim = claim.map_err(refuted)?;
         let genesis = self.genesis.as_ref().map(|path| read_genesis(path, bad_genesis)).transpose()?;
-        self.check_account(&view, context)?;
-        let verified = check(&view, &proof, self.block, genesis.as_ref()).map_err(refuted)?;
+        self.check_account(&claim, context)?;
+        let verified = check(claim, self.block, genesis.as_ref()).map_err(refuted)?;
         context.output.result(&verified);
-        Ok(())
+        match &verified.subject {
+            Subject::Payment { receipt, .. } => verdict_of(receipt),
+            Subject::Account { .. } => Ok(()),
+        }
     }
 
-    fn check_account(&self, view: &ProofView, context: &Context) -> Outcome<()> {
+    fn check_account(&self, claim: &Claim, context: &Context) -> Outcome<()> {
         let Some(account) = &self.account else { return Ok(()) };
         let meant = match address_in(account)? {
             Some(address) => address,
             None => Names::offline(context.home()?).account(account)?.address,
         };
-        if meant == view.address {
+        if Some(meant) == claim.about {
             return Ok(());
         }
-        Err(refuted(format!("it is about {}, not about {account}", format_address(&view.address))))
+        Err(refuted(format!("it is about {}, not about {account}", recipient(claim.about))))
     }
 }
 
@@ -141,71 +172,60 @@ fn bad_genesis(problem: String) -> Failure {
     Failure::usage("bad_genesis", problem)
 }
 
-fn refuted(problem: String) -> Failure {
+pub(super) fn refuted(problem: String) -> Failure {
     Failure::new(Exit::Verification, "proof_refuted", format!("the proof does not hold: {problem}"))
 }
 
-fn decode(view: &ProofView) -> Result<AccountProof, String> {
-    let part = |name: &str, error: &dyn fmt::Display| format!("{name}: {error}");
-    let header: &[u8; HEADER_LENGTH] =
-        view.header.as_ref().try_into().map_err(|_| format!("header: not {HEADER_LENGTH} bytes"))?;
-    let commitment: Commitment =
-        codec::decode::<_, 4096>(&view.commitment).map_err(|error| part("commitment", &error))?;
-    let account = match &view.account {
-        Some(bytes) => read_account(bytes).map_err(|error| part("account", &error))?,
-        None => Account::default(),
-    };
-    let proof = Proof::from_bytes(&view.proof).map_err(|error| part("proof", &error))?;
-    Ok(AccountProof { header: Header::from_bytes(header), commitment, address: view.address, account, proof })
-}
-
-fn read_account(bytes: &Bytes) -> Result<Account, codec::DecodeError> {
-    codec::decode::<Account, 4096>(bytes)
-}
-
-fn check(
-    view: &ProofView,
-    proof: &AccountProof,
-    trusted: Option<BlockHash>,
-    genesis: Option<&Genesis>,
-) -> Result<Verified, String> {
-    let hash = proof.verify().map_err(|error| error.to_string())?;
-    if trusted.is_some_and(|trusted| trusted != hash) {
-        return Err(format!("it is about block {hash}, not about the one given with --block"));
-    }
-    let height = proof.commitment.height;
-    let said = (view.block_hash, view.height, view.state_root);
-    if said != (hash, height, proof.commitment.state_root) {
-        return Err("the file's data about the block does not match the block's header".to_owned());
-    }
-    let ground = ground(view, proof, hash, trusted.is_some(), genesis)?;
-    Ok(Verified {
-        address: format_address(&proof.address),
-        exists: view.account.is_some(),
-        balance: Wei(proof.account.balance),
-        nonce: proof.account.nonce,
-        height: height.0,
-        block_hash: hash.to_string(),
-        trusted: trusted.is_some(),
-        ground,
+fn account(view: ProofView) -> Result<Claim, String> {
+    let proof = proofs::account(&view)?;
+    let ProofView { address, account, height, certificate, epochs, .. } = view;
+    let (balance, nonce) = (Wei(proof.account.balance), proof.account.nonce);
+    let subject =
+        Subject::Account { address: format_address(&address), exists: account.is_some(), balance, nonce };
+    Ok(Claim {
+        subject,
+        about: Some(address),
+        header: proof.header,
+        height,
+        headers: Vec::new(),
+        certificate,
+        epochs,
     })
 }
 
+fn payment(PaymentProof { inclusion, headers, epochs }: PaymentProof) -> Result<Claim, String> {
+    let block = proofs::inclusion(&inclusion)?;
+    let [Entry { transaction, receipt, .. }] = &block.entries[..] else {
+        return Err("it is not about one transaction".to_owned());
+    };
+    let transaction = Box::new(TransactionView::new(transaction, receipt.transaction, transaction.sender()));
+    let (about, header, height) = (transaction.to, block.header, block.commitment.height);
+    let subject = Subject::Payment { id: transaction.id.to_string(), transaction, receipt: receipt.into() };
+    Ok(Claim { subject, about, header, height, headers, certificate: inclusion.certificate, epochs })
+}
+
+fn recipient(to: Option<Address>) -> String {
+    to.map_or_else(|| "a new contract".to_owned(), |to| format_address(&to))
+}
+
+fn check(claim: Claim, trusted: Option<BlockHash>, genesis: Option<&Genesis>) -> Result<Verified, String> {
+    let hash = claim.header.hash();
+    if trusted.is_some_and(|trusted| trusted != hash) {
+        return Err(format!("it is about block {hash}, not about the one given with --block"));
+    }
+    let (trusted, height) = (trusted.is_some(), claim.height.0);
+    let ground = ground(&claim, trusted, genesis)?;
+    Ok(Verified { subject: claim.subject, height, block_hash: hash.to_string(), trusted, ground })
+}
+
 /// Finds the reason to trust the block.
-fn ground(
-    view: &ProofView,
-    proof: &AccountProof,
-    hash: BlockHash,
-    is_trusted: bool,
-    genesis: Option<&Genesis>,
-) -> Result<Ground, String> {
+fn ground(claim: &Claim, is_trusted: bool, genesis: Option<&Genesis>) -> Result<Ground, String> {
     let committee = match genesis.and_then(|genesis| Some((genesis.hash(), EpochRecord::first(genesis)?))) {
-        Some((genesis, first)) => Some(committee(view, genesis, first)?),
+        Some((genesis, first)) => Some(committee(claim, genesis, first)?),
         None => None,
     };
-    let height = proof.commitment.height;
-    match (committee, proof.header.bits) {
-        (Some((committee, weakest)), _) => certified(view, &committee, weakest, height, hash),
+    match (committee, claim.header.bits) {
+        (Some((committee, weakest)), _) => certified(claim, &committee, weakest),
         // A committee's blocks show no work.
         (None, 0) if is_trusted => Ok(Ground::Hash),
         (None, 0) if genesis.is_some() => {
@@ -215,7 +235,7 @@ fn ground(
             Err("a committee made the block, so its certificate must be checked: give --genesis genesis.json, or --block HASH".to_owned())
         }
         (None, _) => {
-            let work = if height.0 == 0 { U256::ZERO } else { work_of(&proof.header, hash)? };
+            let work = if claim.height.0 == 0 { U256::ZERO } else { work_of(&claim.header, claim.header.hash())? };
             Ok(Ground::Work { work: work.to_string() })
         }
     }
@@ -224,11 +244,11 @@ fn ground(
 /// The block's committee, derived from the genesis' committee over the ends of the epochs between, and the first of these
 /// whose members must not lie.
 fn committee(
-    view: &ProofView,
+    claim: &Claim,
     genesis: B256,
     first: EpochRecord,
 ) -> Result<(Committee, Option<EpochRecord>), String> {
-    let ends: Result<Vec<_>, _> = view.epochs.iter().map(|bytes| Succession::from_bytes(bytes)).collect();
+    let ends: Result<Vec<_>, _> = claim.epochs.iter().map(|bytes| Succession::from_bytes(bytes)).collect();
     let ends = ends.map_err(|error| error.to_string())?;
     let mut records = std::iter::once(&first).chain(ends.iter().map(|end| &end.next));
     let weakest = records.find(|record| record.model.assumption().is_some()).cloned();
@@ -236,19 +256,10 @@ fn committee(
     Ok((committee, weakest))
 }
 
-fn certified(
-    view: &ProofView,
-    committee: &Committee,
-    weakest: Option<EpochRecord>,
-    height: Height,
-    hash: BlockHash,
-) -> Result<Ground, String> {
-    let bytes = view.certificate.as_ref().ok_or("it has no certificate")?;
+fn certified(claim: &Claim, committee: &Committee, weakest: Option<EpochRecord>) -> Result<Ground, String> {
+    let bytes = claim.certificate.as_ref().ok_or("it has no certificate")?;
     let certificate = Certificate::from_bytes(bytes).map_err(|error| format!("certificate: {error}"))?;
-    let statement = certificate.statement;
-    if (statement.height, statement.block_hash) != (height, hash) {
-        return Err(format!("its certificate is for block {} {}", statement.height, statement.block_hash));
-    }
+    proofs::link(&claim.header, &claim.headers, &certificate)?;
     certificate.verify(committee).map_err(|error| format!("certificate: {error}"))?;
     Ok(Ground::Certificate {
         signers: certificate.signatures.count(),
@@ -271,13 +282,35 @@ fn work_of(header: &Header, hash: BlockHash) -> Result<U256, String> {
     }
 }
 
+impl fmt::Display for Subject {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Account { address, exists: false, .. } => writeln!(formatter, "✓ {address} does not exist"),
+            Self::Account { address, balance, nonce, .. } => {
+                writeln!(formatter, "✓ {address} holds {}, nonce {nonce}", both(balance.0))
+            }
+            Self::Payment { id, transaction, receipt } => {
+                let (mark, verb) = if receipt.succeeded { ("✓", "paid") } else { ("✗", "FAILED to pay") };
+                let (from, to) = (format_address(&transaction.sender), recipient(transaction.to));
+                writeln!(formatter, "{mark} {from} {verb} {} to {to}", both(transaction.value))?;
+                if let Some((holder, amount)) = Token::transfer_in(&transaction.data)
+                    && let Some(Effect::Arrived(arrived)) =
+                        by_events(&Transfer { token: transaction.to, to: holder, amount }, &receipt.logs)
+                {
+                    writeln!(
+                        formatter,
+                        "  this token reports that {holder} got {arrived} of its smallest unit"
+                    )?;
+                }
+                writeln!(formatter, "  in transaction {id}, for a fee of {}", Wei(receipt.fee))
+            }
+        }
+    }
+}
+
 impl fmt::Display for Verified {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.exists {
-            writeln!(formatter, "✓ {} holds {}, nonce {}", self.address, both(self.balance.0), self.nonce)?;
-        } else {
-            writeln!(formatter, "✓ {} does not exist", self.address)?;
-        }
+        write!(formatter, "{}", self.subject)?;
         writeln!(formatter, "  at block {} {}", self.height, self.block_hash)?;
         if self.trusted && !matches!(self.ground, Ground::Certificate { .. }) {
             return write!(formatter, "  which is the block given with --block");

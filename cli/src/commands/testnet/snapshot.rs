@@ -23,7 +23,7 @@ use crate::contract::book::Book;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
 use crate::wallet::list::journal::Journal;
-use crate::wallet::network::Network;
+use crate::wallet::network::{Network, proven_folder};
 use crate::wallet::outbox::Outbox;
 
 /// Save the chain of all nodes, or list what is saved
@@ -108,6 +108,7 @@ pub(super) fn beside(testnet: &Testnet, context: &Context) -> Outcome<Vec<PathBu
         Outbox::folder(&home.wallet(), &network),
         Journal::folder(&home.wallet(), &network),
         Book::folder(&home, &network),
+        proven_folder(&home, genesis_hash),
     ];
     let around = testnet.root().parent().unwrap_or(testnet.root());
     let relative =

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::CommitteeView;
+use synod_client::{Check, Checked};
 use synod_ledger::execution::committee::CHANGE_GAS;
 use synod_types::committee::{
     COMMITTEE_ADDRESS, CommitteeChange, EpochRecord, FaultModel, Member, SignedChange, fault_model,
@@ -161,7 +162,7 @@ impl CarryOptions {
     ) -> Outcome<()> {
         let (context, approvals) = (payment.context, signed.approvals.len());
         let (view, paid) = payment.watch(&mut sent).map_err(|failure| explained(context, signed, failure))?;
-        let paid = paid.titled("the change".to_owned());
+        let paid = paid.titled("the change".to_owned()).without_assumption();
         if let Some(receipt) = view.receipt.as_ref().filter(|receipt| !receipt.succeeded) {
             payment.outbox.mark(&sent.slot, true)?;
             let fee = "the transaction's fee was still paid";
@@ -210,15 +211,16 @@ impl CarryOptions {
         let _progress = context.output.progress("waiting for the next epoch");
         let until = Instant::now() + Duration::from_secs(self.send.waiting.timeout);
         loop {
-            let view = standing.session.node.validators().settle()?;
-            if view.epoch > ending.0 {
+            let asked = standing.session.node.checked_validators().settle();
+            let Checked { value: view, check } = asked.map_err(Failure::with_payment_in_flight)?;
+            if view.epoch > ending.0 && !matches!(check, Check::Unproven(_)) {
                 return Ok(view);
             }
             if Instant::now() > until {
                 return Err(Failure::new(
                     Exit::Indeterminate,
                     "timed_out",
-                    format!("epoch {} has not ended yet", view.epoch),
+                    format!("epoch {ending} has not ended yet"),
                 )
                 .hint("the change is in a block; `synod doctor` says what the committee waits for"));
             }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use synod_api::types::{CommitteeView, ErrorCode, MemberView, RulesView};
+use synod_client::check::{Check, Checked, not_checked};
 use synod_consensus::epaxos;
 use synod_node::identity::{self, Password};
 use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange, fault_model};
@@ -52,11 +53,24 @@ impl Standing {
     pub(super) fn ask(context: &Context) -> Outcome<Self> {
         let (session, begun) = (context.session()?, Instant::now());
         loop {
-            let view = session.node.validators().settle()?;
+            let view = Self::committee(&session)?;
             if !view.ends || begun.elapsed() > PATIENCE {
                 return Self::of(session, view);
             }
             session.node.pause(PAUSE).settle()?;
+        }
+    }
+
+    /// A change names all members of the next epoch, so a node must not be able to slip one in.
+    fn committee(session: &Session) -> Outcome<CommitteeView> {
+        let begun = Instant::now();
+        loop {
+            let Checked { value, check } = session.node.checked_validators()?;
+            match check {
+                Check::Unproven(reason) if begun.elapsed() > PATIENCE => return Err(not_checked(&reason)),
+                Check::Unproven(_) => session.node.pause(PAUSE)?,
+                _ => return Ok(value),
+            }
         }
     }
 
@@ -92,7 +106,7 @@ impl Standing {
         loop {
             let session = context.session()?;
             let known = session.node.read_index().settle()?.height;
-            let view = session.node.validators().settle()?;
+            let view = Self::committee(&session)?;
             if view.height >= known && !view.ends {
                 return Self::of(session, view);
             }

@@ -13,6 +13,7 @@ use synod_types::{Epoch, Height};
 use super::change::Standing;
 use crate::client::{Node, Settle};
 use crate::failure::{Exit, Failure, Outcome};
+use crate::wallet::effect::change_made_by;
 
 /// What became of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,7 +110,10 @@ fn ask(standing: &Standing, signed: &SignedChange) -> Outcome<Fate> {
     }
     let (pruned, mut at, mut repeated) = (node.status().settle()?.base_height, present.base, None);
     while at > pruned {
-        let block = node.block(BlockReference::Height(at), true).settle()?;
+        let block = node.checked_block(BlockReference::Height(at), true)?.value;
+        if !block.settled {
+            break;
+        }
         let (position, Some(made)) = (block.commitment.position, made_in(node, &block)?) else { break };
         if made == *change {
             return Ok(Fate::Made(at));
@@ -133,13 +137,7 @@ fn ask(standing: &Standing, signed: &SignedChange) -> Outcome<Fate> {
 fn made_in(node: &Node, block: &BlockView) -> Outcome<Option<CommitteeChange>> {
     let BlockTransactions::Full(transactions) = &block.transactions else { return Ok(None) };
     for transaction in transactions.iter().filter(|one| one.to == Some(COMMITTEE_ADDRESS)) {
-        // A transaction with authorizations succeeds as a plain call, whatever its data.
-        let is_change = synod_types::Transaction::from_bytes(&transaction.raw)
-            .is_ok_and(|whole| whole.body().authorizations.is_empty());
-        if is_change
-            && let Ok(signed) = SignedChange::from_bytes(&transaction.data)
-            && node.transaction(transaction.id).settle()?.receipt.is_some_and(|receipt| receipt.succeeded)
-        {
+        if let Some(signed) = change_made_by(&node.checked_transaction(transaction.id)?.value) {
             return Ok(Some(signed.change));
         }
     }

@@ -5,12 +5,13 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{AccountView, BlockReference};
+use synod_client::{Check, Checked};
 use synod_types::U256;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
 
 use crate::amount::decimal;
-use crate::client::Settle;
+use crate::client::checks::{CheckFlags, remark};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
@@ -38,12 +39,17 @@ pub(crate) struct Balance {
     /// Ask a quorum of members first, so that the balance includes every transaction that was final anywhere before
     #[arg(long)]
     linearizable: bool,
+    #[command(flatten)]
+    checks: CheckFlags,
 }
 
 #[derive(Debug, Serialize)]
 struct Balances {
     accounts: Vec<Held>,
     height: u64,
+    /// The weakest outcome among the accounts.
+    #[serde(flatten)]
+    check: Check,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
 }
@@ -60,6 +66,8 @@ struct Held {
     pending_in: Wei,
     nonce: u64,
     pending_nonce: u64,
+    /// Whether `spendable` and `nonce` are proven.
+    checked: bool,
     /// The tokens that the wallet knows, and the account holds.
     tokens: Vec<TokenAmount>,
     /// The addresses of its other tokens; `null` if the node does not tell.
@@ -80,37 +88,55 @@ impl Balance {
         } else {
             self.accounts.iter().map(|text| session.names.account(text)).collect::<Outcome<_>>()?
         };
-        let at = match self.linearizable {
-            true => Some(BlockReference::Height(session.node.read_index().settle()?.height)),
-            false => None,
+        let warnings = Vec::from_iter((!self.linearizable).then(|| session.lag()).flatten());
+        let mut balances = Balances {
+            accounts: Vec::new(),
+            height: session.status.head.height.0,
+            check: Check::Skipped,
+            warnings,
         };
-        let warnings = Vec::from_iter(at.is_none().then(|| session.lag()).flatten());
-        let mut balances = Balances { accounts: Vec::new(), height: session.status.head.height.0, warnings };
         // A token's contract is a stranger's code, and must not keep the balances from being shown.
         let mut warn = |failure: Failure| balances.warnings.push(format!("tokens may be missing: {failure}"));
         let known = Token::known(&session).map_err(&mut warn).unwrap_or_default();
         for account in &accounts {
-            let view = match at {
-                Some(at) => session.node.account_at(account.address, at),
-                None => session.node.account(account.address),
-            };
-            let view = view.settle()?;
+            let Checked { value: view, check } =
+                session.node.checked_account(account.address, self.linearizable)?;
+            context.checking.admit(&check)?;
+            let checked = check.is_proven();
+            if !matches!(balances.check, Check::Unproven(_)) {
+                balances.check = check;
+            }
+            let at =
+                if self.linearizable { BlockReference::Height(view.height) } else { BlockReference::Latest };
             balances.height = view.height.0;
-            let tokens =
-                Holdings::ask(&session, &known, account.address, at.unwrap_or(BlockReference::Latest));
+            let tokens = Holdings::ask(&session, &known, account.address, at);
             let tokens = tokens.map_err(&mut warn).unwrap_or_default();
             tokens.failure.iter().cloned().for_each(&mut warn);
-            balances.accounts.push(Held::new(account, &view, Maturity::ask(&session, &view)?, &tokens));
+            balances.accounts.push(Held::new(
+                account,
+                &view,
+                checked,
+                Maturity::ask(&session, &view)?,
+                &tokens,
+            ));
         }
         balances.warnings.extend(session.questions.warning());
+        let unsaid = balances.warnings.clone();
+        balances.warnings.extend(session.node.take_warnings());
         context.output.result(&balances);
-        balances.warnings.iter().for_each(|warning| context.output.warning(warning));
+        unsaid.iter().for_each(|warning| context.output.warning(warning));
         Ok(())
     }
 }
 
 impl Held {
-    fn new(account: &Account, view: &AccountView, maturity: Option<Maturity>, tokens: &Holdings) -> Self {
+    fn new(
+        account: &Account,
+        view: &AccountView,
+        checked: bool,
+        maturity: Option<Maturity>,
+        tokens: &Holdings,
+    ) -> Self {
         let line = |(token, amount): &(Token, U256)| {
             token.with_unit(&format!("{:>24}", decimal(*amount, token.decimals)))
         };
@@ -124,6 +150,7 @@ impl Held {
             pending_in: Wei(view.pending_in),
             nonce: view.nonce,
             pending_nonce: view.pending_nonce,
+            checked,
             tokens: tokens.known.iter().map(|(token, amount)| token.amount(*amount)).collect(),
             other_tokens: tokens.others.as_ref().map(|others| others.iter().map(format_address).collect()),
             token_lines: tokens.known.iter().map(line).collect(),
@@ -139,7 +166,7 @@ impl fmt::Display for Balances {
         for held in &self.accounts {
             writeln!(formatter, "{held}")?;
         }
-        write!(formatter, "at block {}", self.height)
+        write!(formatter, "at block {}{}", self.height, remark(&self.check))
     }
 }
 

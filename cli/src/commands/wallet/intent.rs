@@ -4,10 +4,12 @@
 //! check the balance; open the key; show the transaction and ask for confirmation; lock the account; bring the outbox up
 //! to date and look again; sign; write to disk; submit; unlock the account; wait; report.
 
+use std::time::{Duration, Instant};
+
 use clap::Args;
 use synod_api::types::AccountView;
 use synod_types::amount::format_syn;
-use synod_types::{Address, Bytes, U256, UnixMillis};
+use synod_types::{Address, Bytes, Height, U256, UnixMillis};
 
 use super::payment::{Payment, Sent, WaitOptions, open};
 use crate::client::{Settle, interrupt};
@@ -17,9 +19,10 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::accounts;
 use crate::wallet::delivery::{Open, Rerun, Unreported, outcome_unknown};
 use crate::wallet::draft::{self, Draft, Unsigned};
-use crate::wallet::fees::FeeOptions;
+use crate::wallet::fees::{FeeOptions, suggested};
 use crate::wallet::maturity::Maturity;
 use crate::wallet::names::{Account, Signer};
+use crate::wallet::nonces;
 use crate::wallet::outbox::{Purpose, Record, Slot};
 use crate::wallet::password::PasswordSource;
 
@@ -109,7 +112,7 @@ impl Payment<'_> {
     /// # Errors
     /// As [`crate::wallet::delivery::Delivery::reconcile`], and when the node cannot tell its outcome.
     pub(crate) fn resume(&self, from: Address, fits: impl Fn(&Record) -> bool) -> Outcome<Option<Sent>> {
-        if self.outbox.slots()?.is_empty() {
+        if self.outbox.slots()?.is_empty() && self.outbox.refused().slots()?.is_empty() {
             return Ok(None);
         }
         interrupt::arm();
@@ -159,7 +162,7 @@ impl Payment<'_> {
     fn carry_out(&self, intent: &Intent<'_>, gas_limit: u64) -> Outcome<Sent> {
         let (context, session, options) = (self.context, self.session, intent.options);
         let from = intent.signer.account();
-        let fees = options.fees.decide(Some(&session.node.fees().settle()?), gas_limit)?;
+        let fees = options.fees.decide(Some(&suggested(&session.node)?), gas_limit)?;
         let account = session.node.account(from.address).settle()?;
         demand_funds(session, &from, intent.value.saturating_add(fees.most()), &account)?;
         let key = open(context, intent.signer, &options.password)?;
@@ -173,15 +176,26 @@ impl Payment<'_> {
         let wallet = context.wallet()?;
         let _lock = accounts::lock(&wallet, &session.network, from.address, &session.node, &context.output)?;
         let open = self.delivery().reconcile()?;
-        let account = session.node.account(from.address).settle()?;
+        let account = self.account(from.address, &open)?;
         let nonce = account.pending_nonce.max(open.next_nonce);
+        // With the same nonce, only one of the two can run.
+        let is_twin = |record: &&Record| {
+            record.transaction.nonce != nonce && (intent.is_done_by(record) || intent.has_request_of(record))
+        };
+        let twins = Vec::from_iter(open.refused.iter().filter(is_twin).cloned());
         if options.again {
             // Nobody will learn the outcome of these, and the user has answered the question that they raise.
             let doubtful =
                 open.unreported.iter().filter(|one| one.doubt.is_some() && intent.is_done_by(&one.record));
             self.outbox.remove(doubtful.flat_map(|one| &one.slot.records))?;
+            let proven = session.node.proven_nonce(from.address);
+            self.outbox.refused().remove(twins.iter().filter(|twin| twin.transaction.nonce < proven))?;
         } else if let Some(sent) = self.take_over(open, |record| intent.is_done_by(record))? {
             return Ok(sent);
+        } else if let Some(twin) = twins.first() {
+            return Err(outcome_unknown(twin.id, Height(0))
+                .at("a node has refused the same payment before")
+                .hint("try again, ask another node with --rpc, or make a new payment with --again"));
         }
         demand_funds(session, &from, intent.value.saturating_add(fees.most()), &account)?;
         let transaction = draft(nonce);
@@ -193,6 +207,21 @@ impl Payment<'_> {
         self.claim(&record)?;
         self.delivery().submit(&record)?;
         Ok(Sent { slot: Slot { nonce, records: vec![record] }, resumed: false })
+    }
+
+    /// Waits until the account's nonce is proven.
+    fn account(&self, address: Address, open: &Open) -> Outcome<AccountView> {
+        let (node, begun) = (&self.session.node, Instant::now());
+        loop {
+            match nonces::account(node, address, |nonce| nonce < open.next_nonce, &open.refused) {
+                Err(failure)
+                    if failure.code() == "not_checked" && begun.elapsed() < self.delivery().timeout =>
+                {
+                    node.pause(Duration::from_millis(200))?;
+                }
+                account => return account.map_err(|failure| failure.at("nothing was sent")),
+            }
+        }
     }
 
     /// Shows the transaction and asks for confirmation. The account is not locked meanwhile, so the nonce may change.
@@ -226,6 +255,10 @@ impl Intent<'_> {
         record.does(self.to.map(|account| account.address), self.value, self.data)
     }
 
+    fn has_request_of(&self, record: &Record) -> bool {
+        record.purpose.as_ref().is_some_and(|purpose| Some(&*purpose.request) == self.request)
+    }
+
     fn purpose(&self) -> Option<Purpose> {
         Some(Purpose { request: self.request?.to_owned(), action: self.action?.to_owned() })
     }
@@ -238,6 +271,10 @@ pub(super) fn demand_funds(
     needed: U256,
     held: &AccountView,
 ) -> Outcome<()> {
+    if held.balance >= needed {
+        return Ok(());
+    }
+    let held = &session.node.checked_account(from.address, false)?.value;
     if held.balance >= needed {
         return Ok(());
     }

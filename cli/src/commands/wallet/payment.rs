@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::{TransactionStatus, TransactionStatusView};
+use synod_api::types::{ReceiptView, TransactionStatus, TransactionStatusView};
+use synod_client::{Check, Checked};
 use synod_node::keyfile::AccountKey;
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Address, TransactionId, U256};
 
+use crate::client::checks::{CheckFlags, remark};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::accounts::Claim;
@@ -33,6 +35,8 @@ pub(crate) struct WaitOptions {
     /// Give up with exit code 5 after this many seconds without progress
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = crate::duration::seconds::<u64>(1..=86_400))]
     pub(crate) timeout: u64,
+    #[command(flatten)]
+    checks: CheckFlags,
 }
 
 /// An account's outbox, and the node to submit to.
@@ -44,8 +48,6 @@ pub(crate) struct Payment<'a> {
     rerun: Rerun,
     /// The claim on the transaction that this command reports.
     claim: RefCell<Option<Claim>>,
-    /// The warnings so far, for `--json`.
-    warnings: RefCell<Vec<String>>,
 }
 
 /// A submitted transaction.
@@ -68,16 +70,9 @@ impl<'a> Payment<'a> {
         options: &'a WaitOptions,
         rerun: Rerun,
     ) -> Outcome<Self> {
+        session.node.demand_genesis()?;
         let outbox = Outbox::new(&context.wallet()?, &session.network, sender);
-        Ok(Self {
-            context,
-            session,
-            outbox,
-            options,
-            rerun,
-            claim: RefCell::default(),
-            warnings: RefCell::default(),
-        })
+        Ok(Self { context, session, outbox, options, rerun, claim: RefCell::default() })
     }
 
     /// Delivers the outbox's transactions to the chain.
@@ -93,8 +88,7 @@ impl<'a> Payment<'a> {
 
     /// Shows a warning, and keeps it for the result.
     pub(super) fn warn(&self, warning: String) {
-        self.context.output.warning(&warning);
-        self.warnings.borrow_mut().push(warning);
+        self.session.node.warn(warning);
     }
 
     /// Makes this command the one that reports the slot whose `first` record this is. False if a running command does.
@@ -208,9 +202,9 @@ impl<'a> Payment<'a> {
             Wait::Final => self.session.genesis()?.pow.settled_depth,
             _ => SAFE_DEPTH,
         };
-        let view = self.delivery().watch(&mut sent.slot, wait, settled_depth)?;
+        let Checked { value: view, check } = self.delivery().watch(&mut sent.slot, wait, settled_depth)?;
         let paid = Paid::new(self.session, sent.slot.record(view.id), &view, sent.resumed)?;
-        Ok((view, Paid { warnings: self.warnings.take(), ..paid }))
+        Ok((view, Paid { check, warnings: self.session.node.take_warnings(), ..paid }))
     }
 
     /// Prints the command's result. From then on, the same command makes a new payment.
@@ -227,6 +221,7 @@ impl<'a> Payment<'a> {
     fn after(&self, sent: &Sent, failure: Failure) -> Failure {
         let id = sent.slot.latest().id;
         failure
+            .with_payment_in_flight()
             .hint(format!("the payment was sent; {}", self.rerun.advice(id)))
             .details(serde_json::json!({"id": id.to_string()}))
     }
@@ -237,13 +232,18 @@ impl<'a> Payment<'a> {
 /// # Errors
 /// When it failed.
 pub(super) fn verdict(view: &TransactionStatusView) -> Outcome<()> {
-    match &view.receipt {
-        Some(receipt) if !receipt.succeeded => Err(Failure::new(
+    view.receipt.as_ref().map_or(Ok(()), verdict_of)
+}
+
+/// The same by its receipt.
+pub(crate) fn verdict_of(receipt: &ReceiptView) -> Outcome<()> {
+    match receipt.succeeded {
+        false => Err(Failure::new(
             Exit::Refused,
             "transaction_failed",
             "the transaction is in a block but failed; the fee was still paid",
         )),
-        _ => Ok(()),
+        true => Ok(()),
     }
 }
 
@@ -279,6 +279,8 @@ pub(crate) struct Paid {
     block_hash: Option<String>,
     height: Option<u64>,
     depth: Option<u64>,
+    #[serde(flatten)]
+    check: Check,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
     /// The payment as text: `12.5 SYN to alice`.
@@ -326,10 +328,16 @@ impl Paid {
             block_hash: view.block_hash.map(|hash| hash.to_string()),
             height: view.height.map(|height| height.0),
             depth: view.depth,
+            check: Check::Skipped,
             warnings: Vec::new(),
             title: format!("{} SYN to {to_name}", format_syn(transaction.value)),
             is_certified: view.settled && session.network_has_committee(),
         })
+    }
+
+    /// The same for a result that states an assumption of its own.
+    pub(crate) fn without_assumption(self) -> Self {
+        if self.check.is_proven() { Self { check: Check::Proven(None), ..self } } else { self }
     }
 
     /// The same outcome under another title.
@@ -398,7 +406,8 @@ impl fmt::Display for Paid {
                 format_gwei(each)
             )?;
         }
-        write!(formatter, "  id       {}", self.id)
+        let remark = if self.height.is_some() { remark(&self.check) } else { String::new() };
+        write!(formatter, "  id       {}{remark}", self.id)
     }
 }
 

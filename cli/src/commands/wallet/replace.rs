@@ -17,7 +17,7 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::accounts;
 use crate::wallet::delivery::Rerun;
 use crate::wallet::draft::{Draft, Unsigned};
-use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS};
+use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, suggested};
 use crate::wallet::outbox::{Outbox, Record, Slot};
 use crate::wallet::password::PasswordSource;
 
@@ -124,7 +124,7 @@ impl Replacement {
             accounts::lock(&context.wallet()?, &session.network, sender, &session.node, &context.output)?;
         let mut slot = slot_of(&payment, original)?;
         demand_open(&payment, &slot)?;
-        let offer = self.fees.decide(Some(&session.node.fees().settle()?), TRANSFER_GAS)?;
+        let offer = self.fees.decide(Some(&suggested(&session.node)?), TRANSFER_GAS)?;
         let mut transaction = slot.latest().transaction.clone();
         change(&session, &mut transaction)?;
         let fees = Fees::of(&slot.latest().transaction).raised(&offer);
@@ -176,7 +176,7 @@ fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<Reco
         Failure::failed("unknown_transaction", format!("neither this wallet nor the node knows {id}"))
             .hint("`synod wallet history ACCOUNT` lists the waiting payments")
     };
-    let view = session.node.transaction(id).settle()?.transaction.ok_or_else(unknown)?;
+    let view = session.node.checked_transaction(id)?.value.transaction.ok_or_else(unknown)?;
     let transaction = Transaction::from_bytes(&view.raw).map_err(|_| unknown())?;
     Record::new(&transaction, &session.network)
 }
@@ -195,8 +195,8 @@ fn slot_of(payment: &Payment<'_>, original: Record) -> Outcome<Slot> {
 }
 
 fn demand_open(payment: &Payment<'_>, slot: &Slot) -> Outcome<()> {
-    let view = payment.delivery().look(slot).settle()?;
-    let account = payment.session.node.account(slot.latest().transaction.sender).settle()?;
+    let view = payment.delivery().look(slot).settle()?.value;
+    let account = payment.session.node.checked_account(slot.latest().transaction.sender, false)?.value;
     if view.status == TransactionStatus::Included || account.nonce > slot.nonce {
         let what = match view.status {
             TransactionStatus::Included => "is already in a block",

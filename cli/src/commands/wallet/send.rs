@@ -5,6 +5,7 @@ use std::fmt;
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::{AccountView, BlockReference, TransactionStatusView};
+use synod_client::Check;
 use synod_types::amount::{format_syn, parse_amount};
 use synod_types::{Bytes, U256};
 
@@ -16,7 +17,7 @@ use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::{Wei, both};
-use crate::wallet::fees::TRANSFER_GAS;
+use crate::wallet::fees::{TRANSFER_GAS, suggested};
 use crate::wallet::list::journal::{Journal, Transfer};
 use crate::wallet::names::{Account, Signer};
 use crate::wallet::outbox::Record;
@@ -112,8 +113,13 @@ impl Sending<'_> {
             None => self.empty_the_account(&request)?,
         };
         let (view, paid) = self.payment.watch(&mut sent)?;
-        let ask = |_| self.payment.session.node.account(self.from.address).ok();
-        let account = view.receipt.as_ref().and_then(ask);
+        let ask = |_| self.payment.session.node.checked_account(self.from.address, false).ok();
+        let account = view
+            .receipt
+            .as_ref()
+            .and_then(ask)
+            .filter(|account| !matches!(account.check, Check::Unproven(_)));
+        let account = account.map(|account| account.value);
         let left = account.as_ref().map(|account| Wei(account.balance.saturating_add(account.immature)));
         let reasons = account.map(|account| reasons(&account, sent.slot.record(view.id), &view));
         self.payment.report(&sent, &Emptied { paid, left, reasons: reasons.unwrap_or_default() })?;
@@ -124,8 +130,8 @@ impl Sending<'_> {
     /// nothing of that price comes back, whatever the base fee is.
     fn empty_the_account(&self, request: &str) -> Outcome<Sent> {
         let (node, mut options) = (&self.payment.session.node, self.command.options.clone());
-        let account = node.account(self.from.address).settle()?;
-        let (spendable, seen) = (account.balance.saturating_sub(account.pending_out), node.fees().settle()?);
+        let account = node.checked_account(self.from.address, false)?.value;
+        let (spendable, seen) = (account.balance.saturating_sub(account.pending_out), suggested(node)?);
         let after_fee = |gas: u64| {
             let fee = self.command.options.fees.decide(Some(&seen), gas)?.most();
             spendable.checked_sub(fee).filter(|rest| !rest.is_zero()).ok_or_else(|| {
@@ -183,6 +189,7 @@ impl Sending<'_> {
                 trial => token_warning(token, &transfer, &trial?, force)?,
             };
             warning.into_iter().chain(token.doubt()).for_each(|warning| self.payment.warn(warning));
+            self.payment.context.output.note(token.decimals_line());
             Ok(gas)
         })
     }

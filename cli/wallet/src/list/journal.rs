@@ -95,6 +95,9 @@ pub struct Taken {
     /// What a transfer of a token moved. Release 0.3.0 did not judge that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effect: Option<Effect>,
+    /// Whether a certificate has proven it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub checked: bool,
 }
 
 /// A line of the journal.

@@ -2,11 +2,12 @@
 //!
 //! A used nonce without a receipt for the list's own transaction proves nothing: `wallet bump` may have made the same
 //! payment under another id, or the block may be pruned. So the transaction that took it is looked up in the account's
-//! history. If it is not there, the payment is never signed for another nonce.
+//! history. If it is not there, the payment is never signed for another nonce. Under a committee, only proven outcomes are written.
 
 use std::collections::{BTreeSet, HashMap};
 
 use synod_api::types::{AccountView, HistoryItem, HistoryKinds, TransactionStatusView};
+use synod_client::check::{Check, Checked, Place};
 use synod_client::failure::Outcome;
 use synod_client::node::{Node, Settle};
 use synod_types::{Address, Height, TransactionId};
@@ -38,7 +39,7 @@ pub fn update(node: &Node, journal: &mut Journal, account: &AccountView, nonces:
             node,
             journal,
             account.address,
-            &node.transactions(&Vec::from_iter(ids)).settle()?,
+            &node.checked_transactions(&Vec::from_iter(ids)).settle()?,
             &mut missing,
         )?;
     }
@@ -69,22 +70,41 @@ fn skim(node: &Node, journal: &mut Journal, sender: Address, missing: &mut BTree
     // It is read first, so that it holds for the blocks of the pages.
     let settled_height = node.status().settle()?.settled_height;
     let (mut pages, mut outcomes) = (Pages::new(node, sender, HistoryKinds::Transactions, None), Vec::new());
+    let mut places = Vec::new();
     while !nonces.is_empty() && budget > 0 {
         let limit = u32::try_from(nonces.len()).unwrap_or(PAGE).clamp(SEARCH_STEP, PAGE);
         let Some(page) = pages.next(limit).settle()? else { break };
         budget = budget.saturating_sub(limit.into());
-        for HistoryItem { id, height, fee, succeeded, .. } in page.items {
+        for HistoryItem { id, height, index, fee, succeeded, .. } in page.items {
             let Some((id, nonce)) = id.and_then(|id| nonces.remove_entry(&id)) else { continue };
             let settled = height <= settled_height;
-            let taken =
-                Taken { nonce, id, height, fee, succeeded, settled, provisional: false, effect: None };
+            if node.checks_answers() {
+                if settled {
+                    places.push(Place { id, height, index });
+                } else {
+                    missing.remove(&nonce);
+                }
+                continue;
+            }
+            let taken = Taken {
+                nonce,
+                id,
+                height,
+                fee,
+                succeeded,
+                settled,
+                provisional: false,
+                effect: None,
+                checked: false,
+            };
             missing.remove(&nonce);
             outcomes.extend(
                 Some(taken).filter(|_| journal.slot(nonce).is_some_and(|slot| slot.taken != Some(taken))),
             );
         }
     }
-    journal.write(Event::Taken(outcomes))
+    journal.write(Event::Taken(outcomes))?;
+    places.chunks(GROUP).try_for_each(|group| record(node, journal, sender, &node.proven_at(group)?, missing))
 }
 
 /// The transactions that may have taken a slot's nonce, as far as they are known.
@@ -99,9 +119,9 @@ fn search(node: &Node, journal: &mut Journal, sender: Address, missing: &mut BTr
         && let Some(page) = pages.next(SEARCH_STEP).settle()?
     {
         let ids = page.items.iter().filter(|item| item.sender == Some(sender)).filter_map(|item| item.id);
-        let views = node.transactions(&Vec::from_iter(ids)).settle()?;
+        let views = node.checked_transactions(&Vec::from_iter(ids)).settle()?;
         record(node, journal, sender, &views, missing)?;
-        if views.iter().filter_map(|view| view.transaction.as_ref()).any(|one| one.nonce < lowest) {
+        if views.iter().filter_map(|view| view.value.transaction.as_ref()).any(|one| one.nonce < lowest) {
             break;
         }
     }
@@ -113,18 +133,25 @@ fn record(
     node: &Node,
     journal: &mut Journal,
     sender: Address,
-    views: &[TransactionStatusView],
+    views: &[Checked<TransactionStatusView>],
     missing: &mut BTreeSet<u64>,
 ) -> Outcome<()> {
     let (mut adopted, mut outcomes, mut in_tokens) = (Vec::new(), Vec::new(), Vec::new());
-    for view in views {
+    for Checked { value: view, check } in views {
         let (Some(transaction), Some(receipt), Some(height)) =
             (&view.transaction, &view.receipt, view.height)
         else {
             continue;
         };
         let (nonce, id) = (transaction.nonce, view.id);
-        let Some(slot) = journal.slot(nonce).filter(|_| missing.remove(&nonce)) else { continue };
+        let Some(slot) =
+            journal.slot(nonce).filter(|_| transaction.sender == sender && missing.remove(&nonce))
+        else {
+            continue;
+        };
+        if matches!(check, Check::Unproven(_)) {
+            continue;
+        }
         let same = slot.attempts.iter().rfind(|Attempt { transfer, .. }| {
             let (to, value, data) = asset::call(transfer.token, transfer.to, transfer.amount);
             (transaction.to, transaction.value, &transaction.data) == (Some(to), value, &data)
@@ -137,11 +164,25 @@ fn record(
         let (fee, succeeded) = (receipt.fee, receipt.succeeded);
         let provisional = !view.settled && transfer.is_some() && succeeded && receipt.output[..] == [0; 32];
         let settled = view.settled || provisional;
-        outcomes.push(Taken { nonce, id, height, fee, succeeded, settled, provisional, effect: None });
+        let checked = check.is_proven();
+        outcomes.push(Taken {
+            nonce,
+            id,
+            height,
+            fee,
+            succeeded,
+            settled,
+            provisional,
+            effect: None,
+            checked,
+        });
     }
     let (places, in_tokens): (Vec<usize>, Vec<_>) = in_tokens.into_iter().unzip();
     for (place, effect) in places.into_iter().zip(effect::judge(node, sender, &in_tokens)?) {
         outcomes[place].effect = Some(effect);
+    }
+    if let Some(highest) = outcomes.iter().filter(|taken| taken.checked).map(|taken| taken.nonce).max() {
+        node.keep_nonce(sender, highest.saturating_add(1));
     }
     outcomes.retain(|taken| journal.slot(taken.nonce).is_some_and(|slot| slot.taken != Some(*taken)));
     journal.write(Event::Signed(adopted))?;

@@ -20,7 +20,9 @@ use crate::asset;
 use crate::delivery::Wait;
 use crate::draft::{self, Unsigned};
 use crate::fees::{Fees, TRANSFER_GAS};
+use crate::nonces;
 use crate::obstacle::{Advice, Obstacle};
+use crate::outbox::Record;
 use crate::session::Session;
 use crate::text::{bar, shown};
 
@@ -41,6 +43,8 @@ pub struct Terms<'a> {
     pub raise_below: u128,
     /// The nonces of the account's single payments.
     pub reserved: BTreeSet<u64>,
+    /// Its refused transactions, whose nonces are used again.
+    pub refused: Vec<Record>,
     pub wait: Wait,
     /// How long to wait without progress.
     pub timeout: Duration,
@@ -115,9 +119,13 @@ impl<'a> Sending<'a> {
                 }
                 Err(failure) if may_pass(&failure) => {
                     progress.say(&format!("{failure}; trying again"));
+                    if failure.code() == "not_checked" {
+                        self.refusal = Some(failure.to_string());
+                    }
                     pause = LOOK_LATER;
                 }
-                Err(failure) => return Err(failure),
+                Err(failure) if self.open.is_empty() => return Err(failure),
+                Err(failure) => return Err(failure.with_payment_in_flight()),
             }
             if last_progress.elapsed() >= self.terms.timeout {
                 return Err(self.no_progress());
@@ -128,7 +136,8 @@ impl<'a> Sending<'a> {
 
     fn round(&mut self) -> Outcome<()> {
         let node = &self.terms.session.node;
-        let account = node.account(self.terms.sender).settle()?;
+        let is_own = |nonce| self.terms.reserved.contains(&nonce) || self.list.journal.slot(nonce).is_some();
+        let account = nonces::account(node, self.terms.sender, is_own, &self.terms.refused)?;
         (self.pending_nonce, self.height) = (account.pending_nonce, account.height);
         self.follow(&account)?;
         self.raise(&account)?;
@@ -326,5 +335,7 @@ type Batch = BTreeMap<u64, (Option<usize>, Fees)>;
 /// Whether a failure is about the node's present state, so that the same step may work in a moment.
 fn may_pass(failure: &Failure) -> bool {
     let is_passing = |code: &ErrorCode| is_passing(*code) && code.as_str() == failure.code();
-    failure.exit() == Exit::Unreachable || ErrorCode::ALL.iter().any(is_passing)
+    failure.exit() == Exit::Unreachable
+        || failure.code() == "not_checked"
+        || ErrorCode::ALL.iter().any(is_passing)
 }

@@ -30,7 +30,7 @@ use crate::table::{self, Mark, Reader, Row, Table, Tokens};
 use crate::wallet::accounts::{self, Claim};
 use crate::wallet::asset::{Asset, Assets};
 use crate::wallet::delivery::Wait;
-use crate::wallet::fees::{Fees, TRANSFER_GAS};
+use crate::wallet::fees::{Fees, TRANSFER_GAS, suggested};
 use crate::wallet::list::journal::{Journal, Origin, Standing, Transfer};
 use crate::wallet::list::runs::{self, Scope};
 use crate::wallet::list::sending::{Sending, Terms};
@@ -107,9 +107,13 @@ impl Pay {
         let signer = session.names.signer(&self.from)?;
         let asset = Asset::named(&session, self.token.as_deref())?;
         let (table, assets) = self.read(context, &session, &asset, &text)?;
+        let used = BTreeSet::from_iter(table.rows.iter().map(|row| row.token));
+        for token in used.into_iter().filter_map(|token| assets.of(token).token()) {
+            context.output.note(token.decimals_line());
+        }
         let first = table.rows.first().and_then(|row| row.token);
         let main = first.filter(|_| table.rows.iter().all(|row| row.token == first));
-        let seen = session.node.fees().settle()?;
+        let seen = suggested(&session.node)?;
         let fees = self.options.fees.decide(Some(&seen), TRANSFER_GAS)?;
         let payment = self.options.payment(context, &session, signer.account().address)?;
         Paying { command: &self, payment, signer, assets, main, fees, base_fee: seen.next_base_fee, out }
@@ -127,7 +131,10 @@ impl Pay {
         let (units, resolve) = (asset.units(), |name: &str| Ok(session.names.account(name)?.address));
         let find = |text: &str| Token::named(session, text);
         // A token's contract is a stranger's code, and must not stop a list in another asset.
-        let known = Token::known(session).unwrap_or_default();
+        let known = match Token::known(session) {
+            Err(failure) if failure.exit() == Exit::Verification => return Err(failure),
+            known => known.unwrap_or_default(),
+        };
         let tokens = Tokens::new(asset.token(), &known, &find);
         let table = Reader::new(&units, self.decimal, MOST_ROWS, &resolve).with(&tokens).read(text);
         let table = table.map_err(|failure| failure.at(&self.file.display().to_string()))?;
@@ -227,7 +234,7 @@ impl Paying<'_> {
     fn pay(&self, list: &mut List, key: &AccountKey) -> Outcome<()> {
         let (context, session, options) = (self.payment.context, self.payment.session, &self.command.options);
         interrupt::arm();
-        self.payment.delivery().reconcile()?;
+        let refused = self.payment.delivery().reconcile()?.refused;
         if options.again {
             list.journal.repeat(list.transfers())?;
         }
@@ -239,6 +246,7 @@ impl Paying<'_> {
             fees: self.fees,
             raise_below: if has_fee_flag { self.fees.max_fee } else { self.base_fee },
             reserved: self.payment.outbox.slots()?.iter().map(|slot| slot.nonce).collect::<BTreeSet<_>>(),
+            refused,
             wait: options.waiting.wait,
             timeout: std::time::Duration::from_secs(options.waiting.timeout),
         };
@@ -248,6 +256,9 @@ impl Paying<'_> {
 
     fn report(&self, list: &mut List, summary: &Summary<'_>) -> Outcome<()> {
         let results = Results::new(self, list, summary);
+        if self.command.options.waiting.wait != Wait::Submitted && results::verdict(list).is_ok() {
+            self.payment.context.checking.admit(&results.check)?;
+        }
         self.payment.context.output.result_and_stay(&results)?;
         let verdict = results::verdict(list);
         // After a failure the user runs the same command again, and its --again must not begin anew.

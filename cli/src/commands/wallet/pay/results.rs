@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
+use synod_client::Check;
+use synod_types::Epoch;
 use synod_types::address::format_address;
 
 use super::Paying;
 use super::earlier::{Skipped, numbers};
 use super::summary::Summary;
+use crate::client::checks::remark;
 use crate::commands::wallet::payment::finality_words;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
@@ -59,7 +62,7 @@ pub(super) struct Overview<'a> {
     /// The rows to pay that other runs have paid, too, by the last run that did.
     equal_rows: &'a BTreeMap<String, Vec<usize>>,
     ignored: &'a [String],
-    warnings: &'a [String],
+    warnings: Vec<String>,
 }
 
 /// The result of the command.
@@ -67,6 +70,8 @@ pub(super) struct Overview<'a> {
 pub(super) struct Results<'a> {
     #[serde(flatten)]
     overview: Overview<'a>,
+    #[serde(flatten)]
+    pub(super) check: Check,
     /// How many rows this command paid, and skipped.
     paid: usize,
     skipped: usize,
@@ -126,7 +131,7 @@ impl<'a> Overview<'a> {
             again: summary.repeated,
             equal_rows: &summary.equal,
             ignored: &summary.ignored,
-            warnings: &summary.warnings,
+            warnings: [summary.warnings.clone(), paying.payment.session.node.take_warnings()].concat(),
         }
     }
 }
@@ -139,6 +144,7 @@ impl<'a> Results<'a> {
         let Skipped { lines, remedy } = paying.skipped(list);
         Self {
             overview: Overview::new(paying, list, summary),
+            check: check(paying, list),
             paid: own().filter(|standing| matches!(standing, Standing::Paid(_))).count(),
             skipped: list.entries.len() - own().count(),
             fee: Wei(own().filter_map(Standing::taken).map(|taken| taken.fee).sum()),
@@ -235,9 +241,21 @@ fn headline(paying: &Paying<'_>, list: &List, sent: &[&Entry]) -> String {
     format!("✓ {amount} in {}, in {blocks}, {finality}", count(sent.len() as u64, "row"))
 }
 
+/// Whether the outcomes of all rows are proven.
+fn check(paying: &Paying<'_>, list: &List) -> Check {
+    let node = &paying.payment.session.node;
+    match list.entries.iter().find(|entry| !list.standing(entry).taken().is_some_and(|taken| taken.checked)) {
+        Some(entry) if node.checks_answers() => {
+            Check::Unproven(format!("row {} has no outcome yet, or was paid without checks", entry.row))
+        }
+        _ => node.proven_in(Epoch(u64::MAX)),
+    }
+}
+
 impl fmt::Display for Results<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(formatter, "{}", self.headline)?;
+        let remark = if self.check.is_proven() { remark(&self.check) } else { String::new() };
+        writeln!(formatter, "{}{remark}", self.headline)?;
         if !self.fee.0.is_zero() {
             writeln!(formatter, "  fee      {}", self.fee)?;
         }

@@ -1,0 +1,158 @@
+//! The committees that are proven from the genesis on. A node is asked only for the ends of later epochs.
+
+use std::sync::MutexGuard;
+
+use serde::{Deserialize, Serialize};
+use synod_api::types::{StatusView, WeakestView};
+use synod_consensus_core::committee::succession::SuccessionError;
+use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, Succession};
+use synod_types::{B256, Epoch, Genesis};
+
+use super::{Check, Fault, locked, refuted, unproven};
+use crate::node::{CallError, Node};
+
+/// The longest genesis file that is read.
+const GENESIS_LIMIT: usize = 1024 * 1024 * 1024;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Committees {
+    #[serde(with = "synod_types::codec::fixed")]
+    genesis_hash: B256,
+    chain_id: u64,
+    testnet: bool,
+    /// By epoch. Proof of work has none.
+    records: Vec<EpochRecord>,
+}
+
+impl Committees {
+    pub(super) fn exist(&self) -> bool {
+        !self.records.is_empty()
+    }
+
+    /// Replaces what a status says about the genesis.
+    pub(super) fn correct(&self, status: &mut StatusView) {
+        (status.chain_id, status.testnet) = (self.chain_id, self.testnet);
+        if self.exist() == (status.ordering == "pow") {
+            self.records.last().map_or("pow", |record| &record.ordering).clone_into(&mut status.ordering);
+        }
+    }
+
+    pub(super) fn chain_id(&self) -> u64 {
+        self.chain_id
+    }
+
+    fn newest(&self) -> Epoch {
+        Epoch(self.records.len() as u64 - 1)
+    }
+
+    fn committee(&self, epoch: Epoch) -> Result<Committee, Fault> {
+        Committee::new(self.genesis_hash, self.records[epoch.0 as usize].clone())
+            .map_err(|error| Fault::Unproven(error.to_string()))
+    }
+
+    fn follow(&mut self, ends: Vec<Succession>) -> Result<(), Fault> {
+        let mut committee = self.committee(self.newest())?;
+        for end in ends {
+            committee = end.follow(&committee).map_err(|error| match error {
+                // The record is certified, so a later release has made it.
+                SuccessionError::Committee { .. } => Fault::Unproven(error.to_string()),
+                error => refuted(error),
+            })?;
+            self.records.push(end.next);
+        }
+        Ok(())
+    }
+}
+
+impl Node {
+    /// The genesis with the trusted hash, from the node or else from a file.
+    pub(super) fn proven_genesis(&self) -> Result<&Genesis, Fault> {
+        if let Some(genesis) = self.checks.genesis.get() {
+            return Ok(genesis);
+        }
+        let trust = &self.checks.trust;
+        let given = match self.genesis() {
+            Err(CallError::Refused(_)) => None,
+            answer => Genesis::from_json(&answer?.to_string()).ok(),
+        };
+        let texts = trust
+            .genesis_files
+            .iter()
+            .filter_map(|path| synod_files::read::read_text(path, GENESIS_LIMIT).ok());
+        let mut stored = texts.filter_map(|text| Genesis::from_json(&text).ok());
+        match given.or_else(|| stored.find(|genesis| genesis.hash() == trust.genesis_hash)) {
+            Some(genesis) if genesis.hash() == trust.genesis_hash => {
+                Ok(self.checks.genesis.get_or_init(|| genesis))
+            }
+            Some(_) => {
+                Err(Fault::Refuted(format!("its genesis does not have the hash {}", trust.genesis_hash)))
+            }
+            None => {
+                let step = trust
+                    .genesis_files
+                    .first()
+                    .map(|path| format!("; copy it from a node's folder to {}", path.display()));
+                Err(Fault::Unproven(format!(
+                    "the node gives no genesis that can be read{}",
+                    step.unwrap_or_default()
+                )))
+            }
+        }
+    }
+
+    /// The committees that were kept, else that of the genesis.
+    pub(super) fn first_committees(&self) -> Result<Committees, Fault> {
+        let (store, genesis_hash) = (&self.checks.store, self.checks.trust.genesis_hash);
+        if let Some(kept) = store.committees().filter(|kept| kept.genesis_hash == genesis_hash) {
+            return Ok(kept);
+        }
+        let genesis = self.proven_genesis()?;
+        let records = Vec::from_iter(EpochRecord::first(genesis));
+        let first =
+            Committees { genesis_hash, chain_id: genesis.chain_id, testnet: genesis.testnet, records };
+        store.keep(&first);
+        Ok(first)
+    }
+
+    pub(super) fn committees(&self) -> Result<MutexGuard<'_, Committees>, Fault> {
+        let committees = self.checks.committees.as_ref().ok_or_else(|| unproven("there is no committee"))?;
+        committees.as_ref().map(locked).map_err(|reason| unproven(reason))
+    }
+
+    /// The proven committee of an epoch.
+    pub(super) fn committee(&self, epoch: Epoch) -> Result<Committee, Fault> {
+        let mut committees = self.committees()?;
+        while committees.newest() < epoch {
+            let ends = self.epoch_ends(committees.newest()..epoch)?;
+            committees.follow(ends)?;
+            self.checks.store.keep(&committees);
+        }
+        committees.committee(epoch)
+    }
+
+    /// Checks a certificate's signatures.
+    pub(super) fn certify(&self, certificate: &Certificate) -> Result<Check, Fault> {
+        let (epoch, height) = (certificate.statement.position.epoch, certificate.statement.height);
+        certificate
+            .verify(&self.committee(epoch)?)
+            .map_err(|error| refuted(format!("certificate: {error}")))?;
+        if self.committees()?.records.get(epoch.0 as usize + 1).is_some_and(|next| next.base < height) {
+            return Err(refuted(format!(
+                "the members of epoch {epoch} signed block {height} after their epoch had ended"
+            )));
+        }
+        self.checks.store.raise("height", height.0);
+        Ok(self.proven_in(epoch))
+    }
+
+    /// The outcome of a proof that rests on the committees up to `epoch`.
+    pub fn proven_in(&self, epoch: Epoch) -> Check {
+        let Ok(committees) = self.committees() else { return Check::Skipped };
+        Check::Proven(committees.records.iter().take_while(|record| record.epoch <= epoch).find_map(
+            |record| {
+                let assumes = record.model.assumption()?.to_owned();
+                Some(WeakestView { epoch: record.epoch.0, ordering: record.ordering.clone(), assumes })
+            },
+        ))
+    }
+}

@@ -1,0 +1,214 @@
+//! Fetches proofs. For a node without `synod_inclusion` or `synod_epochs`, the same proofs are put together from its other answers,
+//! and pass the same checks.
+
+use std::ops::Range;
+
+use serde_json::json;
+use synod_api::types::{
+    BlockReference, BlockTransactions, BlockView, ErrorCode, HeaderView, InclusionView, LogView, ProofView,
+    ReceiptView, TransactionStatusView,
+};
+use synod_consensus_core::committee::succession::follow_all;
+use synod_consensus_core::committee::{Certificate, Succession};
+use synod_types::{
+    Address, Block, Bytes, Commitment, Epoch, Header, Height, Log, Receipt, Transaction, TransactionId,
+};
+
+use super::proofs::{self, Excerpt, PaymentProof};
+use super::{Check, Checked, Fault, not_checked, refuted, unproven};
+use crate::failure::Outcome;
+use crate::node::{CallError, Node};
+
+/// The most ends of epochs, and headers, that one call gives.
+const EPOCHS: u64 = 500;
+const HEADERS: u64 = 2_000;
+/// The most headers between a block and its certificate.
+const FARTHEST: u64 = 100_000;
+
+impl Node {
+    /// The proof of a transaction that `synod chain verify` checks.
+    pub fn payment_proof(&self, id: TransactionId) -> Outcome<PaymentProof> {
+        loop {
+            match self.assemble(id) {
+                Ok(proof) => return Ok(proof),
+                Err(Fault::Unproven(reason)) => return Err(not_checked(&reason)),
+                Err(Fault::Call(error)) => return Err(error.into()),
+                Err(Fault::Refuted(claim)) => self.replace_liar(&claim)?,
+            };
+        }
+    }
+
+    fn assemble(&self, id: TransactionId) -> Result<PaymentProof, Fault> {
+        let view = self.transaction(id)?;
+        let (height, index) = view
+            .height
+            .zip(view.index)
+            .ok_or_else(|| unproven("no block of this node has the transaction"))?;
+        let inclusion = self.inclusion(height, &[index])?;
+        let Excerpt { header, entries, .. } = proofs::inclusion(&inclusion).map_err(refuted)?;
+        if !entries.iter().map(|entry| entry.receipt.transaction).eq([id]) {
+            return Err(refuted("it is about another transaction"));
+        }
+        let (mut headers, mut ends) = (Vec::new(), Vec::new());
+        if self.checks_answers() {
+            let certificate = certificate_in(inclusion.certificate.as_ref())?;
+            headers = self.certified(&header, height, &certificate)?.value;
+            let epoch = certificate.statement.position.epoch;
+            while (ends.len() as u64) < epoch.0 {
+                ends.extend(self.epoch_ends(Epoch(ends.len() as u64)..epoch)?);
+            }
+            let first = self.committee(Epoch(0))?;
+            follow_all(first.genesis(), first.record().clone(), &ends).map_err(refuted)?;
+        }
+        Ok(PaymentProof {
+            inclusion,
+            headers,
+            epochs: ends.iter().map(|end| end.to_bytes().into()).collect(),
+        })
+    }
+
+    /// The transactions at `indexes` of a certified block, as far as the node's proof has them.
+    pub(super) fn excerpt(&self, height: Height, indexes: &[u32]) -> Result<Checked<Excerpt>, Fault> {
+        let view = match self.inclusion(height, indexes) {
+            Err(Fault::Call(error)) if error.is_too_large() && indexes.len() > 1 => {
+                let (first, second) = indexes.split_at(indexes.len() / 2);
+                let mut both = self.excerpt(height, first)?;
+                both.value.entries.extend(self.excerpt(height, second)?.value.entries);
+                return Ok(both);
+            }
+            Err(Fault::Call(error)) => return Err(error.into()),
+            view => view?,
+        };
+        let value = proofs::inclusion(&view).map_err(refuted)?;
+        if value.commitment.height != height {
+            return Err(refuted(format!("it is not about block {height}")));
+        }
+        let check = self.certified(&value.header, height, &certificate_in(view.certificate.as_ref())?)?.check;
+        Ok(Checked { value, check })
+    }
+
+    /// Proves that a block is final.
+    pub(super) fn finality(&self, block: &Block) -> Result<Check, Fault> {
+        let certificate = certificate_in(self.covering_certificate(block.height())?.as_ref())?;
+        Ok(self.certified(&block.header, block.height(), &certificate)?.check)
+    }
+
+    /// Checks that a certificate covers a block, and returns the headers between them.
+    pub(super) fn certified(
+        &self,
+        header: &Header,
+        height: Height,
+        certificate: &Certificate,
+    ) -> Result<Checked<Vec<Bytes>>, Fault> {
+        let check = self.certify(certificate)?;
+        let (distance, mut headers) = (certificate.statement.height.0.saturating_sub(height.0), Vec::new());
+        for done in (0..distance).step_by(HEADERS as usize) {
+            let count = HEADERS.min(distance - done);
+            let page: Vec<Bytes> = self.call("synod_headers", json!([height.0 + 1 + done, count]))?;
+            if page.len() as u64 != count || distance > FARTHEST {
+                return Err(unproven("the node has no certificate near the block"));
+            }
+            headers.extend(page);
+        }
+        proofs::link(header, &headers, certificate).map_err(refuted)?;
+        Ok(Checked { value: headers, check })
+    }
+
+    /// The ends of the first few of these epochs; at least one.
+    pub(super) fn epoch_ends(&self, epochs: Range<Epoch>) -> Result<Vec<Succession>, Fault> {
+        let count = EPOCHS.min(epochs.end.0 - epochs.start.0);
+        let all: Vec<Bytes> = match self.call("synod_epochs", json!([epochs.start.0, count])) {
+            Err(error) if is_unknown(&error) => self.proof(Address::ZERO)?.epochs,
+            all => all?,
+        };
+        let mut ends: Vec<_> = all
+            .iter()
+            .map(|bytes| Succession::from_bytes(bytes).map_err(refuted))
+            .collect::<Result<_, _>>()?;
+        ends.retain(|end| epochs.contains(&end.commitment.position.epoch));
+        if ends.first().is_none_or(|end| end.commitment.position.epoch != epochs.start) {
+            return Err(Fault::Unproven(format!("the node lacks the end of epoch {}", epochs.start)));
+        }
+        Ok(ends)
+    }
+
+    pub(super) fn account_proof(&self, address: Address) -> Result<ProofView, CallError> {
+        match self.call("synod_proof", json!([address, false])) {
+            Err(error) if is_unknown(&error) => self.proof(address),
+            proof => proof,
+        }
+    }
+
+    fn inclusion(&self, height: Height, indexes: &[u32]) -> Result<InclusionView, Fault> {
+        match self.call("synod_inclusion", json!([height, indexes])) {
+            Err(error) if is_unknown(&error) => {}
+            view => return view.map_err(Fault::Call),
+        }
+        let block = block_in(&self.block(BlockReference::Height(height), true)?)?;
+        let ids = block
+            .transactions
+            .iter()
+            .filter(|_| !indexes.is_empty())
+            .map(|one| one.id(self.checks.trust.genesis_hash));
+        let receipts: Option<Vec<_>> =
+            self.transactions(&Vec::from_iter(ids))?.into_iter().map(receipt_in).collect();
+        let receipts = receipts.ok_or_else(|| unproven("the node lacks a receipt of the block"))?;
+        Ok(InclusionView::new(&block, &receipts, indexes.to_vec(), self.covering_certificate(height)?))
+    }
+
+    fn covering_certificate(&self, height: Height) -> Result<Option<Bytes>, CallError> {
+        match self.certificate(Some(BlockReference::Height(height))) {
+            Err(CallError::Refused(_)) => Ok(None),
+            view => Ok(Some(view?.certificate)),
+        }
+    }
+}
+
+/// Whether the node does not know a method, or one of its parameters.
+fn is_unknown(error: &CallError) -> bool {
+    matches!(error, CallError::Refused(refusal) if matches!(refusal.code, ErrorCode::MethodNotFound | ErrorCode::Malformed))
+}
+
+pub(super) fn certificate_in(bytes: Option<&Bytes>) -> Result<Certificate, Fault> {
+    Certificate::from_bytes(bytes.ok_or_else(|| unproven("the block is not certified yet"))?).map_err(refuted)
+}
+
+/// The block that a view with whole transactions shows.
+pub(super) fn block_in(view: &BlockView) -> Result<Block, Fault> {
+    let (HeaderView { version, parent, commitment, time, bits, nonce, .. }, said) =
+        (view.header.clone(), &view.commitment);
+    let whole = if let BlockTransactions::Full(whole) = &view.transactions { &whole[..] } else { &[] };
+    let block = Block {
+        header: Header { version, parent, commitment, time, bits, nonce },
+        commitment: Commitment {
+            height: view.height,
+            format: said.format,
+            position: said.position,
+            millis: said.millis,
+            transactions_root: said.transactions_root,
+            state_root: said.state_root,
+            receipts_root: said.receipts_root,
+            logs_bloom: said.logs_bloom,
+            gas_used: said.gas_used,
+            gas_limit: said.gas_limit,
+            base_fee: said.base_fee,
+            proposer: said.proposer,
+            fee_recipient: said.fee_recipient,
+            next_committee: said.next_committee,
+            extra_nonce: said.extra_nonce,
+        },
+        transactions: whole
+            .iter()
+            .map(|one| Transaction::from_bytes(&one.raw).map_err(refuted))
+            .collect::<Result<_, _>>()?,
+    };
+    block.check_body().map_err(|error| Fault::Refuted(format!("in its block {}, {error}", view.height)))?;
+    Ok(block)
+}
+
+fn receipt_in(view: TransactionStatusView) -> Option<Receipt> {
+    let ReceiptView { succeeded, gas_used, effective_fee, created, output, logs, .. } = view.receipt?;
+    let logs =
+        logs.into_iter().map(|LogView { address, topics, data }| Log { address, topics, data }).collect();
+    Some(Receipt { transaction: view.id, succeeded, gas_used, effective_fee, created, output, logs })
+}

@@ -1,0 +1,265 @@
+//! The light client: checks a node's answers, starting from a genesis hash.
+//!
+//! An answer is proven, refuted, or not provable now. It is refuted only if it contradicts a hash or a signature. A refusal or a
+//! missing part accuses nobody. After a refuted answer, the next node is asked.
+//!
+//! - `committees`: from the genesis to the committee of a certificate. `store`: what is kept between commands.
+//! - [`proofs`]: the checks that need no node. `fetch`: gets proofs, also from nodes of earlier releases.
+//! - `reads`: accounts, transactions, blocks and committees, compared with their proofs.
+
+mod committees;
+mod fetch;
+pub mod proofs;
+mod reads;
+mod store;
+
+use std::fmt::Display;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+
+use serde::ser::SerializeMap;
+use serde::{Serialize, Serializer};
+use serde_json::json;
+use synod_api::types::{StatusView, WeakestView};
+use synod_files::escape::shown;
+use synod_types::{Address, B256, Genesis, Height};
+
+use self::committees::Committees;
+pub use self::reads::Place;
+use self::store::Store;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::node::{CallError, Located, Node};
+use crate::observer::Observer;
+
+/// The most warnings that are kept.
+const WARNINGS: usize = 100;
+
+/// An answer, and whether it is proven.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Checked<T> {
+    /// The answer.
+    pub value: T,
+    /// The outcome of its check.
+    pub check: Check,
+}
+
+/// The outcome of a check. A refuted answer is never returned.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Check {
+    /// A certificate or the genesis proves it. The value is the first epoch on the way whose members are trusted not to lie.
+    Proven(Option<WeakestView>),
+    /// It cannot be proven now, for this reason.
+    Unproven(String),
+    /// No check was tried, as under proof of work.
+    Skipped,
+}
+
+impl Check {
+    /// Whether the answer is proven.
+    pub fn is_proven(&self) -> bool {
+        matches!(self, Self::Proven(_))
+    }
+
+    /// Makes an error, `not_checked`, of an answer that is not proven.
+    pub fn demand(&self) -> Outcome<()> {
+        match self {
+            Self::Proven(_) => Ok(()),
+            Self::Unproven(reason) => Err(not_checked(reason)),
+            Self::Skipped => {
+                Err(not_checked("proof of work has no certificates")
+                    .hint("ask your own node, without --checked"))
+            }
+        }
+    }
+}
+
+impl Serialize for Check {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_map(None)?;
+        fields.serialize_entry("checked", &self.is_proven())?;
+        match self {
+            Self::Proven(Some(WeakestView { epoch, ordering, assumes })) => {
+                fields.serialize_entry("assumes", assumes)?;
+                fields.serialize_entry("weakest", &json!({"epoch": epoch, "ordering": ordering}))?;
+            }
+            Self::Unproven(reason) => fields.serialize_entry("not_checked", reason)?,
+            _ => {}
+        }
+        fields.end()
+    }
+}
+
+/// The failure when a proof is needed, and there is none.
+pub fn not_checked(reason: &str) -> Failure {
+    Failure::new(Exit::Indeterminate, "not_checked", format!("not checked: {reason}"))
+        .hint("try again, or ask another node with --rpc")
+}
+
+/// Where the checks start from.
+#[derive(Debug, Clone, Default)]
+pub struct Trust {
+    pub genesis_hash: B256,
+    /// The folder for what is proven; without one, that stays in memory.
+    pub folder: Option<PathBuf>,
+    /// Files that may hold the genesis, in case it is too large for the RPC.
+    pub genesis_files: Vec<PathBuf>,
+}
+
+/// The state of a node's checks.
+#[derive(Debug, Default)]
+pub(crate) struct Checks {
+    trust: Trust,
+    /// `None` while nothing is checked. The error says why the genesis is missing.
+    committees: Option<Result<Mutex<Committees>, String>>,
+    genesis: OnceLock<Genesis>,
+    store: Store,
+    observer: Option<Box<dyn Observer>>,
+    warnings: Mutex<Vec<String>>,
+}
+
+/// Why an answer is not proven.
+#[derive(Debug)]
+enum Fault {
+    Refuted(String),
+    Unproven(String),
+    Call(CallError),
+}
+
+impl From<CallError> for Fault {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Refused(refusal) => {
+                Self::Unproven(format!("the node gives no proof ({})", refusal.code.as_str()))
+            }
+            error => Self::Call(error),
+        }
+    }
+}
+
+fn refuted(problem: impl Display) -> Fault {
+    Fault::Refuted(format!("its proof does not hold: {problem}"))
+}
+
+fn unproven(reason: &str) -> Fault {
+    Fault::Unproven(reason.to_owned())
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Node {
+    /// Names the nodes to ask after a refuted answer, and the receiver of warnings.
+    #[must_use]
+    pub fn with_fallbacks(mut self, mut others: Vec<Located>, observer: impl Observer + 'static) -> Self {
+        others.retain(|other| other.url != *self.url());
+        self.candidates.extend(others);
+        self.checks.observer = Some(Box::new(observer));
+        self
+    }
+
+    /// Begins to check, if the genesis names a committee. Corrects what the node's `status` says about the genesis.
+    pub fn start_checks(&mut self, trust: Trust, status: &mut StatusView) -> Outcome<()> {
+        (self.checks.store, self.checks.trust) = (Store::new(trust.folder.clone()), trust);
+        let committees = loop {
+            match self.first_committees() {
+                Ok(committees) => break committees,
+                Err(Fault::Call(error)) => return Err(error.into()),
+                Err(Fault::Refuted(claim)) => *status = self.replace_liar(&claim)?,
+                Err(Fault::Unproven(reason)) => {
+                    self.checks.committees = Some(Err(reason));
+                    return Ok(());
+                }
+            }
+        };
+        let seen = self.checks.store.height();
+        // Another command may have seen that block since the status was read.
+        if status.head.height < seen {
+            self.warn_if_behind(self.status()?.head.height, seen);
+        }
+        committees.correct(status);
+        self.checks.committees = committees.exist().then(|| Ok(Mutex::new(committees)));
+        Ok(())
+    }
+
+    /// Whether answers are checked.
+    pub fn checks_answers(&self) -> bool {
+        self.checks.committees.is_some()
+    }
+
+    /// Fails if answers are to be checked, and none can be.
+    pub fn demand_genesis(&self) -> Outcome<()> {
+        match &self.checks.committees {
+            Some(Err(reason)) => {
+                Err(not_checked(reason).hint("nothing was sent; --unchecked believes the node"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The highest nonce that an account of the wallet is proven to have reached.
+    pub fn proven_nonce(&self, account: Address) -> u64 {
+        self.checks.store.number(&format!("nonce-{account}"))
+    }
+
+    /// Keeps a nonce that is proven.
+    pub fn keep_nonce(&self, account: Address, nonce: u64) {
+        self.checks.store.raise(&format!("nonce-{account}"), nonce);
+    }
+
+    /// Tells the observer a warning once, and keeps it.
+    pub fn warn(&self, warning: String) {
+        let mut warnings = locked(&self.checks.warnings);
+        if !warnings.contains(&warning) && warnings.len() < WARNINGS {
+            self.checks.observer.iter().for_each(|observer| observer.warning(&warning));
+            warnings.push(warning);
+        }
+    }
+
+    /// The warnings since the last call.
+    pub fn take_warnings(&self) -> Vec<String> {
+        std::mem::take(&mut locked(&self.checks.warnings))
+    }
+
+    fn warn_if_behind(&self, height: Height, seen: Height) {
+        if height < seen {
+            self.warn(format!("the node at {} is behind: it answers from block {height}, and this wallet has seen block {seen}", self.url()));
+        }
+    }
+
+    /// Asks one node after the other, until `prove` does not refute the answer.
+    fn checked<T>(
+        &self,
+        ask: impl Fn() -> Result<T, CallError>,
+        prove: impl Fn(&mut T) -> Result<Check, Fault>,
+    ) -> Result<Checked<T>, CallError> {
+        loop {
+            let mut value = ask()?;
+            match if self.checks_answers() { prove(&mut value) } else { Ok(Check::Skipped) } {
+                Ok(check) => return Ok(Checked { value, check }),
+                Err(Fault::Unproven(reason)) => return Ok(Checked { value, check: Check::Unproven(reason) }),
+                Err(Fault::Call(error)) => return Err(error),
+                Err(Fault::Refuted(claim)) => self.replace_liar(&claim)?,
+            };
+        }
+    }
+
+    /// Turns to the next node of this network that answers, and returns its status.
+    fn replace_liar(&self, claim: &str) -> Result<StatusView, CallError> {
+        let message = format!("the node at {} gave a false answer: {}", self.url(), shown(claim));
+        for (index, next) in self.candidates.iter().enumerate().skip(self.current.load(Ordering::Relaxed) + 1)
+        {
+            if let Ok(status) = Self::new(next.clone()).status()
+                && status.genesis_hash == self.checks.trust.genesis_hash
+            {
+                self.warn(format!("{message}; asking {} instead", next.url));
+                self.current.store(index, Ordering::Relaxed);
+                return Ok(status);
+            }
+        }
+        let failure =
+            Failure::new(Exit::Verification, "answer_refuted", message).hint("ask another node with --rpc");
+        Err(CallError::Denied(failure.details(json!({"node": self.url().to_string()}))))
+    }
+}

@@ -1,0 +1,105 @@
+//! The checks of hashes, which need neither a node nor a committee. An error says what does not hold.
+
+use serde::{Deserialize, Serialize};
+use synod_api::types::{InclusionView, ProofView};
+use synod_consensus_core::committee::Certificate;
+use synod_types::block::HEADER_LENGTH;
+use synod_types::codec::{self, BLOCK_LIMIT};
+use synod_types::proof::account::AccountProof;
+use synod_types::proof::list;
+use synod_types::proof::path::Proof;
+use synod_types::{Bytes, Commitment, Header, Receipt, Transaction};
+
+/// The file of `synod chain proof --payment`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct PaymentProof {
+    #[serde(flatten)]
+    pub inclusion: InclusionView,
+    /// The headers after the payment's block, up to the certified one.
+    pub headers: Vec<Bytes>,
+    /// The end of each epoch before the certificate's, oldest first.
+    pub epochs: Vec<Bytes>,
+}
+
+/// The part of a block that a proof shows.
+#[derive(Debug)]
+pub struct Excerpt {
+    pub header: Header,
+    pub commitment: Commitment,
+    /// By index.
+    pub entries: Vec<Entry>,
+}
+
+#[derive(Debug)]
+pub struct Entry {
+    pub index: u32,
+    pub transaction: Transaction,
+    pub receipt: Receipt,
+}
+
+/// Checks an account against the header in its proof.
+pub fn account(view: &ProofView) -> Result<AccountProof, String> {
+    let proof = AccountProof {
+        header: header(&view.header)?,
+        commitment: decode("commitment", &view.commitment)?,
+        address: view.address,
+        account: view.account.as_ref().map(|bytes| decode("account", bytes)).transpose()?.unwrap_or_default(),
+        proof: Proof::from_bytes(&view.proof).map_err(|error| format!("proof: {error}"))?,
+    };
+    let hash = proof.verify().map_err(|error| error.to_string())?;
+    if (view.block_hash, view.height, view.state_root)
+        != (hash, proof.commitment.height, proof.commitment.state_root)
+    {
+        return Err("its data about the block does not match the block's header".to_owned());
+    }
+    Ok(proof)
+}
+
+/// Checks transactions and their receipts against the header in their proof.
+pub fn inclusion(view: &InclusionView) -> Result<Excerpt, String> {
+    let (header, commitment) = (header(&view.header)?, decode::<Commitment>("commitment", &view.commitment)?);
+    if commitment.digest() != header.commitment {
+        return Err("the commitment does not match the header".to_owned());
+    }
+    for (name, items, proof, root) in [
+        ("transactions", &view.transactions, &view.transactions_proof, commitment.transactions_root),
+        ("receipts", &view.receipts, &view.receipts_proof, commitment.receipts_root),
+    ] {
+        if !view.indexes.is_empty() && list::root(view.count, &view.indexes, items, proof) != Some(root) {
+            return Err(format!("the {name} are not those of block {}", commitment.height));
+        }
+    }
+    let mut entries = Vec::new();
+    for ((index, transaction), receipt) in view.indexes.iter().zip(&view.transactions).zip(&view.receipts) {
+        entries.push(Entry {
+            index: *index,
+            transaction: decode("transaction", transaction)?,
+            receipt: decode("receipt", receipt)?,
+        });
+    }
+    Ok(Excerpt { header, commitment, entries })
+}
+
+/// Checks that the headers `above` a block lead to the block that a certificate names.
+pub fn link(block: &Header, above: &[Bytes], certificate: &Certificate) -> Result<(), String> {
+    let (mut hash, certified) = (block.hash(), certificate.statement);
+    for bytes in above {
+        let next = header(bytes)?;
+        if next.parent != hash {
+            return Err("the headers up to the certified block do not form a chain".to_owned());
+        }
+        hash = next.hash();
+    }
+    if hash != certified.block_hash {
+        return Err(format!("its certificate is for block {} {}", certified.height, certified.block_hash));
+    }
+    Ok(())
+}
+
+fn header(bytes: &[u8]) -> Result<Header, String> {
+    bytes.try_into().map(Header::from_bytes).map_err(|_| format!("header: not {HEADER_LENGTH} bytes"))
+}
+
+fn decode<T: Serialize + serde::de::DeserializeOwned>(name: &str, bytes: &[u8]) -> Result<T, String> {
+    codec::decode::<T, { 4 * BLOCK_LIMIT }>(bytes).map_err(|error| format!("{name}: {error}"))
+}

@@ -1,0 +1,310 @@
+//! The checked reads. Each builds the answer again from its proof, and compares the two.
+
+use std::collections::{BTreeMap, HashMap};
+
+use serde::Serialize;
+use serde_json::{Value, json};
+use synod_api::types::{
+    AccountView, BlockReference, BlockTransactions, BlockView, CommitteeView, TransactionStatus,
+    TransactionStatusView, TransactionView,
+};
+use synod_types::proof::account::Account;
+use synod_types::transaction::Chain;
+use synod_types::{Address, Commitment, Epoch, Height, Transaction, TransactionId, U256, UnixMillis};
+
+use super::fetch::{block_in, certificate_in};
+use super::proofs::{self, Entry, Excerpt};
+use super::{Check, Checked, Fault, refuted};
+use crate::node::{CallError, Node};
+
+/// Where the node says that a transaction is.
+#[derive(Debug, Clone, Copy)]
+pub struct Place {
+    pub id: TransactionId,
+    pub height: Height,
+    pub index: u32,
+}
+
+type Transactions = Vec<Checked<TransactionStatusView>>;
+
+impl Node {
+    /// An account at the tip. With `linearizable`, at or above the height that a quorum names. Its pending amounts are not proven.
+    pub fn checked_account(
+        &self,
+        address: Address,
+        linearizable: bool,
+    ) -> Result<Checked<AccountView>, CallError> {
+        let (seen, lowest) = (self.checks.store.height(), std::cell::Cell::new(Height(0)));
+        let ask = || {
+            if !linearizable {
+                return self.account(address);
+            }
+            let height = self.read_index()?.height;
+            lowest.set(height.max(seen));
+            self.account_at(address, BlockReference::Height(height))
+        };
+        self.checked(ask, |view| {
+            let check = self.prove_account(address, view)?;
+            self.warn_if_behind(view.height, seen);
+            if view.height < lowest.get() {
+                return Err(Fault::Unproven(format!(
+                    "the node has no proof at or above block {}",
+                    lowest.get()
+                )));
+            }
+            Ok(check)
+        })
+    }
+
+    /// Where a transaction stands. It is `settled` only if that is proven; otherwise its id and its signature are checked.
+    pub fn checked_transaction(
+        &self,
+        id: TransactionId,
+    ) -> Result<Checked<TransactionStatusView>, CallError> {
+        Ok(self.check_transactions(&[id], || Ok(vec![self.transaction(id)?]))?.remove(0))
+    }
+
+    /// The same for many.
+    pub fn checked_transactions(&self, ids: &[TransactionId]) -> Result<Transactions, CallError> {
+        self.check_transactions(ids, || self.transactions(ids))
+    }
+
+    /// The transactions that are proven to be at their places. After a lie there are none: the next node did not name the places.
+    pub fn proven_at(&self, places: &[Place]) -> Result<Transactions, CallError> {
+        match self.prove_places(places.iter().copied()) {
+            Ok(all) => Ok(all.into_values().flatten().collect()),
+            Err(Fault::Unproven(_)) => Ok(Vec::new()),
+            Err(Fault::Call(error)) => Err(error),
+            Err(Fault::Refuted(claim)) => self.replace_liar(&claim).map(|_| Vec::new()),
+        }
+    }
+
+    /// A block. It is `settled` only if that is proven.
+    pub fn checked_block(
+        &self,
+        reference: BlockReference,
+        full: bool,
+    ) -> Result<Checked<BlockView>, CallError> {
+        let seen = self.checks.store.height();
+        self.checked(
+            || self.block(reference, full),
+            |view| {
+                view.settled = false;
+                let block = match (full, &view.transactions) {
+                    (false, BlockTransactions::Ids(ids)) if !ids.is_empty() => {
+                        block_in(&self.block(BlockReference::Height(view.height), true)?)?
+                    }
+                    _ => block_in(view)?,
+                };
+                let is_full = full && !block.transactions.is_empty();
+                let built = BlockView::new(&block, is_full, self.checks.trust.genesis_hash);
+                compare("block", view, &BlockView { depth: view.depth, work: view.work, ..built })?;
+                let is_asked = match reference {
+                    BlockReference::Genesis => view.height == Height(0),
+                    BlockReference::Height(height) => view.height == height,
+                    BlockReference::Hash(hash) => [hash, hash.reversed()].contains(&view.hash),
+                    _ => {
+                        self.warn_if_behind(view.height, seen);
+                        true
+                    }
+                };
+                if !is_asked {
+                    return Err(Fault::Refuted(format!("it gives block {} for {reference}", view.height)));
+                }
+                let check = self.finality(&block)?;
+                (view.settled, view.depth) = (true, view.depth.max(1));
+                Ok(check)
+            },
+        )
+    }
+
+    /// The committee: its epoch, its ordering, its members and its quorum.
+    pub fn checked_validators(&self) -> Result<Checked<CommitteeView>, CallError> {
+        self.checked(
+            || self.validators(),
+            |view| {
+                let committee = self.committee(Epoch(view.epoch))?;
+                let (record, quorums) = (committee.record(), committee.record().check().map_err(refuted)?);
+                let said = view.members.iter().map(|one| json!([one.name, one.key, one.incarnation]));
+                let proven = record.members.iter().map(|one| json!([one.name, one.key, one.incarnation]));
+                compare("members", &Value::from_iter(said), &Value::from_iter(proven))?;
+                compare("ordering", &view.ordering, &record.ordering)?;
+                compare("base", &view.base, &record.base)?;
+                compare("quorum", &(view.quorum as usize), &quorums.quorum)?;
+                compare("faults", &(view.faults as usize), &quorums.faults)?;
+                Ok(self.proven_in(record.epoch))
+            },
+        )
+    }
+
+    /// The commitment of the node's highest certified block, if it proves one.
+    pub fn proven_commitment(&self) -> Result<Option<Commitment>, CallError> {
+        let prove = |commitment: &mut Option<Commitment>| {
+            let Checked { value, check } = self.excerpt(self.status()?.settled_height, &[])?;
+            *commitment = Some(value.commitment);
+            Ok(check)
+        };
+        Ok(self.checked(|| Ok(None), prove)?.value)
+    }
+
+    /// The base fee with which the genesis begins, or would begin if it had fees.
+    pub fn first_base_fee(&self) -> Option<u128> {
+        let genesis = self.proven_genesis().ok()?;
+        Some(genesis.initial_base_fee().max(genesis.fees.base_fee_floor.into()))
+    }
+
+    fn prove_account(&self, address: Address, view: &mut AccountView) -> Result<Check, Fault> {
+        let mut proven = AccountView { address, immature: U256::ZERO, ..view.clone() };
+        let check = if view.height == Height(0) {
+            let genesis = self.proven_genesis()?;
+            proven.balance = genesis.alloc.get(&address).copied().unwrap_or_default();
+            proven.nonce = genesis.contracts.get(&address).map_or(0, |contract| contract.nonce);
+            Check::Proven(None)
+        } else {
+            let given = self.account_proof(address)?;
+            compare("the address of its proof", &given.address, &address)?;
+            let proof = proofs::account(&given).map_err(refuted)?;
+            let Account { nonce, balance, code_hash } = proof.account;
+            let (height, block_hash, code_hash) =
+                (given.height, given.block_hash, code_hash.map(|hash| *hash));
+            proven = AccountView { nonce, balance, code_hash, height, block_hash, ..proven };
+            self.certified(&proof.header, height, &certificate_in(given.certificate.as_ref())?)?.check
+        };
+        // Blocks may have come between the two answers.
+        if view.height == proven.height {
+            compare("account", view, &proven)?;
+        }
+        *view = AccountView { pending_nonce: proven.pending_nonce.max(proven.nonce), ..proven };
+        Ok(check)
+    }
+
+    fn check_transactions(
+        &self,
+        ids: &[TransactionId],
+        ask: impl Fn() -> Result<Vec<TransactionStatusView>, CallError>,
+    ) -> Result<Transactions, CallError> {
+        let unchecked =
+            || Ok(ask()?.into_iter().map(|value| Checked { value, check: Check::Skipped }).collect());
+        let prove = |all: &mut Transactions| {
+            let place = |view: &TransactionStatusView| {
+                Some(Place { id: view.id, height: view.height?, index: view.index? })
+            };
+            let proofs = self.prove_places(
+                all.iter().filter(|one| one.value.settled).filter_map(|one| place(&one.value)),
+            )?;
+            for (id, Checked { value: view, check }) in ids.iter().zip(all) {
+                compare("id", &view.id.to_string(), &id.to_string())?;
+                *check = match proofs.get(id) {
+                    Some(Ok(proven)) => adopt(view, proven)?,
+                    Some(Err(reason)) => self.check_unproven(view, reason)?,
+                    None => self.check_unproven(view, "the transaction is in no certified block")?,
+                };
+            }
+            Ok(Check::Skipped)
+        };
+        Ok(self.checked(unchecked, prove)?.value)
+    }
+
+    /// Checks as much of a transaction as is possible without its block.
+    fn check_unproven(&self, view: &mut TransactionStatusView, reason: &str) -> Result<Check, Fault> {
+        view.settled = false;
+        if view.status != TransactionStatus::Included {
+            (view.receipt, view.height, view.block_hash, view.depth) = (None, None, None, None);
+        }
+        if let (Some(said), Ok(committees)) = (&view.transaction, self.committees()) {
+            let chain = Chain::native(committees.chain_id(), self.checks.trust.genesis_hash).at_its_widest();
+            let signed = Transaction::from_bytes(&said.raw).map_err(refuted)?;
+            let signed = signed.verify(&Chain { takes_unprotected: true, ..chain }).map_err(refuted)?;
+            compare("id", &view.id.to_string(), &signed.id().to_string())?;
+            compare(
+                "transaction",
+                said,
+                &TransactionView::new(signed.transaction(), view.id, signed.sender()),
+            )?;
+        }
+        Ok(Check::Unproven(reason.to_owned()))
+    }
+
+    /// Each transaction as its block has it, or why that is not proven. It takes one proof for each block.
+    fn prove_places(
+        &self,
+        places: impl Iterator<Item = Place>,
+    ) -> Result<HashMap<TransactionId, Result<Checked<TransactionStatusView>, String>>, Fault> {
+        let (mut blocks, mut all) = (BTreeMap::<Height, Vec<Place>>::new(), HashMap::new());
+        places.for_each(|place| blocks.entry(place.height).or_default().push(place));
+        for (height, places) in blocks {
+            let Checked { value: excerpt, check } =
+                match self.excerpt(height, &Vec::from_iter(places.iter().map(|place| place.index))) {
+                    Err(Fault::Unproven(reason)) => {
+                        all.extend(places.iter().map(|place| (place.id, Err(reason.clone()))));
+                        continue;
+                    }
+                    excerpt => excerpt?,
+                };
+            let mut views: HashMap<_, _> = views(&excerpt).map(|view| (view.id, view)).collect();
+            for Place { id, index, .. } in places {
+                match views.remove(&id) {
+                    Some(value) => drop(all.insert(id, Ok(Checked { value, check: check.clone() }))),
+                    None if all.contains_key(&id) => {}
+                    None => {
+                        return Err(Fault::Refuted(format!(
+                            "it says that {id} is at place {index} of block {height}, but its proof does not have it"
+                        )));
+                    }
+                }
+            }
+        }
+        Ok(all)
+    }
+}
+
+fn views(Excerpt { header, commitment, entries }: &Excerpt) -> impl Iterator<Item = TransactionStatusView> {
+    let block_hash = Some(header.hash());
+    entries.iter().map(move |Entry { index, transaction, receipt }| TransactionStatusView {
+        id: receipt.transaction,
+        status: TransactionStatus::Included,
+        transaction: Some(TransactionView::new(transaction, receipt.transaction, transaction.sender())),
+        receipt: Some(receipt.into()),
+        block_hash,
+        height: Some(commitment.height),
+        block_time: Some(UnixMillis(u64::from(header.time) * 1000 + u64::from(commitment.millis))),
+        index: Some(*index),
+        depth: Some(1),
+        work_on_top: None,
+        settled: true,
+        reason: None,
+        replaced_by: None,
+        tip_height: commitment.height,
+    })
+}
+
+/// Compares the node's view with the proven one, but for the blocks above it.
+fn adopt(view: &mut TransactionStatusView, proven: &Checked<TransactionStatusView>) -> Result<Check, Fault> {
+    // Releases put the same revert data into different words.
+    if let (Some(said), Some(receipt)) = (&mut view.receipt, &proven.value.receipt) {
+        said.reason.clone_from(&receipt.reason);
+    }
+    view.depth = view.depth.max(Some(1));
+    let TransactionStatusView { depth, work_on_top, tip_height, .. } = *view;
+    compare("", view, &TransactionStatusView { depth, work_on_top, tip_height, ..proven.value.clone() })?;
+    Ok(proven.check.clone())
+}
+
+/// Refutes an answer by the first field in which it differs from the proven one.
+fn compare<T: Serialize + PartialEq>(name: &str, said: &T, proven: &T) -> Result<(), Fault> {
+    if said == proven {
+        return Ok(());
+    }
+    let (said, proven) = (json!(said), json!(proven));
+    for (key, field) in said.as_object().into_iter().flatten() {
+        compare(format!("{name}.{key}").trim_start_matches('.'), field, &proven[key])?;
+    }
+    for (index, item) in said.as_array().into_iter().flatten().enumerate() {
+        compare(&format!("{name}[{index}]"), item, &proven[index])?;
+    }
+    Err(Fault::Refuted(format!(
+        "it says that {name} is {:.100}, but it is {:.100}",
+        said.to_string(),
+        proven.to_string()
+    )))
+}

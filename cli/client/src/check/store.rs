@@ -1,0 +1,83 @@
+//! Keeps what is proven: the committees, the highest block, and the nonces of the wallet's accounts.
+//!
+//! Nodes can prove all of it again. So a file that is missing, damaged or cannot be written stops nothing, and the numbers are not
+//! synced.
+
+use std::collections::HashMap;
+use std::fs::{DirBuilder, File};
+use std::os::unix::fs::{DirBuilderExt, FileExt};
+use std::path::PathBuf;
+use std::sync::Mutex;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use synod_files::write::{Existing, write_private};
+use synod_types::hash::sha256;
+use synod_types::{Height, codec};
+
+use super::committees::Committees;
+use super::locked;
+
+/// The longest file; enough for 200,000 committees of four.
+const FILE_LIMIT: usize = 64 * 1024 * 1024;
+
+#[derive(Debug, Default)]
+pub(super) struct Store {
+    folder: Option<PathBuf>,
+    numbers: Mutex<HashMap<String, u64>>,
+}
+
+impl Store {
+    pub(super) fn new(folder: Option<PathBuf>) -> Self {
+        Self { folder, ..Self::default() }
+    }
+
+    pub(super) fn committees(&self) -> Option<Committees> {
+        self.read("committees")
+    }
+
+    pub(super) fn keep(&self, committees: &Committees) {
+        if let Some(path) = self.path_to_write("committees") {
+            let _ = write_private(&path, &with_checksum(committees), Existing::Replace);
+        }
+    }
+
+    pub(super) fn height(&self) -> Height {
+        Height(self.number("height"))
+    }
+
+    pub(super) fn number(&self, name: &str) -> u64 {
+        self.read(name).max(locked(&self.numbers).get(name).copied()).unwrap_or_default()
+    }
+
+    /// Raises a number, and never lowers it.
+    pub(super) fn raise(&self, name: &str, number: u64) {
+        if number <= self.number(name) {
+            return;
+        }
+        locked(&self.numbers).insert(name.to_owned(), number);
+        if let Some(path) = self.path_to_write(name)
+            && let Ok(file) = File::options().create(true).truncate(false).write(true).open(path)
+            && file.lock().is_ok()
+        {
+            let _ = file.write_all_at(&with_checksum(&self.number(name)), 0);
+        }
+    }
+
+    fn read<T: DeserializeOwned + Serialize>(&self, name: &str) -> Option<T> {
+        let bytes = synod_files::read::read_bytes(&self.folder.as_ref()?.join(name), FILE_LIMIT).ok()?;
+        let (checksum, content) = bytes.split_first_chunk::<32>()?;
+        (sha256(&[content]) == checksum).then(|| codec::decode::<T, FILE_LIMIT>(content).ok())?
+    }
+
+    fn path_to_write(&self, name: &str) -> Option<PathBuf> {
+        let folder = self.folder.as_ref()?;
+        DirBuilder::new().recursive(true).mode(0o700).create(folder).ok()?;
+        Some(folder.join(name))
+    }
+}
+
+fn with_checksum(value: &impl Serialize) -> Vec<u8> {
+    let content = codec::encode(value);
+    [sha256(&[&content]).as_slice(), &content].concat()
+}

@@ -1,0 +1,192 @@
+//! The client for programs.
+
+use std::cell::Cell;
+use std::marker::PhantomData;
+use std::time::{Duration, Instant};
+
+use synod_api::client::{Credentials, Roots, Url};
+use synod_api::types::{
+    AccountView, BlockReference, BlockView, HistoryKinds, StatusView, SubmitView, TransactionStatusView,
+};
+use synod_types::{Address, B256, Height, Transaction, TransactionId, U256};
+
+use crate::check::{Check, Checked, Trust};
+use crate::failure::{Exit, Failure};
+use crate::node::{Located, Node};
+
+/// How often to look for a payment.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// The size and the greatest number of the pages of a history that are read in one look.
+const PAGE: u32 = 200;
+const PAGES: usize = 5_000;
+
+/// Where a node answers.
+#[derive(Debug, Clone)]
+pub struct Endpoint(Url);
+
+impl Endpoint {
+    /// Reads `http://HOST:PORT` or `https://HOST`.
+    pub fn new(url: &str) -> Result<Self, Failure> {
+        Url::parse(url).map(Self).map_err(|problem| Failure::usage("bad_rpc", problem))
+    }
+
+    /// Adds the token that the node demands. It is sent only over TLS, or to this machine.
+    pub fn with_token(self, token: &str) -> Result<Self, Failure> {
+        let token =
+            Credentials::bearer(token).ok_or_else(|| Failure::usage("bad_token", "this is not a token"))?;
+        Ok(Self(self.0.with_credentials(token)))
+    }
+
+    /// Trusts these certificates, in PEM, instead of the system's.
+    pub fn with_certificates(self, pem: &str) -> Result<Self, Failure> {
+        let roots = Roots::from_pem(pem)
+            .map_err(|problem| Failure::usage("bad_rpc_ca", format!("the text {problem}")))?;
+        Ok(Self(self.0.with_roots(roots)))
+    }
+}
+
+/// A client of one network. It asks one node, and the next one after a false answer.
+#[derive(Debug)]
+pub struct Client {
+    node: Node,
+    /// It is not `Sync`: one thread's change of node could make another one blame the wrong node.
+    one_thread: PhantomData<Cell<()>>,
+}
+
+/// A proven payment of coins that succeeded.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Payment {
+    /// Its transaction.
+    pub id: TransactionId,
+    /// The payer.
+    pub from: Address,
+    /// The amount, in wei.
+    pub amount: U256,
+    /// Its block.
+    pub height: Height,
+}
+
+impl Client {
+    /// Connects to the first of `nodes` that answers for the network with this genesis hash.
+    pub fn connect(nodes: &[Endpoint], genesis_hash: B256) -> Result<Self, Failure> {
+        let (node, _) = connect(nodes, Trust { genesis_hash, ..Trust::default() })?;
+        Ok(Self { node, one_thread: PhantomData })
+    }
+
+    /// The node's status, which nothing proves.
+    pub fn status(&self) -> Result<StatusView, Failure> {
+        Ok(self.node.status()?)
+    }
+
+    /// An account. The check covers its balance and its nonce.
+    pub fn account(&self, address: Address) -> Result<Checked<AccountView>, Failure> {
+        Ok(self.node.checked_account(address, false)?)
+    }
+
+    /// A transaction and its receipt.
+    pub fn transaction(&self, id: TransactionId) -> Result<Checked<TransactionStatusView>, Failure> {
+        Ok(self.node.checked_transaction(id)?)
+    }
+
+    /// A block with its transactions.
+    pub fn block(&self, reference: BlockReference) -> Result<Checked<BlockView>, Failure> {
+        Ok(self.node.checked_block(reference, true)?)
+    }
+
+    /// Submits a signed transaction. It may run even after an error.
+    pub fn submit(&self, transaction: &Transaction) -> Result<SubmitView, Failure> {
+        Ok(self.node.submit(&transaction.to_bytes())?)
+    }
+
+    /// Waits for transactions that pay coins to `to` in blocks above `after`, and returns them oldest first; none at the time-out.
+    /// A node can hide a payment, but cannot invent one. It fails under proof of work, and if the node has pruned these blocks.
+    pub fn wait_for_payments(
+        &self,
+        to: Address,
+        after: Height,
+        timeout: Duration,
+    ) -> Result<Vec<Payment>, Failure> {
+        if !self.node.checks_answers() {
+            Check::Skipped.demand()?;
+        }
+        let begun = Instant::now();
+        loop {
+            let mut views = self.node.checked_transactions(&self.incoming(to, after)?)?;
+            // The caller goes on after the last height, so no payment may be skipped below it.
+            let open = views.iter().filter(|one| !one.check.is_proven()).map(|one| one.value.height).min();
+            views.retain(|one| open.is_none_or(|open| one.value.height < open));
+            views.sort_by_key(|one| (one.value.height, one.value.index));
+            views.dedup_by_key(|one| one.value.id);
+            let payments = Vec::from_iter(views.into_iter().filter_map(|Checked { value: view, .. }| {
+                let (sent, height) = (view.transaction?, view.height?);
+                let pays =
+                    view.receipt?.succeeded && sent.to == Some(to) && !sent.value.is_zero() && height > after;
+                pays.then_some(Payment { id: view.id, from: sent.sender, amount: sent.value, height })
+            }));
+            if !payments.is_empty() || begun.elapsed() >= timeout {
+                return Ok(payments);
+            }
+            self.node.pause(LOOK_EVERY)?;
+        }
+    }
+
+    /// The warnings since the last call: nodes that gave false answers, or are behind.
+    pub fn take_warnings(&self) -> Vec<String> {
+        self.node.take_warnings()
+    }
+
+    /// The transactions to an account above a height, by the node's word.
+    fn incoming(&self, to: Address, after: Height) -> Result<Vec<TransactionId>, Failure> {
+        let (mut ids, mut cursor) = (Vec::new(), None);
+        for _ in 0..PAGES {
+            let page = self.node.history(to, cursor.as_deref(), PAGE, HistoryKinds::Transactions)?;
+            if page.base_height > after {
+                return Err(Failure::failed(
+                    "pruned",
+                    format!("the node has pruned the blocks up to {}", page.base_height),
+                ));
+            }
+            let items = page.items.iter().take(PAGE as usize);
+            ids.extend(
+                items.filter(|item| item.height > after && item.to == Some(to)).filter_map(|item| item.id),
+            );
+            cursor = page.next_cursor;
+            if cursor.is_none() || page.items.last().is_some_and(|item| item.height <= after) {
+                return Ok(ids);
+            }
+        }
+        Err(Failure::failed(
+            "limit_exceeded",
+            format!("the account has too many transactions above block {after}"),
+        ))
+    }
+}
+
+/// The first node that answers for the trusted network, with its status.
+#[doc(hidden)]
+pub fn connect(nodes: &[Endpoint], trust: Trust) -> Result<(Node, StatusView), Failure> {
+    let how_to_start = "check the address, and that the node runs";
+    let all = Vec::from_iter(
+        nodes.iter().map(|node| Located { url: node.0.clone(), how_to_start: how_to_start.to_owned() }),
+    );
+    let mut failure = Failure::usage("bad_rpc", "no node is named");
+    for located in &all {
+        let mut node = Node::new(located.clone()).with_fallbacks(all.clone(), ());
+        failure = match node.status() {
+            Ok(mut status) if status.genesis_hash == trust.genesis_hash => {
+                match node.start_checks(trust.clone(), &mut status).and_then(|()| node.demand_genesis()) {
+                    Ok(()) => return Ok((node, status)),
+                    Err(failure) => failure,
+                }
+            }
+            Ok(_) => Failure::new(
+                Exit::Verification,
+                "wrong_network",
+                format!("{} belongs to another network", located.url),
+            ),
+            Err(error) => error.into(),
+        };
+    }
+    Err(failure)
+}

@@ -1,0 +1,77 @@
+//! The flags `--checked` and `--unchecked`, and the words for the outcome of a check.
+
+use clap::{ArgMatches, Args, Command, FromArgMatches};
+use synod_client::Check;
+
+use crate::failure::Outcome;
+
+// The flags of every command that proves its result. `Checking` reads them.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct CheckFlags {
+    /// Fail unless the committee's signatures prove the result
+    #[arg(long, conflicts_with = "unchecked")]
+    checked: bool,
+    /// Believe the node, and ask for no proofs
+    #[arg(long)]
+    unchecked: bool,
+}
+
+/// What the [`CheckFlags`] of the running command say.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Checking {
+    Required,
+    WherePossible,
+    Off,
+}
+
+impl Checking {
+    /// Fails under `--checked` for a result that is not proven.
+    pub(crate) fn admit(self, check: &Check) -> Outcome<()> {
+        if self == Self::Required { check.demand() } else { Ok(()) }
+    }
+}
+
+impl FromArgMatches for Checking {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let is_set = |flag| matches!(matches.try_get_one(flag), Ok(Some(true)));
+        match matches.subcommand() {
+            Some((_, below)) => Self::from_arg_matches(below),
+            None if is_set("checked") => Ok(Self::Required),
+            None if is_set("unchecked") => Ok(Self::Off),
+            None => Ok(Self::WherePossible),
+        }
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|read| *self = read)
+    }
+}
+
+impl Args for Checking {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
+
+/// The last line of a result, after a line end: what its proof assumes, or why it has none.
+pub(crate) fn remark(check: &Check) -> String {
+    match check {
+        Check::Proven(Some(weakest)) => {
+            format!(
+                "\n  safe if {} in epoch {}, which {} ordered",
+                weakest.assumes, weakest.epoch, weakest.ordering
+            )
+        }
+        Check::Unproven(reason) => format!("\n  not checked: {reason}"),
+        Check::Proven(None) | Check::Skipped => String::new(),
+    }
+}
+
+/// The words for a block's `finality`, unless its check has failed.
+pub(crate) fn or_not_checked(finality: String, check: &Check) -> String {
+    if matches!(check, Check::Unproven(_)) { "not checked".to_owned() } else { finality }
+}

@@ -1,0 +1,50 @@
+//! Connections that stay open, for a client that makes many calls.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use super::{Connection, HttpError, Patience, Url};
+
+/// The most connections that stay open between calls.
+const KEPT: usize = 16;
+
+/// The idle connections to one node. Its clones share them.
+#[derive(Debug, Clone, Default)]
+pub struct Pool(Arc<Mutex<Vec<Connection>>>);
+
+impl Pool {
+    /// One request. It is sent again if the node has closed an idle connection. That is safe, because transactions
+    /// have nonces.
+    pub fn post(&self, url: &Url, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
+        let idle = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = idle().pop();
+        let mut connection = kept.map_or_else(|| Connection::open(url, patience), Ok)?;
+        let answer = match connection.post(body, patience) {
+            Err(HttpError::Broken(_)) => connection.post(body, patience),
+            answer => answer,
+        }?;
+        let mut idle = idle();
+        if idle.len() < KEPT {
+            idle.push(connection);
+        }
+        Ok(answer)
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::super::http::tests::closing_node;
+    use super::super::{answer, request};
+    use super::*;
+
+    #[test]
+    fn a_call_is_sent_again_when_the_node_has_closed_the_connection() {
+        let (url, node) = closing_node();
+        let (pool, patience) = (Pool::default(), Patience::of(std::time::Duration::from_secs(60)));
+        for number in [1, 2] {
+            let body = pool.post(&url, &request(1, "count", serde_json::Value::Null), patience).unwrap();
+            assert_eq!(answer::<u32>(&body).unwrap().unwrap(), number);
+        }
+        node.join().unwrap();
+    }
+}
