@@ -6,21 +6,15 @@ mod choice;
 mod client;
 mod commands;
 mod context;
-mod contract;
-mod date;
 mod duration;
-mod failure;
 mod genesis;
 #[cfg(test)]
 mod hint_tests;
-mod home;
 mod output;
 mod progress;
 mod reader;
 mod review;
 mod rules;
-mod suggest;
-mod table;
 mod usage;
 mod wallet;
 
@@ -29,8 +23,11 @@ use std::process::ExitCode;
 use std::sync::LazyLock;
 
 use clap::{Args, CommandFactory, Parser, Subcommand};
+use synod_client::failure;
+use synod_wallet::{contract, date, home, suggest, table};
 
 use crate::client::access::Access;
+use crate::client::checks::Checking;
 use crate::context::Context;
 use crate::output::Output;
 use crate::wallet::terminal::NothingLeft;
@@ -66,6 +63,8 @@ struct Options {
     rpc: Vec<String>,
     #[command(flatten)]
     access: Access,
+    #[command(flatten)]
+    checking: Checking,
 }
 
 #[derive(Debug, Subcommand)]
@@ -105,7 +104,12 @@ pub fn run() -> ExitCode {
         Ok(synod) => synod,
         Err(exit) => return exit,
     };
-    let context = Context::new(Output::new(synod.options.json), synod.options.rpc, synod.options.access);
+    let context = Context::new(
+        Output::new(synod.options.json),
+        synod.options.rpc,
+        synod.options.access,
+        synod.options.checking,
+    );
     if let Some(warning) = home::Home::warning() {
         context.output.warning(warning);
     }

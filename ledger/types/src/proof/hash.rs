@@ -1,0 +1,117 @@
+//! The trie's hashes: one SHA-256 compression for each inner node and for each leaf.
+//!
+//! SHA-256 of `block ‖ content`, both of 64 bytes, takes two compressions and a third for the padding. Here
+//! the first block is a constant that names the kind of node (and an inner node's split depth), so the state
+//! after it is computed once. All contents have 64 bytes, so no padding is needed to tell lengths apart. A
+//! hash then takes only one compression of the content, starting from the constant's midstate. To find two
+//! contents or two kinds with equal results, one would have to find a collision of SHA-256's compression
+//! function.
+
+use std::sync::LazyLock;
+
+use crate::B256;
+use crate::hash::words::INITIAL_STATE;
+use crate::hash::{digest_of, sha256};
+use sha2::block_api::compress256;
+
+const INNER_TAG: &[u8] = b"synod/trie/inner/v1";
+const LEAF_TAG: &[u8] = b"synod/trie/leaf/v1";
+
+/// The state after an inner node's tag block, for each split depth.
+static INNER: LazyLock<[[u32; 8]; 256]> =
+    LazyLock::new(|| std::array::from_fn(|depth| midstate(INNER_TAG, depth as u8)));
+
+/// The state after a leaf's tag block.
+static LEAF: LazyLock<[u32; 8]> = LazyLock::new(|| midstate(LEAF_TAG, 0));
+
+/// The midstates of inner nodes, fetched once for a batch.
+#[inline]
+pub fn inner_midstates() -> &'static [[u32; 8]; 256] {
+    &INNER
+}
+
+/// The midstate of leaves.
+#[inline]
+pub fn leaf_midstate() -> [u32; 8] {
+    *LEAF
+}
+
+/// An inner node that splits at bit `depth`. The hash covers the depth and both children, in order.
+#[inline]
+pub fn inner_hash(depth: u8, left: &B256, right: &B256) -> B256 {
+    compress(INNER[usize::from(depth)], &joined(left, right))
+}
+
+/// A leaf. The hash covers the whole key and the hash of the value.
+#[inline]
+pub fn leaf_hash(key: &B256, value_hash: &B256) -> B256 {
+    compress(*LEAF, &joined(key, value_hash))
+}
+
+/// Two hashes as the 64 bytes of one block.
+#[inline]
+pub fn joined(first: &B256, second: &B256) -> [u8; 64] {
+    let mut content = [0; 64];
+    content[..32].copy_from_slice(first.as_slice());
+    content[32..].copy_from_slice(second.as_slice());
+    content
+}
+
+/// The root of a trie without leaves.
+pub fn empty_root() -> B256 {
+    sha256(&[b"synod/trie/empty/v1"])
+}
+
+/// One compression of `content` under `state`.
+#[inline]
+pub fn compress(mut state: [u32; 8], content: &[u8; 64]) -> B256 {
+    compress256(&mut state, std::slice::from_ref(content));
+    digest_of(state)
+}
+
+/// Bit `depth` of a key, the most significant first.
+#[inline]
+pub fn bit(key: &B256, depth: u8) -> usize {
+    usize::from(key.0[usize::from(depth / 8)] >> (7 - depth % 8) & 1)
+}
+
+fn midstate(tag: &[u8], depth: u8) -> [u32; 8] {
+    let mut block = [0; 64];
+    block[..tag.len()].copy_from_slice(tag);
+    block[63] = depth;
+    let mut state = INITIAL_STATE;
+    compress256(&mut state, std::slice::from_ref(&block));
+    state
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_compression_is_sha_256s_own() {
+        // SHA-256 of a message of 64 bytes is two compressions, the second over the padding.
+        let message = [0x61; 64];
+        let mut state = INITIAL_STATE;
+        compress256(&mut state, std::slice::from_ref(&message));
+        let mut padding = [0; 64];
+        padding[0] = 0x80;
+        padding[56..].copy_from_slice(&512_u64.to_be_bytes());
+        assert_eq!(compress(state, &padding), sha256(&[&message]));
+    }
+
+    #[test]
+    fn a_nodes_hash_binds_its_kind_its_depth_and_its_order() {
+        let (a, b) = (B256::repeat_byte(1), B256::repeat_byte(2));
+        let hashes = [
+            inner_hash(0, &a, &b),
+            inner_hash(1, &a, &b),
+            inner_hash(255, &a, &b),
+            inner_hash(0, &b, &a),
+            leaf_hash(&a, &b),
+        ];
+        for (index, hash) in hashes.iter().enumerate() {
+            assert!(!hashes[..index].contains(hash));
+        }
+    }
+}
