@@ -69,6 +69,11 @@ impl Home {
         self.0.join("contracts")
     }
 
+    /// The folder for the nodes that `synod join` makes.
+    pub(crate) fn networks(&self) -> PathBuf {
+        self.0.join("networks")
+    }
+
     /// The folder for the local test network.
     pub(crate) fn testnet(&self) -> PathBuf {
         self.0.join("testnet")

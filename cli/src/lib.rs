@@ -16,6 +16,7 @@ mod hint_tests;
 mod home;
 mod output;
 mod progress;
+mod reach;
 mod reader;
 mod review;
 mod rules;
@@ -81,6 +82,8 @@ enum Command {
     Contract(commands::contract::Contract),
     Mine(commands::mine::Mine),
     Init(Box<commands::init::Init>),
+    Invite(commands::invite::Invite),
+    Join(Box<commands::join::Join>),
     Node(commands::node::NodeCommand),
     #[command(subcommand)]
     Validator(Box<commands::validator::Validator>),
@@ -96,6 +99,19 @@ enum Command {
     Manual(commands::manual::Manual),
 }
 
+impl Command {
+    /// Whether it prefers the node of `synod join`. The command that switches the wallet must find other networks.
+    fn asks_joined_node(&self) -> bool {
+        !matches!(
+            self,
+            Self::Testnet(_)
+                | Self::Bench(_)
+                | Self::Validator(_)
+                | Self::Wallet(commands::wallet::Wallet::Network(_))
+        )
+    }
+}
+
 /// Runs the command that the arguments name.
 pub fn run() -> ExitCode {
     if let Some(commit) = option_env!("SYNOD_COMMIT") {
@@ -105,7 +121,11 @@ pub fn run() -> ExitCode {
         Ok(synod) => synod,
         Err(exit) => return exit,
     };
-    let context = Context::new(Output::new(synod.options.json), synod.options.rpc, synod.options.access);
+    let mut rpc = synod.options.rpc;
+    if rpc.iter().all(String::is_empty) && synod.command.asks_joined_node() {
+        rpc.extend(commands::join::wallet::running_node());
+    }
+    let context = Context::new(Output::new(synod.options.json), rpc, synod.options.access);
     if let Some(warning) = home::Home::warning() {
         context.output.warning(warning);
     }
@@ -117,6 +137,8 @@ pub fn run() -> ExitCode {
         Command::Contract(command) => command.run(&context),
         Command::Mine(command) => command.run(&context),
         Command::Init(command) => command.run(&context),
+        Command::Invite(command) => command.run(&context),
+        Command::Join(command) => command.run(&context),
         Command::Node(command) => command.run(&context),
         Command::Validator(command) => command.run(&context),
         Command::Testnet(command) => command.run(&context),

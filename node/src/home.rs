@@ -9,6 +9,7 @@
 //! pool.log       submitted transactions         evidence/      proof of members' contradictions
 //! node.pid       the process id                 follower/      the journal of a node without a vote
 //! lock           held while a node runs         logs/          log files of test networks
+//! peers.dat      the address book
 //! lies/          the memory of a member of a test network that was made to lie
 //! ```
 //!

@@ -16,6 +16,7 @@
 
 pub mod attack;
 pub mod config;
+pub mod discovery;
 pub mod driver;
 pub mod faults;
 pub mod getwork;

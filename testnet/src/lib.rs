@@ -6,6 +6,7 @@
 //! - [`folder`]: the network's files, such as `endpoints.json`.
 //! - [`process`]: one node as a process, which `holder` finds.
 //! - [`network`]: the commands of `synod testnet`, with `time`.
+//! - [`listen`]: serves clients beyond loopback.
 //! - [`proxy`]: the process that breaks links and nodes on purpose.
 //! - [`snapshots`]: saves and restores whole networks, with `copying` and `exchange`.
 //! - [`accounts`]: the accounts that every test network funds.
@@ -19,6 +20,7 @@ pub mod error;
 mod exchange;
 pub mod folder;
 mod holder;
+pub mod listen;
 pub mod load;
 pub mod network;
 pub mod plan;

@@ -13,6 +13,7 @@ use synod_node::home::is_locked;
 
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, Endpoints, Folder, Network, read_endpoints};
+use crate::listen::Listen;
 use crate::plan::{Options, Plan};
 use crate::ports::{self, Moved};
 use crate::process::{self, State};
@@ -345,7 +346,14 @@ impl Testnet {
     pub fn down(&self, kill: bool) -> Result<Vec<String>, TestnetError> {
         let folder = self.lock()?;
         folder.endpoints()?;
-        self.stop_all(&folder, kill)
+        let stopped = self.stop_all(&folder, kill)?;
+        Listen::store(&self.root, None)?;
+        Ok(stopped)
+    }
+
+    /// Whether one of the nodes runs.
+    pub fn is_running(&self) -> bool {
+        self.endpoints().is_ok_and(|endpoints| endpoints.nodes.iter().any(|node| is_locked(&node.folder)))
     }
 
     /// Stops every node and the proxy. Returns the names of the nodes that were running.

@@ -16,6 +16,7 @@ use synod_node::home::{GENESIS_FILE, LOCK_FILE, is_locked, open_lock};
 use crate::error::TestnetError;
 use crate::folder::{Endpoint, file_error};
 use crate::holder;
+use crate::listen::Listen;
 
 /// How long a node may take to become ready or to stop.
 pub const PATIENCE: Duration = Duration::from_secs(60);
@@ -26,6 +27,8 @@ const DYING: Duration = Duration::from_secs(10);
 /// The variables that would give all nodes one address. The nodes do not get them.
 pub const LISTEN_VARIABLES: [&str; 4] =
     ["SYNOD_RPC_LISTEN", "SYNOD_P2P_LISTEN", "SYNOD_WEB_LISTEN", "SYNOD_GETWORK_LISTEN"];
+/// The variables that would give all nodes the same peers or the same miner. The nodes do not get them either.
+pub const NODE_VARIABLES: [&str; 4] = ["SYNOD_PEERS", "SYNOD_P2P_ANNOUNCE", "SYNOD_MINE", "SYNOD_REWARD_TO"];
 const POLL: Duration = Duration::from_millis(3);
 
 /// The state of a node's process.
@@ -64,7 +67,7 @@ pub fn start_with(synod: &Path, endpoint: &Endpoint, arguments: &[&str]) -> Resu
     let stderr = std::fs::File::create(&errors).map_err(|source| file_error(&errors, source))?;
     let lock = open_lock(&endpoint.folder).map_err(|source| file_error(&endpoint.folder, source))?;
     let mut command = Command::new(synod);
-    for variable in LISTEN_VARIABLES {
+    for variable in LISTEN_VARIABLES.into_iter().chain(NODE_VARIABLES) {
         command.env_remove(variable);
     }
     command
@@ -73,6 +76,7 @@ pub fn start_with(synod: &Path, endpoint: &Endpoint, arguments: &[&str]) -> Resu
         .arg(endpoint.folder.join("node.toml"))
         .arg("--log-file")
         .arg(log_file(endpoint))
+        .args(Listen::arguments(endpoint))
         .args(arguments)
         .stdin(lock)
         .stdout(Stdio::null())

@@ -6,6 +6,8 @@ pub(crate) mod completions;
 pub(crate) mod contract;
 pub(crate) mod doctor;
 pub(crate) mod init;
+pub(crate) mod invite;
+pub(crate) mod join;
 pub(crate) mod manual;
 pub(crate) mod mine;
 pub(crate) mod node;

@@ -2,7 +2,8 @@
 
 use std::fmt;
 use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -13,7 +14,9 @@ use synod_node::files::FileError;
 use synod_node::home::{self, HomeError};
 use synod_node::identity::{self, IdentityError};
 use synod_node::keyfile::KeyFileError;
+use synod_node::network::PeerName;
 use synod_node::run::{self, RunError};
+use synod_testnet::process::http_get;
 use synod_types::Genesis;
 
 use super::settings::SettingsOptions;
@@ -21,17 +24,18 @@ use super::testnet::kinds;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shell_word, shown};
-use crate::wallet::password::PasswordSource;
+use crate::wallet::password::{Password, PasswordSource};
 
 /// Run a node
 ///
 /// Runs until SIGINT or SIGTERM, then writes everything to disk and exits with 0; a second signal ends it at once.
 /// After a fork it exits with 8, and a restart does not help.
 /// Settings come from the file that `synod init` makes. Environment variables (SYNOD_RPC_LISTEN, SYNOD_P2P_LISTEN,
-/// SYNOD_WEB_LISTEN, SYNOD_LOG) override the file, and flags override both.
+/// SYNOD_WEB_LISTEN, SYNOD_PEERS, SYNOD_P2P_ANNOUNCE, SYNOD_RPC_HOSTS, SYNOD_MINE, SYNOD_REWARD_TO, SYNOD_LOG)
+/// override the file, and flags override both.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod node --config node.toml --check\n  synod node --config node.toml --mine 2 --reward-to alice\n  synod node --config node.toml --password-file /run/secrets/node --log-format json",
+    after_help = "Examples:\n  synod node --config node.toml --check\n  synod node --config node.toml --probe\n  synod node --config node.toml --mine 2 --reward-to alice\n  synod node --config node.toml --password-file /run/secrets/node --log-format json",
     args_conflicts_with_subcommands = true
 )]
 pub(crate) struct NodeCommand {
@@ -41,6 +45,15 @@ pub(crate) struct NodeCommand {
     /// Only check whether the node would start
     #[arg(long)]
     check: bool,
+    /// Only ask the running node whether it is ready; exits with 0 if it is, 1 if not, and 4 without an answer
+    #[arg(long, conflicts_with = "check")]
+    probe: bool,
+    /// Serve the page beyond loopback; only `synod testnet up` uses this
+    #[arg(long, hide = true)]
+    page: bool,
+    /// Sign with a test network's well-known accounts beyond loopback; only `synod testnet up` uses this
+    #[arg(long, hide = true)]
+    unlock_test_accounts: bool,
     /// Log to this file instead of standard error; it is rotated at 10 MiB, and the last five files are kept
     #[arg(long, value_name = "FILE")]
     log_file: Option<PathBuf>,
@@ -89,15 +102,18 @@ impl NodeCommand {
             Some(Other::Token(command)) => return command.run(context),
             None => {}
         }
+        if self.probe {
+            let config = Config::read(&self.config).map_err(|error| failure(&error.into()))?;
+            return probe(context, self.settings.web_listen.unwrap_or(config.web.listen));
+        }
         let check = self.check;
         let failure = |error: &RunError| {
             let failure = failure(error);
             // With --check, the hint to use --check is useless.
             if check { failure.without_hint(CHECK) } else { failure }
         };
-        let mut config = Config::read(&self.config).map_err(|error| failure(&error.into()))?;
-        let genesis = synod_node::lean_genesis::read(&config.folder)
-            .map_err(|error| failure(&NodeError::from(error).into()))?;
+        let (mut config, genesis) = read(&self.config)
+            .map_err(|failure| if check { failure.without_hint(CHECK) } else { failure })?;
         let mut settings = self.settings.resolve(context, genesis.testnet)?;
         if context.output.is_json() {
             // The log goes to standard error, where a program expects nothing but JSON.
@@ -105,6 +121,8 @@ impl NodeCommand {
         }
         config.apply(settings);
         config.p2p.attack = self.attack;
+        config.rpc.unlock_test_accounts = self.unlock_test_accounts;
+        config.web.page = config.web.page.or(self.page.then_some(true));
         config.check().map_err(|error| failure(&error.into()))?;
         Node::check(&config).map_err(|error| failure(&error.into()))?;
         if context.access.has_token_file() && config.rpc.tokens_file.is_none() {
@@ -146,9 +164,50 @@ impl NodeCommand {
     }
 }
 
+/// Reads a node's configuration and its genesis.
+pub(super) fn read(path: &Path) -> Outcome<(Config, Genesis)> {
+    let config = Config::read(path).map_err(|error| failure(&error.into()))?;
+    let genesis = synod_node::lean_genesis::read(&config.folder)
+        .map_err(|error| failure(&NodeError::from(error).into()))?;
+    Ok((config, genesis))
+}
+
+/// The name in the sealed key of a real network's node.
+pub(super) fn peer_name(config: &Config, password: &Password) -> Outcome<PeerName> {
+    let key = identity::open(&config.folder, false, &[0; 32], Some(password));
+    Ok(PeerName::from_bytes(key.map_err(|error| failure(&NodeError::from(error).into()))?.public().0))
+}
+
+/// Where this machine reaches its own server.
+fn local(listen: SocketAddr) -> SocketAddr {
+    if listen.ip().is_unspecified() { (Ipv4Addr::LOCALHOST, listen.port()).into() } else { listen }
+}
+
+/// The same as a URL.
+pub(super) fn local_url(listen: SocketAddr) -> String {
+    format!("http://{}", local(listen))
+}
+
+/// Asks a node's `/ready`, which needs no token.
+fn probe(context: &Context, web: SocketAddr) -> Outcome<()> {
+    let answer = http_get(local(web), "/ready").map_err(|error| {
+        Failure::new(
+            Exit::Unreachable,
+            "unreachable",
+            format!("no node answers at {}: {error}", local_url(web)),
+        )
+    })?;
+    if !answer.starts_with("HTTP/1.1 200") {
+        let reason = answer.split_once("\r\n\r\n").unwrap_or_default().1.trim();
+        return Err(Failure::failed("not_ready", format!("the node is not ready: {}", shown(reason))));
+    }
+    context.output.text(if context.output.is_json() { r#"{"ready":true}"# } else { "✓ ready" });
+    Ok(())
+}
+
 /// Turns a node's error into a failure with a stable code. A mistake in the configuration is a usage error: a retry
 /// without a change is useless.
-fn failure(error: &RunError) -> Failure {
+pub(super) fn failure(error: &RunError) -> Failure {
     let message = error.to_string();
     let start = match error {
         RunError::Config(ConfigError::File(FileError::Read { .. })) => {
@@ -196,7 +255,7 @@ fn misconfigured(message: String) -> Failure {
 }
 
 impl Checked {
-    fn new(path: &std::path::Path, config: &Config, genesis: &Genesis) -> Self {
+    fn new(path: &Path, config: &Config, genesis: &Genesis) -> Self {
         Self {
             config: path.display().to_string(),
             name: config.name.clone(),

@@ -34,14 +34,14 @@ pub(crate) struct SettingsOptions {
     pub(crate) p2p_listen: Vec<SocketAddr>,
     /// A peer to connect to: /ip4/ADDRESS/tcp/PORT/p2p/PEER; may be given again
     #[arg(long = "peer", visible_alias = "bootstrap", value_name = "ADDRESS")]
-    peers: Vec<PeerAddress>,
-    /// The address at which other members reach this node, if it differs from the one where it listens; may be given
+    pub(crate) peers: Vec<PeerAddress>,
+    /// The address at which other nodes reach this node, if it differs from the one where it listens; may be given
     /// again
     #[arg(long, value_name = "HOST:PORT")]
     p2p_announce: Vec<String>,
     /// The address to serve metrics and health checks on
     #[arg(long, value_name = "IP:PORT")]
-    web_listen: Option<SocketAddr>,
+    pub(crate) web_listen: Option<SocketAddr>,
     /// Number of mining threads; 0 turns mining off
     #[arg(long, value_name = "THREADS")]
     pub(crate) mine: Option<usize>,

@@ -11,7 +11,7 @@ use crate::support;
 use crate::support::Home;
 
 /// A node's process, killed with the test.
-struct Node(Child);
+pub(crate) struct Node(pub(crate) Child);
 
 impl Drop for Node {
     fn drop(&mut self) {
@@ -22,7 +22,7 @@ impl Drop for Node {
 
 impl Node {
     /// Asks it to end, and gives its exit code.
-    fn end(mut self) -> i32 {
+    pub(crate) fn end(mut self) -> i32 {
         let asked = Command::new("kill").args(["-TERM", &self.0.id().to_string()]).status().unwrap();
         assert!(asked.success());
         self.0.wait().unwrap().code().unwrap()
@@ -40,13 +40,13 @@ fn init<'a>(folder: &'a str, ports: &'a [String; 3], rest: &[&'a str]) -> Vec<&'
     [&["init", "--json", folder], &listen[..], rest].concat()
 }
 
-fn start(home: &Home, folder: &str) -> Node {
+pub(crate) fn start(home: &Home, folder: &str) -> Node {
     let (config, log) = (format!("{folder}/node.toml"), format!("{folder}/logs/node.log"));
     Node(home.start(&["node", "--config", &config, "--log-file", &log]))
 }
 
 /// Asks until the answer pleases: blocks come by chance, and nothing here depends on how fast.
-fn until(home: &Home, line: &[&str], pleases: impl Fn(&Value) -> bool) -> Value {
+pub(crate) fn until(home: &Home, line: &[&str], pleases: impl Fn(&Value) -> bool) -> Value {
     for _ in 0..1_200 {
         let ran = home.run(line);
         if ran.code == 0 && pleases(&ran.json()) {
@@ -79,7 +79,7 @@ fn a_network_is_made_joined_and_paid_on() {
 
     let checked = home.run(&["node", "--json", "--check", "--config", "first/node.toml"]).json();
     assert_eq!(checked["genesis_hash"], made["genesis_hash"]);
-    assert!(checked["warnings"][0].as_str().unwrap().contains("0 of the 3 peers"), "{checked}");
+    assert_eq!(checked["warnings"], json!([]), "a miner finds its peers");
 
     let node = start(&home, "first");
     let rpc = format!("http://{}", first[0]);

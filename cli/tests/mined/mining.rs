@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
+use crate::support::browser::Browser;
 use crate::support::net::Net;
 use crate::support::node::FakeNode;
 use crate::support::{Home, ran};
@@ -98,4 +99,23 @@ fn the_manuals_reorganisation_and_deadline_work() {
     let (short, long) = tips.unwrap();
     assert!(short.0 >= 2 && long.0 >= 4 && short != long);
     net.until("the reorganisation", || net.head(0) == long);
+}
+
+#[test]
+fn the_miner_and_the_page_show_what_an_account_has_earned() {
+    let (net, up) =
+        Net::up(&["--ordering", "pow", "--nodes", "1", "--mine", "0", "--spacing", "1", "--no-sync"]);
+    let mine =
+        |flags: &[&str]| ran(net.synod(&[&["mine", "--to", "dev5", "--blocks", "1"], flags].concat())).stdout;
+    assert!(
+        mine(&[])
+            .contains("earned 5 SYN; 5 SYN are immature, and can be spent by block 101 (in about 100 s)")
+    );
+    let last = lines(&mine(&["--json"])).pop().unwrap();
+    assert_eq!(last["earnings"]["earned"], "10000000000000000000");
+    let [web, account] =
+        [&up["endpoints"]["nodes"][0]["web"], &last["reward_to"]].map(|text| text.as_str().unwrap());
+    let Some(mut browser) = Browser::open(&format!("{web}/#/account/{account}")) else { return };
+    browser.until_text("Earned by mining");
+    browser.until_text("in part by block 101 (in about 99 s), in full by block 102");
 }

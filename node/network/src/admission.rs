@@ -1,13 +1,14 @@
 //! The driver's other half: connections, sessions, scores and bans.
 
 use super::config::LearntPeer;
-use super::driver::{Driver, Ended, ROUND};
+use super::driver::{Driver, Ended, Lease, ROUND};
 use super::frame::{FrameError, Hello, HelloError};
 use super::kind::{Demerit, OUT};
 use super::link::Link;
 use super::lookup;
 use super::name::{self, PeerName};
 use super::peers::{Connection, Due, Running};
+use super::scope::Scope;
 use super::session::{End, Ending, Session};
 use libp2p::core::ConnectedPoint;
 use libp2p::swarm::dial_opts::{DialOpts, PeerCondition};
@@ -30,6 +31,13 @@ impl Driver {
             return;
         };
         let outbound = endpoint.is_dialer();
+        if !outbound {
+            let scope = Some(Scope::of(address.ip()).unwrap_or(Scope::Private));
+            self.reached_from.send_modify(|widest| *widest = scope.max(*widest));
+        } else if let Some(link) = self.links.find(&peer) {
+            link.dial_problem
+                .send_replace("it closed the connection, and may have too many peers".to_owned());
+        }
         let connection = Connection { id, outbound, address, since: Instant::now() };
         for closing in self.peers.connected(self.local, peer, connection) {
             tracing::debug!(%peer, "a peer reconnected before its old connection was known to be dead");
@@ -42,8 +50,12 @@ impl Driver {
 
     pub(super) fn on_dial_error(&mut self, peer_id: &PeerId, error: &DialError) {
         let Some(peer) = PeerName::of(peer_id) else { return };
+        let wanted = self.links.find(&peer).filter(|link| link.is_trusted());
+        if let Some(link) = &wanted {
+            link.dial_problem.send_replace(dial_problem(error));
+        }
         match error {
-            DialError::WrongPeerId { obtained, address } => tracing::warn!(
+            DialError::WrongPeerId { obtained, address } if wanted.is_some() => tracing::warn!(
                 "{address} answered as {obtained}, not as {peer}; correct the /p2p/ part of its address, or the address"
             ),
             error => tracing::debug!(%peer, %error, "dial failed"),
@@ -172,13 +184,32 @@ impl Driver {
     pub(super) fn begin_dial(&mut self, due: Due) {
         let Due { name, endpoints, source } = due;
         if let Some(sockets) = lookup::known(&endpoints, source) {
-            return self.dial(name, &sockets);
+            self.dial(name, &sockets);
+            return;
         }
         let (lookup, patience) = (self.lookup.clone(), self.clocks.connect);
         self.looking_up.spawn(async move { (name, lookup.sockets(&endpoints, source, patience).await) });
     }
 
-    pub(super) fn dial(&mut self, peer: PeerName, sockets: &[SocketAddr]) {
+    /// Dials a peer from the address book once, unless it is connected, configured or a member.
+    pub(super) fn dial_learnt(&mut self, name: PeerName, socket: SocketAddr, lease: Lease) {
+        if self.peers.find(&name).is_none()
+            && let Some(id) = self.dial(name, &[socket])
+        {
+            self.leases.insert(id, (name, lease));
+        }
+    }
+
+    /// Closes the connections that have lost their outbound slot, unless the peer has become a member.
+    fn close_unleased(&mut self) {
+        for (id, (name, lease)) in &self.leases {
+            if lease.is_closed() && self.links.find(name).is_some_and(|link| !link.is_trusted()) {
+                self.swarm.close_connection(*id);
+            }
+        }
+    }
+
+    pub(super) fn dial(&mut self, peer: PeerName, sockets: &[SocketAddr]) -> Option<ConnectionId> {
         let addresses = sockets.iter().copied().map(name::multiaddr).collect();
         let dial = DialOpts::peer_id(peer.peer_id())
             .condition(PeerCondition::DisconnectedAndNotDialing)
@@ -187,16 +218,19 @@ impl Driver {
             // the same two ports.
             .allocate_new_port()
             .build();
-        if let Err(error) = self.swarm.dial(dial) {
-            tracing::debug!(%peer, %error, "the dial could not be started");
-            self.peers.dial_failed(&peer);
-        }
+        let id = dial.connection_id();
+        self.swarm
+            .dial(dial)
+            .inspect_err(|error| self.on_dial_error(&peer.peer_id(), error))
+            .ok()
+            .map(|()| id)
     }
 
     /// Runs once a second. Scores recover, peers with too low a score are dropped, connections without a
     /// hello are closed, and peers that gossiped too much are charged for it.
     pub(super) fn round(&mut self, now: Instant) {
         self.charge_eager_gossip();
+        self.close_unleased();
         self.enforce_policy(now);
         let (mut out, mut silent, mut greeted) = (Vec::new(), Vec::new(), Vec::new());
         for (name, peer) in self.peers.all() {
@@ -270,5 +304,18 @@ impl Driver {
         // An error means that the peer is not connected.
         let _ = self.swarm.disconnect_peer_id(peer.peer_id());
         self.peers.postpone(&peer, until);
+    }
+}
+
+/// Why a dial failed, in a few words.
+fn dial_problem(error: &DialError) -> String {
+    match error {
+        DialError::WrongPeerId { .. } => "another node answers there".to_owned(),
+        DialError::NoAddresses => "its host name was not found".to_owned(),
+        DialError::Transport(errors) if !errors.is_empty() => {
+            let first: &dyn std::error::Error = &errors[0].1;
+            std::iter::successors(Some(first), |error| (*error).source()).last().unwrap_or(first).to_string()
+        }
+        error => error.to_string(),
     }
 }

@@ -61,7 +61,7 @@ pub struct NetworkLimits {
     pub outbound: u32,
     /// How many handshakes may be in progress, in each direction.
     pub pending: u32,
-    /// How many inbound connections may come from one /24 (IPv4) or /48 (IPv6). Loopback is exempt.
+    /// How many strangers may be connected from one public /24 (IPv4) or /48 (IPv6).
     pub per_subnet: usize,
     /// How many events may wait for the node. Gossiped transactions are dropped when it is three quarters
     /// full, and blocks when it is full.

@@ -14,7 +14,8 @@ use super::lookup::Lookup;
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use super::peers::Peers;
-use super::request::{self, Serving};
+use super::request::{self, Services, Serving};
+use super::scope::Scope;
 use super::session::End;
 use super::streams::{Opening, StreamEvent};
 use super::swarm::{Stack, StackEvent};
@@ -23,10 +24,11 @@ use libp2p::futures::StreamExt;
 use libp2p::gossipsub::{self, MessageAcceptance, MessageId, PublishError, TopicHash};
 use libp2p::swarm::{ConnectionId, SwarmEvent};
 use libp2p::{PeerId, Stream, Swarm};
+use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep_until, timeout};
 
@@ -44,8 +46,12 @@ pub(super) enum Command {
     Demote(PeerName, Demerit),
     Open(PeerName, Opening),
     Learn(Vec<LearntPeer>),
+    DialLearnt { name: PeerName, socket: SocketAddr, lease: Lease },
 }
 
+/// Ties a connection to its outbound slot. The driver drops it when the dial fails or the connection ends, and closes the
+/// connection when the receiver is dropped.
+pub(super) type Lease = oneshot::Sender<()>;
 /// A session's peer and connection, and how it ended.
 pub(super) type Ended = (PeerName, ConnectionId, End);
 /// A served request's peer, and whether it broke the protocol.
@@ -64,6 +70,10 @@ pub(super) struct Driver {
     pub(super) metrics: Metrics,
     pub(super) commands: mpsc::Receiver<Command>,
     pub(super) policy: watch::Receiver<AdmissionPolicy>,
+    pub(super) services: Arc<Services>,
+    /// The dials and connections to peers from the address book.
+    pub(super) leases: HashMap<ConnectionId, (PeerName, Lease)>,
+    pub(super) reached_from: watch::Sender<Option<Scope>>,
     /// The peers that sessions have admitted.
     pub(super) admitted: (mpsc::Sender<PeerName>, mpsc::Receiver<PeerName>),
     pub(super) shutdown: watch::Receiver<bool>,
@@ -157,6 +167,7 @@ impl Driver {
             Command::Demote(peer, demerit) => self.charge(peer, demerit.points(), demerit.label()),
             Command::Open(peer, opening) => self.open(peer, opening),
             Command::Learn(members) => self.learn(members),
+            Command::DialLearnt { name, socket, lease } => self.dial_learnt(name, socket, lease),
         }
     }
 
@@ -208,6 +219,7 @@ impl Driver {
                 self.on_connected(peer_id, connection_id, &endpoint);
             }
             SwarmEvent::ConnectionClosed { peer_id, connection_id, cause, .. } => {
+                self.leases.remove(&connection_id);
                 if let Some(peer) = PeerName::of(&peer_id) {
                     tracing::debug!(%peer, ?cause, "connection closed");
                     if let Some(link) =
@@ -220,7 +232,8 @@ impl Driver {
                     }
                 }
             }
-            SwarmEvent::OutgoingConnectionError { peer_id: Some(peer_id), error, .. } => {
+            SwarmEvent::OutgoingConnectionError { peer_id: Some(peer_id), connection_id, error } => {
+                self.leases.remove(&connection_id);
                 self.on_dial_error(&peer_id, &error);
             }
             SwarmEvent::IncomingConnectionError { error, send_back_addr, .. } => {
@@ -316,7 +329,8 @@ impl Driver {
         });
         if let Some(places) = places.flatten() {
             let (to_node, metrics) = (self.to_node.clone(), self.metrics.clone());
-            let serving = Serving { subject, link, to_node, metrics, patience, _places: places };
+            let services = Arc::clone(&self.services);
+            let serving = Serving { subject, link, to_node, services, metrics, patience, _places: places };
             self.serving.spawn(async move {
                 let served = serving.run(stream).await;
                 (name, served.is_err_and(|error| error.is_misbehaviour()))

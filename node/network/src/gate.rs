@@ -1,11 +1,11 @@
 //! Decides which peers may connect, beyond the plain counts of libp2p's own limits (P2P-6).
 //!
 //! There are four rules. A peer may hold two connections (two, because a restarted peer may reconnect before
-//! its old connection is known to be dead). One /24 or /48 may hold only a few inbound connections, and open
+//! its old connection is known to be dead). One public /24 or /48 may hold only a few strangers, and open
 //! only so many a second. A peer that broke the rules a moment ago may not connect. Peer names are free, so
-//! an attacker could evade bans with new names; the limits on its subnet still slow it down. The rules on
-//! subnets do not apply to loopback, nor their count to reserved peers, once the handshake has shown who they
-//! are.
+//! an attacker could evade bans with new names; the limits on its subnet still slow it down. Strangers are
+//! counted after the handshake, so that they cannot keep out a reserved peer of their subnet. Handshakes in
+//! progress have their own limit, which is also the only one for a private address. Loopback has none.
 
 use libp2p::PeerId;
 use libp2p::core::transport::PortUse;
@@ -22,9 +22,12 @@ use std::time::Instant;
 
 use super::bucket::Bucket;
 use super::name;
+use super::scope::Scope;
 
 /// How many connections one peer may hold.
 const PER_PEER: usize = 2;
+/// How many handshakes one public subnet, or one private address, may have in progress.
+const HANDSHAKES: usize = 8;
 /// How many bans are remembered. Beyond that, the one that ends first is forgotten.
 const BANS: usize = 4096;
 
@@ -51,6 +54,8 @@ pub(super) enum Refusal {
 enum Subnet {
     V4([u8; 3]),
     V6([u8; 6]),
+    /// A private address stands alone.
+    Private(IpAddr),
 }
 
 /// The gate's state.
@@ -58,7 +63,9 @@ pub(super) struct Gate {
     reserved: HashSet<PeerId>,
     per_subnet: usize,
     banned: HashMap<PeerId, Instant>,
-    /// Inbound connections that count for their subnet, including those in the handshake.
+    /// Inbound connections that are in the handshake.
+    pending: HashMap<ConnectionId, Subnet>,
+    /// Established inbound connections of public strangers.
     inbound: HashMap<ConnectionId, Subnet>,
     established: HashMap<PeerId, HashSet<ConnectionId>>,
     paces: HashMap<Option<Subnet>, Bucket>,
@@ -70,6 +77,7 @@ impl Gate {
             reserved,
             per_subnet,
             banned: HashMap::new(),
+            pending: HashMap::new(),
             inbound: HashMap::new(),
             established: HashMap::new(),
             paces: HashMap::new(),
@@ -112,9 +120,21 @@ impl Gate {
         let Some(subnet) = subnet(address) else {
             return Ok(());
         };
-        if !self.keeps_pace(subnet, Instant::now()) {
+        if !matches!(subnet, Subnet::Private(_)) && !self.keeps_pace(subnet, Instant::now()) {
             return Err(ConnectionDenied::new(Refusal::TooFast));
         }
+        if self.pending.values().filter(|other| **other == subnet).count() >= HANDSHAKES {
+            return Err(ConnectionDenied::new(Refusal::TooFast));
+        }
+        self.pending.insert(connection, subnet);
+        Ok(())
+    }
+
+    /// Counts an inbound connection for its subnet, once the handshake has shown who the peer is.
+    fn count(&mut self, connection: ConnectionId, peer: PeerId) -> Result<(), ConnectionDenied> {
+        let counts =
+            |subnet: &Subnet| !matches!(subnet, Subnet::Private(_)) && !self.reserved.contains(&peer);
+        let Some(subnet) = self.pending.remove(&connection).filter(counts) else { return Ok(()) };
         if self.inbound.values().filter(|other| **other == subnet).count() >= self.per_subnet {
             return Err(ConnectionDenied::new(Refusal::PerSubnet));
         }
@@ -129,10 +149,13 @@ impl Gate {
             self.paces.retain(|_, pace| !pace.is_full(now));
             key = key.filter(|_| self.paces.len() < PACED);
         }
-        self.paces.entry(key).or_insert_with(|| Bucket::new(PACE.0, PACE.1, now)).take(now)
+        // A higher limit lets as many more connect at once.
+        let burst = PACE.0.max(u32::try_from(self.per_subnet).unwrap_or(u32::MAX).saturating_mul(4));
+        self.paces.entry(key).or_insert_with(|| Bucket::new(burst, PACE.1, now)).take(now)
     }
 
     fn forget(&mut self, peer: Option<PeerId>, connection: ConnectionId) {
+        self.pending.remove(&connection);
         self.inbound.remove(&connection);
         let Some(peer) = peer else { return };
         if let Some(held) = self.established.get_mut(&peer) {
@@ -164,10 +187,8 @@ impl NetworkBehaviour for Gate {
         _: &Multiaddr,
         _: &Multiaddr,
     ) -> Result<THandler<Self>, ConnectionDenied> {
+        self.count(connection, peer)?;
         self.admit(peer, connection)?;
-        if self.reserved.contains(&peer) {
-            self.inbound.remove(&connection);
-        }
         Ok(dummy::ConnectionHandler)
     }
 
@@ -209,6 +230,7 @@ impl NetworkBehaviour for Gate {
 fn subnet(address: &Multiaddr) -> Option<Subnet> {
     match name::socket(address)?.ip().to_canonical() {
         ip if ip.is_loopback() => None,
+        ip if Scope::of(ip) == Some(Scope::Private) => Some(Subnet::Private(ip)),
         IpAddr::V4(ip) => ip.octets().first_chunk().copied().map(Subnet::V4),
         IpAddr::V6(ip) => ip.octets().first_chunk().copied().map(Subnet::V6),
     }
@@ -224,16 +246,18 @@ mod tests {
         name::multiaddr(format!("{ip}:1").parse().unwrap())
     }
 
+    fn connect(gate: &mut Gate, number: usize, ip: &str, peer: PeerId) -> Result<(), ConnectionDenied> {
+        let (id, here, there) = (ConnectionId::new_unchecked(number), address("10.0.0.1"), address(ip));
+        gate.handle_pending_inbound_connection(id, &here, &there)?;
+        gate.handle_established_inbound_connection(id, peer, &here, &there).map(drop)
+    }
+
     fn inbound(gate: &mut Gate, number: usize, ip: &str) -> Result<(), ConnectionDenied> {
-        gate.handle_pending_inbound_connection(
-            ConnectionId::new_unchecked(number),
-            &address("10.0.0.1"),
-            &address(ip),
-        )
+        connect(gate, number, ip, PeerId::random())
     }
 
     #[test]
-    fn p2p_6_a_subnet_takes_its_share_and_loopback_is_exempt() {
+    fn p2p_6_a_subnet_takes_its_share_and_local_addresses_are_exempt() {
         let mut gate = Gate::new(HashSet::new(), 2);
         assert!(inbound(&mut gate, 1, "8.8.8.1").is_ok());
         assert!(inbound(&mut gate, 2, "8.8.8.2").is_ok());
@@ -242,6 +266,7 @@ mod tests {
         assert!(inbound(&mut gate, 4, "8.8.9.1").is_ok());
         for number in 5..20 {
             assert!(inbound(&mut gate, number, "127.0.0.1").is_ok());
+            assert!(inbound(&mut gate, 100 + number, "192.168.1.7").is_ok());
         }
         gate.forget(None, ConnectionId::new_unchecked(1));
         assert!(inbound(&mut gate, 20, "8.8.8.9").is_ok());
@@ -267,11 +292,20 @@ mod tests {
     fn p2p_6_a_reserved_peer_does_not_use_up_its_subnet() {
         let reserved = PeerId::random();
         let mut gate = Gate::new(HashSet::from([reserved]), 1);
-        let (here, there) = (address("10.0.0.1"), address("8.8.8.1"));
-        inbound(&mut gate, 1, "8.8.8.1").unwrap();
-        let first = ConnectionId::new_unchecked(1);
-        gate.handle_established_inbound_connection(first, reserved, &here, &there).unwrap();
+        connect(&mut gate, 1, "8.8.8.1", reserved).unwrap();
         assert!(inbound(&mut gate, 2, "8.8.8.1").is_ok());
+        assert!(inbound(&mut gate, 3, "8.8.8.1").is_err());
+        assert!(connect(&mut gate, 4, "8.8.8.1", reserved).is_ok(), "strangers do not keep it out");
+    }
+
+    #[test]
+    fn p2p_6_one_address_cannot_take_all_handshakes() {
+        for ip in ["8.8.8.1", "192.168.1.7"] {
+            let mut gate = Gate::new(HashSet::new(), 2);
+            let begun =
+                (0..20).filter(|id| gate.admit_from(ConnectionId::new_unchecked(*id), &address(ip)).is_ok());
+            assert_eq!(begun.count(), HANDSHAKES);
+        }
     }
 
     #[test]

@@ -10,11 +10,13 @@ use super::kind::{Class, Demerit, GossipId, Subject, Topic, Verdict};
 use super::link::{LinkInfo, Links, PeerInfo};
 use super::metrics::{Carrier, Metrics};
 use super::name::{PeerAddress, PeerName};
-use super::request;
+use super::request::{self, Services};
+use super::scope::Scope;
 use super::streams::Opening;
 use alloy_primitives::{B256, Bytes};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 use synod_types::{Epoch, SecretKey};
 use tokio::sync::mpsc::error::TrySendError;
@@ -35,6 +37,10 @@ pub(super) struct Shared {
     pub(super) commands: mpsc::Sender<Command>,
     pub(super) genesis: B256,
     pub(super) policy: watch::Sender<AdmissionPolicy>,
+    pub(super) services: Arc<Services>,
+    pub(super) may_discover: AtomicBool,
+    pub(super) reachable_peers: watch::Sender<Option<usize>>,
+    pub(super) reached_from: watch::Receiver<Option<Scope>>,
     pub(super) asking: Semaphore,
     pub(super) patience: Duration,
     pub(super) metrics: Metrics,
@@ -251,6 +257,11 @@ impl Network {
     /// Whether a peer is connected over loopback, and so on this machine.
     pub fn is_near(&self, peer: PeerName) -> bool {
         self.0.links.find(&peer).is_some_and(|link| link.is_near())
+    }
+
+    /// The widest scope from which a peer has connected to this node since it started.
+    pub fn reached_from(&self) -> Option<Scope> {
+        *self.0.reached_from.borrow()
     }
 
     /// The connected peers, by name.

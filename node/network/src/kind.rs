@@ -59,12 +59,25 @@ pub enum Subject {
     Membership,
     /// With which incarnations a node could vote.
     Seats,
+    /// The addresses of peers ([`Network::discover`](super::Network::discover)).
+    Peers,
+    /// The genesis file ([`Network::serve_genesis`](super::Network::serve_genesis)).
+    Genesis,
 }
 
 impl Subject {
     /// All subjects.
-    pub const ALL: [Self; 7] =
-        [Self::Sync, Self::Pool, Self::Members, Self::Readiness, Self::Probe, Self::Membership, Self::Seats];
+    pub const ALL: [Self; 9] = [
+        Self::Sync,
+        Self::Pool,
+        Self::Members,
+        Self::Readiness,
+        Self::Probe,
+        Self::Membership,
+        Self::Seats,
+        Self::Peers,
+        Self::Genesis,
+    ];
 
     /// Its protocol's name on the wire.
     pub(super) fn name(self, genesis: &B256) -> String {
@@ -76,6 +89,8 @@ impl Subject {
             Self::Probe => "probe",
             Self::Membership => "membership",
             Self::Seats => "seats",
+            Self::Peers => "peers",
+            Self::Genesis => "genesis",
         };
         wire_name(genesis, word)
     }
@@ -168,8 +183,9 @@ mod tests {
         let genesis = B256::repeat_byte(0xab);
         assert_eq!(wire_name(&genesis, "vote"), "/synod/abababab/vote/1");
         let subjects = Subject::ALL.map(|subject| subject.name(&genesis));
-        let expected = ["sync", "pool", "members", "readiness", "probe", "membership", "seats"]
-            .map(|word| format!("/synod/abababab/{word}/1"));
+        let expected =
+            ["sync", "pool", "members", "readiness", "probe", "membership", "seats", "peers", "genesis"]
+                .map(|word| format!("/synod/abababab/{word}/1"));
         assert_eq!(subjects, expected);
         assert_eq!(Topic::Transactions.topic(&genesis).hash().as_str(), "/synod/abababab/batch/1");
         assert_eq!(Topic::of(&Topic::Blocks.topic(&genesis).hash(), &genesis), Some(Topic::Blocks));

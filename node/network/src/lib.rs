@@ -13,7 +13,7 @@
 //! | on the wire | what |
 //! |---|---|
 //! | `/synod/<8 hex of genesis>/vote/3`, or `…/vote/1` with an older peer | the direct stream: a hello, a key proof (`handshake`), then frames (`frame`, `session`). Only the first carries [`Network::send_new`]. |
-//! | `/synod/<8 hex of genesis>/sync/1`, `…/pool/1`, `…/members/1`, `…/readiness/1`, `…/membership/1`, `…/probe/1` | one request and its answer, by [`Subject`] (`request`) |
+//! | `/synod/<8 hex of genesis>/sync/1`, `…/pool/1`, `…/members/1`, `…/readiness/1`, `…/membership/1`, `…/probe/1`, `…/peers/1`, `…/genesis/1` | one request and its answer, by [`Subject`] (`request`) |
 //! | `/synod/<8 hex of genesis>/batch/1`, `…/block/1` | gossip topics (`gossip`) |
 //!
 //! **Rules.** Peers with another genesis are recognised by the protocols' names, or at the latest by the
@@ -27,10 +27,10 @@
 //!
 //! In a closed network, only members and listed nodes get past the hello (`handshake`).
 //!
-//! **Not built yet.** Unknown peers are not discovered, so there is no protection against eclipse attacks
-//! (P2P-11): a public node with fewer than three configured peers prints a warning. There is no alarm when
-//! two peers use one network identity (P2P-12): a second connection of the same peer simply replaces the
-//! first.
+//! In an open one, nodes learn of each other (`discovery`, `scope`), and a newcomer with an `invitation` gets the `genesis`.
+//!
+//! **Not built yet.** There is no alarm when two peers use one network identity (P2P-12): a second connection of the same
+//! peer simply replaces the first.
 
 mod admission;
 #[cfg(test)]
@@ -39,6 +39,7 @@ mod attacks;
 #[doc(hidden)]
 pub mod bucket;
 mod config;
+mod discovery;
 #[doc(hidden)]
 pub mod disorder;
 mod driver;
@@ -47,10 +48,12 @@ mod error;
 mod event;
 mod frame;
 mod gate;
+mod genesis;
 mod gossip;
 mod handle;
 mod handshake;
 mod health;
+mod invitation;
 mod key_proof;
 mod kind;
 mod link;
@@ -66,6 +69,7 @@ mod peers;
 pub mod ports;
 mod probe;
 mod request;
+mod scope;
 mod session;
 mod start;
 mod streams;
@@ -75,16 +79,20 @@ mod tests;
 mod throttle;
 
 pub use config::{LearntPeer, MESSAGE_LIMIT, NetworkConfig, NetworkLimits, REQUEST_LIMIT, RESPONSE_LIMIT};
+pub use discovery::AddressBook;
 pub use endpoint::Endpoint;
 pub use error::{AddressError, GossipError, NetworkError, RequestError};
 pub use event::{NetworkEvent, NetworkEvents, Reply};
+pub use genesis::{FetchError, PeerProblem};
 pub use handle::Network;
 pub use handshake::{AdmissionPolicy, Allowlist};
 pub use health::LinkHealth;
+pub use invitation::{Invitation, InvitationError};
 pub use key_proof::KeyProof;
 pub use kind::{Class, Demerit, GossipId, Subject, Topic, Verdict};
 pub use link::{LinkInfo, PeerInfo};
 pub use name::{NetworkKey, PeerAddress, PeerName};
+pub use scope::{Scope, interface_addresses};
 pub use start::start;
 
 /// The earlier name of [`AdmissionPolicy`].

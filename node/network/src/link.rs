@@ -66,6 +66,8 @@ pub(super) struct Link {
     /// How many of its requests may be served at a time.
     pub(super) serving: Arc<Semaphore>,
     pub(super) health: Health,
+    /// Why the last dial led to no session, for people.
+    pub(super) dial_problem: watch::Sender<String>,
     bucket: Mutex<Bucket>,
     live: Mutex<Option<Live>>,
     scores: Mutex<Scores>,
@@ -107,6 +109,7 @@ impl Link {
             waiting: Waiting::default(),
             serving: Arc::new(Semaphore::new(limits.serving.0)),
             health: Health::default(),
+            dial_problem: watch::Sender::new("no answer".to_owned()),
             bucket: Mutex::new(Bucket::new(limits.request_burst, limits.requests_per_second, Instant::now())),
             live: Mutex::default(),
             scores: Mutex::default(),
@@ -213,7 +216,7 @@ impl Link {
         *lock(&self.scores) = Scores { standing, score };
     }
 
-    fn info(&self) -> Option<PeerInfo> {
+    pub(super) fn info(&self) -> Option<PeerInfo> {
         let live = lock(&self.live);
         let live = live.as_ref()?;
         let scores = *lock(&self.scores);
@@ -267,6 +270,6 @@ impl Links {
 }
 
 /// No code that holds these locks can fail half-way, so the value is intact even if a lock is poisoned.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

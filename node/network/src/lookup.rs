@@ -5,6 +5,7 @@
 //! clouds offer at link-local addresses.
 
 use super::endpoint::Endpoint;
+use super::scope::Scope;
 use std::future::Future;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -24,6 +25,8 @@ type Answer = Pin<Box<dyn Future<Output = io::Result<Vec<SocketAddr>>> + Send>>;
 pub(super) enum Source {
     /// The operator.
     Configuration,
+    /// Any peer of this scope, about itself.
+    Peer(Scope),
     /// The member itself.
     Member {
         /// Whether it is on this machine.
@@ -33,9 +36,13 @@ pub(super) enum Source {
 
 impl Source {
     /// Whether an address from this source may be dialled.
-    fn allows(self, ip: IpAddr) -> bool {
-        let Self::Member { is_near } = self else { return true };
-        match ip.to_canonical() {
+    fn allows(self, socket: SocketAddr) -> bool {
+        let is_near = match self {
+            Self::Configuration => return true,
+            Self::Peer(scope) => return scope.may_share(socket),
+            Self::Member { is_near } => is_near,
+        };
+        match socket.ip().to_canonical() {
             ip if ip.is_loopback() => is_near,
             IpAddr::V4(ip) => {
                 !(ip.is_unspecified() || ip.is_link_local() || ip.is_multicast() || ip.is_broadcast())
@@ -78,6 +85,8 @@ impl Lookup {
             };
             match timeout(patience, (self.0)(name.to_owned(), place.port())).await {
                 Ok(Ok(found)) => sockets.extend(found.into_iter().filter(|socket| place.takes(socket.ip()))),
+                // A stranger must not fill the log.
+                _ if matches!(source, Source::Peer(_)) => {}
                 Ok(Err(error)) => tracing::warn!(name, %error, "a peer's host name cannot be resolved now"),
                 Err(_) => tracing::warn!(name, "the resolver did not answer in time for a peer's host name"),
             }
@@ -93,7 +102,7 @@ pub(super) fn known(places: &[Endpoint], source: Source) -> Option<Vec<SocketAdd
 }
 
 fn permitted(mut sockets: Vec<SocketAddr>, source: Source) -> Vec<SocketAddr> {
-    sockets.retain(|socket| source.allows(socket.ip()));
+    sockets.retain(|socket| source.allows(*socket));
     sockets.truncate(SOCKETS);
     sockets
 }

@@ -10,13 +10,15 @@ use super::error::RequestError;
 use super::event::{EventSender, NetworkEvent, Reply};
 use super::frame::{self, FrameError, Status};
 use super::kind::Subject;
-use super::link::Link;
+use super::link::{Link, lock};
 use super::metrics::{Carrier, Metrics};
+use super::name::PeerName;
 use alloy_primitives::Bytes;
 use libp2p::futures::{AsyncRead, AsyncWrite, AsyncWriteExt};
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
 /// An answer of this many bytes costs as much as one request.
@@ -54,11 +56,32 @@ impl From<FrameError> for RequestError {
     }
 }
 
+/// A request that a task of this crate answers.
+pub(super) struct Question {
+    pub(super) from: PeerName,
+    pub(super) data: Bytes,
+    pub(super) reply: Reply,
+}
+
+/// The tasks that answer such requests, by subject.
+#[derive(Default)]
+pub(super) struct Services(Mutex<BTreeMap<Subject, mpsc::Sender<Question>>>);
+
+impl Services {
+    /// The questions about a subject from now on.
+    pub(super) fn register(&self, subject: Subject) -> mpsc::Receiver<Question> {
+        let (sender, questions) = mpsc::channel(1);
+        lock(&self.0).insert(subject, sender);
+        questions
+    }
+}
+
 /// A request that is being served.
 pub(super) struct Serving {
     pub(super) subject: Subject,
     pub(super) link: Arc<Link>,
     pub(super) to_node: EventSender,
+    pub(super) services: Arc<Services>,
     pub(super) metrics: Metrics,
     pub(super) patience: Duration,
     /// Its place among the peer's requests, and among all.
@@ -93,6 +116,11 @@ impl Serving {
             return Some(Bytes::new());
         }
         let (reply, answer) = Reply::new();
+        if matches!(self.subject, Subject::Peers | Subject::Genesis) {
+            let service = lock(&self.services.0).get(&self.subject)?.clone();
+            service.send(Question { from: self.link.name, data, reply }).await.ok()?;
+            return answer.await.ok();
+        }
         let event = NetworkEvent::Request { from: self.link.name, subject: self.subject, data, reply };
         let asked = async {
             self.to_node.deliver(event, None).await.ok()?;

@@ -62,6 +62,7 @@ pub(super) async fn start_with(
     let (leave, shutdown) = watch::channel(false);
     let (running, over) = watch::channel(());
     let (set_policy, policy) = watch::channel(config.door);
+    let (services, reached_from) = (Arc::default(), watch::Sender::new(None));
     let budget = || Budget::new(limits.waiting_bytes);
     let driver = Driver {
         swarm,
@@ -74,6 +75,9 @@ pub(super) async fn start_with(
         metrics: metrics.clone(),
         commands,
         policy,
+        services: Arc::clone(&services),
+        leases: HashMap::new(),
+        reached_from: reached_from.clone(),
         admitted: mpsc::channel(ADMITTED),
         shutdown,
         sessions: JoinSet::new(),
@@ -95,6 +99,10 @@ pub(super) async fn start_with(
         commands: sender,
         genesis: config.genesis,
         policy: set_policy,
+        services,
+        may_discover: false.into(),
+        reachable_peers: watch::Sender::new(None),
+        reached_from: reached_from.subscribe(),
         asking: Semaphore::new(ASKING),
         patience: limits.request_timeout,
         metrics,

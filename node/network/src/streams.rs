@@ -2,7 +2,7 @@
 //! and write it.
 //!
 //! This one small mechanism carries both direct messages and requests. The ready-made ones do not fit.
-//! `libp2p-stream` is an alpha version, dials peers by itself (this node dials only what is configured), and
+//! `libp2p-stream` is an alpha version, dials peers by itself (this node chooses whom it dials), and
 //! silently drops accepted streams when its queue is full. `request-response` decodes a whole request before
 //! the node can refuse it, ties the answer to the swarm's own task, and would only cover requests. Here a
 //! stream that nobody wants is reset before a byte of it is read, and back-pressure means that a task stops

@@ -2,7 +2,7 @@
 //! in.
 //!
 //! There is no identify protocol, since it would tell this node addresses that it must not dial. There is no
-//! discovery, since it is of no use without protection against eclipse attacks (P2P-11). There is no ping,
+//! Kademlia, since `discovery` needs quotas against eclipse attacks (P2P-11). There is no ping,
 //! since the direct stream sends its own signs of life, on the path that matters.
 
 use super::config::{Clocks, NetworkConfig};

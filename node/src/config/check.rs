@@ -119,7 +119,8 @@ impl Config {
         // The only peers of a small committee's member are the other members.
         let others = genesis.members.len().saturating_sub(1);
         let enough = if genesis.ordering.has_committee() { ENOUGH_PEERS.min(others) } else { ENOUGH_PEERS };
-        if !genesis.testnet && peers < enough {
+        let finds_peers = self.p2p.learn && !genesis.ordering.has_committee();
+        if !genesis.testnet && !finds_peers && peers < enough {
             warnings.push(format!(
                 "{peers} of the {enough} peers that a node should dial are configured: whoever controls \
                  all of them decides what this node sees; add to p2p.peers in node.toml, or with --peer"

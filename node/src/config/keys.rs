@@ -43,7 +43,7 @@ keys! {
     rpc.listen: "where JSON-RPC is answered, over HTTP and WebSocket", "--rpc-listen", "SYNOD_RPC_LISTEN";
     rpc.cors: "web origins whose pages may call the RPC, such as `http://localhost:3000`; `*` for all", "--rpc-cors", "";
     rpc.hosts: "host names under which the RPC may be called, beside `localhost` and IP addresses",
-        "--rpc-host", "";
+        "--rpc-host", "SYNOD_RPC_HOSTS";
     rpc.tokens_file: "the file of the callers that [are admitted](access.md); without it, everybody is", "", "";
     rpc.max_batch: "the most calls in a batch", "", "";
     rpc.max_calls: "the most calls of one WebSocket in progress; further ones wait", "", "";
@@ -55,18 +55,19 @@ keys! {
     p2p.listen: "where peers connect, at most 8 addresses", "--p2p-listen", "SYNOD_P2P_LISTEN";
     p2p.peers:
         "peers to connect to, such as `/ip4/203.0.113.5/tcp/30300/p2p/12D3KooW…` or `/dns4/paris.example/…`",
-        "--peer", "";
+        "--peer", "SYNOD_PEERS";
     p2p.announce:
-        "where other members reach this node, if that is not where it listens: `HOST:PORT`, at most 4",
-        "--p2p-announce", "";
-    p2p.learn: "whether a member learns other members' addresses", "", "";
+        "where other nodes reach this node, if that is not where it listens: `HOST:PORT`, at most 4",
+        "--p2p-announce", "SYNOD_P2P_ANNOUNCE";
+    p2p.learn: "whether this node [learns the addresses](join.md#how-peers-find-each-other) of others, and tells its own", "", "";
+    p2p.max_per_subnet: "the most strangers that may connect from one public /24 or /48", "", "";
     web.listen:
         "where the page, `/metrics`, `/health` and `/ready` are served", "--web-listen", "SYNOD_WEB_LISTEN";
     web.page:
         "serve the page that shows the chain; if not given, only where `web.listen` is loopback", "", "";
-    mining.enabled: "mine with this node (proof of work)", "--mine", "";
-    mining.threads: "how many threads mine; 0 means one", "--mine", "";
-    mining.reward_to: "the account that gets the rewards and, under a committee, the tips", "--reward-to", "";
+    mining.enabled: "mine with this node (proof of work)", "--mine", "SYNOD_MINE";
+    mining.threads: "how many threads mine; 0 means one", "--mine", "SYNOD_MINE";
+    mining.reward_to: "the account that gets the rewards and, under a committee, the tips", "--reward-to", "SYNOD_REWARD_TO";
     getwork.enabled: "serve miners that speak `getwork`", "--getwork-listen", "";
     getwork.listen: "where those miners connect", "--getwork-listen", "SYNOD_GETWORK_LISTEN";
     getwork.user: "the user name whose rewards go to `getwork.reward_to`", "", "";

@@ -3,7 +3,9 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use super::Config;
+use synod_types::address::parse_address;
+
+use super::{Config, Settings};
 use crate::files::{self, FileError};
 use crate::getwork::Password;
 
@@ -160,6 +162,21 @@ impl Config {
         if let Some(level) = variable("SYNOD_LOG") {
             self.log.level = level;
         }
+        let refused = |name, problem: String| ConfigError::Environment {
+            variable: name,
+            value: variable(name).unwrap_or_default(),
+            problem,
+        };
+        let mine = variable("SYNOD_MINE").map(|text| text.parse()).transpose();
+        let reward_to = variable("SYNOD_REWARD_TO").map(|text| parse_address(&text)).transpose();
+        self.apply(Settings {
+            hosts: Vec::from_iter(variable("SYNOD_RPC_HOSTS")),
+            peers: Vec::from_iter(variable("SYNOD_PEERS")),
+            announce: Vec::from_iter(variable("SYNOD_P2P_ANNOUNCE")),
+            mine: mine.map_err(|_| refused("SYNOD_MINE", "must be a number of threads".to_owned()))?,
+            reward_to: reward_to.map_err(|error| refused("SYNOD_REWARD_TO", error.to_string()))?,
+            ..Settings::default()
+        });
         Ok(())
     }
 }

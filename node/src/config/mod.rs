@@ -111,6 +111,9 @@ pub struct RpcConfig {
     /// Whether Ethereum's methods show native transactions with type 2 instead of 0x53.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub native_as_type_2: bool,
+    /// Whether a test network's well-known accounts sign beyond loopback, too. No file sets it, only `synod testnet up`.
+    #[serde(skip)]
+    pub unlock_test_accounts: bool,
 }
 
 /// `[web]`.
@@ -208,6 +211,7 @@ impl Default for RpcConfig {
             max_filter_values: None,
             calls_per_second: None,
             native_as_type_2: false,
+            unlock_test_accounts: false,
         }
     }
 }

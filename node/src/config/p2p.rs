@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ConfigError, loopback};
 use crate::attack::Attack;
-use crate::network::{AddressError, Endpoint};
+use crate::network::{AddressError, Endpoint, NetworkLimits};
 
 /// `[p2p]`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,14 +16,17 @@ pub struct P2pConfig {
     pub listen: Vec<SocketAddr>,
     /// The peers that this node connects to: multiaddresses that end in `/p2p/<peer id>`.
     pub peers: Vec<String>,
-    /// Where other members reach this node, if that is not where it listens: `HOST:PORT` or `IP:PORT`. This node sends
+    /// Where other nodes reach this node, if that is not where it listens: `HOST:PORT` or `IP:PORT`. This node sends
     /// them the addresses, and they keep them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub announce: Vec<String>,
-    /// Whether this node learns the addresses of other members, and sends them its own. Networks whose links go through
+    /// Whether this node learns the addresses of other nodes, and sends them its own. Networks whose links go through
     /// proxies set `false`.
     #[serde(skip_serializing_if = "is_true")]
     pub learn: bool,
+    /// How many strangers may be connected from one public /24 or /48.
+    #[serde(skip_serializing_if = "is_usual_per_subnet")]
+    pub max_per_subnet: usize,
     /// How this node lies to the others, on a test network. No file sets it, only `synod node --attack`.
     #[serde(skip)]
     pub attack: Option<Attack>,
@@ -31,6 +34,10 @@ pub struct P2pConfig {
 
 fn is_true(value: &bool) -> bool {
     *value
+}
+
+fn is_usual_per_subnet(value: &usize) -> bool {
+    *value == NetworkLimits::default().per_subnet
 }
 
 fn announced(text: &str) -> Result<Endpoint, ConfigError> {
@@ -57,6 +64,7 @@ impl Default for P2pConfig {
             peers: Vec::new(),
             announce: Vec::new(),
             learn: true,
+            max_per_subnet: NetworkLimits::default().per_subnet,
             attack: None,
         }
     }
@@ -69,6 +77,7 @@ impl P2pConfig {
             (self.listen.len() <= 8, "p2p.listen", "at most 8 addresses"),
             (self.peers.len() <= 256, "p2p.peers", "at most 256 peers"),
             (self.announce.len() <= 4, "p2p.announce", "at most 4 addresses"),
+            ((1..=1024).contains(&self.max_per_subnet), "p2p.max_per_subnet", "must be from 1 to 1024"),
         ];
         if let Some((_, key, problem)) = lists.into_iter().find(|(holds, ..)| !holds) {
             return Err(ConfigError::Value { key, problem: problem.to_owned() });

@@ -310,3 +310,19 @@ fn a_password_from_the_environment_keeps_its_spaces() {
     assert_eq!(password(" grüne Wiese \r\n"), " grüne Wiese ");
     assert_eq!(password(" "), "of the file");
 }
+
+#[test]
+fn peers_host_names_and_mining_come_from_the_environment() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let read = |set: &str, value: &str| {
+        Config::read_with(file.path(), |name| (name == set).then(|| value.to_owned()))
+    };
+    assert_eq!(read("SYNOD_PEERS", "one, two").unwrap().p2p.peers, ["one", "two"]);
+    assert_eq!(read("SYNOD_P2P_ANNOUNCE", "paris:1").unwrap().p2p.announce, ["paris:1"]);
+    assert_eq!(read("SYNOD_RPC_HOSTS", "paris").unwrap().rpc.hosts, ["paris"]);
+    assert!(read("SYNOD_MINE", "2").is_ok_and(|config| config.mining.enabled && config.mining.threads == 2));
+    assert!(read("SYNOD_REWARD_TO", &format!("0x{:040}", 1)).unwrap().mining.reward_to.is_some());
+    for name in ["SYNOD_MINE", "SYNOD_REWARD_TO"] {
+        assert!(read(name, "yes").unwrap_err().to_string().starts_with(name));
+    }
+}

@@ -64,6 +64,7 @@ files! {
     SCRIPT "declarations.js"
     SCRIPT "decode.js"
     SCRIPT "dom.js"
+    SCRIPT "earnings.js"
     SCRIPT "encode.js"
     SCRIPT "format.js"
     SCRIPT "functions.js"
@@ -149,7 +150,7 @@ pub struct Page {
 impl Page {
     /// The page of a node with these settings; `None` where it is off.
     pub fn of(config: &Config, testnet: bool) -> Option<Self> {
-        let sends = testnet && config.web.listen.ip().is_loopback();
+        let sends = testnet && (config.web.listen.ip().is_loopback() || config.rpc.unlock_test_accounts);
         let hosts = config.rpc.hosts.clone().into();
         // The page cannot hand its token to a wallet.
         let rpc = local_rpc(config.rpc.listen).filter(|_| config.rpc.tokens_file.is_none());

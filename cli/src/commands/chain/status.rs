@@ -13,6 +13,7 @@ use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::Outcome;
 use crate::output::{count, row, shown};
+use crate::reach;
 use crate::wallet::network::Network;
 
 /// Show the node's chain, peers, pool and miner
@@ -70,6 +71,9 @@ impl fmt::Display for Shown {
         }
         row!(formatter, "  fees     base fee {} gwei", format_gwei(U256::from(status.base_fee)))?;
         row!(formatter, "  peers    {}", status.peers)?;
+        if let Some(reach) = reach::sentence(status) {
+            row!(formatter, "           {reach}")?;
+        }
         let pool = &status.mempool;
         let transactions = count(pool.transactions, "transaction");
         row!(formatter, "  pool     {transactions}, {} bytes", pool.bytes)?;
@@ -97,6 +101,9 @@ impl fmt::Display for Shown {
                 "  WARNING  settled blocks were reversed {} since the node started",
                 count(status.settled_reversals, "time")
             )?;
+        }
+        if let Some(warning) = reach::warning(status) {
+            row!(formatter, "  WARNING  {warning}")?;
         }
         for concern in &status.concerns {
             row!(formatter, "  WARNING  {}", concern.sentence)?;

@@ -1,15 +1,21 @@
 //! Examines a network under proof of work: whether blocks arrive, and if not, why nobody finds them.
 
-use synod_api::types::{MiningView, StatusView};
-use synod_types::U256;
+use synod_api::diagnosis::duration;
+use synod_api::types::{BlockReference, MiningView, StatusView};
+use synod_types::{Height, U256};
 
 use super::{Healthy, behind_or_not_ready, ill};
+use crate::context::Answering;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
 
 /// A chain without a block for this many times the intended spacing counts as stuck. Mining is random, but only one
 /// gap in 22,000 is that long.
 const PATIENCE: u64 = 10;
+/// The hash power has fallen if a block takes this many times the intended spacing.
+const SLOW: u64 = 3;
+/// How many blocks show the present hash power.
+const RECENT: u64 = 8;
 
 /// The warning for a node that mines without a connection to its peers: it may lose all its blocks.
 pub(super) fn loneliness(status: &StatusView) -> Option<String> {
@@ -24,11 +30,38 @@ pub(super) fn loneliness(status: &StatusView) -> Option<String> {
     })
 }
 
+/// The mean seconds between the last blocks; `None` if there are too few since the start, or since a jump in time.
+pub(super) fn recent_gap(answering: &Answering) -> Option<u64> {
+    let Answering { node, status, .. } = answering;
+    let height = status.head.height.0.checked_sub(RECENT).filter(|height| *height > 0)?;
+    let since = node.block(BlockReference::Height(Height(height)), false).ok()?.time;
+    (since >= status.test_time.unwrap_or_default().moved_to)
+        .then(|| status.head.time.seconds().saturating_sub(since.seconds()) / RECENT)
+}
+
+/// The seconds that the node's own miner needs for a block, on average.
+fn own_seconds(mining: &MiningView) -> Option<u64> {
+    Some(mining.difficulty.checked_div(U256::from(mining.hash_rate))?.saturating_to())
+}
+
+/// The expected seconds until the next block. Other miners can only shorten the time that this node needs.
+fn next_block(status: &StatusView, recent_gap: Option<u64>) -> Option<u64> {
+    match status.mining.as_ref().and_then(own_seconds) {
+        Some(own) if status.peers == 0 => Some(own),
+        own => recent_gap.map(|gap| gap.min(own.unwrap_or(gap))),
+    }
+}
+
 /// Checks whether blocks arrive, at the time `now`, if one is intended every `spacing` seconds.
 ///
 /// # Errors
 /// The reason why they do not.
-pub(super) fn examine(status: &StatusView, now: u64, spacing: u64) -> Outcome<Healthy> {
+pub(super) fn examine(
+    status: &StatusView,
+    now: u64,
+    spacing: u64,
+    recent_gap: Option<u64>,
+) -> Outcome<Healthy> {
     behind_or_not_ready(status)?;
     if let Some(ahead) = status.concerns.iter().find(|concern| concern.code == "chain_time") {
         return Err(super::ill_of(ahead));
@@ -47,7 +80,11 @@ pub(super) fn examine(status: &StatusView, now: u64, spacing: u64) -> Outcome<He
                 format!("blocks arrive: block {height} is {age} s old, and one is expected every {spacing} s")
             }
         };
-        return Ok(Healthy::new(sentence));
+        let slow = next_block(status, recent_gap).filter(|seconds| *seconds > spacing.saturating_mul(SLOW));
+        let slow = slow.map(|seconds| {
+            format!("; the hash power is too low for that, so the next takes about {}", duration(seconds))
+        });
+        return Ok(Healthy::new(sentence + &slow.unwrap_or_default()));
     }
     let stuck =
         format!("no new block: block {height} is {age} s old, although one is expected every {spacing} s");
@@ -60,8 +97,8 @@ pub(super) fn examine(status: &StatusView, now: u64, spacing: u64) -> Outcome<He
         _ => ill(
             "nobody_mines",
             format!(
-                "{stuck}: this node does not mine, and no block came from its {}",
-                count(status.peers, "peer")
+                "{stuck}: this node does not mine, and no block came from its {}; if anybody still mines, the next may take another {} or more",
+count(status.peers, "peer"), duration(age)
             ),
         )
         .hint("mine with `synod mine --to NAME`, or set mining.enabled in node.toml"),
@@ -69,26 +106,25 @@ pub(super) fn examine(status: &StatusView, now: u64, spacing: u64) -> Outcome<He
 }
 
 fn slow_miner(mining: &MiningView, stuck: &str) -> Failure {
-    if mining.hash_rate == 0 {
+    let Some(expected) = own_seconds(mining).map(duration) else {
         return ill("miner_idle", format!("{stuck}: the node's miner is on but idle"))
             .hint("the node's log says why the miner is idle; restart the node");
-    }
-    let expected = mining.difficulty / U256::from(mining.hash_rate);
+    };
     ill(
         "too_difficult",
         format!(
-            "{stuck}: at {} hashes per second, the node expects a block in {expected} s",
+            "{stuck}: at {} hashes per second, the node expects a block in {expected}",
             mining.hash_rate
         ),
     )
-    .hint("wait, since the difficulty falls with time, or add hash power with `synod mine --to NAME`")
+    .hint("only a new block lowers the difficulty, so keep mining, or add hash power with `synod mine --to NAME`")
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use synod_api::types::{BlockSummary, MempoolSummary, SyncView};
+    use synod_api::types::{BlockSummary, MempoolSummary, ReachView, ReachedFrom, SyncView};
     use synod_types::{Address, B256, BlockHash, Gas, Height, UnixMillis};
 
     fn status(age: u64) -> StatusView {
@@ -123,6 +159,7 @@ mod tests {
             work: U256::ZERO,
             peers: 0,
             configured_peers: 0,
+            reach: None,
             mempool: MempoolSummary::default(),
             mining: None,
             syncing: None,
@@ -151,9 +188,25 @@ mod tests {
     }
 
     #[test]
+    fn a_network_that_hangs_on_one_node_and_a_closed_port_are_named() {
+        use crate::reach::{sentence, warning};
+        let node = |peers, reachable, reached_from| {
+            let listen = vec![([0; 4], 30307).into()];
+            let reach =
+                ReachView { listen, reachable_peers: Some(reachable), reached_from, ..ReachView::default() };
+            StatusView { testnet: false, peers, reach: Some(reach), ..status(1) }
+        };
+        assert!(warning(&node(1, 1, None)).unwrap().contains("on one peer"));
+        assert!(warning(&node(5, 0, None)).unwrap().contains("on this node"));
+        assert_eq!(warning(&node(5, 1, None)), None);
+        assert!(sentence(&node(1, 1, Some(ReachedFrom::Loopback))).unwrap().contains("30307 must be open"));
+        assert!(sentence(&node(1, 1, Some(ReachedFrom::Public))).unwrap().ends_with("from the internet"));
+    }
+
+    #[test]
     fn each_illness_has_its_sentence() {
         let code =
-            |status: &StatusView| examine(status, 1000, 2).map_err(|failure| failure.code().to_owned());
+            |status: &StatusView| examine(status, 1000, 2, None).map_err(|failure| failure.code().to_owned());
         assert!(code(&status(20)).unwrap().healthy);
         assert_eq!(code(&status(21)).unwrap_err(), "nobody_mines");
         assert_eq!(code(&StatusView { mining: mining(0), ..status(21) }).unwrap_err(), "miner_idle");
@@ -174,7 +227,14 @@ mod tests {
         ] {
             assert_eq!(loneliness(&fine), None);
         }
-        let slow = examine(&StatusView { mining: mining(10_000), ..status(60) }, 1000, 2).unwrap_err();
+        let slow = examine(&StatusView { mining: mining(10_000), ..status(60) }, 1000, 2, None).unwrap_err();
         assert!(slow.to_string().contains("a block in 100 s"), "{slow}");
+        let sentence = |peers, gap| {
+            examine(&StatusView { mining: mining(10_000), peers, ..status(1) }, 1000, 2, Some(gap))
+                .unwrap()
+                .sentence
+        };
+        assert!(sentence(0, 2).ends_with("about 100 s") && sentence(1, 15).ends_with("about 15 s"));
+        assert!(sentence(1, 2).ends_with("every 2 s"));
     }
 }

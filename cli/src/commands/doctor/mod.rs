@@ -26,6 +26,7 @@ use crate::client::locate::endpoints;
 use crate::context::{Answering, Context, has_committee};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::shown;
+use crate::reach;
 use crate::wallet::network::{Network, Pin};
 
 /// Say in one sentence what is wrong with the node or its network, and what to do
@@ -50,11 +51,14 @@ struct Healthy {
     warnings: Vec<String>,
     /// The lowest block that one of the asked nodes has.
     history_from: u64,
+    /// Whether anybody has reached the node from outside.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reach: Option<String>,
 }
 
 impl Healthy {
     fn new(sentence: String) -> Self {
-        Self { healthy: true, sentence, warnings: Vec::new(), history_from: 1 }
+        Self { healthy: true, sentence, warnings: Vec::new(), history_from: 1, reach: None }
     }
 }
 
@@ -71,6 +75,8 @@ impl Doctor {
         let status = &answering.status;
         let mut warnings: Vec<String> = other_network(context, &answering).into_iter().collect();
         warnings.extend(exposures(context)?);
+        warnings.extend(reach::warning(status).map(str::to_owned));
+        let reach = reach::sentence(status);
         let names = members(&answering);
         let witnesses = roll::call(context, &answering, &names, &mut warnings)?;
         let now = now();
@@ -106,16 +112,17 @@ may the folder history/ of a node that jumped to a snapshot"
             None => {
                 warnings.extend(mined::loneliness(status));
                 let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
-                mined::examine(status, now, spacing)
+                mined::examine(status, now, spacing, mined::recent_gap(&answering))
             }
         };
         match examined {
             Ok(healthy) => {
-                context.output.result(&Healthy { warnings, history_from, ..healthy });
+                context.output.result(&Healthy { warnings, history_from, reach, ..healthy });
                 Ok(())
             }
             Err(illness) => {
                 warnings.iter().for_each(|warning| context.output.warning(shown(warning)));
+                reach.iter().for_each(|reach| context.output.note(reach));
                 Err(illness)
             }
         }
@@ -213,6 +220,7 @@ fn ill(code: &'static str, sentence: String) -> Failure {
 impl fmt::Display for Healthy {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "✓ {}", shown(&self.sentence))?;
+        self.reach.iter().try_for_each(|reach| write!(formatter, "\n  {reach}"))?;
         self.warnings.iter().try_for_each(|warning| write!(formatter, "\n! {}", shown(warning)))
     }
 }

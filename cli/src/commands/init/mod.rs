@@ -10,16 +10,18 @@
 //! - [`committee`]: the ordering, and the first members. [`network`]: the rest of a genesis. [`allocation`]: its
 //!   money, also from an [`ethereum_genesis`]. [`machine`]: its rules for contracts. [`consortium`]: its other
 //!   rules. [`state`]: all of these from a network that has ended.
-//! - [`nodes`]: folders and configurations. [`keys`]: the sealed keys in them.
+//! - [`nodes`]: folders and configurations. [`keys`]: the sealed keys in them. [`invited`]: the genesis of an
+//!   invitation.
 
 mod allocation;
 mod committee;
 mod consortium;
 mod ethereum_genesis;
+pub(crate) mod invited;
 pub(crate) mod keys;
 mod machine;
 mod network;
-mod nodes;
+pub(crate) mod nodes;
 pub(crate) mod state;
 mod table;
 
@@ -29,7 +31,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_consensus::pow::{Rules, Target};
-use synod_node::network::Endpoint;
+use synod_node::network::{Endpoint, Invitation};
 use synod_types::amount::format_syn;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
@@ -39,7 +41,8 @@ use synod_types::{ForkName, Genesis};
 use self::committee::CommitteeOptions;
 use self::consortium::RuleOptions;
 use self::machine::MachineOptions;
-use self::network::{NetworkOptions, refuse_mining};
+use self::network::NetworkOptions;
+pub(crate) use self::network::refuse_mining;
 use self::nodes::{NodeAddress, Nodes};
 use self::state::StateFile;
 use super::settings::SettingsOptions;
@@ -55,7 +58,7 @@ use crate::wallet::password::PasswordSource;
 ///
 /// Without --genesis, makes a new network: genesis.json, and a folder for each node with its node.toml and its
 /// password-protected keys. With another --ordering than pow, the new nodes form the committee; --member adds
-/// members whose keys were made elsewhere (`synod validator key`). With --genesis, makes the folder of one more node;
+/// members whose keys were made elsewhere (`synod validator key`). With --genesis or --invitation, makes the folder of one more node;
 /// under a committee, it has no vote until `synod validator add`. For a network to try things out, see `synod testnet
 /// up`.
 #[derive(Debug, Args)]
@@ -68,6 +71,9 @@ pub(crate) struct Init {
     /// Join the network of this genesis document instead of making a new one
     #[arg(long, value_name = "FILE", conflicts_with_all = ["network", "machine", "rules", "committee", "nodes"])]
     genesis: Option<PathBuf>,
+    /// Join the network of this word from `synod invite`; unlike `synod join`, it only makes the folder
+    #[arg(long, conflicts_with_all = ["network", "machine", "rules", "committee", "nodes", "state"])]
+    invitation: Option<Invitation>,
     /// Take over the accounts, contracts, rules and lists that `synod validator state` wrote
     #[arg(long, value_name = "FILE", conflicts_with_all = ["genesis", "alloc_file"])]
     state: Option<PathBuf>,
@@ -142,10 +148,16 @@ impl Init {
     /// # Errors
     /// When options are wrong or files exist already; then nothing has been written. Or when the disk fails.
     pub(crate) fn run(mut self, context: &Context) -> Outcome<()> {
-        let created = self.genesis.is_none();
+        let created = self.genesis.is_none() && self.invitation.is_none();
         let (state, mut warnings) = (self.state()?, Vec::new());
         let is_own_money = created && state.is_none();
-        let joined = self.genesis.as_deref().map(joined_genesis).transpose()?;
+        let joined = match &self.invitation {
+            Some(invitation) => {
+                self.settings.peers.extend(invitation.peers.clone());
+                Some(invited::genesis(context, invitation, self.genesis.as_deref())?.0)
+            }
+            None => self.genesis.as_deref().map(joined_genesis).transpose()?,
+        };
         let ordering = joined.as_ref().map_or_else(|| self.committee.ordering(), |genesis| genesis.ordering);
         if ordering.has_committee() {
             refuse_mining(ordering, &self.settings.of_mining())?;
@@ -256,12 +268,18 @@ fn joined_genesis(path: &Path) -> Outcome<Genesis> {
 }
 
 /// Checks the genesis as a node does before it starts, and returns the first target.
-fn check(genesis: &Genesis) -> Outcome<Target> {
+pub(crate) fn check(genesis: &Genesis) -> Outcome<Target> {
     let refused = |problem: String| Failure::usage("genesis", problem);
     genesis.check().map_err(|error| refused(error.to_string()))?;
     let block = synod_ledger::execution::genesis_block(genesis);
     let rules = Rules::new(&genesis.pow, &block.header).map_err(|error| refused(error.to_string()))?;
     Ok(rules.asert.anchor_target)
+}
+
+/// The command with which a member of a closed network lists a node.
+pub(crate) fn allow_command(name: &str, peer_id: &str) -> String {
+    let name = if is_node_name(name) { name } else { "NAME" };
+    format!("synod validator allow node {name} --peer {peer_id} --out change.json --member FOLDER")
 }
 
 /// Names an account with money whose key everybody knows.
@@ -349,6 +367,13 @@ impl Made {
             )?;
             return self.wait_for_a_vote(formatter);
         }
+        if let [node] = self.nodes.as_slice() {
+            writeln!(
+                formatter,
+                "  synod invite --config {}    # prints the word with which others join",
+                shell_word(&node.config)
+            )?;
+        }
         let first =
             self.nodes.first().map(nodes::MadeNode::shown_address).map(shell_word).unwrap_or_default();
         write!(
@@ -369,9 +394,8 @@ impl Made {
         {
             write!(
                 formatter,
-                "\n  the network is closed; a member must list the node before it can connect:\n  synod validator allow node {} --peer {} --out change.json --member FOLDER",
-                if is_node_name(&node.name) { &node.name } else { "NAME" },
-                node.peer_id
+                "\n  the network is closed; a member must list the node before it can connect:\n  {}",
+                allow_command(&node.name, &node.peer_id)
             )?;
         }
         write!(

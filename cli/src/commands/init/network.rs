@@ -51,7 +51,7 @@ pub(super) struct NetworkOptions {
     /// Intended seconds between blocks [default: 30]
     #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=86_400))]
     spacing: Option<u32>,
-    /// Seconds after which the difficulty halves if no block arrives [default: 120 times the spacing]
+    /// A block that is so many seconds late halves the difficulty of the next one [default: 120 times the spacing]
     #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds::<u32>(1..=31_536_000))]
     half_life: Option<u32>,
     /// Expected hashes for the first block [default: as many as this machine computes in the spacing]
@@ -192,7 +192,7 @@ impl NetworkOptions {
 ///
 /// # Errors
 /// When one of these flags was given.
-pub(super) fn refuse_mining(ordering: Ordering, flags: &[(&'static str, bool)]) -> Outcome<()> {
+pub(crate) fn refuse_mining(ordering: Ordering, flags: &[(&'static str, bool)]) -> Outcome<()> {
     match flags.iter().find(|(_, given)| *given) {
         None => Ok(()),
         Some((flag, _)) => Err(Failure::usage(

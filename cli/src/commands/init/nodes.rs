@@ -19,13 +19,13 @@ use crate::wallet::names::{Name, NameError};
 use crate::wallet::password::{Password, PasswordSource};
 
 /// The default port for peers.
-const PEER_PORT: u16 = 30300;
+pub(crate) const PEER_PORT: u16 = 30300;
 /// The name of a node's configuration file.
-pub(super) const CONFIG_FILE: &str = "node.toml";
+pub(crate) const CONFIG_FILE: &str = "node.toml";
 
 /// `NAME=IP:PORT`.
 #[derive(Debug, Clone)]
-pub(super) struct NodeAddress {
+pub(crate) struct NodeAddress {
     name: Name,
     address: Endpoint,
 }
@@ -47,7 +47,7 @@ impl FromStr for NodeAddress {
 }
 
 /// Nodes with a folder but no settings yet.
-pub(super) struct Nodes {
+pub(crate) struct Nodes {
     root: PathBuf,
     planned: Vec<Planned>,
     /// The keys of all planned nodes; empty until they are made.
@@ -65,21 +65,21 @@ struct Planned {
 }
 
 /// Nodes that are ready to be written.
-pub(super) struct Configured {
+pub(crate) struct Configured {
     root: PathBuf,
     nodes: Vec<(Planned, Config, NodeKeys)>,
 }
 
 /// A node that was written.
 #[derive(Debug, Serialize)]
-pub(super) struct MadeNode {
-    pub(super) name: String,
-    pub(super) folder: String,
-    pub(super) config: String,
-    pub(super) peer_id: String,
+pub(crate) struct MadeNode {
+    pub(crate) name: String,
+    pub(crate) folder: String,
+    pub(crate) config: String,
+    pub(crate) peer_id: String,
     /// The public key for its votes, under a committee.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) validator_key: Option<PublicKey>,
+    pub(crate) validator_key: Option<PublicKey>,
     address: Option<String>,
     #[serde(skip)]
     port: u16,
@@ -87,14 +87,14 @@ pub(super) struct MadeNode {
 
 impl MadeNode {
     /// Its peer address, with the placeholder ADDRESS if that is unknown.
-    pub(super) fn shown_address(&self) -> String {
+    pub(crate) fn shown_address(&self) -> String {
         self.address.clone().unwrap_or_else(|| format!("/ip4/ADDRESS/tcp/{}/p2p/{}", self.port, self.peer_id))
     }
 }
 
 impl Nodes {
     /// Plans the named nodes, each in a subfolder; without any, a single node in `root` itself.
-    pub(super) fn plan(
+    pub(crate) fn plan(
         root: &Path,
         named: &[NodeAddress],
         settings: &SettingsOptions,
@@ -137,7 +137,7 @@ impl Nodes {
     ///
     /// # Errors
     /// When the system has no random bytes, or the password is wrong.
-    pub(super) fn with_keys(mut self, votes: bool, password: &PasswordSource) -> Outcome<Self> {
+    pub(crate) fn with_keys(mut self, votes: bool, password: &PasswordSource) -> Outcome<Self> {
         let waiting = match self.planned.as_slice() {
             [only] if votes => NodeKeys::kept(&only.folder, password)?,
             _ => None,
@@ -150,13 +150,13 @@ impl Nodes {
     }
 
     /// The nodes that vote, with the public keys for their votes.
-    pub(super) fn voters(&self) -> impl Iterator<Item = (&str, PublicKey)> {
+    pub(crate) fn voters(&self) -> impl Iterator<Item = (&str, PublicKey)> {
         let all = self.planned.iter().zip(&self.keys);
         all.filter_map(|(node, keys)| Some((node.name.as_str(), keys.validator?)))
     }
 
     /// The number of nodes.
-    pub(super) fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.planned.len()
     }
 
@@ -164,7 +164,7 @@ impl Nodes {
     ///
     /// # Errors
     /// When settings contradict each other.
-    pub(super) fn configure(self, settings: Settings, genesis: &Genesis) -> Outcome<Configured> {
+    pub(crate) fn configure(self, settings: Settings, genesis: &Genesis) -> Outcome<Configured> {
         let mut nodes: Vec<(Planned, Config, NodeKeys)> = Vec::with_capacity(self.planned.len());
         for (node, keys) in self.planned.into_iter().zip(self.keys) {
             if nodes.iter().any(|(other, ..)| {
@@ -184,7 +184,7 @@ impl Nodes {
             }
             config.rpc.listen.set_port(config.rpc.listen.port().saturating_add(node.neighbours));
             config.web.listen.set_port(config.web.listen.port().saturating_add(node.neighbours));
-            let told = if settings.announce.is_empty() { node.announced(genesis) } else { Vec::new() };
+            let told = if settings.announce.is_empty() { node.announced() } else { Vec::new() };
             config.apply(Settings {
                 name: Some(node.name.clone()),
                 p2p: node.listen.clone(),
@@ -205,16 +205,16 @@ impl Nodes {
 }
 
 impl Planned {
-    /// The address that a member announces, if others do not reach it at the one where it listens.
-    fn announced(&self, genesis: &Genesis) -> Vec<String> {
+    /// The address that a node announces, if others do not reach it at the one where it listens.
+    fn announced(&self) -> Vec<String> {
         let is_heard = |socket: &SocketAddr| self.listen.contains(socket);
         match &self.address {
-            Some(address) if genesis.ordering.has_committee() => match address.socket() {
+            Some(address) => match address.socket() {
                 Some(socket) if is_heard(&socket) => Vec::new(),
                 Some(socket) => vec![socket.to_string()],
                 None => vec![format!("{}:{}", address.host_name().unwrap_or_default(), address.port())],
             },
-            _ => Vec::new(),
+            None => Vec::new(),
         }
     }
 }
@@ -224,7 +224,7 @@ impl Configured {
     ///
     /// # Errors
     /// When one exists.
-    pub(super) fn demand_free(&self) -> Outcome<()> {
+    pub(crate) fn demand_free(&self) -> Outcome<()> {
         let files = self.nodes.iter().flat_map(|(node, _, keys)| {
             let keys = if keys.are_fresh() { &KEY_FILES[..] } else { &[] };
             keys.iter().chain(&[GENESIS_FILE, CONFIG_FILE]).map(|file| node.folder.join(file))
@@ -236,22 +236,22 @@ impl Configured {
     }
 
     /// The keys that the password protects, for the prompt.
-    pub(super) fn whose(&self) -> &'static str {
+    pub(crate) fn whose(&self) -> &'static str {
         if self.nodes.len() == 1 { "the node's key" } else { "the nodes' keys" }
     }
 
     /// Whether there are new keys to seal; existing ones have their password already.
-    pub(super) fn need_password(&self) -> bool {
+    pub(crate) fn need_password(&self) -> bool {
         self.nodes.iter().any(|(_, _, keys)| keys.are_fresh())
     }
 
     /// Whether the nodes mine.
-    pub(super) fn mine(&self) -> bool {
+    pub(crate) fn mine(&self) -> bool {
         self.nodes.iter().any(|(_, config, _)| config.mining.enabled)
     }
 
     /// The network's genesis document.
-    pub(super) fn genesis_file(&self) -> PathBuf {
+    pub(crate) fn genesis_file(&self) -> PathBuf {
         self.root.join(GENESIS_FILE)
     }
 
@@ -261,7 +261,7 @@ impl Configured {
     ///
     /// # Errors
     /// When the disk fails, or the system has no random bytes.
-    pub(super) fn write(
+    pub(crate) fn write(
         &self,
         genesis: &Genesis,
         password: Option<&Password>,
@@ -330,6 +330,6 @@ fn exists(path: &Path) -> Failure {
 }
 
 /// The failure for a new file that could not be written.
-pub(super) fn written(path: &Path, error: &std::io::Error) -> Failure {
+pub(crate) fn written(path: &Path, error: &std::io::Error) -> Failure {
     if error.kind() == std::io::ErrorKind::AlreadyExists { exists(path) } else { Failure::file(path, error) }
 }

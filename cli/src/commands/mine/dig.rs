@@ -13,6 +13,7 @@ use synod_types::block::HEADER_LENGTH;
 use synod_types::hash::sha256;
 use synod_types::{Address, U256};
 
+use super::earnings::Earnings;
 use super::follow::Event;
 use super::report::{self, Found, Going, Mined, NodeChanged, Stale};
 use crate::client::{CallError, Node, interrupt, is_passing};
@@ -47,6 +48,7 @@ pub(super) struct Dig<'a> {
     /// Why each node gives no template, as last reported, without the figures.
     reported: Vec<String>,
     network_rate: Option<u64>,
+    earnings: Option<Earnings>,
     found: u64,
     stale: u64,
 }
@@ -72,6 +74,7 @@ impl<'a> Dig<'a> {
             node: None,
             reported: vec![String::new(); nodes.len()],
             network_rate: None,
+            earnings: None,
             found: 0,
             stale: 0,
         }
@@ -83,6 +86,7 @@ impl<'a> Dig<'a> {
             match events.recv_timeout(TICK) {
                 Ok(Event::Template(node, template)) => self.search(node, template)?,
                 Ok(Event::NoTemplate(node, error)) => self.lose(node, error)?,
+                Ok(Event::Earnings(earnings)) => self.note_earnings(earnings),
                 Ok(Event::NetworkRate(rate)) => self.network_rate = Some(rate),
                 Ok(Event::Search(Report::Solved(solution))) => self.solve(&solution)?,
                 Ok(Event::Search(Report::Exhausted(_))) => self.renew()?,
@@ -196,6 +200,18 @@ impl<'a> Dig<'a> {
         }
     }
 
+    /// Prints the account's rewards when their amounts have changed.
+    fn note_earnings(&mut self, earnings: Option<Earnings>) {
+        let Some(new) = earnings else { return };
+        if self
+            .earnings
+            .replace(new)
+            .is_none_or(|old| (old.earned.0, old.immature.0) != (new.earned.0, new.immature.0))
+        {
+            self.progress.aside(|| self.context.output.note(new));
+        }
+    }
+
     fn miss(&mut self, reason: String) {
         self.stale += 1;
         report::tell(self.context, Some(&self.progress), &Stale { event: "stale", reason });
@@ -235,6 +251,7 @@ impl<'a> Dig<'a> {
                 .map(HashRate::per_second)
                 .map(|rate| rate as u64)
                 .collect(),
+            earnings: self.earnings,
             accepted: self.found,
             stale: self.stale,
             expected_seconds: expected,
@@ -255,6 +272,7 @@ impl<'a> Dig<'a> {
             hash_rate: (hashes as f64 / elapsed.as_secs_f64().max(0.001)) as u64,
             seconds: elapsed.as_secs(),
             reward_to: format_address(&self.reward_to),
+            earnings: self.earnings,
         }
     }
 }

@@ -8,6 +8,7 @@ use synod_api::types::{BlockReference, BlockView, TemplateView};
 use synod_node::miner::Report;
 use synod_types::{Address, B256, Height, U256};
 
+use super::earnings::Earnings;
 use crate::client::{CallError, Node};
 use crate::failure::{Exit, Failure};
 
@@ -28,6 +29,8 @@ pub(super) enum Event {
     NoTemplate(usize, CallError),
     /// The network's hash rate, estimated from its last blocks, in hashes per second.
     NetworkRate(u64),
+    /// The account's rewards, if a node has told them.
+    Earnings(Option<Earnings>),
     /// The miner found a solution, or has searched everything.
     Search(Report),
 }

@@ -2,30 +2,37 @@
 //!
 //! - [`follow`]: one thread keeps a long poll for templates open, with the first node that answers.
 //! - [`dig`]: the miner's threads search, and the main thread submits solutions to the node and prints progress.
-//! - [`report`]: the messages.
+//! - [`report`]: the messages. [`earnings`]: the account's rewards.
 
 mod dig;
+mod earnings;
 mod follow;
 mod report;
 
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::sync_channel;
+use std::time::Duration;
 
 use clap::Args;
 use synod_node::miner::{Kernel, Miner, Settings, Share};
 use synod_types::address::format_address;
 
 use self::dig::Dig;
+use self::earnings::Earnings;
 use self::follow::{Event, Follower};
 use self::report::Started;
 use crate::client::interrupt;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
+/// How often the account's rewards are read.
+const EARNINGS: Duration = Duration::from_secs(10);
+
 /// Mine for a node, over its RPC
 ///
 /// Shows the hash rate, the number of accepted and stale blocks, the expected time to the next block, and the share
-/// of the network's hash rate. With several nodes, it mines for the first that answers, and uses the next ones while
+/// of the network's hash rate; also what the account has earned, and when it can be spent.
+/// With several nodes, it mines for the first that answers, and uses the next ones while
 /// that one is down. Ctrl-C ends it with a summary; Ctrl-Z and `fg` pause and resume it. With --json, it prints one
 /// object per line.
 #[derive(Debug, Args)]
@@ -90,9 +97,14 @@ impl Mine {
                 nodes: nodes.iter().map(|node| node.url().to_string()).collect(),
             },
         );
-        let mined = std::thread::scope(|scope| {
-            let follower =
-                Follower { nodes: &nodes, genesis_hash: session.network.genesis_hash, reward_to, events };
+        let genesis_hash = session.network.genesis_hash;
+        let earnings = || nodes.iter().find_map(|node| Earnings::ask(node, genesis_hash, reward_to));
+        let mut mined = std::thread::scope(|scope| {
+            let (earned, first) = (events.clone(), &nodes[0]);
+            scope.spawn(move || {
+                while earned.send(Event::Earnings(earnings())).is_ok() && first.pause(EARNINGS).is_ok() {}
+            });
+            let follower = Follower { nodes: &nodes, genesis_hash, reward_to, events };
             scope.spawn(move || follower.run());
             let mut dig = Dig::new(context, &nodes, &miner, reward_to);
             let outcome = dig.run(&received, self.blocks);
@@ -101,6 +113,10 @@ impl Mine {
             drop(received);
             outcome.map(|()| dig.sum())
         })?;
+        // The flag would end this last call, too.
+        interrupt::flag().store(false, Ordering::Relaxed);
+        miner.clear();
+        mined.earnings = earnings();
         context.output.result(&mined);
         Ok(())
     }

@@ -4,6 +4,7 @@ use std::fmt::{self, Display, Formatter};
 
 use serde::Serialize;
 
+use super::earnings::Earnings;
 use crate::commands::chain::hash_rate;
 use crate::context::Context;
 use crate::output::{count, shown};
@@ -77,6 +78,7 @@ pub(super) struct Going {
     pub(super) network_hash_rate: Option<u64>,
     /// This miner's share of it, in percent.
     pub(super) network_share: Option<f64>,
+    pub(super) earnings: Option<Earnings>,
     pub(super) node: Option<String>,
 }
 
@@ -90,6 +92,7 @@ pub(super) struct Mined {
     pub(super) hash_rate: u64,
     pub(super) seconds: u64,
     pub(super) reward_to: String,
+    pub(super) earnings: Option<Earnings>,
 }
 
 impl Display for Started {
@@ -147,10 +150,10 @@ impl Display for Going {
 impl Display for Mined {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
         let (rate, Self { blocks, stale, seconds, .. }) = (hash_rate(self.hash_rate), self);
-        write!(
-            formatter,
-            "{} accepted, {stale} stale, in {seconds} s at {rate}; rewards can be spent once their blocks are settled",
-            count(*blocks, "block")
-        )
+        write!(formatter, "{} accepted, {stale} stale, in {seconds} s at {rate}; ", count(*blocks, "block"))?;
+        match &self.earnings {
+            Some(earnings) => earnings.fmt(formatter),
+            None => formatter.write_str("rewards can be spent once their blocks are settled"),
+        }
     }
 }

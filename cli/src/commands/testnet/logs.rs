@@ -1,5 +1,6 @@
 //! `synod testnet logs`: prints the ends of the nodes' logs and, with `--follow`, new lines.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
@@ -21,7 +22,7 @@ use crate::failure::Outcome;
 use crate::reader;
 
 /// How often to check the files for new lines.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+pub(super) const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// How much of a file is read at a time.
 const READ_LIMIT: u64 = 256 * 1024;
 
@@ -101,10 +102,16 @@ struct Line<'a> {
     line: &'a str,
 }
 
+impl fmt::Display for Line<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}  {}", self.name, self.line)
+    }
+}
+
 fn print(context: &Context, named: bool, name: &str, line: &str) {
     match (context.output.is_json(), named) {
         (true, _) => context.output.line(&Line { name, line }),
-        (false, true) => context.output.text(&format!("{name}  {line}")),
+        (false, true) => context.output.text(&Line { name, line }.to_string()),
         (false, false) => context.output.text(line),
     }
 }
@@ -120,6 +127,27 @@ fn follow(nodes: &[Endpoint], context: &Context) {
             }
         }
         std::thread::sleep(LOOK_EVERY);
+    }
+}
+
+/// The logs of all nodes by name, also of those that are made later.
+pub(super) struct Tails(BTreeMap<String, Tail>);
+
+impl Tails {
+    pub(super) fn at_ends(testnet: &Testnet) -> Self {
+        let nodes = testnet.endpoints().into_iter().flat_map(|endpoints| endpoints.nodes);
+        Self(nodes.map(|node| (node.name.clone(), Tail::at_end(log_file(&node)))).collect())
+    }
+
+    /// Prints the new lines. The command goes on if nobody reads them.
+    pub(super) fn print_added(&mut self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+        for node in testnet.endpoints().iter().flat_map(|endpoints| &endpoints.nodes) {
+            let at_start = || Tail { path: log_file(node), place: None, rest: Vec::new() };
+            for line in &self.0.entry(node.name.clone()).or_insert_with(at_start).added() {
+                context.output.result_and_stay(&Line { name: &node.name, line })?;
+            }
+        }
+        Ok(())
     }
 }
 

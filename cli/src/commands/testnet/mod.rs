@@ -14,6 +14,7 @@
 mod attack;
 mod blocks;
 mod browser;
+mod container;
 mod faucet;
 mod fault;
 mod flags;
@@ -31,6 +32,7 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use synod_api::client::Url;
 use synod_testnet::error::TestnetError;
+use synod_testnet::listen::Listen;
 use synod_testnet::network::Testnet;
 
 pub(crate) use self::attack::kinds;
@@ -80,11 +82,14 @@ impl TestnetCommand {
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let testnet = testnet(context)?;
         match self {
-            Self::Up(up) => {
-                fault::name_ended(&testnet, context, || up.run(&testnet, context))?;
-                attack::remind(&testnet, context);
-                Ok(())
+            Self::Fault(_) | Self::Attack(_) | Self::Soak(_) if Listen::read(testnet.root()).is_some() => {
+                Err(Failure::failed(
+                    "not_on_loopback",
+                    "only a network on loopback can have faults on purpose",
+                )
+                .hint("start it again without --listen: synod testnet down && synod testnet up"))
             }
+            Self::Up(up) => up.run(&testnet, context),
             Self::Status(status) => status.run(&testnet, context),
             Self::Logs(logs) => logs.run(&testnet, context),
             Self::Stop(stop) => stop.run(&testnet, context),

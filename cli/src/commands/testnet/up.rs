@@ -10,11 +10,13 @@ use clap::Args;
 use serde::Serialize;
 use synod_node::miner::{Kernel, measure};
 use synod_testnet::folder::{Endpoints, Folder};
+use synod_testnet::listen::Listen;
 use synod_testnet::network::{Started, Testnet};
 use synod_testnet::plan::{MINERS, Options, Plan};
 use synod_testnet::ports::{self, Moved};
-use synod_testnet::process::LISTEN_VARIABLES;
+use synod_testnet::process::{LISTEN_VARIABLES, NODE_VARIABLES};
 
+use super::container::ContainerFlags;
 use super::failure;
 use super::flags::Flags;
 use super::nodes::{Done, client, statuses};
@@ -33,11 +35,13 @@ const TO_MINE: &str = "add --ordering pow";
 /// testnet reset` takes them.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --heartbeat 2s\n  synod testnet up --chain-id 31337\n  synod testnet up --closed --free\n  synod testnet up --faults"
+    after_help = "Examples:\n  synod testnet up\n  synod testnet up --nodes 7\n  synod testnet up --ordering pow --spacing 5\n  synod testnet up --ordering zab\n  synod testnet up --heartbeat 2s\n  synod testnet up --chain-id 31337\n  synod testnet up --closed --free\n  synod testnet up --faults\n  synod testnet up --foreground --listen 0.0.0.0"
 )]
 pub(crate) struct Up {
     #[command(flatten)]
     flags: Flags,
+    #[command(flatten)]
+    container: ContainerFlags,
 }
 
 /// Delete the network and its snapshots, and start a new one
@@ -58,6 +62,14 @@ pub(crate) struct Reset {
 
 impl Up {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+        self.container.run(testnet, context, || {
+            super::fault::name_ended(testnet, context, || self.start(testnet, context))?;
+            super::attack::remind(testnet, context);
+            Ok(())
+        })
+    }
+
+    fn start(&self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("measuring this machine, starting nodes");
         let (existing, before) = (testnet.options().ok(), testnet.endpoints().ok());
         let options = match &existing {
@@ -175,6 +187,9 @@ fn stop_again(testnet: &Testnet, started: &Started) -> Outcome<()> {
 
 impl Reset {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
+        if self.only || !testnet.is_running() {
+            Listen::store(testnet.root(), None).map_err(failure)?;
+        }
         if self.only {
             testnet.remove().map_err(failure)?;
             context.output.result(&Done::new(&["the network".to_owned()], "deleted"));
@@ -220,10 +235,10 @@ fn missed(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = Missed> 
 
 /// Prints the result, and where it differs from what the user asked for.
 fn report(flags: &Flags, started: Started, context: &Context) {
-    for variable in LISTEN_VARIABLES {
+    for variable in LISTEN_VARIABLES.into_iter().chain(NODE_VARIABLES) {
         if std::env::var_os(variable).is_some_and(|value| !value.is_empty()) {
             context.output.warning(format_args!(
-                "{variable} is for a single node, so a test network does not use it; flags such as --rpc-port set its ports"
+                "{variable} is for a single node, so a test network does not use it; it has flags such as --rpc-port, --listen and --mine"
             ));
         }
     }

@@ -49,6 +49,7 @@ fn node(number: usize) -> StatusView {
         work: U256::ZERO,
         peers: 3,
         configured_peers: 3,
+        reach: None,
         mempool: MempoolSummary::default(),
         mining: None,
         syncing: None,

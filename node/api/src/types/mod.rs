@@ -39,7 +39,7 @@ pub use event::{Cursor, Event, EventKind, SubscribeOptions, Topic, TransactionOu
 pub use mining::{SolveOutcome, SolveView, TemplateView};
 pub use no_vote::{NoVote, Remedy};
 pub use node::{Concern, FeesView, MempoolSummary, MiningView, StatusView, SyncView, TestTimeView};
-pub use peer::{LinkView, PeerView};
+pub use peer::{LinkView, PeerView, ReachView, ReachedFrom};
 pub use pool::{PoolEntry, PoolView, SubmitOutcome, SubmitView};
 pub use recent::{LeaderChange, LeaderReason, LostBlock, RecentView};
 pub use refusal::{ErrorCode, Refusal};

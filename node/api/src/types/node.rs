@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use synod_types::{Address, B256, Height, U256, UnixMillis};
 
 use super::block::BlockSummary;
-use super::peer::LinkView;
+use super::peer::{LinkView, ReachView};
 use super::text;
 
 /// `synod_status`.
@@ -66,6 +66,9 @@ pub struct StatusView {
     /// How many peers its settings name.
     #[serde(default)]
     pub configured_peers: u32,
+    /// Whether it and its peers can reach each other. Earlier releases leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reach: Option<ReachView>,
     /// The pending transactions.
     pub mempool: MempoolSummary,
     /// `null` when the node does not mine.

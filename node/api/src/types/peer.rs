@@ -1,5 +1,7 @@
 //! Connected peers, and the links to them.
 
+use std::net::SocketAddr;
+
 use serde::{Deserialize, Serialize};
 use synod_types::Height;
 
@@ -47,4 +49,32 @@ pub struct LinkView {
     pub other_genesis: bool,
     /// Whether the peer refuses this node, which is not listed in its closed network.
     pub refuses: bool,
+}
+
+/// Whether a node and its peers can reach each other.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ReachView {
+    /// Where it listens for peers.
+    pub listen: Vec<SocketAddr>,
+    /// The addresses in its `p2p.announce`.
+    pub announce: Vec<String>,
+    /// The farthest place from which a peer has connected since it started; `null` if none has.
+    pub reached_from: Option<ReachedFrom>,
+    /// How many peers of its address book answered at the last attempt; `null` without peer exchange.
+    pub reachable_peers: Option<usize>,
+    /// How many of its connections it has dialled.
+    pub outbound_peers: usize,
+}
+
+/// From where a peer has connected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ReachedFrom {
+    /// The node's own machine.
+    Loopback,
+    /// A private network.
+    Private,
+    /// The internet.
+    Public,
 }

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod closed;
+mod discovery;
 
 use crate::ports::unused;
 use crate::*;

@@ -160,7 +160,7 @@ where
         let genesis = self.chain.reader().genesis();
         genesis.testnet
             && self.intake.pool.rules().ethereum_transactions
-            && self.config.rpc.listen.ip().is_loopback()
+            && (self.config.rpc.listen.ip().is_loopback() || self.config.rpc.unlock_test_accounts)
     }
 
     fn shows_native_as_type_2(&self) -> bool {

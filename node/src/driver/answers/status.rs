@@ -37,6 +37,12 @@ where
             let facts = ordering.facts.iter().map(|(name, value)| ((*name).to_owned(), value.clone()));
             let no_vote = self.side.committee().and_then(CommitteeSide::no_vote);
             let facts = facts.chain(no_vote.map(|reason| ("no_vote".to_owned(), reason.name())));
+            let pow = [
+                ("settled_depth", genesis.pow.settled_depth),
+                ("spacing_seconds", genesis.pow.spacing_seconds.into()),
+            ];
+            let pow = pow.into_iter().filter(|_| self.side.mining().is_some());
+            let facts = facts.chain(pow.map(|(name, value)| (name.to_owned(), value.to_string())));
             (ordering.protocol, facts.collect(), ordering.waits_for.clone())
         };
         let pool = self.intake.pool.lock();
@@ -75,6 +81,7 @@ where
             work: self.chain.work_at(head.height()).unwrap_or_default(),
             peers: u32::try_from(self.network.peers().len()).unwrap_or(u32::MAX),
             configured_peers: u32::try_from(self.config.p2p.peers.len()).unwrap_or(u32::MAX),
+            reach: Some(crate::discovery::reach(&self.config.p2p, &self.network)),
             mempool,
             mining: self
                 .side

@@ -206,7 +206,11 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
             NetworkEvent::Request { from, subject: Subject::Pool, data, reply } => {
                 self.answer(from, reply, self.transactions.asked(&data));
             }
-            NetworkEvent::Request { subject: Subject::Probe, reply, .. } => reply.refuse(),
+            NetworkEvent::Request {
+                subject: Subject::Probe | Subject::Peers | Subject::Genesis,
+                reply,
+                ..
+            } => reply.refuse(),
             NetworkEvent::Request { from, subject: Subject::Sync, data, reply } => {
                 match Question::from_bytes(&data) {
                     Some(Question::Stand) => {

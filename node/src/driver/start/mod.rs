@@ -144,7 +144,7 @@ impl Node {
 
         let backend = Arc::new(startup.backend(&shared, running));
         let servers = Servers::start(startup.opening(), Arc::clone(&backend), registry).await;
-        startup.spawn_background_tasks(&shared.network);
+        startup.spawn_background_tasks(&shared);
 
         let guard = guard_parts(&backend, workers, intake_workers);
         startup.finish(shared.network, servers, guard).await
@@ -244,7 +244,14 @@ impl<'a> Startup<'a> {
     }
 
     /// Starts the tasks that the node can do without. The guard does not watch them.
-    fn spawn_background_tasks(&self, network: &Network) {
+    fn spawn_background_tasks(&self, shared: &Shared) {
+        let (network, chain) = (&shared.network, Arc::downgrade(&shared.chain));
+        let height = move || chain.upgrade().map(|chain| chain.reader().head().height()).unwrap_or_default();
+        let file = self.config.folder.join(crate::home::GENESIS_FILE);
+        spawn_until_stop(self.stop.clone(), network.clone().serve_genesis(file, height));
+        if let Some(task) = crate::discovery::task(self.config, &self.genesis, network) {
+            spawn_until_stop(self.stop.clone(), task);
+        }
         if self.genesis.testnet {
             let folder = self.config.folder.clone();
             spawn_until_stop(self.stop.clone(), async move { crate::test_time::follow(&folder).await });

@@ -33,7 +33,11 @@ pub(in crate::driver) struct Opening<'a> {
 impl Opening<'_> {
     /// The network's settings, for a repair too.
     pub(in crate::driver) fn network(self) -> Result<NetworkConfig, NodeError> {
-        let limits = NetworkLimits { pending: self.shares.pending, ..NetworkLimits::default() };
+        let limits = NetworkLimits {
+            pending: self.shares.pending,
+            per_subnet: self.config.p2p.max_per_subnet,
+            ..NetworkLimits::default()
+        };
         Ok(NetworkConfig { limits, ..network_config(self.config, self.genesis, self.key)? })
     }
 

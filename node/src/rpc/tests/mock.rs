@@ -184,6 +184,7 @@ impl Backend for Mock {
             work: U256::from(1),
             peers: 0,
             configured_peers: 0,
+            reach: None,
             mempool: MempoolSummary { transactions: pool.len() as u64, bytes: pool.bytes() as u64 },
             mining: None,
             syncing: None,

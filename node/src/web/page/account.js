@@ -1,6 +1,7 @@
 // One account: its balance with a proof, its tokens and history, and its code if it is a contract.
 
 import { copyable, download, facts, make, problem, refill, write } from "./dom.js";
+import { earnings } from "./earnings.js";
 import { counted, exact, grouped } from "./format.js";
 import { historyParts } from "./history.js";
 import { chain, node } from "./live.js";
@@ -27,6 +28,7 @@ export async function show(view, address, signal) {
     make("p", null, copyable(checked, "the address")),
     nameForm(checked),
     figures,
+    earnings(checked, signal),
     proofPart(checked),
     tokens,
   );
@@ -45,10 +47,9 @@ export async function show(view, address, signal) {
   );
 }
 
-function balances({ balance, immature, pending_in: comes, pending_out: goes, nonce, code_hash: code }) {
+function balances({ balance, pending_in: comes, pending_out: goes, nonce, code_hash: code }) {
   const big = make("p", { class: "balance" }, money(balance, exact));
   const more = [
-    immature !== "0" && ["Immature rewards", money(immature, exact)],
     comes !== "0" && ["On its way here", money(comes, exact)],
     goes !== "0" && ["Waiting to leave", "at most ", money(goes, exact)],
     !code && ["Sent", counted(nonce, "transaction")],

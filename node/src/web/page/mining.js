@@ -1,17 +1,18 @@
 // Proof of work: the miners of the last blocks, the network's speed, and branches that lost.
 
 import { draw, facts, make, refill } from "./dom.js";
+import { earnings } from "./earnings.js";
 import { counted, grouped, rate } from "./format.js";
 import { chain, node } from "./live.js";
 import { account } from "./names.js";
 import { since } from "./time.js";
+import { inTurns } from "./turns.js";
 
 /** How many blocks the drawing of branches has. */
 const COLUMNS = 24;
 /** How many blocks the speed is taken from. */
 const SPAN = 60;
 const COLOURS = 6;
-const SPEED_MS = 5000;
 
 /** The number of each miner's colour. */
 const colours = new Map();
@@ -19,6 +20,8 @@ const colours = new Map();
 export function mining(view, signal) {
   const [figures, miners, branches] = ["div", "section", "section"].map((name) => make(name));
   view.append(figures, miners, branches);
+  const own = chain.status.mining?.reward_to;
+  if (own) figures.after(make("section", null, make("h2", null, "Rewards of ", account(own)), earnings(own, signal)));
   let speed = null;
   const update = () => {
     const shares = byMiner();
@@ -31,39 +34,31 @@ export function mining(view, signal) {
     refill(branches, make("h2", null, "Branches"), ...tree());
   };
   for (const event of ["status", "blocks"]) chain.addEventListener(event, update, { signal });
-  measure(signal, (measured) => {
-    speed = measured;
+  const remeasure = inTurns(async () => {
+    speed = await measure();
     update();
   });
+  chain.addEventListener("blocks", remeasure, { signal });
+  remeasure();
   update();
 }
 
-/** Measures the network from the work in its blocks, again and again. */
-async function measure(signal, tell) {
-  while (!signal.aborted) {
-    const [newest, oldest] = [chain.blocks[0], chain.blocks[Math.min(SPAN, chain.blocks.length) - 1]];
-    if (newest && newest !== oldest) {
-      const found = await Promise.all(
-        [newest, oldest].map(({ hash }) => node.call("synod_block", hash, false)),
-      ).catch(() => null);
-      if (found) {
-        const [work, seconds] = [
-          BigInt(found[0].work) - BigInt(found[1].work),
-          (newest.time - oldest.time) / 1000,
-        ];
-        tell({ hashes: Number(work) / seconds, spacing: seconds / (newest.height - oldest.height) });
-      }
-    }
-    await new Promise((done) => setTimeout(done, SPEED_MS));
-  }
+/** Measures the network from the work in its last blocks. */
+async function measure() {
+  const [newest, oldest] = [chain.blocks[0], chain.blocks[Math.min(SPAN, chain.blocks.length) - 1]];
+  if (!newest || newest.time <= oldest.time) return null;
+  const [last, first] = await Promise.all([newest, oldest].map(({ hash }) => node.call("synod_block", hash, false)));
+  const [work, seconds] = [BigInt(last.work) - BigInt(first.work), (newest.time - oldest.time) / 1000];
+  return { hashes: Number(work) / seconds, spacing: seconds / (newest.height - oldest.height) };
 }
 
 function summary(speed) {
-  const { mining: own, waits_for: waits } = chain.status;
+  const { mining: own, waits_for: waits, head } = chain.status;
+  const unmeasured = head.height < 2 ? "measured after two blocks" : "being measured";
   return [
     make("p", { class: "quiet" }, `Waits for ${waits}.`),
     facts([
-      ["All miners", speed ? `about ${rate(speed.hashes)}` : "measured after two blocks"],
+      ["All miners", speed ? `about ${rate(speed.hashes)}` : unmeasured],
       speed && ["A block every", `${speed.spacing.toFixed(1)} s`],
       own && [
         "A block needs",

@@ -110,7 +110,7 @@ function summary() {
       ["In the last minute", counted(transactions, "transaction")],
       ["Waiting", make("a", { href: "#/waiting" }, counted(mempool.transactions, "transaction"))],
       ["Base fee", gwei(fee)],
-      ["Peers", configured ? `${peers} of ${configured}` : grouped(peers)],
+      ["Peers", configured && peers <= configured ? `${peers} of ${configured}` : grouped(peers)],
     ],
     "figures",
   );

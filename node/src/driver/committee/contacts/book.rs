@@ -194,12 +194,17 @@ impl Contacts {
         }
     }
 
-    /// The members to keep a connection to: all of them for a member, some for a follower.
-    pub(super) fn peers(&self, own: PeerName, record: &EpochRecord) -> Vec<LearntPeer> {
+    /// Whether this node has the key of one of these members.
+    pub(super) fn is_member(&self, record: &EpochRecord) -> bool {
+        record.members.iter().any(|member| self.is_own(&member.key))
+    }
+
+    /// The members to keep a connection to: all of them for a member, some for a follower. A follower takes one more for
+    /// each that is `down`.
+    pub(super) fn peers(&self, own: PeerName, record: &EpochRecord, down: &[PeerName]) -> Vec<LearntPeer> {
         if !self.0.learns {
             return Vec::new();
         }
-        let is_member = record.members.iter().any(|member| self.is_own(&member.key));
         let state = self.state();
         let others = state.known.values().filter(|known| !self.is_own(&known.signed.contact.member));
         let mut peers: Vec<LearntPeer> = others
@@ -209,10 +214,11 @@ impl Contacts {
                 is_near: *is_near,
             })
             .collect();
-        if !is_member {
+        if !self.is_member(record) {
             // Each follower picks other members, so that no member has to serve all followers.
             peers.sort_by_key(|peer| synod_types::hash::sha256(&[own.as_bytes(), peer.name.as_bytes()]));
-            peers.truncate(FOLLOWED);
+            let last = (0..peers.len()).filter(|at| !down.contains(&peers[*at].name)).nth(FOLLOWED - 1);
+            peers.truncate(last.map_or(peers.len(), |last| last + 1));
         }
         peers
     }

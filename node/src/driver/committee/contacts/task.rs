@@ -20,6 +20,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 const PEERS: usize = 4;
 /// The pause for a peer that does not know the subject. It may have been upgraded by then.
 const OLD_RELEASE: Duration = Duration::from_secs(60);
+/// A follower replaces a member that has not been connected for this long.
+const DOWN: Duration = Duration::from_secs(3);
 
 /// A peer's answer, or why there is none.
 type Answered = (PeerName, Result<Bytes, RequestError>);
@@ -39,7 +41,7 @@ impl Acquainting {
         let mut ticks = tokio::time::interval(PAUSE);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut asked, mut answers) = (BTreeMap::new(), JoinSet::new());
-        let mut told = Vec::new();
+        let (mut told, mut missing) = (Vec::new(), BTreeMap::new());
         while !self.stop.is_stopping() {
             tokio::select! {
                 _ = ticks.tick() => self.ask(&mut asked, &mut answers),
@@ -48,7 +50,7 @@ impl Acquainting {
                 },
                 _ = self.stop.stopped() => return,
             }
-            self.connect(&mut told);
+            self.connect(&mut told, &mut missing);
             self.save().await;
         }
     }
@@ -97,10 +99,18 @@ impl Acquainting {
         }
     }
 
-    /// Tells the network which members to keep a connection to, when that has changed.
-    fn connect(&self, told: &mut Vec<LearntPeer>) {
+    /// Tells the network which members to keep a connection to, when that has changed. `missing` holds since when each of
+    /// them has had none.
+    fn connect(&self, told: &mut Vec<LearntPeer>, missing: &mut BTreeMap<PeerName, Instant>) {
         let current = self.now.current();
-        let peers = self.contacts.peers(self.network.name(), current.committee().record());
+        let record = current.committee().record();
+        self.network.allow_discovery(!self.contacts.is_member(record));
+        let apart = told.iter().map(|peer| peer.name).filter(|name| !self.network.is_connected(*name));
+        *missing =
+            apart.map(|name| (name, missing.get(&name).copied().unwrap_or_else(Instant::now))).collect();
+        let down: Vec<_> =
+            missing.iter().filter(|(_, since)| since.elapsed() > DOWN).map(|(name, _)| *name).collect();
+        let peers = self.contacts.peers(self.network.name(), record, &down);
         if peers != *told {
             for peer in peers.iter().filter(|peer| !told.iter().any(|known| known.name == peer.name)) {
                 let addresses: Vec<String> = peer.endpoints.iter().map(ToString::to_string).collect();

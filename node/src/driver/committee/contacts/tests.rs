@@ -61,7 +61,7 @@ impl Node {
 
     /// The members to dial, by the first byte of their names, and whether they are on this machine.
     fn dials(&self) -> Vec<(u8, bool)> {
-        let peers = self.contacts.peers(peer(0), &record());
+        let peers = self.contacts.peers(peer(0), &record(), &[]);
         let mut dials: Vec<_> = peers.iter().map(|peer| (peer.name.as_bytes()[0], peer.is_near)).collect();
         dials.sort_unstable();
         dials
@@ -183,7 +183,15 @@ fn a_follower_keeps_a_connection_to_some_members_and_one_behind_proxies_to_none(
             let answer = member.contacts.answer(&contacts.question(), false).unwrap();
             contacts.take(&answer, false, &record()).unwrap();
         }
-        contacts.peers(peer(9), &record()).len()
+        let followed = contacts.peers(peer(9), &record(), &[]);
+        if let Some(dead) = followed.first() {
+            assert_eq!(
+                contacts.peers(peer(9), &record(), &[dead.name]).len(),
+                4,
+                "a dead member is replaced"
+            );
+        }
+        followed.len()
     };
     assert_eq!(hear(&Contacts::open(folder.path(), GENESIS, None, true, &record())), 3);
     assert_eq!(hear(&book(folder.path(), 9, "")), 3, "its key belongs to no member");

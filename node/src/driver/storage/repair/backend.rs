@@ -115,6 +115,7 @@ impl Backend for RepairBackend {
             work: U256::ZERO,
             peers: u32::try_from(self.connected().len()).unwrap_or(u32::MAX),
             configured_peers: u32::try_from(self.configured_peers).unwrap_or(u32::MAX),
+            reach: None,
             mempool: MempoolSummary::default(),
             mining: None,
             syncing: None,

@@ -1,0 +1,169 @@
+//! `synod invite`: prints the word with which others join a node's network.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use clap::Args;
+use serde::Serialize;
+use synod_node::config::Config;
+use synod_node::network::{Endpoint, Invitation, PeerAddress, PeerName, Scope, interface_addresses};
+use synod_node::{discovery, home};
+use synod_types::{B256, Genesis};
+
+use super::node::{self, local_url};
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+use crate::wallet::password::PasswordSource;
+
+/// How many of the node's own addresses are picked. The rest of an invitation is for other peers.
+const OWN_ADDRESSES: usize = 2;
+
+/// Print an invitation to a node's network
+///
+/// The invitation is one word for `synod join`. It holds the genesis hash and up to four peers, and no secret. Any node
+/// can invite. If the node is not running, this asks for its password.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod invite --config ours/node.toml\n  synod invite --config ours/node.toml --address paris.example:30300"
+)]
+pub(crate) struct Invite {
+    /// The node's configuration file
+    #[arg(long, value_name = "FILE", default_value = "node.toml")]
+    config: PathBuf,
+    /// Where others reach this node; may be given again [default: p2p.announce, or this machine's addresses]
+    #[arg(long, value_name = "HOST:PORT")]
+    address: Vec<Endpoint>,
+    #[command(flatten)]
+    password: PasswordSource,
+}
+
+#[derive(Serialize)]
+struct Invited {
+    invitation: String,
+    genesis_hash: B256,
+    peers: Vec<String>,
+    /// `loopback`, `private` or `public`: from where this node's address can be reached.
+    scope: &'static str,
+}
+
+impl Invite {
+    /// Prints the invitation, and for whom it works.
+    ///
+    /// # Errors
+    /// When the node's files cannot be read, or it has no address.
+    pub(crate) fn run(self, context: &Context) -> Outcome<()> {
+        let (mut config, genesis) = node::read(&self.config)?;
+        super::init::invited::refuse_testnet(&genesis)?;
+        let mut others = discovery::read_book(&config.folder, genesis.hash()).reachable();
+        let name = match running(context, &mut config, &genesis) {
+            Some((name, members)) => {
+                others.splice(0..0, members);
+                name
+            }
+            None => {
+                context.output.warning("the node does not answer; it must run when somebody joins");
+                node::peer_name(&config, &self.password.ask("the node's key")?)?
+            }
+        };
+        let own = self.own_addresses(&config)?;
+        let Some(scope) = own.iter().filter_map(Endpoint::scope).max() else {
+            return Err(Failure::failed("no_address", "this node has no address that others can use")
+                .hint("set p2p.listen in its node.toml, or give --address HOST:PORT"));
+        };
+        let mut peers: Vec<_> = own.into_iter().map(|endpoint| PeerAddress { name, endpoint }).collect();
+        for other in
+            others.into_iter().filter(|other| config.p2p.learn && other.endpoint.scope() >= Some(scope))
+        {
+            if peers.len() < Invitation::PEERS && peers.iter().all(|peer| peer.name != other.name) {
+                peers.push(other);
+            }
+        }
+        let port = config.p2p.listen.first().map_or(0, |socket| socket.port());
+        let (scope, audience) = match scope {
+            Scope::Loopback => (
+                "loopback",
+                format!(
+                    "this machine only; for others, it needs a network and p2p.listen = [\"0.0.0.0:{port}\"]"
+                ),
+            ),
+            Scope::Private => (
+                "private",
+                format!(
+                    "this network segment; for the internet, forward TCP port {port} and give --address HOST:{port}"
+                ),
+            ),
+            Scope::Public => {
+                ("public", format!("the internet, if firewalls and routers pass it on to TCP port {port}"))
+            }
+        };
+        context.output.result(&Invited {
+            invitation: Invitation { genesis: genesis.hash(), peers: peers.clone() }.to_string(),
+            genesis_hash: genesis.hash(),
+            peers: peers.iter().map(ToString::to_string).collect(),
+            scope,
+        });
+        let named: Vec<String> = peers.iter().map(|peer| peer.endpoint.to_string()).collect();
+        context.output.note(format_args!(
+            "It names {}.\nThis node's address is for {audience}.\nOthers run: synod join INVITATION",
+            named.join(", ")
+        ));
+        if genesis.consortium.closed {
+            context.output.note("The network was made closed, so give them a copy of genesis.json, too.");
+        }
+        Ok(())
+    }
+
+    /// The given addresses, else the announced ones, else this machine's with the widest scope.
+    fn own_addresses(&self, config: &Config) -> Outcome<Vec<Endpoint>> {
+        if self.address.len() > Invitation::PEERS || self.address.iter().any(|one| one.scope().is_none()) {
+            return Err(Failure::usage(
+                "bad_address",
+                "--address takes up to four addresses that others can dial",
+            )
+            .hint("0.0.0.0, link-local addresses and port 0 are none; write for example 203.0.113.5:30300"));
+        }
+        if !self.address.is_empty() {
+            return Ok(self.address.clone());
+        }
+        let mut own: Vec<Endpoint> =
+            config.p2p.announce.iter().filter_map(|text| text.parse().ok()).collect();
+        if own.is_empty() {
+            own.extend(config.p2p.listen.iter().copied().flat_map(interface_addresses).map(Endpoint::from));
+        }
+        let widest = own.iter().filter_map(Endpoint::scope).max();
+        Ok(own.into_iter().filter(|one| one.scope() == widest).take(OWN_ADDRESSES).collect())
+    }
+}
+
+/// Asks the running node for its name and, in an open network, for the members' addresses. `config` gets the addresses that
+/// the node really has, since flags may have changed them.
+fn running(
+    context: &Context,
+    config: &mut Config,
+    genesis: &Genesis,
+) -> Option<(PeerName, Vec<PeerAddress>)> {
+    let node =
+        home::is_locked(&config.folder).then(|| context.within(local_url(config.rpc.listen)).node())?.ok()?;
+    let status = node
+        .status()
+        .ok()
+        .filter(|status| status.genesis_hash == genesis.hash() && status.name == config.name)?;
+    if let Some(reach) = status.reach {
+        (config.p2p.listen, config.p2p.announce) = (reach.listen, reach.announce);
+    }
+    let is_open = node.rules(None, None).is_ok_and(|rules| !rules.settings.closed);
+    let members = node.validators().into_iter().filter(|_| is_open).flat_map(|view| view.members);
+    let members = members.filter_map(|member| {
+        Some(PeerAddress {
+            name: member.peer_id?.parse().ok()?,
+            endpoint: member.addresses.first()?.parse().ok()?,
+        })
+    });
+    Some((status.peer_id.parse().ok()?, members.collect()))
+}
+
+impl fmt::Display for Invited {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.invitation)
+    }
+}

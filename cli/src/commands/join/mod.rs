@@ -1,0 +1,146 @@
+//! `synod join`: makes a node's folder from an invitation, and runs the node.
+//!
+//! - [`report`]: the summary of the network, and the progress. [`wallet`]: leads the wallet to the new node.
+
+mod report;
+pub(crate) mod wallet;
+
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::sync_channel;
+
+use clap::Args;
+use synod_node::config::Config;
+use synod_node::driver::NodeError;
+use synod_node::home::{self, GENESIS_FILE, HomeError};
+use synod_node::network::{Endpoint, Invitation};
+use synod_types::Genesis;
+
+use self::report::Joined;
+use super::init::nodes::{CONFIG_FILE, Nodes, PEER_PORT};
+use super::init::{self, invited};
+use super::node::{self, local_url};
+use super::settings::SettingsOptions;
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+use crate::wallet::keystore::random_secret;
+use crate::wallet::password::{Password, PasswordSource};
+
+/// How many ports are tried, from the usual one on.
+const PORTS: u16 = 200;
+
+/// Join a network by invitation, and run a node
+///
+/// Fetches the genesis from a peer, checks it against the invitation, makes the node's folder, and runs the node until
+/// Ctrl-C. Run again, it continues in that folder; flags and the peers of a newer invitation then count for that run.
+/// With --json, it prints one object per line.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  synod join INVITATION --mine 2 --reward-to bob\n  A closed network:\n    synod join INVITATION --genesis genesis.json --name oslo"
+)]
+pub(crate) struct Join {
+    /// The word that `synod invite` has printed
+    invitation: Invitation,
+    /// The node's folder [default: one for this network in ~/.synod/networks]
+    folder: Option<PathBuf>,
+    /// A copy of the network's genesis.json; a closed network does not hand it out
+    #[arg(long, value_name = "FILE")]
+    genesis: Option<PathBuf>,
+    /// The address at which others reach this node, if it differs from the one where it listens
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "p2p_announce")]
+    address: Option<Endpoint>,
+    #[command(flatten)]
+    password: PasswordSource,
+    #[command(flatten)]
+    settings: SettingsOptions,
+}
+
+impl Join {
+    /// Joins, and runs the node until a signal.
+    ///
+    /// # Errors
+    /// When no peer gives the genesis, the folder cannot be made, or the node fails.
+    pub(crate) fn run(self, context: &Context) -> Outcome<()> {
+        let mut settings = self.settings.clone().resolve(context, false)?;
+        settings.announce.extend(self.address.as_ref().map(Endpoint::to_string));
+        let folder = self.folder.clone().map_or_else(|| wallet::usual_folder(self.invitation.genesis), Ok)?;
+        if home::is_locked(&folder) {
+            return Err(node::failure(&NodeError::from(HomeError::Locked(folder)).into()));
+        }
+        let kept = Some(folder.join(GENESIS_FILE)).filter(|file| file.exists());
+        let (genesis, height) =
+            invited::genesis(context, &self.invitation, kept.as_deref().or(self.genesis.as_deref()))?;
+        let password = match kept {
+            Some(_) => self.password.ask("the node's key")?,
+            None => self.make_folder(context, &folder, &genesis)?,
+        };
+
+        let (mut config, _) = node::read(&folder.join(CONFIG_FILE))?;
+        config.apply(settings);
+        // A newer invitation may name this node itself.
+        let name = node::peer_name(&config, &password)?;
+        for peer in self.invitation.peers.iter().filter(|peer| peer.name != name).map(ToString::to_string) {
+            if !config.p2p.peers.contains(&peer) {
+                config.p2p.peers.push(peer);
+            }
+        }
+        config
+            .check()
+            .and_then(|()| config.check_with(&genesis))
+            .map_err(|error| node::failure(&error.into()))?;
+        config.check_addresses().map_err(|error| Failure::failed("cannot_listen", error.to_string()))?;
+        config.warnings(&genesis).iter().for_each(|warning| context.output.warning(warning));
+        let mut joined = Joined::new(&config, &genesis, height, name);
+        joined.switch_wallet = wallet::connect(&config, &genesis)?;
+        drop(genesis);
+        context.output.result_and_stay(&joined)?;
+
+        let (client, output) = (context.within(local_url(config.rpc.listen)).node()?, context.output);
+        let (joined, (running, ended)) = (&joined, sync_channel(0));
+        std::thread::scope(|scope| {
+            scope.spawn(move || report::follow(output, &client, joined, &ended));
+            let _running = running;
+            synod_node::run::run(config, Some(password), Some(Path::new(&joined.log)))
+                .map_err(|error| node::failure(&error))
+        })
+    }
+
+    /// Makes the folder as `synod init` does, but on free ports. Returns the password of its keys.
+    fn make_folder(&self, context: &Context, folder: &Path, genesis: &Genesis) -> Outcome<Password> {
+        init::check(genesis)?;
+        let (mut options, usual) = (self.settings.clone(), Config::default());
+        if genesis.ordering.has_committee() {
+            init::refuse_mining(genesis.ordering, &options.of_mining())?;
+        }
+        if self.folder.is_none() {
+            // The usual folder has the same name on every machine.
+            options
+                .name
+                .get_or_insert(format!("node-{}", alloy_primitives::hex::encode(&random_secret()?[..3])));
+        }
+        options.peers.extend(self.invitation.peers.clone());
+        if options.p2p_listen.is_empty() && self.address.is_none() {
+            options.p2p_listen.push(free_from((Ipv4Addr::UNSPECIFIED, PEER_PORT).into()));
+        }
+        let nodes = Nodes::plan(folder, &[], &options, self.address.clone());
+        let mut settings = options.resolve(context, false)?;
+        settings.rpc.get_or_insert_with(|| free_from(usual.rpc.listen));
+        settings.web.get_or_insert_with(|| free_from(usual.web.listen));
+        let nodes = nodes
+            .with_keys(genesis.ordering.has_committee(), &self.password)?
+            .configure(settings, genesis)?;
+        nodes.demand_free()?;
+        let password = match nodes.need_password() {
+            true => self.password.choose(nodes.whose(), &context.output)?,
+            false => self.password.ask(nodes.whose())?,
+        };
+        nodes.write(genesis, Some(&password))?;
+        Ok(password)
+    }
+}
+
+/// The usual address, or the next one that no other program uses.
+fn free_from(usual: SocketAddr) -> SocketAddr {
+    let mut addresses = (0..PORTS).map(|step| SocketAddr::new(usual.ip(), usual.port() + step));
+    addresses.find(|address| TcpListener::bind(address).is_ok()).unwrap_or(usual)
+}

@@ -1,0 +1,186 @@
+//! What `synod join` shows: the network in a few lines, then the node's progress.
+
+use std::cmp::Reverse;
+use std::fmt;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+use synod_api::types::StatusView;
+use synod_node::config::Config;
+use synod_node::network::PeerName;
+use synod_types::address::format_address;
+use synod_types::genesis::Ordering;
+use synod_types::{B256, Genesis, Height};
+
+use crate::client::Node;
+use crate::commands::init::{allow_command, nodes::CONFIG_FILE};
+use crate::commands::node::local_url;
+use crate::output::{Output, count, shell_word};
+use crate::progress::bar;
+use crate::wallet::draft::Wei;
+
+/// How many of the first balances are shown.
+const BALANCES: usize = 3;
+const POLL: Duration = Duration::from_millis(500);
+/// The pause between two lines about the sync, and before the one about missing peers.
+const LINES: Duration = Duration::from_secs(5);
+
+/// The network, and this node in it.
+#[derive(Serialize)]
+pub(super) struct Joined {
+    event: &'static str,
+    chain_id: u64,
+    genesis_hash: B256,
+    ordering: Ordering,
+    /// The height that a peer claims, if one was asked for the genesis.
+    height: Option<Height>,
+    supply: Wei,
+    accounts: usize,
+    /// The largest balances in the genesis.
+    balances: Vec<Balance>,
+    name: String,
+    peer_id: String,
+    peers: Vec<String>,
+    config: String,
+    pub(super) log: String,
+    rpc: String,
+    page: String,
+    /// The command for a wallet that is pinned to another network.
+    pub(super) switch_wallet: Option<String>,
+}
+
+#[derive(Serialize)]
+struct Balance {
+    address: String,
+    balance: Wei,
+}
+
+impl Joined {
+    pub(super) fn new(config: &Config, genesis: &Genesis, height: Option<Height>, peer: PeerName) -> Self {
+        let mut all: Vec<_> = genesis.alloc.iter().collect();
+        all.sort_by_key(|(_, balance)| Reverse(**balance));
+        let largest = all.into_iter().take(BALANCES);
+        Self {
+            event: "joined",
+            chain_id: genesis.chain_id,
+            genesis_hash: genesis.hash(),
+            ordering: genesis.ordering,
+            height,
+            supply: Wei(genesis.supply()),
+            accounts: genesis.alloc.len(),
+            balances: largest
+                .map(|(of, wei)| Balance { address: format_address(of), balance: Wei(*wei) })
+                .collect(),
+            name: config.name.clone(),
+            peer_id: peer.to_string(),
+            peers: config.p2p.peers.clone(),
+            config: config.folder.join(CONFIG_FILE).display().to_string(),
+            log: config.folder.join("logs/node.log").display().to_string(),
+            rpc: local_url(config.rpc.listen),
+            page: local_url(config.web.listen),
+            switch_wallet: None,
+        }
+    }
+}
+
+impl fmt::Display for Joined {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(formatter, "✓ chain {}, genesis {}", self.chain_id, self.genesis_hash)?;
+        let height = self.height.map(|height| format!("; a peer is at block {height}")).unwrap_or_default();
+        writeln!(formatter, "  order    {} in the genesis{height}", self.ordering)?;
+        writeln!(
+            formatter,
+            "  money    {} in {} at the start",
+            self.supply,
+            count(self.accounts as u64, "account")
+        )?;
+        for Balance { address, balance } in &self.balances {
+            writeln!(formatter, "           {address}  {balance}")?;
+        }
+        writeln!(formatter, "  node     {}, page {}\n  log      {}", self.rpc, self.page, self.log)?;
+        if let Some(command) = &self.switch_wallet {
+            writeln!(
+                formatter,
+                "The wallet uses another network. To switch, run in another terminal:\n  {command}"
+            )?;
+        }
+        write!(formatter, "To invite others: synod invite --config {}", shell_word(&self.config))
+    }
+}
+
+/// The node's state: `refused`, `alone`, `syncing` or `ready`.
+#[derive(Serialize)]
+struct State {
+    event: &'static str,
+    height: Height,
+    peers: u32,
+    message: String,
+}
+
+impl State {
+    fn of(status: &StatusView, joined: &Joined) -> Self {
+        let (height, peers) = (status.head.height, status.peers);
+        let (event, message) = if peers == 0 && status.links.iter().any(|link| link.refuses) {
+            let command = allow_command(&joined.name, &joined.peer_id);
+            (
+                "refused",
+                format!("the network is closed; this node waits until a member has listed it:\n  {command}"),
+            )
+        } else if peers == 0 {
+            let tried = joined.peers.join("\n  ");
+            (
+                "alone",
+                format!(
+                    "no peer answers; check that these run and that their ports are open, or ask for a new invitation:\n  {tried}"
+                ),
+            )
+        } else if let Some(sync) = &status.syncing {
+            ("syncing", bar(height.0, sync.target_height.max(joined.height.unwrap_or_default()).0, "block"))
+        } else {
+            let mined = status
+                .mining
+                .as_ref()
+                .map(|own| format!("; mining, {} found", count(own.blocks_found, "block")));
+            (
+                "ready",
+                format!(
+                    "at block {height} with {}{}; Ctrl-C stops the node",
+                    count(peers, "peer"),
+                    mined.unwrap_or_default()
+                ),
+            )
+        };
+        Self { event, height, peers, message }
+    }
+}
+
+impl fmt::Display for State {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.message)
+    }
+}
+
+/// Keeps a live line, and prints each change of state, until the sender of `ended` is dropped.
+pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Receiver<()>) {
+    let progress = output.progress("starting the node");
+    let (mut seen, mut told, mut told_at) = ("", "", Instant::now());
+    while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
+        let Ok(status) = node.status_within(LINES) else { continue };
+        let state = State::of(&status, joined);
+        progress.say(state.message.lines().next().unwrap_or_default());
+        // A node seems ready between its first connection and the first headers.
+        let is_steady = std::mem::replace(&mut seen, state.event) == state.event;
+        let (is_new, is_due) = (state.event != told, told_at.elapsed() >= LINES);
+        let must_tell = match state.event {
+            "alone" => is_new && is_due && is_steady,
+            "syncing" => is_new || is_due,
+            _ => is_new && is_steady,
+        };
+        if must_tell {
+            (told, told_at) = (state.event, Instant::now());
+            // The node runs on, even if nobody reads this.
+            progress.aside(|| drop(output.result_and_stay(&state)));
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! Leads the wallet to the node that `synod join` runs, whichever port that has got.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use synod_node::config::Config;
+use synod_node::{files, home};
+use synod_types::{B256, Genesis};
+
+use crate::commands::node::local_url;
+use crate::failure::{Failure, Outcome};
+use crate::home::{Home, private_folder};
+use crate::wallet::network::{Network, Pin};
+
+const FILE_LIMIT: usize = 16 * 1024;
+
+/// The node that has joined a network last. Its file lies beside the network's usual folder.
+#[derive(Serialize, Deserialize)]
+struct JoinedNode {
+    folder: PathBuf,
+    rpc: String,
+}
+
+/// The folder for this home's node of a network.
+pub(super) fn usual_folder(genesis: B256) -> Outcome<PathBuf> {
+    Ok(Home::locate()?.networks().join(&genesis.to_string()[2..10]))
+}
+
+/// Records the node, and pins its network if the wallet has none. If it has another, returns the command that switches.
+pub(super) fn connect(config: &Config, genesis: &Genesis) -> Outcome<Option<String>> {
+    let (home, hash, rpc) = (Home::locate()?, genesis.hash(), local_url(config.rpc.listen));
+    private_folder(&home.networks())?;
+    let path = usual_folder(hash)?.with_extension("json");
+    let write = || {
+        let node = JoinedNode { folder: std::path::absolute(&config.folder)?, rpc: rpc.clone() };
+        synod_files::write::replace(&path, &serde_json::to_vec(&node)?)
+    };
+    write().map_err(|error| Failure::file(&path, &error))?;
+    let network = Network { chain_id: genesis.chain_id, genesis_hash: hash, testnet: false };
+    let is_other = Pin::new(&home.wallet()).check(&network, None).is_err();
+    Ok(is_other.then(|| format!("synod wallet network --accept {hash} --rpc {rpc}")))
+}
+
+/// The address of the joined node of the wallet's network, while that node runs.
+pub(crate) fn running_node() -> Option<String> {
+    let pinned = Pin::new(&Home::locate().ok()?.wallet()).read().ok()??;
+    let path = usual_folder(pinned.genesis_hash).ok()?.with_extension("json");
+    let node: JoinedNode = files::read_json(&path, FILE_LIMIT).ok()?;
+    home::is_locked(&node.folder).then_some(node.rpc)
+}

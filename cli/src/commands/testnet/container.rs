@@ -1,0 +1,104 @@
+//! The flags of `synod testnet up` for a container: stay in front, and serve clients beyond loopback.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use rustix::process::{WaitOptions, wait};
+use synod_testnet::listen::Listen;
+use synod_testnet::network::Testnet;
+
+use super::{failure, logs};
+use crate::client::interrupt;
+use crate::context::Context;
+use crate::failure::{Failure, Outcome};
+
+/// The command ends when no node has run for this long. A restart or a reset takes less.
+const IDLE: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Args)]
+pub(super) struct ContainerFlags {
+    /// Stay in front, print the nodes' logs, and stop the nodes at SIGTERM or Ctrl-C
+    #[arg(long)]
+    foreground: bool,
+    /// Serve the RPC and the page at 0.0.0.0 or ::, until the network stops [default: 127.0.0.1]
+    #[arg(long, value_name = "IP", value_parser = ip, conflicts_with = "faults")]
+    listen: Option<IpAddr>,
+    /// Let the nodes sign with the well-known accounts for callers beyond loopback, too
+    #[arg(long, requires = "listen")]
+    unlock_test_accounts: bool,
+}
+
+fn ip(text: &str) -> Result<IpAddr, &'static str> {
+    let ip = text.parse().ok().filter(|ip: &IpAddr| ip.is_unspecified() || *ip == Ipv4Addr::LOCALHOST);
+    ip.ok_or("write 0.0.0.0, :: or 127.0.0.1: the other commands must find the nodes on loopback")
+}
+
+impl ContainerFlags {
+    /// Starts the network with `start`. With --foreground, it also follows and stops it.
+    pub(super) fn run(
+        &self,
+        testnet: &Testnet,
+        context: &Context,
+        start: impl FnOnce() -> Outcome<()>,
+    ) -> Outcome<()> {
+        if self.foreground {
+            interrupt::arm();
+        }
+        let was_running = testnet.is_running();
+        self.set_listen(testnet, context, was_running)?;
+        if !self.foreground {
+            let outcome = start();
+            if !testnet.is_running() {
+                Listen::store(testnet.root(), None).map_err(failure)?;
+            }
+            return outcome;
+        }
+        let earlier = logs::Tails::at_ends(testnet);
+        let outcome = match start() {
+            Err(refusal) if was_running => return Err(refusal),
+            started => started.and_then(|()| stay(testnet, context, earlier)),
+        };
+        outcome.and(testnet.down(false).map(drop).map_err(failure))
+    }
+
+    fn set_listen(&self, testnet: &Testnet, context: &Context, is_running: bool) -> Outcome<()> {
+        let beyond = self.listen.filter(IpAddr::is_unspecified);
+        let wanted = beyond.map(|ip| Listen { ip, unlock_test_accounts: self.unlock_test_accounts });
+        if !is_running {
+            Listen::store(testnet.root(), wanted).map_err(failure)?;
+        } else if self.listen.is_some() && wanted != Listen::read(testnet.root()) {
+            return Err(Failure::failed(
+                "other_options",
+                "the network runs with another --listen or --unlock-test-accounts",
+            )
+            .hint("stop it first with `synod testnet down`, which keeps its chain"));
+        }
+        if let Some(Listen { ip, unlock_test_accounts }) = Listen::read(testnet.root()) {
+            let signing =
+                if unlock_test_accounts { "for every caller" } else { "only with --unlock-test-accounts" };
+            context.output.warning(format_args!(
+                "the nodes listen on {ip}, and this network's keys are public: anybody who reaches it can spend its money; \
+                 the well-known accounts sign {signing}"
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Prints the logs until a signal comes.
+fn stay(testnet: &Testnet, context: &Context, mut tails: logs::Tails) -> Outcome<()> {
+    let mut last_running = Instant::now();
+    while !interrupt::flag().load(std::sync::atomic::Ordering::Relaxed) {
+        tails.print_added(testnet, context)?;
+        // As process 1, this one also inherits the nodes that other commands start.
+        while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
+        if testnet.is_running() {
+            last_running = Instant::now();
+        } else if last_running.elapsed() > IDLE {
+            return Err(Failure::failed("not_running", "all nodes have stopped"));
+        }
+        std::thread::sleep(logs::LOOK_EVERY);
+    }
+    Ok(())
+}

@@ -1,0 +1,37 @@
+//! For status and doctor: whether others reach a node, and whether its network hangs on one peer. A test network is on one
+//! machine, so it gets neither.
+
+use synod_api::types::{ReachedFrom, StatusView};
+
+/// Whether anybody has reached the node from outside.
+pub(crate) fn sentence(status: &StatusView) -> Option<String> {
+    let reach = status.reach.as_ref().filter(|_| !status.testnet)?;
+    let port = reach.listen.iter().find(|socket| !socket.ip().is_loopback()).map(|socket| socket.port());
+    Some(match (reach.reached_from, port) {
+        (Some(ReachedFrom::Public), _) => "this node has been reached from the internet".to_owned(),
+        (_, None) => {
+            "nobody can reach this node from outside: p2p.listen is for this machine only".to_owned()
+        }
+        (Some(ReachedFrom::Private), Some(port)) => format!(
+            "this node has been reached from a private network only; for the internet, forward TCP port {port}"
+        ),
+        (_, Some(port)) => format!(
+            "nobody has reached this node from outside since it started; TCP port {port} must be open"
+        ),
+    })
+}
+
+/// The warning for a network that one node holds together. Members have their own rules for that.
+pub(crate) fn warning(status: &StatusView) -> Option<&'static str> {
+    let votes = status.facts.get("votes").is_some_and(|votes| votes == "true");
+    let reach = status.reach.as_ref().filter(|_| !status.testnet && !votes)?;
+    match status.peers {
+        1 => Some(
+            "this node hangs on one peer, and is alone if that goes; more nodes should join, with an open port for peers",
+        ),
+        2.. if reach.outbound_peers == 0 && reach.reachable_peers == Some(0) => Some(
+            "the network may hang on this node: it can dial none of its peers; some of them should open their port for peers",
+        ),
+        _ => None,
+    }
+}

@@ -1,0 +1,176 @@
+//! Nodes join by invitation and outlive the inviter; a test network runs as in a container.
+
+use std::io::{BufRead, BufReader};
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use crate::init::{Node, start, until};
+use crate::support::{self, Home, Ran};
+
+const SHOP: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
+
+/// Somebody with a home and ports of their own.
+struct Person {
+    home: Home,
+    listen: String,
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+impl Person {
+    fn new() -> Self {
+        let [rpc, p2p, web] = [(); 3].map(|()| synod_node::ports::unused().unwrap());
+        Self {
+            home: Home::new(),
+            listen: format!("--rpc-listen {rpc} --p2p-listen {p2p} --web-listen {web}"),
+        }
+    }
+
+    fn run(&self, line: &str) -> Ran {
+        self.home.run(&words(&format!("{line} --json")))
+    }
+
+    /// Makes and starts a network. Returns its node and an invitation.
+    fn found(&self) -> (Node, String) {
+        self.run(&format!("init ours --difficulty 2 {}", self.listen)).json();
+        assert_eq!(self.run("node --probe --config ours/node.toml").error_code(4), "unreachable");
+        let node = start(&self.home, "ours");
+        until(&self.home, &words("node --probe --config ours/node.toml --json"), |probe| {
+            probe["ready"] == true
+        });
+        (node, self.home.run(&words("invite --config ours/node.toml")).stdout)
+    }
+
+    /// Joins, and waits for the first event of this kind.
+    fn join(&self, arguments: &str, event: &str) -> (Node, Value) {
+        let mut node = Node(self.home.start(&words(&format!("join {arguments} {} --json", self.listen))));
+        let found = printed(&mut node, |line| line["event"] == event);
+        (node, found)
+    }
+
+    fn until_status(&self, holds: impl Fn(&Value) -> bool) -> Value {
+        until(&self.home, &["chain", "status", "--json", "--rpc", words(&self.listen)[1]], holds)
+    }
+}
+
+fn printed(process: &mut Node, fits: impl Fn(&Value) -> bool) -> Value {
+    let lines = BufReader::new(process.0.stdout.take().unwrap()).lines();
+    let found = lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap()).find(fits);
+    found.unwrap_or_else(|| panic!("{:?}", std::io::read_to_string(process.0.stderr.take().unwrap())))
+}
+
+/// The last person mines a block, and all others get it.
+fn agree_on_a_new_block(people: &[Person]) {
+    let miner = people.last().unwrap();
+    assert_eq!(miner.run(&format!("mine --to {SHOP} --blocks 1")).code, 0);
+    let tip = miner.until_status(|_| true)["head"]["hash"].clone();
+    for person in people {
+        person.until_status(|status| status["head"]["hash"] == tip);
+    }
+}
+
+/// Returns how long the survivors have needed for a common new tip.
+fn outlive_the_founder(count: usize) -> Duration {
+    let founder = Person::new();
+    let (first, invitation) = founder.found();
+    let people: Vec<Person> = (0..count).map(|_| Person::new()).collect();
+    let join_all =
+        || -> Vec<Node> { people.iter().map(|person| person.join(&invitation, "joined").0).collect() };
+    let mut nodes = join_all();
+    for person in &people {
+        let genesis = person.until_status(|_| true)["genesis_hash"].as_str().unwrap().to_owned();
+        let folder = person.home.folder().join("networks").join(&genesis[2..10]);
+        let stored = || synod_node::discovery::read_book(&folder, genesis.parse().unwrap()).reachable();
+        person.until_status(|_| stored().len() >= count.min(4));
+    }
+    drop(first);
+    nodes.drain(..count / 3);
+    let killed = Instant::now();
+    agree_on_a_new_block(&people[count / 3..]);
+    let needed = killed.elapsed();
+    drop(nodes);
+    let _nodes = join_all();
+    for person in &people {
+        person.until_status(|status| status["head"]["height"] == 1);
+    }
+    agree_on_a_new_block(&people);
+    needed
+}
+
+#[test]
+fn three_nodes_outlive_their_founder() {
+    outlive_the_founder(3);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+#[allow(clippy::print_stdout)]
+fn thirty_nodes_outlive_their_founder() {
+    let needed = outlive_the_founder(30);
+    println!("one tip after {needed:?}");
+    assert!(needed < Duration::from_secs(30));
+}
+
+#[test]
+fn a_closed_network_gives_nothing_until_the_printed_commands_are_run() {
+    let (founder, guest) = (Person::new(), Person::new());
+    let [a, b, c, rpc, other_rpc] = [(); 5].map(|()| synod_node::ports::unused().unwrap());
+    founder.run("wallet new alice").json();
+    founder
+        .run(&format!(
+            "init . --ordering paxos --closed --alloc alice=9 --node a={a} --node b={b} --node c={c}"
+        ))
+        .json();
+    let invitation = founder.home.run(&words("invite --config a/node.toml")).stdout;
+    let _members = [("a", rpc), ("b", other_rpc)].map(|(name, rpc)| {
+        let listen = format!("--rpc-listen {rpc} --web-listen 127.0.0.1:0");
+        Node(
+            founder
+                .home
+                .start(&words(&format!("node --config {name}/node.toml --log-file {name}/log {listen}"))),
+        )
+    });
+    until(&founder.home, &words(&format!("chain status --rpc {rpc} --json")), |status| {
+        status["ready"] == true
+    });
+    assert_eq!(guest.run(&format!("init mine --invitation {invitation}")).error_code(1), "closed_network");
+    guest.run("init other --difficulty 2").json();
+    let wrong = guest.run(&format!("init mine --invitation {invitation} --genesis other/genesis.json"));
+    assert_eq!(wrong.error_code(6), "wrong_network");
+
+    std::fs::copy(founder.home.folder().join("genesis.json"), guest.home.folder().join("copy")).unwrap();
+    let (node, refused) = guest.join(&format!("{invitation} --genesis copy"), "refused");
+    let allow = refused["message"]
+        .as_str()
+        .unwrap()
+        .split_once("synod ")
+        .unwrap()
+        .1
+        .replace("FOLDER", "a --member b");
+    founder.run(&format!("{allow} --rpc {rpc} --member-password-file password")).json();
+    founder.run(&format!("validator submit change.json --from alice --yes --rpc {rpc}")).json();
+    let status = guest.until_status(|status| status["peers"] == 2);
+    assert_eq!(status["reach"]["reachable_peers"], Value::Null);
+    assert_eq!(node.end(), 0);
+
+    let other = format!(r#"{{"chain_id":1,"genesis_hash":"0x{:064}","testnet":true}}"#, 1);
+    std::fs::write(guest.home.folder().join("wallet/network.json"), other).unwrap();
+    let (_node, joined) = guest.join(&invitation, "joined");
+    let switch = format!("{} --json", joined["switch_wallet"].as_str().unwrap());
+    until(&guest.home, &words(&switch)[1..], |_| true);
+    guest.run(&format!("wallet balance {SHOP}")).json();
+}
+
+#[test]
+fn a_test_network_in_front_logs_there_and_ends_with_its_command() {
+    let (home, ports) = (Home::new(), support::port_flags());
+    let flags = words("--foreground --ordering paxos --nodes 1 --no-sync --json");
+    let mut front = Node(home.start(&support::net::up(&flags, &ports)));
+    printed(&mut front, |line| line["line"].as_str().is_some_and(|line| line.contains("the node is up")));
+    assert_eq!(home.run(&words("testnet up --listen 0.0.0.0 --json")).error_code(1), "other_options");
+    assert_eq!(front.end(), 0);
+    assert!(!synod_node::home::is_locked(&home.folder().join("testnet/node0")));
+}

@@ -1,0 +1,23 @@
+//! A feeler is a connection that ends once the peer has proved its key.
+//!
+//! It has a key of its own. The peer may be connected to this node already, and would take a second connection under the
+//! same name for a restart.
+
+use libp2p::core::transport::{DialOpts, PortUse};
+use libp2p::core::{Endpoint, upgrade};
+use libp2p::{Transport, identity, noise, tcp};
+
+use super::book::Address;
+use crate::multiplexer::Multiplexer;
+use crate::name;
+
+/// Whether the peer answers at this address. The caller limits the time.
+pub(super) async fn reaches(address: Address) -> bool {
+    let Ok(noise) = noise::Config::new(&identity::Keypair::generate_ed25519()) else { return false };
+    let tcp = tcp::tokio::Transport::new(tcp::Config::new());
+    let mut transport =
+        tcp.upgrade(upgrade::Version::V1).authenticate(noise).multiplex(Multiplexer::new()).boxed();
+    let options = DialOpts { role: Endpoint::Dialer, port_use: PortUse::New };
+    let Ok(dial) = transport.dial(name::multiaddr(address.socket), options) else { return false };
+    dial.await.is_ok_and(|(peer, _)| peer == address.name.peer_id())
+}

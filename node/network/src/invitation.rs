@@ -1,0 +1,137 @@
+//! An invitation: a genesis hash and a few peers, as one word of letters and digits.
+//!
+//! After `synod1` comes base58 of the hash, the peers and a checksum. A peer is its name and its multiaddress, with two bytes
+//! of length before the latter.
+
+use std::fmt;
+use std::str::FromStr;
+
+use alloy_primitives::B256;
+use libp2p::Multiaddr;
+use synod_types::hash::sha256;
+
+use crate::{Endpoint, PeerAddress, PeerName, Scope};
+
+const PREFIX: &str = "synod1";
+const CHECKSUM: usize = 4;
+/// Room for four of the longest host names.
+const LENGTH_LIMIT: usize = 2_000;
+
+/// All that a newcomer needs to find a network. It holds no secret.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Invitation {
+    /// The network's genesis hash.
+    pub genesis: B256,
+    /// One to [`Invitation::PEERS`] addresses, the inviter's first.
+    pub peers: Vec<PeerAddress>,
+}
+
+/// Why a text is refused as an invitation.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum InvitationError {
+    /// It is something else.
+    #[error("an invitation is one word that begins with {PREFIX}; `synod invite` prints it")]
+    NotAnInvitation,
+    /// Its checksum or its content is wrong.
+    #[error("the invitation is cut short or mistyped; copy the whole word again")]
+    Damaged,
+    /// It names a link-local, multicast or reserved address, or port 0.
+    #[error("the invitation names {0}, where no peer can be; ask for another one")]
+    Address(Endpoint),
+}
+
+impl Invitation {
+    /// The most peers.
+    pub const PEERS: usize = 4;
+
+    fn decode(text: &str) -> Option<Self> {
+        let bytes = (text.len() <= LENGTH_LIMIT).then(|| bs58::decode(text).into_vec())?.ok()?;
+        let (body, checksum) = bytes.split_last_chunk::<CHECKSUM>()?;
+        let (genesis, mut rest) =
+            body.split_first_chunk::<32>().filter(|_| sha256(&[body]).starts_with(checksum))?;
+        let mut peers = Vec::new();
+        while !rest.is_empty() {
+            let name = PeerName::from_bytes(rest.split_off(..32)?.try_into().ok()?);
+            let length = u16::from_be_bytes(rest.split_off(..2)?.try_into().ok()?);
+            let address = Multiaddr::try_from(rest.split_off(..usize::from(length))?.to_vec()).ok()?;
+            peers.push(PeerAddress::new(name, Endpoint::of(&address)?));
+        }
+        (1..=Self::PEERS).contains(&peers.len()).then(|| Self { genesis: genesis.into(), peers })
+    }
+}
+
+impl fmt::Display for Invitation {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut bytes = self.genesis.to_vec();
+        for peer in &self.peers {
+            let address = peer.endpoint.multiaddr().to_vec();
+            bytes.extend(peer.name.as_bytes());
+            bytes.extend((address.len() as u16).to_be_bytes());
+            bytes.extend(address);
+        }
+        let checksum = sha256(&[&bytes]);
+        bytes.extend(&checksum[..CHECKSUM]);
+        write!(formatter, "{PREFIX}{}", bs58::encode(bytes).into_string())
+    }
+}
+
+impl FromStr for Invitation {
+    type Err = InvitationError;
+
+    fn from_str(text: &str) -> Result<Self, InvitationError> {
+        // Chats add quotes, full stops and line breaks, and may capitalise the first letter.
+        let word: String = text.chars().filter(char::is_ascii_alphanumeric).collect();
+        let parts =
+            word.split_at_checked(PREFIX.len()).filter(|(prefix, _)| prefix.eq_ignore_ascii_case(PREFIX));
+        let (_, rest) = parts.ok_or(InvitationError::NotAnInvitation)?;
+        let invitation = Self::decode(rest).ok_or(InvitationError::Damaged)?;
+        match invitation.peers.iter().find(|peer| peer.endpoint.scope().is_none()) {
+            Some(peer) => Err(InvitationError::Address(peer.endpoint.clone())),
+            None => Ok(invitation),
+        }
+    }
+}
+
+impl Endpoint {
+    /// From where it can be reached; `None` if no peer can be there. A host name is judged by its ending.
+    pub fn scope(&self) -> Option<Scope> {
+        let scope = match self.host_name().map(|name| name.trim_end_matches('.')) {
+            None => Scope::of(self.socket()?.ip())?,
+            Some("localhost") => Scope::Loopback,
+            Some(name) => match name.rsplit_once('.') {
+                None | Some((_, "local" | "lan" | "internal" | "arpa")) => Scope::Private,
+                Some(_) => Scope::Public,
+            },
+        };
+        (self.port() != 0).then_some(scope)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn invitation(addresses: &[&str]) -> Invitation {
+        let peer = |text: &&str| PeerAddress {
+            name: PeerName::from_bytes([7; 32]),
+            endpoint: text.parse().unwrap(),
+        };
+        Invitation { genesis: B256::repeat_byte(1), peers: addresses.iter().map(peer).collect() }
+    }
+
+    #[test]
+    fn an_invitation_survives_a_chat_and_no_damage_goes_unnoticed() {
+        let sent = invitation(&["192.0.2.1:30300", "[2001:db8::1]:1", "paris.example:2"]);
+        let word = sent.to_string();
+        assert_eq!(format!("“S{}\n\u{200b}{}”.", &word[1..70], &word[70..]).parse(), Ok(sent));
+        for at in PREFIX.len()..word.len() {
+            let other = if word[at..].starts_with('x') { "y" } else { "x" };
+            for damaged in [&word[..at], &[&word[..at], other, &word[at + 1..]].concat()] {
+                assert_eq!(damaged.parse::<Invitation>(), Err(InvitationError::Damaged));
+            }
+        }
+        for refused in [&[][..], &["192.0.2.1:1"; 5], &["169.254.1.1:1"], &["paris.example:0"]] {
+            assert!(invitation(refused).to_string().parse::<Invitation>().is_err(), "{refused:?}");
+        }
+    }
+}

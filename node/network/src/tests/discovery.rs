@@ -1,0 +1,56 @@
+//! Peer exchange, and the genesis for newcomers.
+
+use synod_types::Height;
+
+use super::*;
+
+async fn node(seed: u8, peers: Vec<PeerAddress>, learns: bool) -> (Node, watch::Receiver<Vec<u8>>) {
+    let (node, (stored, book)) = (launch(configuration(seed, peers)).await, watch::channel(Vec::new()));
+    node.network.allow_discovery(learns);
+    tokio::spawn(node.network.clone().discover(AddressBook::default(), Vec::new(), stored));
+    (node, book)
+}
+
+#[tokio::test]
+async fn peers_of_one_node_meet_as_strangers_and_one_that_does_not_learn_is_left_out() {
+    let (founder, mut stored) = node(1, Vec::new(), true).await;
+    let (mut apart, _) = node(2, founder.network.addresses(), false).await;
+    apart.connected_to(1).await;
+    let (mut one, _) = node(3, founder.network.addresses(), true).await;
+    let (other, _) = node(4, founder.network.addresses(), true).await;
+    one.connected_to(2).await;
+    assert!(one.network.peers().iter().all(|peer| peer.trusted == (peer.name == founder.network.name())));
+    let mut both = [one.network.addresses(), other.network.addresses()].concat();
+    both.sort();
+    let has_both = |bytes: &Vec<u8>| {
+        AddressBook::from_bytes(bytes, GENESIS).is_some_and(|book| book.reachable() == both)
+    };
+    timeout(BOUND, stored.wait_for(has_both)).await.unwrap().unwrap();
+    assert_eq!((apart.network.peers().len(), apart.network.reached_from()), (1, None));
+    assert_eq!(one.network.reached_from(), Some(Scope::Loopback));
+
+    // A closed network tells no addresses, even to a listed node.
+    let list = Allowlist { nodes: [one.network.name()].into(), ..Allowlist::default() };
+    founder.network.admit(synod_types::Epoch(1), Some(list));
+    assert!(one.network.request_about(founder.network.name(), Subject::Peers, Bytes::new()).await.is_err());
+}
+
+#[tokio::test]
+async fn a_long_genesis_arrives_whole_and_a_wrong_or_endless_one_is_refused() {
+    let (file, network) =
+        (tempfile::NamedTempFile::new().unwrap(), launch(configuration(1, Vec::new())).await);
+    let content: Vec<u8> = (0..131_072_u32).flat_map(u32::to_be_bytes).collect();
+    std::fs::write(&file, &content).unwrap();
+    tokio::spawn(network.network.clone().serve_genesis(file.path().to_owned(), || Height(7)));
+    let invitation = Invitation { genesis: GENESIS, peers: network.network.addresses() };
+    let fetch = |seed, limit, is_right: bool| {
+        invitation.fetch_genesis(NetworkKey::from_bytes([seed; 32]), limit, move |file| {
+            is_right.then(|| file.to_vec())
+        })
+    };
+    assert!(fetch(2, content.len(), true).await.unwrap() == (content.clone(), Height(7)));
+    for refused in [fetch(3, content.len(), false).await, fetch(4, 1_000, true).await] {
+        let Err(FetchError::Peers(problems)) = refused else { panic!("the file was taken") };
+        assert_eq!(problems[&network.network.name()], PeerProblem::OtherGenesis);
+    }
+}

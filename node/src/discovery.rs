@@ -1,0 +1,69 @@
+//! The node's part of peer exchange: the address book's file, and the figures for the status.
+
+use std::path::Path;
+
+use synod_types::{B256, Genesis};
+use tokio::sync::watch;
+
+use crate::config::{Config, P2pConfig};
+use crate::files;
+use crate::network::{AddressBook, Network, Scope};
+use crate::rpc::types::{ReachView, ReachedFrom};
+
+/// The address book's file in a node's folder.
+pub const BOOK_FILE: &str = "peers.dat";
+
+/// Reads a node's address book. A missing or damaged file is an empty book.
+pub fn read_book(folder: &Path, genesis: B256) -> AddressBook {
+    let path = folder.join(BOOK_FILE);
+    let bytes = files::read_bytes(&path, AddressBook::LIMIT).ok();
+    let book = bytes.and_then(|bytes| AddressBook::from_bytes(&bytes, genesis));
+    if book.is_none() && path.exists() {
+        tracing::warn!("{BOOK_FILE} is damaged: the node learns the addresses again from its peers");
+    }
+    book.unwrap_or_default()
+}
+
+/// The task that exchanges addresses and stores the book; `None` if the settings forbid that.
+pub(crate) fn task(
+    config: &Config,
+    genesis: &Genesis,
+    network: &Network,
+) -> Option<impl Future<Output = ()> + use<>> {
+    if !config.p2p.learn || config.p2p.attack.is_some() {
+        return None;
+    }
+    // Under a committee, the task for members' contacts allows it while this node is a follower.
+    if !genesis.ordering.has_committee() {
+        network.allow_discovery(true);
+    }
+    let (stored, mut changes) = watch::channel(Vec::new());
+    let (book, path) = (read_book(&config.folder, genesis.hash()), config.folder.join(BOOK_FILE));
+    let discovering = network.clone().discover(book, config.p2p.announced(), stored);
+    let storing = async move {
+        while changes.changed().await.is_ok() {
+            let (path, bytes) = (path.clone(), changes.borrow_and_update().clone());
+            let written = tokio::task::spawn_blocking(move || synod_files::write::replace(&path, &bytes));
+            if let Ok(Err(error)) = written.await {
+                tracing::warn!(%error, "{BOOK_FILE} was not written: the node tries again at the next change");
+            }
+        }
+    };
+    Some(async {
+        tokio::join!(discovering, storing);
+    })
+}
+
+pub(crate) fn reach(config: &P2pConfig, network: &Network) -> ReachView {
+    ReachView {
+        listen: network.listening().to_vec(),
+        announce: config.announce.clone(),
+        reached_from: network.reached_from().map(|scope| match scope {
+            Scope::Loopback => ReachedFrom::Loopback,
+            Scope::Private => ReachedFrom::Private,
+            Scope::Public => ReachedFrom::Public,
+        }),
+        reachable_peers: network.reachable_peers(),
+        outbound_peers: network.peers().iter().filter(|peer| peer.outbound).count(),
+    }
+}

@@ -1,0 +1,48 @@
+// An account's mining rewards: their sum, and when the immature ones can be spent.
+
+import { facts, make, refill } from "./dom.js";
+import { exact, grouped } from "./format.js";
+import { chain, node } from "./live.js";
+import { money } from "./names.js";
+import { inTurns } from "./turns.js";
+
+/** How many of the account's newest items are summed. */
+const ITEMS = 1000;
+const PAUSE_MS = 5000;
+
+/** An element that follows the chain. It is empty for an account without rewards. */
+export function earnings(address, signal) {
+  const element = make("div");
+  if (chain.status.ordering !== "pow") return element;
+  const update = inTurns(async () => {
+    if (signal.aborted) return;
+    const page = await node.call("synod_history", address, null, ITEMS, "balance");
+    const { immature } = await node.call("synod_account", address, page.height);
+    const found = rows(page, immature).filter(Boolean);
+    refill(element, ...(found.length > 0 ? [facts(found)] : []));
+    await new Promise((done) => setTimeout(done, PAUSE_MS));
+  });
+  chain.addEventListener("blocks", update, { signal });
+  update();
+  return element;
+}
+
+function rows({ items, height, next_cursor: more, base_height: base }, immature) {
+  const [depth, spacing] = [chain.status.facts.settled_depth, chain.status.facts.spacing_seconds].map(Number);
+  const after = more ? items.at(-1).height : base;
+  const rewards = items.filter((item) => item.height > after && ["reward", "tips"].includes(item.kind));
+  const sum = rewards.reduce((all, { value }) => all + BigInt(value), 0n);
+  const due = rewards.map((item) => item.height + depth).filter((block) => block > height);
+  const at = (block) => `block ${grouped(block)} (in about ${duration((block - height) * spacing)})`;
+  const [first, last] = [due.at(-1), due[0] ?? after + depth];
+  return [
+    sum > 0n && [after > 0 ? `Earned after block ${grouped(after)}` : "Earned by mining", money(String(sum), exact)],
+    immature !== "0" && ["Immature rewards", money(immature, exact)],
+    immature !== "0" && ["Can be spent", `${first < last ? `in part by ${at(first)}, in full ` : ""}by ${at(last)}`],
+  ];
+}
+
+function duration(seconds) {
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`;
+}
