@@ -342,7 +342,9 @@ impl Delivery<'_> {
                     Some(Fate::Void) => {}
                     Some(fate) => return Ok(fate),
                     None => {
-                        return Err(outcome_unknown(record.id, Height(0)).at("an earlier payment comes first"));
+                        return Err(
+                            outcome_unknown(record.id, Height(0)).at("an earlier payment comes first")
+                        );
                     }
                 }
                 let why = shown(&refusal.message);
