@@ -85,6 +85,13 @@ fn a_payment_is_final_at_once_and_its_proof_needs_no_node() {
     assert!(refused(&|_| (), &trust).contains("signature of member"));
 }
 
+#[track_caller]
+fn assert_payment_waits(net: &Net) {
+    let stuck =
+        net.error(&["wallet", "send", "--from", "dev0", "--to", "dev5", "1", "--yes", "--timeout", "2"]);
+    assert_eq!(stuck["exit"], 5, "{stuck}");
+}
+
 #[test]
 fn a_committee_goes_on_without_its_primary_and_takes_back_whoever_was_away() {
     let net = committee();
@@ -93,20 +100,7 @@ fn a_committee_goes_on_without_its_primary_and_takes_back_whoever_was_away() {
     pay(&net, 2, "1");
     net.json(&["testnet", "stop", "1", "--kill"]);
     // Two of four decide nothing, and nothing is lost by that.
-    let stuck = net.synod(&[
-        "wallet",
-        "send",
-        "--from",
-        "dev0",
-        "--to",
-        "dev5",
-        "1",
-        "--yes",
-        "--json",
-        "--timeout",
-        "2",
-    ]);
-    assert_eq!(stuck.status.code(), Some(5), "{stuck:?}");
+    assert_payment_waits(&net);
     net.json(&["testnet", "start", "0"]);
     net.until("the payment that waited", || net.head(0).0 >= 3);
     // More blocks than others keep decisions of: whoever was away fetches them up to a certificate.
@@ -157,20 +151,7 @@ fn a_member_that_lost_its_memory_follows_and_does_not_vote() {
     assert_eq!((votes(0), votes(3)), (json!("true"), json!("false")));
     // It does not count: with another one stopped there is no quorum.
     net.json(&["testnet", "stop", "2"]);
-    let stuck = net.synod(&[
-        "wallet",
-        "send",
-        "--from",
-        "dev0",
-        "--to",
-        "dev5",
-        "1",
-        "--yes",
-        "--json",
-        "--timeout",
-        "2",
-    ]);
-    assert_eq!(stuck.status.code(), Some(5), "{stuck:?}");
+    assert_payment_waits(&net);
     // Nor does it begin a memory of its own by being started again.
     net.json(&["testnet", "stop", "3"]);
     net.json(&["testnet", "start", "3"]);

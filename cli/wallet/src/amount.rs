@@ -1,6 +1,7 @@
 //! Amounts as people write them: in the units of the coin or of a token, and with points that may separate thousands.
 
 use synod_types::U256;
+pub use synod_types::amount::format_decimal as decimal;
 use synod_types::amount::{GWEI_DECIMALS, SYN_DECIMALS};
 
 use crate::text::in_quotes;
@@ -74,13 +75,6 @@ pub fn scaled(whole: &str, fraction: &str, places: usize) -> Result<U256, String
     }
     let digits = format!("0{whole}{fraction:0<places$}");
     U256::from_str_radix(&digits, 10).map_err(|_| "is more than an account can hold".to_owned())
-}
-
-/// `amount` divided by 10^`places`, exactly and without trailing zeros: `12.5`.
-pub fn decimal(amount: impl std::fmt::Display, places: usize) -> String {
-    let digits = format!("{:0>width$}", amount.to_string(), width = places + 1);
-    let (whole, fraction) = digits.split_at(digits.len() - places);
-    format!("{whole}.{fraction}").trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
 /// Joins each number with the unit in the next word: `1 SYN`. `is_amount` gets the words up to the number, and may forbid it.

@@ -70,7 +70,7 @@ impl Home {
     }
 
     /// The folder for the nodes that `synod join` makes.
-    pub(crate) fn networks(&self) -> PathBuf {
+    pub fn networks(&self) -> PathBuf {
         self.0.join("networks")
     }
 

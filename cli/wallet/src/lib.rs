@@ -98,13 +98,10 @@ pub use synod_types::{Address, B256, Height, TransactionId, U256};
 
 pub use self::wallet::{Key, Receipt, Wallet};
 
-/// The text of an official vector file. Without the vectors: `None`, and a line on stderr.
+/// The text of an official vector file.
 #[cfg(test)]
-fn vectors(file: &str) -> Option<String> {
-    let Some(folder) = std::env::var_os("SYNOD_VECTORS") else {
-        eprintln!("skipped: SYNOD_VECTORS is not set, so {file} was not read");
-        return None;
-    };
+fn vectors(file: &str) -> String {
+    let folder = std::env::var_os("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
     let path = std::path::Path::new(&folder).join("wallet").join(file);
-    Some(std::fs::read_to_string(path).expect("the vectors are readable"))
+    std::fs::read_to_string(path).expect("the vectors are readable")
 }

@@ -173,8 +173,9 @@ mod tests {
 
     /// The reference implementation's vectors: entropy, words, and the seed under the passphrase "TREZOR".
     #[test]
+    #[ignore = "needs SYNOD_VECTORS"]
     fn the_official_vectors() {
-        let Some(text) = crate::vectors("bip39_trezor_vectors.json") else { return };
+        let text = crate::vectors("bip39_trezor_vectors.json");
         let vectors: serde_json::Value = serde_json::from_str(&text).unwrap();
         let cases = vectors["english"].as_array().unwrap();
         for case in cases {
@@ -191,8 +192,9 @@ mod tests {
     }
 
     #[test]
-    fn the_word_list_is_the_published_one() {
-        let Some(text) = crate::vectors("bip39_english.txt") else { return };
+    #[ignore = "needs SYNOD_VECTORS"]
+    fn the_word_list_is_the_published_one_in_official_vectors() {
+        let text = crate::vectors("bip39_english.txt");
         assert!(text.lines().eq(Language::English.word_list().iter().copied()));
     }
 

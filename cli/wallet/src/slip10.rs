@@ -65,8 +65,9 @@ mod tests {
 
     /// Every ed25519 vector of the specification: the path in its heading, the private and public keys below.
     #[test]
+    #[ignore = "needs SYNOD_VECTORS"]
     fn the_official_vectors() {
-        let Some(text) = crate::vectors("slip-0010.md") else { return };
+        let text = crate::vectors("slip-0010.md");
         let mut checked = 0;
         for part in text
             .split("### Test vector ")

@@ -194,11 +194,10 @@ mod tests {
     }
 
     #[test]
-    fn the_official_keystores_open_with_their_passwords() {
-        let Some(folder) = std::env::var_os("SYNOD_VECTORS") else {
-            eprintln!("skipped: SYNOD_VECTORS is not set, so basic_tests.json was not read");
-            return;
-        };
+    #[ignore = "needs SYNOD_VECTORS"]
+    fn the_official_keystores_open_with_their_passwords_in_official_vectors() {
+        let folder =
+            std::env::var_os("SYNOD_VECTORS").expect("SYNOD_VECTORS names the folder of the vectors");
         let path = std::path::Path::new(&folder).join("ethereum/KeyStoreTests/basic_tests.json");
         let cases: serde_json::Value = serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap();
         let mut opened = 0;

@@ -1,10 +1,6 @@
 //! Names of 0.3.0.
 
-#![allow(
-    missing_docs,
-    clippy::missing_errors_doc,
-    reason = "each note names the replacement, which has the documentation"
-)]
+#![allow(missing_docs, reason = "each note names the replacement, which has the documentation")]
 
 use std::sync::Arc;
 

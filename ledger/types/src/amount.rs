@@ -75,8 +75,10 @@ pub fn format_gwei(wei: U256) -> String {
     format_decimal(wei, GWEI_DECIMALS)
 }
 
-fn format_decimal(wei: U256, places: usize) -> String {
-    let digits = format!("{wei:0>width$}", wei = wei.to_string(), width = places + 1);
+/// `amount` divided by 10^`places`, exactly and without trailing zeros: `12.5`.
+#[doc(hidden)]
+pub fn format_decimal(amount: impl std::fmt::Display, places: usize) -> String {
+    let digits = format!("{:0>width$}", amount.to_string(), width = places + 1);
     let (whole, fraction) = digits.split_at(digits.len() - places);
     let fraction = fraction.trim_end_matches('0');
     if fraction.is_empty() { whole.to_owned() } else { format!("{whole}.{fraction}") }

@@ -12,12 +12,12 @@ use synod_node::network::PeerName;
 use synod_types::address::format_address;
 use synod_types::genesis::Ordering;
 use synod_types::{B256, Genesis, Height};
+use synod_wallet::text::bar;
 
 use crate::client::Node;
 use crate::commands::init::{allow_command, nodes::CONFIG_FILE};
 use crate::commands::node::local_url;
 use crate::output::{Output, count, shell_word};
-use crate::progress::bar;
 use crate::wallet::draft::Wei;
 
 /// How many of the first balances are shown.

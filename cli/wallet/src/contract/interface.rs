@@ -370,8 +370,9 @@ mod tests {
 
     /// ABITests of ethereum/tests; their byte strings are written as text there, and as hex here.
     #[test]
+    #[ignore = "needs SYNOD_VECTORS"]
     fn the_official_vectors() {
-        let Some(text) = crate::vectors("../ethereum/ABITests/basic_abi_tests.json") else { return };
+        let text = crate::vectors("../ethereum/ABITests/basic_abi_tests.json");
         let tests: serde_json::Value = serde_json::from_str(&text).unwrap();
         for (name, test) in tests.as_object().unwrap() {
             let types: Vec<&str> =
