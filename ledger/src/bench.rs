@@ -202,9 +202,6 @@ pub enum BenchError {
 
 /// Measures blocks of transfers in an empty folder. First it makes the accounts by sending them money, then
 /// it runs the measured blocks, then it closes the ledger and opens it again.
-///
-/// # Errors
-/// [`BenchError`].
 pub fn apply(folder: &Path, load: ApplyLoad) -> Result<ApplyFigures, BenchError> {
     std::fs::create_dir_all(folder.join("blocks"))?;
     let mut crowd = Crowd::new(load.accounts);

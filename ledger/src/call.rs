@@ -141,9 +141,6 @@ impl<H: BlockHistory> Reader<H> {
     }
 
     /// Finds the gas that a call needs at a block.
-    ///
-    /// # Errors
-    /// [`CallError`].
     pub fn estimate<'a>(
         &self,
         at: Height,
@@ -179,9 +176,6 @@ impl<H: BlockHistory> Reader<H> {
 
     /// Executes a transaction of the chain again, as it ran in its block, with a tracer. `None` when it is
     /// unknown.
-    ///
-    /// # Errors
-    /// [`CallError`].
     pub fn trace<T: Tracer>(
         &self,
         id: &TransactionId,
@@ -220,9 +214,6 @@ impl<H: BlockHistory> Reader<H> {
 
     /// Executes all transactions of a block again, each with a tracer from `tracer`, and gives the results to `each`. It
     /// stops when `each` returns false. The block may be the next one.
-    ///
-    /// # Errors
-    /// [`CallError`].
     pub fn trace_block<T: Tracer>(
         &self,
         body: &synod_types::Block,
@@ -259,9 +250,6 @@ impl<H: BlockHistory> Reader<H> {
     }
 
     /// Shows the state after a block, and the block's data.
-    ///
-    /// # Errors
-    /// [`CallError`].
     pub fn inspect<A>(
         &self,
         at: Height,
@@ -275,9 +263,6 @@ impl<H: BlockHistory> Reader<H> {
     }
 
     /// An account's code at a block, with its hash. `None` for an account without code.
-    ///
-    /// # Errors
-    /// [`NoState`].
     pub fn code(
         &self,
         at: Height,
@@ -291,9 +276,6 @@ impl<H: BlockHistory> Reader<H> {
     }
 
     /// A storage slot at a block.
-    ///
-    /// # Errors
-    /// [`NoState`].
     pub fn slot(&self, at: Height, address: &synod_types::Address, slot: &B256) -> Result<At<U256>, NoState> {
         let (block, _) = self.block_and_below(at)?;
         let answer = block.view.slot(address, slot);

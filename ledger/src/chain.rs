@@ -285,9 +285,6 @@ impl<H: BlockHistory> Ledger<H> {
     }
 
     /// Removes every block above `to`, and returns them.
-    ///
-    /// # Errors
-    /// [`RewindError`].
     pub fn rewind(&mut self, to: &BlockHash) -> Result<Rewound, RewindError<H::Error>> {
         let is_pruned = self.index.as_ref().is_some_and(|index| index.base() > Height(0));
         let unknown = if is_pruned { RewindError::BelowKept } else { RewindError::NotOnChain(*to) };

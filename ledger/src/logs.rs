@@ -171,9 +171,6 @@ pub fn each_matching<'a>(
 impl<H: BlockHistory> Reader<H> {
     /// The events that match `filter`, from a place up to a height (at most the head's). There are at most
     /// `limit`.
-    ///
-    /// # Errors
-    /// [`LogsError`].
     pub fn logs(
         &self,
         filter: &LogFilter,

@@ -71,9 +71,6 @@ impl<H: BlockHistory> Reader<H> {
     }
 
     /// Finds the gas that a call needs in the next block.
-    ///
-    /// # Errors
-    /// [`CallError`].
     pub fn estimate_next<'a>(
         &self,
         next: &Next,
@@ -85,9 +82,6 @@ impl<H: BlockHistory> Reader<H> {
     }
 
     /// Shows the state after the transactions of `next`, and the next block's data. The answer names the tip.
-    ///
-    /// # Errors
-    /// [`CallError`].
     pub fn inspect_next<A>(
         &self,
         next: &Next,

@@ -102,9 +102,6 @@ impl Attack {
     }
 
     /// Checks that a node with these settings may attack.
-    ///
-    /// # Errors
-    /// [`AttackRefused`].
     pub fn check(config: &Config, genesis: &Genesis) -> Result<(), AttackRefused> {
         if !genesis.testnet {
             return Err(AttackRefused::NoTestNetwork);

@@ -135,17 +135,11 @@ impl Home {
 }
 
 /// Reads and checks the genesis file in a node's folder.
-///
-/// # Errors
-/// [`HomeError`].
 pub fn read_genesis(folder: &Path) -> Result<Genesis, HomeError> {
     read_genesis_file(&folder.join(GENESIS_FILE))
 }
 
 /// Reads and checks a genesis file.
-///
-/// # Errors
-/// [`HomeError`].
 pub fn read_genesis_file(path: &Path) -> Result<Genesis, HomeError> {
     let text = files::read_text(path, GENESIS_LIMIT).map_err(|error| match error {
         FileError::Read { path, source } => HomeError::File { path, source },

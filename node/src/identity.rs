@@ -84,9 +84,6 @@ pub fn needs_password(folder: &Path) -> Result<bool, IdentityError> {
 }
 
 /// Checks, without a password, that the node may run with the key in `folder`.
-///
-/// # Errors
-/// [`IdentityError`].
 pub fn check(folder: &Path, testnet: bool) -> Result<(), IdentityError> {
     let path = folder.join(NODE_KEY_FILE);
     match read(&path)? {
@@ -119,9 +116,6 @@ pub fn open(
 }
 
 /// The key that signs this node's votes. A folder without one belongs to a follower.
-///
-/// # Errors
-/// [`IdentityError`].
 pub fn open_validator(
     folder: &Path,
     testnet: bool,
@@ -131,9 +125,6 @@ pub fn open_validator(
 }
 
 /// The key that is to replace it, if there is one.
-///
-/// # Errors
-/// [`IdentityError`].
 pub fn open_next_validator(
     folder: &Path,
     testnet: bool,
@@ -143,9 +134,6 @@ pub fn open_next_validator(
 }
 
 /// The address of the key in a file, which needs no password. `None` if there is no such file.
-///
-/// # Errors
-/// [`IdentityError`].
 #[doc(hidden)]
 pub fn address_in(path: &Path) -> Result<Option<Address>, IdentityError> {
     Ok(read(path)?.map(|stored| match stored {

@@ -26,9 +26,6 @@ fn known() -> MutexGuard<'static, Option<Known>> {
 }
 
 /// As [`read_genesis`]. A large genesis comes without its entries: see [`Genesis::whole`].
-///
-/// # Errors
-/// [`HomeError`].
 pub fn read(folder: &Path) -> Result<Genesis, HomeError> {
     let path = folder.join(GENESIS_FILE);
     let is_large = path

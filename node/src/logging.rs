@@ -50,9 +50,6 @@ pub enum LoggingError {
 }
 
 /// Sends the process's log lines to `file`, or to standard error without one.
-///
-/// # Errors
-/// [`LoggingError`].
 pub fn start(config: &LogConfig, file: Option<&Path>) -> Result<(), LoggingError> {
     let filter = filter(&config.level)?;
     let target: Box<dyn io::Write + Send> = match file {

@@ -180,9 +180,6 @@ fn asked_to_end() -> Result<watch::Receiver<bool>, RunError> {
 
 /// Runs a member that orders opaque bytes, in the same way. It also ends when its standard input closes, so
 /// that it never outlives its parent process.
-///
-/// # Errors
-/// [`RunError`].
 pub fn run_opaque(config: Config, log_file: &Path) -> Result<(), RunError> {
     logging::start(&config.log, Some(log_file))?;
     let reason = runtime()?.block_on(async {

@@ -138,9 +138,6 @@ impl fmt::Debug for Pages {
 
 impl WebServer {
     /// Starts the server in the current tokio runtime, with at most this many connections. It demands no token.
-    ///
-    /// # Errors
-    /// [`WebError`].
     pub async fn start(
         listen: SocketAddr,
         connections: usize,

@@ -80,9 +80,6 @@ pub struct ContractFigures {
 }
 
 /// Measures blocks of token transfers in an empty folder.
-///
-/// # Errors
-/// [`BenchError`].
 pub fn contracts(folder: &Path, load: &ContractLoad) -> Result<ContractFigures, BenchError> {
     std::fs::create_dir_all(folder.join("blocks"))?;
     let mut crowd = Crowd::new(load.holders);

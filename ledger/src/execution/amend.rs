@@ -41,9 +41,6 @@ impl Constitution {
     }
 
     /// The constitution after amendments that hold from the block `since` on.
-    ///
-    /// # Errors
-    /// [`RuleError`].
     pub fn amended(&self, amendments: &[Amendment], since: Height) -> Result<Self, RuleError> {
         let settings =
             self.settings.amended(amendments.iter().filter_map(Amendment::setting), self.testnet)?;

@@ -121,17 +121,11 @@ impl<D: Disk> Snapshots<D> {
     }
 
     /// The proof that its block is final.
-    ///
-    /// # Errors
-    /// [`SnapshotError`].
     pub fn proof(&self, height: Height) -> Result<Vec<u8>, SnapshotError> {
         read(&self.disk, height, &proof_name(height), PROOF_LIMIT)
     }
 
     /// Reads a chunk and checks that its bytes are still those that the manifest names.
-    ///
-    /// # Errors
-    /// [`SnapshotError`].
     pub fn chunk(&self, height: Height, index: u32) -> Result<Vec<u8>, SnapshotError> {
         let named = self.whole().get(&height).map(|manifest| manifest.chunks().get(index as usize).copied());
         let fail = |reason| SnapshotError::Chunk { height, index, reason };
@@ -141,9 +135,6 @@ impl<D: Disk> Snapshots<D> {
     }
 
     /// Loads the whole state. Every chunk is checked against the block's state root.
-    ///
-    /// # Errors
-    /// [`SnapshotError`].
     pub fn load(&self, height: Height) -> Result<State, SnapshotError> {
         let mut loading = Loading::default();
         let system = self.read_all(height, &mut |brought| match brought {
@@ -154,9 +145,6 @@ impl<D: Disk> Snapshots<D> {
     }
 
     /// Reads the whole snapshot from the disk, and checks it against its block's state root.
-    ///
-    /// # Errors
-    /// [`SnapshotError`].
     pub fn verify(&self, height: Height) -> Result<(), SnapshotError> {
         self.read_all(height, &mut drop).map(drop)
     }

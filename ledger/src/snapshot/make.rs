@@ -61,9 +61,6 @@ pub fn make<D: Disk>(
 }
 
 /// As [`make`], from a state that was frozen. It ends with [`MakeError::Stopped`] when `goes_on` says no.
-///
-/// # Errors
-/// [`MakeError`].
 #[doc(hidden)]
 pub fn make_frozen<D: Disk>(
     snapshots: &Snapshots<D>,

@@ -89,9 +89,6 @@ impl Manifest {
 
     /// Reads a manifest of the network of `genesis`. The result is consistent, but the caller must check with
     /// a certificate that its block is on the chain.
-    ///
-    /// # Errors
-    /// [`Untrue`].
     pub fn read(bytes: &[u8], genesis: &Genesis) -> Result<Self, Untrue> {
         let manifest: Self = codec::decode::<_, MANIFEST_LIMIT>(bytes).map_err(|_| Untrue::Malformed)?;
         manifest.check(genesis).map(|()| manifest)

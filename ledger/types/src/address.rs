@@ -45,9 +45,6 @@ pub enum AddressError {
 
 /// Parses an address. If all letters are lower case, or all upper case, there is no checksum and the address
 /// is accepted.
-///
-/// # Errors
-/// [`AddressError`].
 pub fn parse_address(text: &str) -> Result<Address, AddressError> {
     let digits = text.strip_prefix("0x").ok_or(AddressError::Form)?;
     let address: Address = digits.parse().map_err(|_| AddressError::Form)?;

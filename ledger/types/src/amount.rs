@@ -34,9 +34,6 @@ pub enum AmountError {
 }
 
 /// Parses an amount and returns it in wei.
-///
-/// # Errors
-/// [`AmountError`].
 pub fn parse_amount(text: &str) -> Result<U256, AmountError> {
     let trimmed = text.trim();
     let (number, places) = split_unit(trimmed);

@@ -221,9 +221,6 @@ impl Block {
 
     /// Checks that this body belongs to the header (POW-6). A mismatch does not make the header invalid: the
     /// sender of the body is to blame, and another body may match.
-    ///
-    /// # Errors
-    /// [`BodyMismatch`].
     pub fn check_body(&self) -> Result<(), BodyMismatch> {
         if self.commitment.digest() != self.header.commitment {
             return Err(BodyMismatch::Commitment);
@@ -255,9 +252,6 @@ impl Block {
     }
 
     /// Reads canonical bytes, at most [`BLOCK_LIMIT`] of them.
-    ///
-    /// # Errors
-    /// [`DecodeError`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         codec::decode::<Self, BLOCK_LIMIT>(bytes)
     }

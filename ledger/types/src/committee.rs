@@ -208,17 +208,11 @@ impl EpochRecord {
     }
 
     /// Reads canonical bytes, at most [`RECORD_LIMIT`] of them.
-    ///
-    /// # Errors
-    /// [`DecodeError`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         codec::decode::<Self, RECORD_LIMIT>(bytes)
     }
 
     /// Checks the members and returns their quorums.
-    ///
-    /// # Errors
-    /// [`RecordError`].
     pub fn check(&self) -> Result<Quorums, RecordError> {
         let quorums = Quorums::new(self.members.len(), self.model)?;
         let mut names = BTreeSet::new();
@@ -375,9 +369,6 @@ impl CommitteeChange {
 
     /// The next epoch's record after the block at `base`, if the change may follow `current`. This does not
     /// check the approvals.
-    ///
-    /// # Errors
-    /// [`ChangeError`].
     pub fn follow(&self, current: &EpochRecord, base: Height) -> Result<EpochRecord, ChangeError> {
         if self.epoch != current.epoch {
             return Err(ChangeError::OtherEpoch { theirs: self.epoch, ours: current.epoch });
@@ -412,9 +403,6 @@ impl SignedChange {
     }
 
     /// Checks that each approval is valid and by a member of `current`. It does not require a quorum.
-    ///
-    /// # Errors
-    /// [`ChangeError`].
     pub fn check_approvals(&self, current: &EpochRecord, genesis: B256) -> Result<(), ChangeError> {
         let signed = self.change.signed_bytes(genesis);
         let mut least = 0;
@@ -436,9 +424,6 @@ impl SignedChange {
     /// Releases that do not know the ordering write one reason into the receipt of every such change. So an invalid
     /// change with amendments, or to an ordering that the first release lacks, fails with that reason here. Otherwise
     /// anybody could split a network of old and new releases with an unsigned change.
-    ///
-    /// # Errors
-    /// [`ChangeError`].
     pub fn apply(
         &self,
         current: &EpochRecord,

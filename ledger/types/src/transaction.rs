@@ -344,9 +344,6 @@ impl Transaction {
     }
 
     /// Checks everything that does not depend on the state: the chain, the key, the fees and the signature.
-    ///
-    /// # Errors
-    /// [`TransactionError`].
     pub fn verify(self, chain: &Chain) -> Result<VerifiedTransaction, TransactionError> {
         self.check_fields(chain)?;
         let holds = match &self {

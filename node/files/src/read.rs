@@ -86,17 +86,11 @@ pub fn read_bytes(path: &Path, limit: usize) -> Result<Vec<u8>, FileError> {
 }
 
 /// Reads a text of at most `limit` bytes, without a byte order mark and with `\n` at line ends.
-///
-/// # Errors
-/// [`FileError`].
 pub fn read_text(path: &Path, limit: usize) -> Result<String, FileError> {
     text_of(read_bytes(path, limit)?, path)
 }
 
 /// As [`read_text`], but `-` is standard input.
-///
-/// # Errors
-/// [`FileError`].
 pub fn read_input(path: &Path, limit: usize) -> Result<String, FileError> {
     if path.as_os_str() != "-" {
         return read_text(path, limit);
@@ -141,9 +135,6 @@ fn text_of(bytes: Vec<u8>, path: &Path) -> Result<String, FileError> {
 }
 
 /// The text in `bytes`: UTF-8 or UTF-16, with or without a byte order mark, with `\n` at line ends.
-///
-/// # Errors
-/// [`EncodingError`].
 pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
     let text = match bytes {
         [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => return Err(EncodingError::Utf32),
@@ -301,9 +292,6 @@ pub enum HexError {
 }
 
 /// Reads bytes from hex digits: with or without 0x or quotes, on one line or several.
-///
-/// # Errors
-/// [`HexError`].
 pub fn hex(text: &str) -> Result<Vec<u8>, HexError> {
     let text = plain(text);
     let is_around = |character: char| character.is_whitespace() || matches!(character, '"' | '\'');

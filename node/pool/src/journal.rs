@@ -71,9 +71,6 @@ pub struct PoolLog {
 impl PoolLog {
     /// Opens the log of the chain of `genesis`, or creates it, and cuts off an incomplete frame. Without
     /// `sync` nothing is synced, which is for tests and benches.
-    ///
-    /// # Errors
-    /// [`JournalError`].
     pub fn open(path: &Path, genesis: B256, sync: bool) -> Result<(Self, Recovered), JournalError> {
         let mut file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let mut bytes = Vec::new();

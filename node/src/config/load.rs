@@ -60,9 +60,6 @@ impl Config {
     }
 
     /// The same without the check, for callers that apply [`super::Settings`] first.
-    ///
-    /// # Errors
-    /// [`ConfigError`].
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
         // A value that is not UTF-8 is refused as a wrong value instead of being ignored.
         Self::read_with(path, |name| Some(std::env::var_os(name)?.to_string_lossy().into_owned()))

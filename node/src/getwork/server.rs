@@ -114,9 +114,6 @@ impl GetworkServer {
     /// Starts the server in the current tokio runtime. `reward_to` is paid for the work of the configured
     /// user. Extra nonces begin at `first_extra_nonce`, which should be random. `connections` limits the open
     /// connections.
-    ///
-    /// # Errors
-    /// [`GetworkError`].
     pub async fn start<B: Backend>(
         config: &GetworkConfig,
         reward_to: Option<Address>,

@@ -70,9 +70,6 @@ pub struct RpcServer {
 
 impl RpcServer {
     /// Starts the server on the current tokio runtime.
-    ///
-    /// # Errors
-    /// [`ServerError`].
     pub async fn start<B: Backend>(config: RpcConfig, backend: Arc<B>) -> Result<Self, ServerError> {
         Self::serve(config, |limits, stop| methods::register(backend, limits, stop)).await
     }

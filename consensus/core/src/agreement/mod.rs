@@ -171,9 +171,6 @@ mod simulated;
 impl Config {
     /// The configuration of the ordering that the committee's record names, with the usual bounds and payloads
     /// that fit into a block.
-    ///
-    /// # Errors
-    /// [`UnknownOrdering`].
     pub fn new(
         committee: Committee,
         signer: Option<Signer>,
@@ -184,9 +181,6 @@ impl Config {
     }
 
     /// The same, with a node's own limits instead of the usual ones.
-    ///
-    /// # Errors
-    /// [`UnknownOrdering`].
     pub fn with_limits(
         committee: Committee,
         signer: Option<Signer>,
@@ -203,9 +197,6 @@ impl Config {
     }
 
     /// The same, with the caller's bounds.
-    ///
-    /// # Errors
-    /// [`UnknownOrdering`].
     pub fn of(config: committee::Config) -> Result<Self, UnknownOrdering> {
         let ordering = config.committee.record().ordering.clone();
         match ordering.as_str() {

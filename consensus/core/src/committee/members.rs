@@ -50,9 +50,6 @@ impl fmt::Debug for Committee {
 
 impl Committee {
     /// The committee of a record.
-    ///
-    /// # Errors
-    /// [`RecordError`].
     pub fn new(genesis: B256, record: EpochRecord) -> Result<Self, RecordError> {
         let quorums = record.check()?;
         let keys = record.members.iter().map(|member| TabledKey::new(&member.key)).collect();

@@ -36,9 +36,6 @@ pub enum PayloadError {
 
 impl Payload {
     /// The payload of these bytes.
-    ///
-    /// # Errors
-    /// [`PayloadError`].
     pub fn new(bytes: Bytes) -> Result<Self, PayloadError> {
         if bytes.len() > BLOCK_LIMIT {
             return Err(PayloadError::TooLong(bytes.len()));

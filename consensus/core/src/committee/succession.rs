@@ -64,9 +64,6 @@ pub enum SuccessionError {
 
 impl Succession {
     /// The committee that follows `current`.
-    ///
-    /// # Errors
-    /// [`SuccessionError`].
     pub fn follow(&self, current: &Committee) -> Result<Committee, SuccessionError> {
         let epoch = current.epoch();
         self.certificate.verify(current).map_err(|error| SuccessionError::Certificate { epoch, error })?;

@@ -36,9 +36,6 @@ pub enum CompactError {
 
 impl Target {
     /// The target that `bits` name, without a check of the network's limit.
-    ///
-    /// # Errors
-    /// [`CompactError`].
     pub fn from_compact(bits: u32) -> Result<Self, CompactError> {
         let (length, mantissa) = (bits >> 24, bits & 0x007f_ffff);
         if bits & 0x0080_0000 != 0 {
@@ -65,9 +62,6 @@ impl Target {
     }
 
     /// The target that `bits` name, not easier than `limit`.
-    ///
-    /// # Errors
-    /// [`CompactError`].
     pub fn from_compact_within(bits: u32, limit: Self) -> Result<Self, CompactError> {
         let target = Self::from_compact(bits)?;
         if target > limit { Err(CompactError::AboveLimit(bits)) } else { Ok(target) }

@@ -73,9 +73,6 @@ impl Rules {
     }
 
     /// Checks a header's bits and time against its parent's height and time, and the median time up to the parent.
-    ///
-    /// # Errors
-    /// [`HeaderError`].
     pub fn check_child(
         &self,
         header: &Header,

@@ -63,9 +63,6 @@ pub struct EthereumTransaction {
 
 impl EthereumTransaction {
     /// Reads the bytes that a tool sends, and recovers their sender.
-    ///
-    /// # Errors
-    /// [`EthereumError`].
     pub fn from_raw(raw: Bytes) -> Result<Self, EthereumError> {
         let (request, signature) = decode::decode(&raw)?;
         let sender = signature.recover(&request.signing_hash()).ok_or(EthereumError::BadSignature)?;

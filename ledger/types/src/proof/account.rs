@@ -85,9 +85,6 @@ pub enum AccountProofError {
 
 impl AccountProof {
     /// Checks the proof. Returns the hash of the block whose state holds this account.
-    ///
-    /// # Errors
-    /// [`AccountProofError`].
     pub fn verify(&self) -> Result<BlockHash, AccountProofError> {
         if self.commitment.digest() != self.header.commitment {
             return Err(AccountProofError::Commitment);

@@ -103,9 +103,6 @@ impl Proof {
     }
 
     /// Reads canonical bytes, at most [`PROOF_LIMIT`] of them.
-    ///
-    /// # Errors
-    /// [`DecodeError`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         codec::decode::<Self, PROOF_LIMIT>(bytes)
     }

@@ -257,9 +257,6 @@ impl Settings {
     }
 
     /// The values after these changes.
-    ///
-    /// # Errors
-    /// [`RuleError`].
     pub fn amended(
         &self,
         changes: impl IntoIterator<Item = Setting>,

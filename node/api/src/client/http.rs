@@ -15,9 +15,6 @@ const ANSWER_LIMIT: usize = 16 * 1024 * 1024;
 const IDLE: Duration = Duration::from_secs(10);
 
 /// Posts a JSON body over a connection of its own, and returns the answer's body.
-///
-/// # Errors
-/// [`HttpError`].
 pub fn post(url: &Url, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
     let mut socket = Socket::connect(url, patience)?;
     if let Err(broken) = socket.write(&[post_head(url, "1.0", body).as_bytes(), body]) {
@@ -29,9 +26,6 @@ pub fn post(url: &Url, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, H
 }
 
 /// Gets a page, and returns the whole answer with its status line and headers.
-///
-/// # Errors
-/// [`HttpError`].
 pub fn get(url: &Url, patience: Patience<'_>) -> Result<String, HttpError> {
     let mut socket = Socket::connect(url, patience)?;
     let head = format!("GET {} HTTP/1.1\r\n{}Connection: close\r\n\r\n", url.path(), url.headers());
@@ -62,9 +56,6 @@ impl Connection {
     }
 
     /// Posts a JSON body, and returns the answer's body.
-    ///
-    /// # Errors
-    /// [`HttpError`].
     pub fn post(&mut self, body: &[u8], patience: Patience<'_>) -> Result<Vec<u8>, HttpError> {
         let mut socket = match self.open.take() {
             Some((socket, used)) if used.elapsed() < IDLE => socket,

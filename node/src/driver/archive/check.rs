@@ -24,9 +24,6 @@ pub struct ArchiveCheck {
 }
 
 /// The hash of the genesis of an archive's network.
-///
-/// # Errors
-/// [`ArchiveError`].
 pub fn archive_network(path: &Path) -> Result<B256, ArchiveError> {
     Archive::open_any(path).map(|(_, genesis)| genesis)
 }

@@ -78,9 +78,6 @@ pub(super) struct Scribe {
 
 impl Scribe {
     /// Creates a log. There must be none yet.
-    ///
-    /// # Errors
-    /// [`LogError`].
     pub(super) fn create(
         disk: NodeDisk,
         salt: Salt,

@@ -63,9 +63,6 @@ pub struct BenchMember {
 
 impl BenchMember {
     /// Starts the member in the current tokio runtime.
-    ///
-    /// # Errors
-    /// [`NodeError`].
     pub async fn start(config: Config) -> Result<Self, NodeError> {
         config.check()?;
         let home = Home::open(&config.folder)?;

@@ -53,9 +53,6 @@ pub(super) struct Wiring<'a> {
 
 impl Wiring<'_> {
     /// Opens the logs and starts the threads. Returns what the RPC needs, and the threads.
-    ///
-    /// # Errors
-    /// [`NodeError`].
     pub(super) fn start(
         &self,
         committee: Committee,

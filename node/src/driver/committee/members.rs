@@ -80,9 +80,6 @@ impl Members {
     }
 
     /// Takes an introduction. Returns `None` when the peer was known already.
-    ///
-    /// # Errors
-    /// [`Refused`].
     pub(super) fn introduced(
         &self,
         peer: PeerName,

@@ -71,9 +71,6 @@ pub enum BalancesError {
 }
 
 /// Reads the certified balances from a node's folder.
-///
-/// # Errors
-/// [`BalancesError`].
 pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesError> {
     read_decided(folder, balances)
 }

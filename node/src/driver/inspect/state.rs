@@ -27,9 +27,6 @@ pub struct CertifiedState {
 }
 
 /// Reads the certified state from a node's folder.
-///
-/// # Errors
-/// [`BalancesError`].
 pub fn certified_state(folder: &Path) -> Result<CertifiedState, BalancesError> {
     read_decided(folder, |Decided { genesis, chain, uncertified, .. }| {
         let (reader, head) = (chain.reader(), chain.reader().head());

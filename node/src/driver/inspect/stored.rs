@@ -52,9 +52,6 @@ pub struct StoredChain {
 
 impl StoredChain {
     /// Reads a node's folder.
-    ///
-    /// # Errors
-    /// [`StoredChainError`].
     pub fn read(folder: &Path) -> Result<Self, StoredChainError> {
         let genesis = read_genesis(folder)?;
         let (mut certified, mut bases) = (BTreeSet::new(), BTreeSet::new());

@@ -51,9 +51,6 @@ pub(in crate::driver) struct Submitted {
 impl Intake {
     /// Takes a client's transaction: checks it, puts it into the pool and writes it to the pool log.
     /// Submitting it again while it waits changes nothing (RPC-4).
-    ///
-    /// # Errors
-    /// [`Refused`].
     pub(in crate::driver) async fn submit(&self, transaction: Transaction) -> Result<Submitted, Refused> {
         let (reply, answer) = oneshot::channel();
         self.submissions.try_send(Submission { transaction, reply }).map_err(|error| match error {

@@ -79,9 +79,6 @@ pub(in crate::driver) struct OwnMiner {
 
 impl OwnMiner {
     /// Starts `threads` threads at the lowest priority. They wait for a template.
-    ///
-    /// # Errors
-    /// [`MinerError`].
     pub(in crate::driver) fn start(
         threads: usize,
         salt: u32,

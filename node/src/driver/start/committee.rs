@@ -54,9 +54,6 @@ use crate::driver::storage::disk::NodeDisk;
 use crate::network::{NetworkEvents, PeerName, Reply};
 
 /// Starts ordering, the ledger's thread, and everything around them.
-///
-/// # Errors
-/// [`NodeError`].
 pub(in crate::driver) fn start(
     parts: Parts<'_>,
     keys: OwnKeys,

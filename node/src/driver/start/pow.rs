@@ -31,9 +31,6 @@ use crate::driver::storage::lost_blocks::LostWork;
 use crate::driver::storage::records::DiskRecords;
 
 /// Starts ordering, the ledger's thread and the miner.
-///
-/// # Errors
-/// [`NodeError`].
 pub(in crate::driver) fn start(
     parts: Parts<'_>,
     inputs: Inputs<ProofOfWork>,

@@ -40,9 +40,6 @@ impl<D: Disk> SharedBlocks<D> {
     }
 
     /// A committed block, on the chain or off it.
-    ///
-    /// # Errors
-    /// [`HistoryError`].
     pub fn any_block(&self, hash: BlockHash) -> Result<Option<Block>, HistoryError> {
         let stored = self.lock().log().block_with(hash)?;
         stored.map(|stored| Ok(Block::from_bytes(&stored.bytes)?)).transpose()
@@ -50,9 +47,6 @@ impl<D: Disk> SharedBlocks<D> {
 
     /// The headers of blocks that left the chain. They may still have more work, for example after a power
     /// cut during a reorganisation. Only the newest are returned, in the order in which they arrived.
-    ///
-    /// # Errors
-    /// [`HistoryError`].
     pub fn undone(&self) -> Result<Vec<Header>, HistoryError> {
         let blocks = self.lock();
         let stored = blocks.log().off_chain(UNDONE)?.into_iter();
@@ -61,9 +55,6 @@ impl<D: Disk> SharedBlocks<D> {
     }
 
     /// The chain's headers from height 1 on. Under proof of work, those of pruned blocks are there, too.
-    ///
-    /// # Errors
-    /// [`HistoryError`].
     pub fn headers(&self) -> Result<Vec<Header>, HistoryError> {
         self.headers_after(Vec::new())
     }
@@ -90,9 +81,6 @@ impl<D: Disk> SharedBlocks<D> {
     }
 
     /// Seals the segments that are due.
-    ///
-    /// # Errors
-    /// [`HistoryError`].
     pub fn seal(&self) -> Result<(), HistoryError> {
         let Some(sealed) = self.sealed() else { return Ok(()) };
         while sealed.seal_next().map_err(BlockLogError::from)? {}
@@ -106,18 +94,12 @@ impl<D: Disk> SharedBlocks<D> {
     }
 
     /// The earlier name of [`Self::seal`].
-    ///
-    /// # Errors
-    /// [`HistoryError`].
     #[deprecated(since = "0.4.0", note = "use `seal`")]
     pub fn shelve(&self) -> Result<(), HistoryError> {
         self.seal()
     }
 
     /// See [`LoggedHistory::shrink`].
-    ///
-    /// # Errors
-    /// [`HistoryError`].
     pub fn shrink(&self, height: Height) -> Result<(), HistoryError> {
         self.lock().shrink(height)
     }

@@ -69,9 +69,6 @@ impl NodeFile {
 impl NodeDisk {
     /// Opens the folder and locks it. Without `sync` the data survives the end of the process, but not a
     /// power cut.
-    ///
-    /// # Errors
-    /// [`DiskError`].
     pub(in crate::driver) fn open(folder: &Path, sync: bool) -> Result<Self, DiskError> {
         Ok(Self { real: Arc::new(RealDisk::open(folder)?), sync })
     }

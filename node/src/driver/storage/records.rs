@@ -29,9 +29,6 @@ impl<D: Disk + Clone, R: Serialize + DeserializeOwned> DiskRecords<D, R> {
     /// the journal fills whole segments, and `live` drops some records, the others are written again and the
     /// old segments are removed. (Protocols whose frames restate the earlier ones keep all records: their old
     /// segments were removed at that time.)
-    ///
-    /// # Errors
-    /// [`RecordsError`].
     pub fn open(
         disk: D,
         options: LogOptions,

@@ -361,9 +361,6 @@ fn append<D: Disk>(
 const CERTIFICATES_SEGMENT: u32 = 1 << 20;
 
 /// Opens the certificates in a node's folder. The receiver is for the thread that writes them.
-///
-/// # Errors
-/// [`NodeError`].
 pub(in crate::driver) fn open_certificates(
     folder: &Path,
     sync: bool,

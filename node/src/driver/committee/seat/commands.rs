@@ -44,34 +44,22 @@ impl From<NodeError> for RejoinError {
 }
 
 /// Makes the empty vote journal of a key that was just created, and has never signed. No other key votes with it.
-///
-/// # Errors
-/// [`NodeError`].
 pub fn begin_seat(folder: &Path, key: &PublicKey) -> Result<(), NodeError> {
     begin_seat_in(folder, key, Epoch(0))
 }
 
 /// The same for a key that is no member now. A quorum must have confirmed that `first_epoch` has not begun.
-///
-/// # Errors
-/// [`NodeError`].
 pub fn begin_seat_in(folder: &Path, key: &PublicKey, first_epoch: Epoch) -> Result<(), NodeError> {
     files::make(folder, MadeFor { seat: Seat { key: address_of(key), incarnation: 0 }, first_epoch })
 }
 
 /// Begins an empty vote journal in a member's folder, for this incarnation of the key that the node finds there.
-///
-/// # Errors
-/// [`NodeError`].
 #[deprecated(since = "0.4.0", note = "`begin_seat` and `synod validator rejoin` bind the journal to its key")]
 pub fn begin_member(folder: &Path, incarnation: u32) -> Result<(), NodeError> {
     Stored::open(&folder.join(VOTES), true)?.begin(Owner { incarnation, epoch: None }).map(drop)
 }
 
 /// Lets the journal go on under a key that was just created. It does nothing in a folder without a journal.
-///
-/// # Errors
-/// [`NodeError`].
 pub fn note_next_key(folder: &Path, key: &PublicKey) -> Result<(), NodeError> {
     if has_votes(folder) { files::note_next(folder, address_of(key)) } else { Ok(()) }
 }
@@ -82,9 +70,6 @@ pub fn has_votes(folder: &Path) -> bool {
 }
 
 /// Reads whose vote journal a member's folder holds.
-///
-/// # Errors
-/// [`NodeError`].
 pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
     let votes = folder.join(VOTES);
     if !votes.is_dir() {
@@ -99,9 +84,6 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
 
 /// Makes the journal with which `member` votes after `epoch`, and returns its incarnation. A quorum must have confirmed
 /// that `epoch` is the present one.
-///
-/// # Errors
-/// [`RejoinError`].
 pub fn prepare_rejoin(folder: &Path, member: &Member, epoch: Epoch) -> Result<u32, RejoinError> {
     let (lost, votes) = (Seat::of(member), folder.join(VOTES));
     let address_in = |name| identity::address_in(&folder.join(name)).map_err(NodeError::from);

@@ -45,9 +45,6 @@ struct Keys {
 
 impl OwnKeys {
     /// Opens the keys in a node's folder.
-    ///
-    /// # Errors
-    /// [`NodeError`].
     pub(in crate::driver) fn open(
         folder: PathBuf,
         testnet: bool,
