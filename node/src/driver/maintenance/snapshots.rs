@@ -77,7 +77,7 @@ impl SnapshotMaker {
                 (round, self.verified) = (Instant::now(), BTreeSet::new());
             }
             chain.jobs.run(Job::SNAPSHOTS, || self.make_due().and(self.scrub()));
-            // One that waits for room to be made again must not keep the pruning from making room.
+            // A damaged snapshot may need free space, so pruning does not wait for its repair.
             let is_tried = |height| self.verified.contains(&height) || self.unmended.contains(&height);
             let is_checked = self.snapshots.manifests().iter().all(|one| is_tried(one.height()));
             if is_checked {

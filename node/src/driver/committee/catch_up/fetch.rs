@@ -83,7 +83,7 @@ enum Ended {
     Stopping,
 }
 
-/// The peers that were not found wanting in this fetch.
+/// The peers that have not failed in this fetch.
 struct Askable {
     peers: Vec<PeerName>,
     /// The lowest height from which a peer that pruned the asked blocks still has them.

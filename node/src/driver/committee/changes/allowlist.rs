@@ -1,4 +1,4 @@
-//! Whom a closed network admits: the members and the listed nodes of the epoch that this node is in.
+//! A closed network's allowlist: the members and the listed nodes of the epoch that this node is in.
 //!
 //! A list holds from the begin of its epoch, and not from the block that changes it. That block's certificate may need the
 //! signature of a member that leaves with it.
@@ -12,7 +12,7 @@ use crate::driver::chain::Chain;
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::network::{AdmissionPolicy, Allowlist, KeyProof, PeerName};
 
-/// Whom the epoch of `record` admits; `None` for everybody. `rules` and `block` are of that epoch.
+/// The allowlist of the epoch of `record`; `None` if it is open. `rules` and `block` are of that epoch.
 pub(in crate::driver) fn of_epoch(
     rules: &Rules,
     block: &Executed,

@@ -1,4 +1,4 @@
-//! What a change of the rules would meet at one member: the rules that its release knows, the nodes that follow the chain
+//! A member's report before a change of the rules: the rules that its release knows, the nodes that follow the chain
 //! through it, and whether its RPC asks for tokens.
 
 use serde::{Deserialize, Serialize};
@@ -63,7 +63,7 @@ impl Outlook {
     }
 }
 
-/// Asks a member what a change of the rules would meet there.
+/// Asks a member for its report.
 pub(super) async fn ask_outlook(network: &Network, peer: PeerName) -> Result<Seen, RequestError> {
     ask(network, peer, Question::Outlook).await.map(Seen::bounded)
 }

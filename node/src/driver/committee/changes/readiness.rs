@@ -171,7 +171,7 @@ impl Readiness {
         })
     }
 
-    /// What a change of the rules would meet at each member that answers. An older release knows no rules.
+    /// Each answering member's report before a change of the rules. An older release knows no rules.
     async fn outlooks(&self, current: &Current) -> BTreeMap<MemberIndex, Seen> {
         let mut answers = JoinSet::new();
         for member in current.committee().indexes() {

@@ -1,4 +1,4 @@
-//! The members' own word on where they are reached and whom they are connected to.
+//! The members' addresses and connections, which each one signs itself.
 //!
 //! A member that joined through one member's address must not depend on that one. So each member signs a
 //! [`Contact`](statement::Contact) with its validator key. It holds the network identity, at most four addresses, whether the
