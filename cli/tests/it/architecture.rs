@@ -140,7 +140,7 @@ fn the_tests_of_one_crate_reuse_the_build_of_the_workspace() {
 
 /// The modules of `node/src/driver`, from the lowest floor up.
 const FLOORS: [&str; 7] = [
-    "clock error guard ordering peers recent stop tip_log views",
+    "check_ahead clock error guard ordering peers recent stop tip_log views",
     "chain storage",
     "execution intake shared",
     "committee pow",

@@ -5,7 +5,6 @@
 //! means durable), the pool moves to the new tip, and subscribers are told. Tasks that depend on the ordering
 //! are in a [`Worker`]: `pow::execution` under proof of work, `committee::execution` under a committee.
 
-use std::cell::RefCell;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
@@ -18,6 +17,7 @@ use synod_types::{
 };
 
 use super::chain::Chain;
+use super::check_ahead::Checked;
 use super::clock::Clock;
 use super::intake::Intake;
 use super::stop::Stop;
@@ -265,17 +265,7 @@ where
     }
 
     /// Checks transactions with the pool's verifier, which remembers those it has seen.
-    pub(super) fn checked(&self, transactions: Vec<Transaction>) -> Checked {
-        let verdicts = self.intake.signatures.verify(transactions);
-        Checked(RefCell::new(verdicts.into_iter().map(Result::ok).collect::<Vec<_>>().into_iter()))
-    }
-}
-
-/// One block's checked transactions, for the ledger, in the block's order.
-pub(super) struct Checked(RefCell<std::vec::IntoIter<Option<VerifiedTransaction>>>);
-
-impl AlreadyVerified for Checked {
-    fn verified(&self, transaction: &Transaction) -> Option<VerifiedTransaction> {
-        self.0.borrow_mut().next().flatten().filter(|checked| checked.transaction() == transaction)
+    pub(super) fn checked(&self, transactions: Vec<Transaction>) -> impl AlreadyVerified + use<P> {
+        Checked::new(self.intake.signatures.verify(transactions))
     }
 }

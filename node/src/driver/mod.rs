@@ -25,6 +25,7 @@ mod answers;
 mod archive;
 mod bench;
 mod chain;
+mod check_ahead;
 mod clock;
 mod committee;
 mod error;

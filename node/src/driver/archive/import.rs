@@ -6,18 +6,20 @@
 //! A node that lacks its first blocks gets a new log and a new index, from the archives and its own blocks. They replace
 //! the old ones when they are complete.
 
+use std::num::NonZero;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use synod_consensus_core::committee::Certificate;
 use synod_ledger::disk::{Folders, RealFolders};
 use synod_ledger::log::blocks::{OpenedBlocks, begin_copy, forget_replaced, replace_by_copy};
-use synod_ledger::{AppendError, Floor, Ledger, Reader};
-use synod_types::{B256, Block, Genesis, Height};
+use synod_ledger::{AlreadyVerified, AppendError, Floor, Ledger, Reader};
+use synod_types::{B256, Block, Genesis, Height, Transaction};
 
 use super::proving::Prover;
 use super::{Reached, of_node, refused};
 use crate::config::Config;
+use crate::driver::check_ahead::check_ahead;
 use crate::driver::committee::proofs::certificates::{Certificates, GROUP, open_certificates};
 use crate::driver::error::NodeError;
 use crate::driver::stop::Stop;
@@ -28,10 +30,14 @@ use crate::driver::storage::floor;
 use crate::driver::storage::open::open_own_log;
 use crate::driver::storage::stores::{INDEX, INDEX_COPY, open_ledger, open_stores};
 use crate::home::Home;
+use crate::mempool::verify::Verifier;
 
 /// So many blocks, or fewer with so many transactions, share one sync.
 const GROUP_BLOCKS: u64 = 256;
 const GROUP_TRANSACTIONS: usize = 2_000;
+/// So many blocks are read ahead, or fewer with so many bytes of transactions.
+const AHEAD_BLOCKS: usize = 8_192;
+const AHEAD_BYTES: usize = 8 << 20;
 
 type Blocks = SharedBlocks<NodeDisk>;
 
@@ -98,6 +104,7 @@ pub fn import_chain(
     for height in (proven.0 + 1..=tip.0).map(Height) {
         target.append(
             &own.block_at(height).map_err(of_node)?.ok_or_else(|| refused(height, "is missing here"))?,
+            &(),
         )?;
         reached("copying the node's own blocks", height, tip);
     }
@@ -230,31 +237,51 @@ impl Target {
         proven: Height,
         reached: Reached<'_>,
     ) -> Result<(), ArchiveError> {
-        let mut certified = self.ledger.head().height();
+        let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
+        let verifier = Verifier::start(threads, self.ledger.rules().chain_for_signatures())
+            .map_err(NodeError::System)?;
+        let (mut head, mut ahead, mut bytes) = (self.ledger.head().height(), Vec::new(), 0);
+        let mut execute = |ahead: Vec<(Block, Option<Certificate>)>| {
+            let append = |checked: &dyn AlreadyVerified| {
+                for (block, certificate) in &ahead {
+                    reached("executing", block.height(), proven);
+                    self.append(block, checked)?;
+                    self.group.0.extend(certificate.clone());
+                }
+                Ok::<_, ArchiveError>(())
+            };
+            check_ahead(ahead.iter().map(|(block, _)| block), |batch| verifier.verify(batch), append)
+        };
         archives.read(|entry| {
-            let head = self.ledger.head().height();
             match entry {
                 Entry::Block(block) if block.height().0 == head.0 + 1 && block.height() <= proven => {
-                    reached("executing", block.height(), proven);
-                    return self.append(&block);
+                    if ahead.len() >= AHEAD_BLOCKS || bytes >= AHEAD_BYTES {
+                        execute(std::mem::take(&mut ahead))?;
+                        bytes = 0;
+                    }
+                    head = block.height();
+                    bytes += block.transactions.iter().map(Transaction::encoded_length).sum::<usize>();
+                    ahead.push((*block, None));
                 }
-                Entry::Certificate(one) if one.statement.height == head && head > certified => {
-                    certified = head;
-                    self.group.0.push(one);
+                Entry::Certificate(one) if one.statement.height == head => {
+                    if let Some((_, certificate)) = ahead.last_mut() {
+                        certificate.get_or_insert(one);
+                    }
                 }
                 _ => {}
             }
             Ok(())
         })?;
+        execute(ahead)?;
         self.commit()
     }
 
-    fn append(&mut self, block: &Block) -> Result<(), ArchiveError> {
+    fn append(&mut self, block: &Block, checked: &dyn AlreadyVerified) -> Result<(), ArchiveError> {
         if block.height().0.is_multiple_of(GROUP_BLOCKS) || self.group.1 >= GROUP_TRANSACTIONS {
             self.commit()?;
         }
         self.group.1 += block.transactions.len();
-        match self.ledger.append(block, &()) {
+        match self.ledger.append(block, checked) {
             Ok(_) => Ok(()),
             Err(AppendError::Refused(reason)) => {
                 Err(refused(block.height(), format!("is invalid: {reason}")))

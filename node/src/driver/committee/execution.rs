@@ -1,13 +1,15 @@
 //! The ledger under a committee: turns decided payloads into blocks, and waiting transactions into payloads.
 
+use std::sync::Arc;
+
 use alloy_primitives::Bytes;
 use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
 use synod_consensus_core::agreement::Agreement;
 use synod_consensus_core::committee::{Outcome, Payload};
-use synod_ledger::Executed;
 use synod_ledger::execution::Proposal;
 use synod_ledger::execution::committee::{position_in, unknown_ordering};
+use synod_ledger::{AlreadyVerified, Executed};
 use synod_types::address::address_of;
 use synod_types::committee::EpochRecord;
 use synod_types::transaction::Body;
@@ -19,6 +21,7 @@ use super::epoch::Now;
 use super::payload::checked::CheckedPayloads;
 use super::payload::{PayloadError, after, payload_of, payload_room, read_decided};
 use super::seat::keys::OwnKeys;
+use crate::driver::check_ahead::check_ahead;
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
 use crate::driver::intake::Proposer;
 use crate::mempool::BlockRoom;
@@ -94,7 +97,9 @@ impl Worker for Executor {
                 Ok(())
             }
             Task::Install { blocks, reply } => {
-                let verdict = self.install(&blocks, context);
+                let signatures = Arc::clone(&context.intake.signatures);
+                let install = |checked: &dyn AlreadyVerified| self.install(&blocks, checked, context);
+                let verdict = check_ahead(blocks.iter(), |batch| signatures.verify(batch), install);
                 context.commit()?;
                 // The fetch may have ended.
                 let _ = reply.send(verdict);
@@ -244,11 +249,15 @@ impl Executor {
         Some(payload)
     }
 
-    fn install(&mut self, blocks: &[Block], context: &mut CommitteeContext) -> Result<(), ExecutionError> {
+    fn install(
+        &mut self,
+        blocks: &[Block],
+        checked: &dyn AlreadyVerified,
+        context: &mut CommitteeContext,
+    ) -> Result<(), ExecutionError> {
         for block in blocks {
             self.demand_known_ordering(block.transactions.iter().map(Transaction::body), context)?;
-            let checked = context.checked(block.transactions.clone());
-            let executed = context.ledger.append(block, &checked)?;
+            let executed = context.ledger.append(block, checked)?;
             self.extended(&executed, context);
             context.appended(&executed, None);
         }

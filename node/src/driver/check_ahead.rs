@@ -1,0 +1,78 @@
+//! Checks the signatures of later blocks while the ledger executes earlier ones. Small blocks share a batch.
+
+use std::cell::RefCell;
+
+use synod_ledger::AlreadyVerified;
+use synod_types::{Block, Transaction, VerifiedTransaction};
+
+use crate::mempool::verify::Verdicts;
+
+/// The transactions in a batch, and the most batches that wait for the ledger.
+const BATCH: usize = 1_024;
+const BATCHES_AHEAD: usize = 8;
+
+/// Verdicts in the order in which the ledger asks for them. The ledger itself checks a transaction that gets no answer.
+pub(super) struct Checked<I>(RefCell<I>);
+
+impl<I> Checked<I> {
+    pub(super) fn new(verdicts: impl IntoIterator<IntoIter = I>) -> Self {
+        Self(RefCell::new(verdicts.into_iter()))
+    }
+}
+
+impl<E, I: Iterator<Item = Result<VerifiedTransaction, E>>> AlreadyVerified for Checked<I> {
+    fn verified(&self, transaction: &Transaction) -> Option<VerifiedTransaction> {
+        self.0.borrow_mut().next()?.ok().filter(|checked| checked.transaction() == transaction)
+    }
+}
+
+/// Calls `execute`, which appends these blocks in their order, while another thread verifies their transactions.
+pub(super) fn check_ahead<'a, T>(
+    blocks: impl Iterator<Item = &'a Block> + Send,
+    verify: impl Fn(Vec<Transaction>) -> Verdicts + Send,
+    execute: impl FnOnce(&dyn AlreadyVerified) -> T,
+) -> T {
+    let (sender, batches) = crossbeam_channel::bounded(BATCHES_AHEAD);
+    let check = move || {
+        let mut transactions = blocks.flat_map(|block| &block.transactions).cloned().peekable();
+        while transactions.peek().is_some() {
+            if sender.send(verify(transactions.by_ref().take(BATCH).collect())).is_err() {
+                return;
+            }
+        }
+    };
+    std::thread::scope(|scope| {
+        // If the system has no thread left, the ledger checks everything itself.
+        let _thread = std::thread::Builder::new().spawn_scoped(scope, check);
+        execute(&Checked::new(batches.into_iter().flatten()))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_ledger::execution::{Rules, genesis_block};
+    use synod_ledger::testing::{genesis, key, unsigned};
+    use synod_types::Address;
+
+    use super::*;
+    use crate::mempool::verify::Verifier;
+
+    #[test]
+    fn a_forged_signature_gets_no_verdict_and_an_early_end_stops_the_thread() {
+        let (rules, mut block) = (Rules::from(&genesis()), genesis_block(&genesis()));
+        let payment = unsigned(&rules, key(1).public(), 0, Address::ZERO, 1).sign(rules.genesis, &key(1));
+        let mut forged = payment.clone();
+        forged.signature.0[40] ^= 1;
+        let [payment, forged] = [payment, forged].map(Transaction::Native);
+        block.transactions = vec![payment.clone(); BATCH];
+        block.transactions[1] = forged.clone();
+        let verifier = Verifier::start(1, rules.chain_for_signatures()).expect("a thread starts");
+        let ask = |checked: &dyn AlreadyVerified| {
+            [&payment, &forged, &forged, &payment].map(|one| checked.verified(one).is_some())
+        };
+        assert_eq!(
+            check_ahead(std::iter::repeat(&block), |batch| verifier.verify(batch), ask),
+            [true, false, false, true]
+        );
+    }
+}
