@@ -55,6 +55,8 @@ fn flags_win_over_both_and_leave_what_they_do_not_name() {
 fn p2p_11_few_peers_are_warned_of_on_real_networks_alone() {
     let mut genesis = synod_types::Genesis { testnet: false, ..synod_ledger::testing::genesis() };
     let mut config = load("[p2p]\npeers = [\"a\", \"b\"]", &[]).expect("valid");
+    assert!(config.warnings(&genesis).is_empty(), "a miner finds more peers");
+    config.p2p.learn = false;
     assert!(config.warnings(&genesis)[0].contains("2 of the 3"));
     config.p2p.peers.push("c".to_owned());
     assert!(config.warnings(&genesis).is_empty());

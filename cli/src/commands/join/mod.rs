@@ -5,7 +5,7 @@
 mod report;
 pub(crate) mod wallet;
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::sync_channel;
 
@@ -140,7 +140,11 @@ impl Join {
 }
 
 /// The usual address, or the next one that no other program uses.
+///
+/// The node listens only seconds later. So this process holds the UDP port of the same number on loopback, as a lock
+/// against another `synod join`.
 fn free_from(usual: SocketAddr) -> SocketAddr {
     let mut addresses = (0..PORTS).map(|step| SocketAddr::new(usual.ip(), usual.port() + step));
-    addresses.find(|address| TcpListener::bind(address).is_ok()).unwrap_or(usual)
+    let lock = |port| UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).map(std::mem::forget).is_ok();
+    addresses.find(|address| lock(address.port()) && TcpListener::bind(address).is_ok()).unwrap_or(usual)
 }
