@@ -161,12 +161,10 @@ impl AddressBook {
 
     /// Forgets a random source, if possible one without an anchor and without a reachable address.
     fn evict_bucket(&mut self) {
-        let rank = self.shuffle();
+        let rank = self.shuffle::<Group>();
         let value = |entry: &Entry| (self.anchors.contains(&entry.address), entry.state);
-        let worst = self
-            .buckets
-            .iter()
-            .min_by_key(|(source, bucket)| (bucket.iter().map(value).max(), rank(*source)));
+        let worst =
+            self.buckets.iter().min_by_key(|(source, bucket)| (bucket.iter().map(value).max(), rank(source)));
         if let Some(source) = worst.map(|(source, _)| *source) {
             self.buckets.remove(&source);
         }
@@ -225,7 +223,7 @@ impl AddressBook {
         if outbound.len() >= OUTBOUND {
             return None;
         }
-        let (source_rank, address_rank) = (self.shuffle(), self.shuffle());
+        let (source_rank, address_rank) = (self.shuffle::<Group>(), self.shuffle::<Address>());
         let has_quota = |source: &Group| {
             outbound.iter().filter(|slot| slot.source == Some(*source)).count() < OUTBOUND_PER_SOURCE
         };
@@ -241,7 +239,7 @@ impl AddressBook {
             .flat_map(|(source, bucket)| bucket.iter().map(move |entry| (source, entry)))
             .filter(|(_, entry)| entry.retry_at <= now && is_free(&entry.address))
             .max_by_key(|(source, entry)| {
-                (self.anchors.contains(&entry.address), source_rank(*source), address_rank(&entry.address))
+                (self.anchors.contains(&entry.address), source_rank(source), address_rank(&entry.address))
             })
             .map(|(source, entry)| Slot { address: entry.address, source: Some(*source) })
     }
