@@ -87,6 +87,16 @@ fn the_pure_crates_see_no_runtime_no_network_and_no_store() {
 }
 
 #[test]
+fn the_libraries_for_programs_need_neither_the_node_nor_the_command() {
+    for package in built("--package synod-wallet --edges normal") {
+        assert!(
+            !["libp2p", "sled ", "clap", "tokio "].iter().any(|name| package.starts_with(name)),
+            "{package}"
+        );
+    }
+}
+
+#[test]
 fn one_file_names_sled_and_one_crate_names_libp2p() {
     let mut files = Vec::new();
     for (folder, ..) in PACKAGES {

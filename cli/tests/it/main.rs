@@ -44,6 +44,7 @@ mod switch;
 mod tokens;
 mod tools;
 mod treasurer;
+mod trust;
 mod verify;
 #[cfg(target_os = "linux")]
 mod walk;

@@ -3,6 +3,7 @@
 #![allow(dead_code, missing_docs, unreachable_pub)]
 
 pub mod browser;
+pub mod liar;
 pub mod majority;
 pub mod net;
 pub mod node;

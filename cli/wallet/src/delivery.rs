@@ -321,7 +321,9 @@ impl Delivery<'_> {
         if !self.node.checks_answers() {
             return Ok(Some(self.doubt(slot.latest(), refusal)?.map_or(Fate::Void, Fate::Doubtful)));
         }
-        Ok(match nonces::verdict(self.node, slot)? {
+        let mut whole = slot.clone();
+        self.follow_bump(&mut whole)?;
+        Ok(match nonces::verdict(self.node, &whole)? {
             Verdict::Made(_) => Some(Fate::Included),
             Verdict::NotMade => Some(Fate::Void),
             Verdict::NonceUsed => Some(Fate::Doubtful(self.node.status()?.base_height)),
@@ -342,7 +344,9 @@ impl Delivery<'_> {
                     Some(Fate::Void) => {}
                     Some(fate) => return Ok(fate),
                     None => {
-                        return Err(outcome_unknown(record.id, Height(0)).at("an earlier payment comes first"));
+                        return Err(
+                            outcome_unknown(record.id, Height(0)).at("an earlier payment comes first")
+                        );
                     }
                 }
                 let why = shown(&refusal.message);

@@ -1,0 +1,328 @@
+//! A node lies to the wallet.
+
+use std::collections::BTreeSet;
+use std::sync::mpsc::sync_channel;
+use std::sync::{Arc, Mutex};
+
+use serde_json::{Value, json};
+use synod_api::types::{ErrorCode, Refusal};
+use synod_types::{Address, B256};
+
+use crate::support::liar::{Answer, Call, Liar};
+use crate::support::net::Net;
+use crate::support::{Ran, ask, ran, token};
+
+const SHOP: Address = Address::repeat_byte(0x11);
+
+/// A committee of one in its second epoch, with a liar before it.
+struct World {
+    net: Net,
+    liar: Liar,
+    /// The id of a payment of one wei to the shop.
+    paid: String,
+}
+
+impl World {
+    fn new() -> Self {
+        let net = Net::up(&["--ordering", "paxos", "--nodes", "1"]).0;
+        let world = Self { liar: Liar::before(net.rpc(0)), net, paid: String::new() };
+        assert_eq!(world.honest("wallet balance dev0").json()["checked"], true, "the genesis proves it");
+        world.honest("validator order zab").json();
+        let paid = world.honest(&send("dev0")).json();
+        assert_eq!((&paid["checked"], &paid["weakest"]["ordering"]), (&json!(true), &json!("paxos")));
+        Self { paid: paid["id"].as_str().unwrap().to_owned(), ..world }
+    }
+
+    fn honest(&self, line: &str) -> Ran {
+        ran(self.net.synod(&Vec::from_iter(line.split(' ').chain(["--json"]))))
+    }
+
+    fn lied_to(&self, line: &str) -> Ran {
+        self.honest(&format!("{line} --rpc {}", self.liar.url))
+    }
+
+    fn takings(&self) -> u128 {
+        token::balance(&self.net, None, SHOP, None)
+    }
+
+    fn file(&self, name: &str) -> String {
+        self.net.0.path().join(name).display().to_string()
+    }
+
+    /// Runs `command` once to learn its answers, and then once for each `step`-th field of them, which is changed. The wallet forgets
+    /// its proofs each time, so it asks for all of them.
+    fn with_each_field_changed(&self, step: usize, mut command: impl FnMut()) {
+        let mut run = || {
+            std::fs::remove_dir_all(self.file("wallet/proven")).ok();
+            command();
+        };
+        let mut done = BTreeSet::new();
+        for answer in [|call: &Call<'_>| call.truth(), as_an_earlier_release] {
+            let fields = Arc::new(Mutex::new(BTreeSet::new()));
+            let seen = fields.clone();
+            self.liar.answers(move |call| {
+                let result = answer(call)?;
+                seen.lock()
+                    .unwrap()
+                    .extend(pointers(&result).into_iter().map(|field| (call.method.to_owned(), field)));
+                Ok(result)
+            });
+            run();
+            let fields = fields.lock().unwrap().clone();
+            let is_new = |one: &(String, String)| done.insert(one.clone()) || one.0 == "synod_transaction";
+            for (method, field) in fields.into_iter().filter(is_new).step_by(step) {
+                eprintln!("{method} {field}");
+                self.liar.answers(move |call| {
+                    let mut result = answer(call)?;
+                    result.pointer_mut(&field).filter(|_| call.method == method).map(change);
+                    Ok(result)
+                });
+                run();
+            }
+        }
+    }
+}
+
+fn send(from: &str) -> String {
+    format!("wallet send --from {from} --to {SHOP} 1wei")
+}
+
+fn no(code: ErrorCode) -> Answer {
+    Err(Refusal::new(code, "no"))
+}
+
+fn as_an_earlier_release(call: &Call<'_>) -> Answer {
+    match call.method {
+        "synod_inclusion" | "synod_epochs" => no(ErrorCode::MethodNotFound),
+        "synod_proof" if call.params.get(1).is_some() => no(ErrorCode::Malformed),
+        _ => call.truth(),
+    }
+}
+
+/// The JSON pointers of all fields; of a list, those of its first item.
+fn pointers(value: &Value) -> Vec<String> {
+    let below = |key: &str, value| Vec::from_iter(pointers(value).iter().map(|rest| format!("/{key}{rest}")));
+    match value {
+        Value::Object(fields) => fields.iter().flat_map(|(key, value)| below(key, value)).collect(),
+        Value::Array(items) => items.iter().take(1).flat_map(|first| below("0", first)).collect(),
+        _ => vec![String::new()],
+    }
+}
+
+/// Another value that can mostly still be read.
+fn change(value: &mut Value) {
+    *value = match value.take() {
+        Value::Bool(flag) => json!(!flag),
+        Value::String(text) => match text.as_str() {
+            "zab" => json!("pow"),
+            "included" | "pending" => json!("unknown"),
+            "0x" | "" => json!("0x01"),
+            _ => json!(text[..text.len() - 1].to_lowercase() + if text.ends_with('1') { "2" } else { "1" }),
+        },
+        number => json!(number.as_u64().unwrap_or_default() + 1),
+    };
+}
+
+/// A result without the fields that the manual calls unproven.
+fn facts(mut result: Value) -> Value {
+    if let Some(account) = result["accounts"].get(0) {
+        return json!([account["spendable"], account["immature"], account["nonce"], result["height"]]);
+    }
+    for field in ["depth", "work", "work_on_top", "tip_height", "warnings"] {
+        result[field] = Value::Null;
+    }
+    result
+}
+
+fn survives_changed_fields(step: usize) {
+    let world = World::new();
+    for read in
+        [&format!("chain tx {}", world.paid), "chain block", "chain block 1 --full", "wallet balance dev0"]
+    {
+        let (truth, mut refuted) = (facts(world.honest(read).json()), 0);
+        world.with_each_field_changed(step, || match world.lied_to(read) {
+            told if told.code != 0 => refuted += usize::from(told.error_code(told.code) == "answer_refuted"),
+            told if told.json()["checked"] == false => {}
+            told => assert_eq!(facts(told.json()), truth),
+        });
+        assert!(refuted > 0, "{read}");
+    }
+    std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},1 wei\n")).unwrap();
+    for is_list in [false, true] {
+        world.with_each_field_changed(step * 3 - 2, || {
+            let before = world.takings();
+            let list = format!("wallet pay {} --from dev0 --run {before}", world.file("list.csv"));
+            let line = if is_list { list } else { send("dev0") };
+            let told = world.lied_to(&format!("{line} --timeout 1"));
+            let result = if told.code == 0 { told.json() } else { world.honest(&line).json() };
+            assert_eq!((world.takings(), &result["checked"]), (before + 1, &json!(true)), "{told:?}");
+            let paid = if is_list { &result["rows"][0] } else { &result };
+            let truth = ask(&world.net.rpc(0), "synod_transaction", json!([paid["id"]])).unwrap();
+            assert_eq!((&paid["height"], &paid["fee"]), (&truth["height"], &truth["receipt"]["fee"]));
+        });
+    }
+}
+
+#[test]
+fn a_changed_field_is_never_shown_as_proven_and_never_pays_twice() {
+    survives_changed_fields(7);
+}
+
+#[test]
+#[ignore = "changes every field: .ci/long runs it"]
+fn no_field_of_any_answer_misleads() {
+    survives_changed_fields(1);
+}
+
+#[test]
+fn an_answer_is_proven_refuted_or_not_checked() {
+    let world = World::new();
+    let (show, liar) = (format!("chain tx {}", world.paid), &world.liar);
+    liar.answers(|call| {
+        if call.method == "synod_transaction" {
+            call.with("/transaction/value", json!("1000"))
+        } else {
+            call.truth()
+        }
+    });
+    let message = world.lied_to(&show).error(6)["message"].to_string();
+    assert!(message.contains(&liar.url) && message.contains("1000"), "{message}");
+    assert_eq!(world.lied_to(&format!("{show} --unchecked")).json()["transaction"]["value"], "1000");
+    let second = world.honest(&format!("{show} --checked --rpc {},{}", liar.url, world.net.rpc(0))).json();
+    assert!(second["transaction"]["value"] == "1" && second["warnings"].to_string().contains(&liar.url));
+
+    liar.answers(|call| {
+        if call.method == "synod_inclusion" { call.with("/certificate", Value::Null) } else { call.truth() }
+    });
+    let text = ran(world.net.synod(&["chain", "tx", &world.paid, "--rpc", &liar.url])).stdout;
+    assert!(text.contains("not checked") && !text.contains("final"), "{text}");
+    assert_eq!(world.lied_to(&format!("{show} --checked")).error_code(5), "not_checked");
+    assert_eq!(world.lied_to(&(send("dev1") + " --timeout 1")).error_code(5), "still_pending");
+    liar.answers(as_an_earlier_release);
+    assert_eq!(world.lied_to(&send("dev1")).json()["checked"], true);
+
+    let (node, old) = (world.net.rpc(0), json!([SHOP, 0]));
+    liar.answers(move |call| {
+        if call.method == "synod_account" { ask(&node, call.method, old.clone()) } else { call.truth() }
+    });
+    assert!(
+        world.lied_to(&format!("wallet balance {SHOP}")).json()["warnings"].to_string().contains("is behind")
+    );
+
+    let file = world.file("receipt.json");
+    world.honest(&format!("chain proof --payment {} --out {file}", world.paid)).json();
+    let verify =
+        format!("chain verify {file} --genesis {} --account {SHOP}", world.file("testnet/genesis.json"));
+    assert_eq!(world.honest(&verify).json()["transaction"]["value"], "1");
+    let proof: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+    for field in pointers(&proof) {
+        let mut forged = proof.clone();
+        change(forged.pointer_mut(&field).unwrap());
+        std::fs::write(&file, forged.to_string()).unwrap();
+        assert_eq!(world.honest(&verify).error_code(6), "proof_refuted", "{field}");
+    }
+}
+
+#[test]
+fn a_refused_payment_is_not_made_twice() {
+    let world = World::new();
+    let (keep, kept) = sync_channel(8);
+    world.liar.answers(move |call| match call.method {
+        "synod_account" => call.with("/pending_nonce", json!(1)),
+        "synod_transaction" => call.with("/transaction", Value::Null).map(|mut view| {
+            (view["status"], view["settled"]) = (json!("unknown"), json!(false));
+            view
+        }),
+        "synod_submit" => {
+            keep.send(call.params.clone()).unwrap();
+            no(ErrorCode::NonceTooLow)
+        }
+        _ => call.truth(),
+    });
+    let run_kept = || ask(&world.net.rpc(0), "synod_submit", kept.recv().unwrap());
+
+    // The second try takes the nonce of the first.
+    world.lied_to(&send("dev1")).error(3);
+    world.honest(&(send("dev1") + " --tip 2gwei")).json();
+    assert_eq!(run_kept().unwrap_err().code, ErrorCode::NonceTooLow);
+
+    // The liar runs it, and denies that.
+    world.lied_to(&send("dev2")).error(3);
+    let id = run_kept().unwrap()["id"].take();
+    world.net.until("the warning", || world.honest("wallet balance").stdout.contains("has run all the same"));
+    assert_eq!(world.lied_to(&send("dev2")).error_code(5), "outcome_unknown");
+    assert_eq!(world.honest(&send("dev2")).json()["id"], id);
+
+    // A payment that the node has taken is not over because the node says so.
+    let mut is_first = true;
+    world.liar.answers(move |call| match call.method {
+        "synod_submit" if std::mem::take(&mut is_first) => {
+            Ok(json!({"id": B256::ZERO, "outcome": "pending"}))
+        }
+        "synod_submit" => no(ErrorCode::Expired),
+        _ => call.truth(),
+    });
+    world.lied_to(&(send("dev3") + " --timeout 1")).error(5);
+    assert_eq!((&world.honest(&send("dev3")).json()["resumed"], world.takings()), (&json!(true), 4));
+}
+
+#[test]
+fn no_answer_raises_a_fee_scales_an_amount_or_adds_a_member() {
+    let world = World::new();
+    token::deploy(&world.net, "gold", token::SAYS_FALSE);
+    world.honest(&format!("wallet send --from dev5 --to {SHOP} --token gold 1")).json();
+    world.liar.answers(|call| match call.method {
+        "synod_fees" => call.with("/suggested_tip", json!("900000000000000")),
+        "synod_validators" => call.with("/members/0/name", json!("mallory")),
+        "synod_call" if call.params[0]["data"] == "0x313ce567" => {
+            call.with("/succeeded", json!(true)).map(|mut view| {
+                view["output"] = json!(B256::with_last_byte(3));
+                view
+            })
+        }
+        _ => call.truth(),
+    });
+    assert_eq!(world.lied_to(&send("dev1")).json()["fee"], (21_000 * 5_000_000_000_u64).to_string());
+    assert_eq!(
+        world.lied_to(&format!("wallet send --from dev5 --to {SHOP} --token gold 1")).error_code(6),
+        "decimals_changed"
+    );
+    assert_eq!(world.lied_to("validator order paxos").error_code(6), "answer_refuted");
+    // No block has this base fee yet.
+    world.honest("validator set base_fee_floor=500gwei").json();
+    assert_eq!(world.honest(&send("dev1")).json()["warnings"], Value::Null);
+}
+
+mod libraries {
+    include!("../../wallet/src/example.rs");
+
+    mod shop {
+        include!("../../client/src/example.rs");
+
+        pub(super) fn has(url: &str, genesis: B256, shop: Address, price: u128) -> bool {
+            is_paid(url, genesis, shop, Height(0), U256::from(price)).unwrap()
+        }
+    }
+
+    #[test]
+    fn the_examples_on_the_first_pages_pay_once_and_see_it() {
+        let world = super::World::new();
+        let (home, url) = (world.net.0.path(), world.net.rpc(0));
+        let genesis = world.honest("wallet network").json()["network"]["genesis_hash"]
+            .as_str()
+            .unwrap()
+            .parse()
+            .unwrap();
+        assert_eq!(pay_rent(home, &url, genesis).unwrap(), pay_rent(home, &url, genesis).unwrap());
+        assert_eq!(pay_rent(home, &url, B256::ZERO).unwrap_err().code(), "wrong_network");
+        let wallet = Wallet::open(home, &[Endpoint::new(&url).unwrap()], genesis).unwrap();
+        let (key, landlord) = (wallet.key("dev0", "").unwrap(), wallet.address("dev1").unwrap());
+        assert_eq!(
+            wallet.pay_once(&key, "rent-2027-03", landlord, U256::ONE).unwrap_err().code(),
+            "reference_taken"
+        );
+        assert!(
+            shop::has(&url, genesis, landlord, 800 * SYN) && !shop::has(&url, genesis, landlord, 801 * SYN)
+        );
+    }
+}
