@@ -51,6 +51,7 @@ impl World {
 
     /// Runs `command` once to learn its answers, and then once for each `step`-th field of them, which is changed. The wallet forgets
     /// its proofs each time, so it asks for all of them.
+    #[expect(clippy::print_stderr, reason = "a failure shows the field")]
     fn with_each_field_changed(&self, step: usize, mut command: impl FnMut()) {
         let mut run = || {
             std::fs::remove_dir_all(self.file("wallet/proven")).ok();

@@ -97,7 +97,8 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
     // After a restart it still proves the succession of committees.
     net.json(&["testnet", "stop", "2", "--kill"]);
     net.json(&["testnet", "start", "2"]);
-    net.pay(2);
+    std::fs::remove_dir_all(net.0.path().join("wallet/proven")).unwrap();
+    assert_eq!(net.pay(2)["checked"], true);
     assert_eq!(call(&pruned, "synod_proof", json!([payee]))["epochs"].as_array().unwrap().len(), 1);
 
     let rest = net.json(&["chain", "export", "node0", text(&second), "--after", text(&first), "--to", "300"]);

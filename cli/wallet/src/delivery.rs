@@ -271,7 +271,7 @@ impl Delivery<'_> {
             let view = &mut seen.value;
             match &seen.check {
                 Check::Proven(_) => {
-                    self.node.keep_nonce(record.transaction.sender, slot.nonce.saturating_add(1))
+                    self.node.keep_nonce(record.transaction.sender, slot.nonce.saturating_add(1));
                 }
                 Check::Unproven(reason) if view.status == TransactionStatus::Included => {
                     (view.status, view.reason) = (TransactionStatus::Pending, Some(reason.clone()));

@@ -68,7 +68,7 @@ pub struct Node {
     pub(crate) candidates: Vec<Located>,
     /// The index of the one that is asked.
     pub(crate) current: AtomicUsize,
-    pub(crate) checks: Checks,
+    pub(crate) checks: Box<Checks>,
     /// Without it, each call has a connection of its own.
     pool: Option<Pool>,
     timeout: Duration,
@@ -99,7 +99,7 @@ impl Node {
         Self {
             candidates: vec![located],
             current: AtomicUsize::new(0),
-            checks: Checks::default(),
+            checks: Box::default(),
             pool: None,
             timeout: CALL_TIMEOUT,
             abandoned: None,
