@@ -271,7 +271,7 @@ impl Delivery<'_> {
             let view = &mut seen.value;
             match &seen.check {
                 Check::Proven(_) => {
-                    self.node.keep_nonce(record.transaction.sender, slot.nonce.saturating_add(1))
+                    self.node.keep_nonce(record.transaction.sender, slot.nonce.saturating_add(1));
                 }
                 Check::Unproven(reason) if view.status == TransactionStatus::Included => {
                     (view.status, view.reason) = (TransactionStatus::Pending, Some(reason.clone()));
@@ -321,7 +321,9 @@ impl Delivery<'_> {
         if !self.node.checks_answers() {
             return Ok(Some(self.doubt(slot.latest(), refusal)?.map_or(Fate::Void, Fate::Doubtful)));
         }
-        Ok(match nonces::verdict(self.node, slot)? {
+        let mut whole = slot.clone();
+        self.follow_bump(&mut whole)?;
+        Ok(match nonces::verdict(self.node, &whole)? {
             Verdict::Made(_) => Some(Fate::Included),
             Verdict::NotMade => Some(Fate::Void),
             Verdict::NonceUsed => Some(Fate::Doubtful(self.node.status()?.base_height)),
