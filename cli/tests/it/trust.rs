@@ -210,6 +210,24 @@ fn an_answer_is_proven_refuted_or_not_checked() {
         world.lied_to(&format!("wallet balance {SHOP}")).json()["warnings"].to_string().contains("is behind")
     );
 
+    let rival = json!(world.paid);
+    liar.answers(move |call| {
+        let mut result = call.truth()?;
+        match call.method {
+            "synod_transaction" if call.params[0] != rival => result["replaced_by"] = rival.clone(),
+            _ => {}
+        }
+        Ok(result)
+    });
+    assert_eq!(world.lied_to(&format!("chain tx {} --checked", B256::ZERO)).error_code(5), "not_checked");
+
+    let pinned = world.honest("wallet network").json();
+    liar.answers(
+        |call| if call.method == "synod_status" { call.with("/chain_id", json!(7)) } else { call.truth() },
+    );
+    let hash = pinned["network"]["genesis_hash"].as_str().unwrap();
+    assert_eq!(world.lied_to(&format!("wallet network --accept {hash}")).json(), pinned);
+
     let file = world.file("receipt.json");
     world.honest(&format!("chain proof --payment {} --out {file}", world.paid)).json();
     let verify =
@@ -252,6 +270,7 @@ fn a_refused_payment_is_not_made_twice() {
     let id = run_kept().unwrap()["id"].take();
     world.net.until("the warning", || world.honest("wallet balance").stdout.contains("has run all the same"));
     assert_eq!(world.lied_to(&send("dev2")).error_code(5), "outcome_unknown");
+    assert_eq!(world.honest(&(send("dev2") + " --unchecked")).error_code(5), "outcome_unknown");
     assert_eq!(world.honest(&send("dev2")).json()["id"], id);
 
     // A payment that the node has taken is not over because the node says so.
@@ -289,6 +308,8 @@ fn no_answer_raises_a_fee_scales_an_amount_or_adds_a_member() {
         "decimals_changed"
     );
     assert_eq!(world.lied_to("validator order paxos").error_code(6), "answer_refuted");
+    std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},1 wei\n")).unwrap();
+    assert_eq!(world.lied_to(&format!("wallet pay {} --from dev0", world.file("list.csv"))).code, 0);
     // No block has this base fee yet.
     world.honest("validator set base_fee_floor=500gwei").json();
     assert_eq!(world.honest(&send("dev1")).json()["warnings"], Value::Null);

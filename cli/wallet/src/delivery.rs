@@ -127,6 +127,8 @@ impl Delivery<'_> {
         let mut open = Open::default();
         if self.node.checks_answers() {
             open.refused = crate::refused::reconcile(self.node, self.outbox)?;
+        } else {
+            open.refused = self.outbox.refused().slots()?.into_iter().flat_map(|slot| slot.records).collect();
         }
         for slot in self.outbox.slots()? {
             let failed = |failure: Failure| {
@@ -294,13 +296,11 @@ impl Delivery<'_> {
     /// Adds the other records of the same payment: refused ones, and those with which another process has raised its fee. Returns
     /// whether there are any.
     fn follow_bump(&self, slot: &mut Slot) -> Outcome<bool> {
-        let is_new = |record: &Record| {
-            record.is_like(slot.latest()) && slot.records.iter().all(|known| known.id != record.id)
-        };
+        let is_new = |record: &Record| slot.records.iter().all(|known| known.id != record.id);
         let (mut refused, mut bumps) =
             (self.outbox.refused().records_of(slot.nonce)?, self.outbox.records_of(slot.nonce)?);
-        refused.retain(is_new);
-        bumps.retain(is_new);
+        refused.retain(|one| is_new(one) && slot.records.iter().any(|known| one.is_like(known)));
+        bumps.retain(|one| is_new(one) && one.is_like(slot.latest()));
         let has_more = !refused.is_empty() || !bumps.is_empty();
         // Only the last record is submitted again.
         slot.records = [refused, std::mem::take(&mut slot.records), bumps].concat();

@@ -56,7 +56,9 @@ pub fn judge(node: &Node, sender: Address, all: &[Included<'_>]) -> Outcome<Vec<
         *sum = sum.saturating_add(transfer.amount);
     }
     for (index, answers) in silent.into_iter().zip(answers.as_chunks::<4>().0) {
-        let (Transfer { token, to, amount }, height, _) = all[index];
+        let (Transfer { token, to, amount }, height, receipt) = all[index];
+        // The balances are not proven, so they cannot overrule the output, which is.
+        let said = number(&receipt.output).filter(|_| node.checks_answers()).map(|word| !word.is_zero());
         let balances = answers.each_ref().map(|output| number(output.as_ref()?));
         let [Some(had), Some(has), Some(held), Some(holds)] = balances else { continue };
         let others_paid = || {
@@ -64,9 +66,9 @@ pub fn judge(node: &Node, sender: Address, all: &[Included<'_>]) -> Outcome<Vec<
                 (other.token, *at) == (token, height) && matches!(effect, Some(Effect::Arrived(_)))
             })
         };
-        if has.checked_sub(had) == Some(asked[&(token, to, height)]) && holds < held {
+        if has.checked_sub(had) == Some(asked[&(token, to, height)]) && holds < held && said != Some(false) {
             effects[index] = Some(Effect::Arrived(amount));
-        } else if has == had && (holds == held || others_paid()) {
+        } else if has == had && (holds == held || others_paid()) && said != Some(true) {
             effects[index] = Some(Effect::Nothing);
         }
     }

@@ -75,7 +75,7 @@ impl Token {
         Ok(Self { contract, ..token })
     }
 
-    /// The tokens in the address book of contracts.
+    /// The tokens in the address book of contracts. One whose decimals have changed is left out, with a warning.
     ///
     /// # Errors
     /// When the node does not answer.
@@ -83,7 +83,11 @@ impl Token {
         let mut seen = BTreeSet::new();
         let addresses = session.names.book().entries().iter().map(|entry| entry.address);
         let addresses: Vec<Address> = addresses.filter(|address| seen.insert(*address)).collect();
-        Ok(Self::ask(session, &addresses)?.into_iter().flatten().collect())
+        let tokens = Self::ask_by(session, &addresses, |calls| session.node.outputs(calls).settle())?;
+        let is_unchanged = |token: &Self| {
+            token.pin_decimals(session).map_err(|failure| session.node.warn(failure.to_string())).is_ok()
+        };
+        Ok(tokens.into_iter().flatten().filter(is_unchanged).collect())
     }
 
     /// Asks contracts for their symbols and decimals; `None` for each that is no token.
@@ -92,7 +96,18 @@ impl Token {
     /// When the node does not answer.
     pub fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
         let tokens = Self::ask_by(session, addresses, |calls| session.node.outputs(calls).settle())?;
-        tokens.iter().flatten().try_for_each(|token| token.pin_decimals(session))?;
+        for (address, token) in addresses.iter().zip(&tokens) {
+            let file = session.decimals.as_ref().map(|folder| folder.join(format!("decimals-{address}")));
+            if let Some(token) = token {
+                token.pin_decimals(session)?;
+            } else if let Some(file) = file.filter(|file| file.exists()) {
+                let url = session.node.url();
+                let message = format!("the node at {url} says that {address} is no longer a token");
+                let hint =
+                    format!("ask another node with --rpc; if several agree, delete {}", file.display());
+                return Err(Failure::new(Exit::Verification, "decimals_changed", message).hint(hint));
+            }
+        }
         Ok(tokens)
     }
 

@@ -84,6 +84,9 @@ impl Tx {
     ) -> Outcome<Failure> {
         let has_committee = has_committee(status);
         if let Some(rival) = replaced_by {
+            context
+                .checking
+                .admit(&Check::Unproven(format!("the node says that {rival} has replaced it")))?;
             let failure = self.replaced(&node.checked_transaction(rival)?.value, has_committee);
             // Without the transaction, nothing shows that the other one has its nonce.
             return Ok(if node.checks_answers() { failure.at("not checked") } else { failure });

@@ -7,9 +7,10 @@ use serde::Serialize;
 use synod_types::B256;
 
 use crate::client::Settle;
+use crate::client::checks::Checking;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::network::{Network, Pin};
+use crate::wallet::network::{Network, Pin, trust};
 
 /// Show or change the network that this wallet signs for
 ///
@@ -36,7 +37,14 @@ impl PinnedNetwork {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let pin = Pin::new(&context.wallet()?);
         if let Some(hash) = self.accept {
-            let network = Network::from(&context.node()?.status().settle()?);
+            let mut node = context.node()?;
+            let mut status = node.status().settle()?;
+            if status.genesis_hash == hash && context.checking != Checking::Off {
+                // The chain id and the mark of a test network come from the genesis.
+                node.start_checks(trust(&context.home()?, hash), &mut status)?;
+                node.demand_genesis()?;
+            }
+            let network = Network::from(&status);
             if network.genesis_hash != hash {
                 let message = format!(
                     "the node belongs to {}, whose genesis hash is {}",

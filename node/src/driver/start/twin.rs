@@ -2,7 +2,7 @@
 //!
 //! The twin is a second node in this process. It begins with copies of the member's key, votes and blocks. It connects
 //! to half of the others before this node introduces itself to them. Each of the others listens to the copy that it
-//! heard first, and refuses the other one ([`crate::driver::committee::members`], P2P-12).
+//! heard first, and refuses the other one (`committee::members`, P2P-12).
 
 use std::path::{Path, PathBuf};
 use std::thread::JoinHandle;

@@ -36,7 +36,7 @@ pub(in crate::driver) enum Question {
         /// Its index.
         index: u32,
     },
-    /// The peer's epoch and height ([`super::reads`]).
+    /// The peer's epoch and height (`reads`).
     Stand,
 }
 
