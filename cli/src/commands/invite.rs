@@ -1,6 +1,7 @@
 //! `synod invite`: prints the word with which others join a node's network.
 
 use std::fmt;
+use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
 
 use clap::Args;
@@ -55,13 +56,20 @@ impl Invite {
         let (mut config, genesis) = node::read(&self.config)?;
         super::init::invited::refuse_testnet(&genesis)?;
         let mut others = discovery::read_book(&config.folder, genesis.hash()).reachable();
+        // They become configured peers. So no key may buy a place, and strangers get only a quarter of the outbound ones.
+        let random = RandomState::new();
+        others.sort_by_cached_key(|peer| random.hash_one(peer.name));
+        others.truncate(2);
         let name = match running(context, &mut config, &genesis) {
             Some((name, members)) => {
                 others.splice(0..0, members);
                 name
             }
             None => {
-                context.output.warning("the node does not answer; it must run when somebody joins");
+                context.output.warning(match synod_node::home::is_locked(&config.folder) {
+true => "the node runs with other settings than its file's; if its port for peers differs, give --address",
+false => "the node does not answer; it must run when somebody joins",
+});
                 node::peer_name(&config, &self.password.ask("the node's key")?)?
             }
         };
@@ -108,7 +116,9 @@ impl Invite {
             named.join(", ")
         ));
         if genesis.consortium.closed {
-            context.output.note("The network was made closed, so give them a copy of genesis.json, too.");
+            context
+                .output
+                .note("The network was made closed. If it still is, give them a copy of genesis.json, too.");
         }
         Ok(())
     }

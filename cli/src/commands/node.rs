@@ -119,6 +119,7 @@ impl NodeCommand {
             // The log goes to standard error, where a program expects nothing but JSON.
             settings.log_format.get_or_insert(LogFormat::Json);
         }
+        super::settings::check_reward_variable(context, genesis.testnet)?;
         config.apply(settings);
         config.p2p.attack = self.attack;
         config.rpc.unlock_test_accounts = self.unlock_test_accounts;

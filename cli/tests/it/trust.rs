@@ -284,6 +284,16 @@ fn a_refused_payment_is_not_made_twice() {
     });
     world.lied_to(&(send("dev3") + " --timeout 1")).error(5);
     assert_eq!((&world.honest(&send("dev3")).json()["resumed"], world.takings()), (&json!(true), 4));
+
+    // The node holds back a payment and its cancellation, so either may run.
+    world.liar.answers(|call| match call.method {
+        "synod_submit" => Ok(json!({"id": B256::ZERO, "outcome": "pending"})),
+        _ => call.truth(),
+    });
+    let held = world.lied_to(&(send("dev4") + " --timeout 1")).error(5).to_string();
+    let id = held.split(|c: char| !c.is_alphanumeric()).find(|word| word.len() == 66).unwrap();
+    world.lied_to(&format!("wallet cancel {id} --timeout 1")).error(5);
+    assert_eq!(world.lied_to(&(send("dev4") + " --timeout 1")).error_code(5), "outcome_unknown");
 }
 
 #[test]

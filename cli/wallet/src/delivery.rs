@@ -152,6 +152,10 @@ impl Delivery<'_> {
             if !is_reported {
                 let is_included = view.status == TransactionStatus::Included;
                 let record = if is_included { slot.record(view.id) } else { slot.latest() }.clone();
+                if fate != Fate::Settled && self.node.checks_answers() {
+                    // A payment whose cancellation is not final may still run.
+                    open.refused.extend(slot.records.iter().filter(|one| !one.is_like(&record)).cloned());
+                }
                 open.unreported.push(Unreported { slot, record, doubt });
             }
         }
@@ -176,7 +180,13 @@ impl Delivery<'_> {
                 }
                 Err(CallError::Refused(refusal)) if !doubtful => {
                     match self.node.checks_answers() {
-                        true => self.outbox.refuse(record)?,
+                        true => {
+                            self.outbox.refuse(record)?;
+                            let id = record.id;
+                            self.output.note(&format_args!(
+                                "until its nonce is used, a refused transaction can still run: {id}"
+                            ));
+                        }
                         false => self.outbox.remove([record])?,
                     }
                     return Err(match self.doubt(record, refusal.code)? {

@@ -80,14 +80,19 @@ impl Token {
     /// # Errors
     /// When the node does not answer.
     pub fn known(session: &Session) -> Outcome<Vec<Self>> {
+        let is_unchanged = |token: &Self| {
+            token.pin_decimals(session).map_err(|failure| session.node.warn(failure.to_string())).is_ok()
+        };
+        Ok(Self::in_book(session)?.into_iter().filter(is_unchanged).collect())
+    }
+
+    /// All tokens in the address book, to recognise their names. Their decimals are the node's word.
+    pub fn in_book(session: &Session) -> Outcome<Vec<Self>> {
         let mut seen = BTreeSet::new();
         let addresses = session.names.book().entries().iter().map(|entry| entry.address);
         let addresses: Vec<Address> = addresses.filter(|address| seen.insert(*address)).collect();
         let tokens = Self::ask_by(session, &addresses, |calls| session.node.outputs(calls).settle())?;
-        let is_unchanged = |token: &Self| {
-            token.pin_decimals(session).map_err(|failure| session.node.warn(failure.to_string())).is_ok()
-        };
-        Ok(tokens.into_iter().flatten().filter(is_unchanged).collect())
+        Ok(tokens.into_iter().flatten().collect())
     }
 
     /// Asks contracts for their symbols and decimals; `None` for each that is no token.

@@ -62,12 +62,20 @@ impl Join {
     /// When no peer gives the genesis, the folder cannot be made, or the node fails.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let mut settings = self.settings.clone().resolve(context, false)?;
+        super::settings::check_reward_variable(context, false)?;
         settings.announce.extend(self.address.as_ref().map(Endpoint::to_string));
         let folder = self.folder.clone().map_or_else(|| wallet::usual_folder(self.invitation.genesis), Ok)?;
         if home::is_locked(&folder) {
             return Err(node::failure(&NodeError::from(HomeError::Locked(folder)).into()));
         }
         let kept = Some(folder.join(GENESIS_FILE)).filter(|file| file.exists());
+        if kept.is_some() && !folder.join(CONFIG_FILE).exists() {
+            return Err(Failure::usage(
+                "config",
+                format!("{} has a {GENESIS_FILE}, but no node", folder.display()),
+            )
+            .hint("name a new folder, and give that file with --genesis"));
+        }
         let (genesis, height) =
             invited::genesis(context, &self.invitation, kept.as_deref().or(self.genesis.as_deref()))?;
         let password = match kept {
@@ -88,7 +96,10 @@ impl Join {
             .check()
             .and_then(|()| config.check_with(&genesis))
             .map_err(|error| node::failure(&error.into()))?;
-        config.check_addresses().map_err(|error| Failure::failed("cannot_listen", error.to_string()))?;
+        config.check_addresses().map_err(|error| {
+            Failure::failed("cannot_listen", error.to_string())
+                .hint("choose a port with --p2p-listen, --rpc-listen or --web-listen")
+        })?;
         config.warnings(&genesis).iter().for_each(|warning| context.output.warning(warning));
         let mut joined = Joined::new(&config, &genesis, height, name);
         joined.switch_wallet = wallet::connect(&config, &genesis)?;
@@ -124,6 +135,10 @@ impl Join {
         }
         let nodes = Nodes::plan(folder, &[], &options, self.address.clone());
         let mut settings = options.resolve(context, false)?;
+        if settings.mine.is_some_and(|threads| threads > 0) && settings.reward_to.is_none() {
+            return Err(Failure::usage("config", "--mine needs --reward-to ACCOUNT")
+                .hint("`synod wallet new NAME` makes an account"));
+        }
         settings.rpc.get_or_insert_with(|| free_from(usual.rpc.listen));
         settings.web.get_or_insert_with(|| free_from(usual.web.listen));
         let nodes = nodes

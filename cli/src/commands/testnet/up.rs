@@ -235,6 +235,11 @@ fn missed(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = Missed> 
 
 /// Prints the result, and where it differs from what the user asked for.
 fn report(flags: &Flags, started: Started, context: &Context) {
+    if let Some(url) = crate::commands::join::wallet::running_node() {
+        context.output.warning(format_args!(
+            "the wallet asks the joined node at {url}; for a test network beside it, set another SYNOD_HOME"
+        ));
+    }
     for variable in LISTEN_VARIABLES.into_iter().chain(NODE_VARIABLES) {
         if std::env::var_os(variable).is_some_and(|value| !value.is_empty()) {
             context.output.warning(format_args!(

@@ -194,7 +194,7 @@ impl Payment<'_> {
             return Ok(sent);
         } else if let Some(twin) = twins.first() {
             return Err(outcome_unknown(twin.id, Height(0))
-                .at("a node has refused the same payment before")
+                .at("the same payment was sent before")
                 .hint("try again, ask another node with --rpc, or make a new payment with --again"));
         }
         demand_funds(session, &from, intent.value.saturating_add(fees.most()), &account)?;

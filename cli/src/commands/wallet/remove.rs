@@ -89,7 +89,7 @@ fn holdings(context: &Context, address: Address) -> Outcome<Vec<String>> {
     let session = context.session()?;
     let account = session.node.account(address).settle()?;
     let coins = account.balance.saturating_add(account.immature).saturating_add(account.pending_in);
-    let tokens = Holdings::ask(&session, &Token::known(&session)?, address, BlockReference::Latest)?;
+    let tokens = Holdings::ask(&session, &Token::in_book(&session)?, address, BlockReference::Latest)?;
     tokens.failure.map_or(Ok(()), Err)?;
     let mut held = Vec::from_iter((!coins.is_zero()).then(|| format!("{} SYN", format_syn(coins))));
     held.extend(tokens.known.iter().map(|(token, amount)| token.told(*amount)));

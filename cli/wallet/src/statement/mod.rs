@@ -146,7 +146,7 @@ impl Counted<'_> {
             Row::stating(Cause::Opening, first, None, opening),
             Row::stating(Cause::Closing, last, None, closing),
         ];
-        for token in if self.is_whole { Token::known(book.session)? } else { Vec::new() } {
+        for token in if self.is_whole { Token::in_book(book.session)? } else { Vec::new() } {
             self.tokens.entry(token.contract.address).or_insert(u64::MAX);
             book.add_token(token);
         }

@@ -131,7 +131,7 @@ impl Pay {
         let (units, resolve) = (asset.units(), |name: &str| Ok(session.names.account(name)?.address));
         let find = |text: &str| Token::named(session, text);
         // A token's contract is a stranger's code, and must not stop a list in another asset.
-        let known = Token::known(session).unwrap_or_default();
+        let known = Token::in_book(session).unwrap_or_default();
         let tokens = Tokens::new(asset.token(), &known, &find);
         let table = Reader::new(&units, self.decimal, MOST_ROWS, &resolve).with(&tokens).read(text);
         let table = table.map_err(|failure| failure.at(&self.file.display().to_string()))?;
