@@ -19,11 +19,12 @@ use crate::output::shell_word;
 /// Fetch a proof of an account's balance or of a payment, for `synod chain verify`
 #[derive(Debug, Args)]
 #[command(
+    override_usage = "synod chain proof [OPTIONS] <ACCOUNT>\n       synod chain proof [OPTIONS] --payment <ID>",
     after_help = "Example:\n  synod chain proof alice --out alice.proof.json\n  synod chain verify alice.proof.json\n  synod chain proof --payment 0xd5405721e9dba7f3b51da6ea30155cdf8bcdb611e3b72702da7bba4d4ce114a8 --out receipt.json"
 )]
 pub(crate) struct Proof {
     /// A name or an address
-    #[arg(required_unless_present = "payment")]
+    #[arg(required = true)]
     account: Option<String>,
     /// Prove this transaction and its receipt instead
     #[arg(long, value_name = "ID", value_parser = parse_id, conflicts_with = "account")]
