@@ -114,10 +114,11 @@ impl FullChain {
             ("kinds", _) => return vec![json!("all"), json!("tokens"), json!("transactions")],
             ("percentiles", _) => (0..100).collect(),
             ("slot", _) => json!(B256::ZERO),
-            ("full", _) => json!(true),
+            ("full" | "epochs", _) => json!(true),
+            ("indexes", _) => (0..self.part(190_000)).collect(),
             ("count", _) => json!("0x80"),
             ("index" | "data" | "message" | "subscription" | "template_id", _) => json!("0x00"),
-            ("from_height" | "extra_nonce" | "time" | "nonce" | "timeout", _) => json!(1),
+            ("from_height" | "from_epoch" | "extra_nonce" | "time" | "nonce" | "timeout", _) => json!(1),
             ("cursor" | "wait_for_change_of" | "password" | "slots" | "block_overrides", _) => Value::Null,
             (name, _) => panic!("{method}: add the heaviest values of its parameter {name} here"),
         };
