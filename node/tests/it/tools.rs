@@ -154,14 +154,14 @@ async fn a_simulation_builds_blocks_on_each_other_and_an_access_list_saves_gas()
             tool.try_to("eth_simulateV1", json!([request])).await
         };
         let first = json!({
-            "stateOverrides": { NOBODY.to_string(): { "balance": "0x9" } },
+            // The code returns the hash of the block two below. (A creation could not return a hash that begins with 0xef.)
+            "stateOverrides": { NOBODY.to_string(): { "balance": "0x9" }, ME.to_string(): { "code": "0x60024303405f5260205ff3" } },
             "calls": [
                 { "from": NOBODY, "to": KEPT, "value": "0x4", "data": word(2) },
                 { "from": NOBODY, "to": KEPT, "value": "0x5" },
             ],
         });
-        // It returns the hash of the block two below.
-        let calls = json!([{ "from": NOBODY, "to": YOU, "value": "0x5" }, { "data": "0x60024303405f5260205ff3" }]);
+        let calls = json!([{ "from": NOBODY, "to": YOU, "value": "0x5" }, { "to": ME }]);
         let blocks = simulate(json!([first, { "blockOverrides": { "number": "0x3" }, "calls": calls }]), false).await.unwrap();
         let (paid, reverted) = (&blocks[0]["calls"][0], &blocks[0]["calls"][1]);
         assert_eq!((&paid["logs"][0]["address"], &paid["logs"][0]["data"]), (&json!(Address::repeat_byte(0xee)), &json!(word(4))));
