@@ -1,7 +1,7 @@
 //! Independent SHA-256 compressions, side by side in the lanes of vector registers.
 //!
-//! The rounds are plain Rust over arrays, which the compiler turns into vector instructions. `synod bench root`
-//! shows their speed.
+//! The rounds are plain Rust over arrays, which the compiler turns into vector instructions. With SHA-NI, two
+//! compressions take turns instead. `synod bench root` shows their speed.
 //!
 //! # Safety
 //!
@@ -14,10 +14,10 @@ use sha2::block_api::compress256;
 /// How many compressions run side by side.
 pub(super) const LANES: usize = 16;
 
-/// Whether lanes are faster here than one message after another. With SHA-NI they are not.
+/// Whether lanes are faster here than one message after another.
 pub(super) fn are_faster() -> bool {
     #[cfg(target_arch = "x86_64")]
-    return is_x86_feature_detected!("avx2") && !is_x86_feature_detected!("sha");
+    return is_x86_feature_detected!("avx2");
     #[cfg(not(target_arch = "x86_64"))]
     false
 }
@@ -45,6 +45,7 @@ fn one_by_one(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
 
 #[cfg(target_arch = "x86_64")]
 mod x86 {
+    use std::arch::x86_64::*;
     use std::array::from_fn;
 
     use super::super::words::{ROUND_CONSTANTS, round, small_sigma0, small_sigma1};
@@ -56,7 +57,59 @@ mod x86 {
     /// Does the compressions if vectors pay here, and returns whether it did.
     pub(super) fn compress(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) -> bool {
         let pays = states.len() >= FEWEST && super::are_faster();
-        pays && (by_avx512(states, blocks) || by_avx2(states, blocks))
+        by_sha_ni(states, blocks) || (pays && (by_avx512(states, blocks) || by_avx2(states, blocks)))
+    }
+
+    pub(super) fn by_sha_ni(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) -> bool {
+        let is_here = is_x86_feature_detected!("sha") && is_x86_feature_detected!("sse4.1");
+        if is_here {
+            let ((states, odd_state), (blocks, odd_block)) = (states.as_chunks_mut(), blocks.as_chunks());
+            for (states, blocks) in states.iter_mut().zip(blocks) {
+                // SAFETY: the CPU has both features.
+                unsafe { in_turns(states, blocks) };
+            }
+            super::one_by_one(odd_state, odd_block);
+        }
+        is_here
+    }
+
+    /// Two compressions. While one waits for the result of two rounds, the other does its own.
+    #[target_feature(enable = "sha,sse4.1")]
+    fn in_turns(states: &mut [[u32; 8]; 2], blocks: &[[u8; 64]; 2]) {
+        let vector = |[a, b, c, d]: [u32; 4]| _mm_setr_epi32(a as i32, b as i32, c as i32, d as i32);
+        let zero = _mm_setzero_si128();
+        let (mut abef, mut cdgh, mut words) = ([zero; 2], [zero; 2], [[zero; 4]; 2]);
+        for lane in 0..2 {
+            let [a, b, c, d, e, f, g, h] = states[lane];
+            (abef[lane], cdgh[lane]) = (vector([f, e, b, a]), vector([h, g, d, c]));
+            for (four, bytes) in words[lane].iter_mut().zip(blocks[lane].as_chunks().0.as_chunks().0) {
+                *four = vector(bytes.map(u32::from_be_bytes));
+            }
+        }
+        for (step, constants) in ROUND_CONSTANTS.as_chunks().0.iter().enumerate() {
+            for lane in 0..2 {
+                let [w0, w4, w8, w12] = words[lane];
+                let input = _mm_add_epi32(w0, vector(*constants));
+                cdgh[lane] = _mm_sha256rnds2_epu32(cdgh[lane], abef[lane], input);
+                abef[lane] = _mm_sha256rnds2_epu32(abef[lane], cdgh[lane], _mm_shuffle_epi32::<0x0e>(input));
+                let sum = _mm_add_epi32(_mm_sha256msg1_epu32(w0, w4), _mm_alignr_epi8::<4>(w12, w8));
+                words[lane] = [w4, w8, w12, if step < 12 { _mm_sha256msg2_epu32(sum, w12) } else { zero }];
+            }
+        }
+        let parts = |x| {
+            [
+                _mm_extract_epi32::<0>(x),
+                _mm_extract_epi32::<1>(x),
+                _mm_extract_epi32::<2>(x),
+                _mm_extract_epi32::<3>(x),
+            ]
+        };
+        for lane in 0..2 {
+            let ([f, e, b, a], [h, g, d, c]) = (parts(abef[lane]), parts(cdgh[lane]));
+            for (word, more) in states[lane].iter_mut().zip([a, b, c, d, e, f, g, h]) {
+                *word = word.wrapping_add_signed(more);
+            }
+        }
     }
 
     pub(super) fn by_avx512(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) -> bool {
@@ -141,7 +194,7 @@ mod tests {
             let blocks: Vec<[u8; 64]> = (0..count).map(|_| from_fn(|_| random.next_u32() as u8)).collect();
             let mut expected = states.clone();
             one_by_one(&mut expected, &blocks);
-            for kernel in [x86::by_avx512, x86::by_avx2] {
+            for kernel in [x86::by_sha_ni, x86::by_avx512, x86::by_avx2] {
                 let mut after = states.clone();
                 let has_run = kernel(&mut after, &blocks);
                 assert_eq!(after, *if has_run { &expected } else { &states }, "{count} lanes");

@@ -49,40 +49,54 @@ pub fn sha256_each<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut
 }
 
 fn side_by_side<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> Vec<B256> {
-    let (mut messages, mut filled) = (<[Vec<u8>; LANES]>::default(), 0);
-    let mut digests = Vec::new();
+    let items = items.into_iter();
+    let (mut message, mut digests) =
+        (Vec::with_capacity(codec::USUAL_LENGTH), Vec::with_capacity(items.size_hint().0));
+    let (mut blocks, mut starts) = (Vec::new(), Vec::with_capacity(LANES + 1));
+    starts.push(0);
     for item in items {
-        messages[filled].clear();
-        messages[filled].reserve(codec::USUAL_LENGTH);
-        write(item, &mut messages[filled]);
-        filled = (filled + 1) % LANES;
-        if filled == 0 {
-            hash_group(&mut messages, &mut digests);
+        message.clear();
+        write(item, &mut message);
+        pad_into(&mut blocks, &message);
+        starts.push(blocks.len());
+        if starts.len() > LANES {
+            hash_group(&blocks, &starts, &mut digests);
+            blocks.clear();
+            starts.truncate(1);
         }
     }
-    hash_group(&mut messages[..filled], &mut digests);
+    hash_group(&blocks, &starts, &mut digests);
     digests
 }
 
-/// Pads up to [`LANES`] messages, and appends their digests. They go side by side until the shortest one ends.
-fn hash_group(messages: &mut [Vec<u8>], digests: &mut Vec<B256>) {
-    for message in messages.iter_mut() {
-        let bits = 8 * message.len() as u64;
-        message.push(0x80);
-        message.resize((message.len() + 8).next_multiple_of(64) - 8, 0);
-        message.extend_from_slice(&bits.to_be_bytes());
-    }
-    let Some(shortest) = messages.iter().map(|message| message.len() / 64).min() else { return };
-    let (mut states, mut blocks) = ([INITIAL_STATE; LANES], [[0; 64]; LANES]);
+/// Appends a message with SHA-256's padding.
+fn pad_into(blocks: &mut Vec<[u8; 64]>, message: &[u8]) {
+    let start = blocks.len();
+    blocks.reserve(LANES);
+    blocks.resize(start + (message.len() + 9).div_ceil(64), [0; 64]);
+    let (bytes, length) = blocks[start..].as_flattened_mut().split_last_chunk_mut().expect("a block");
+    bytes[..message.len()].copy_from_slice(message);
+    bytes[message.len()] = 0x80;
+    *length = (8 * message.len() as u64).to_be_bytes();
+}
+
+/// Appends the digests of up to [`LANES`] padded messages, each between two of `starts`. They go side by side until the
+/// shortest one ends.
+fn hash_group(blocks: &[[u8; 64]], starts: &[usize], digests: &mut Vec<B256>) {
+    let messages = starts.windows(2).map(|ends| &blocks[ends[0]..ends[1]]);
+    let Some(shortest) = messages.clone().map(<[_]>::len).min() else { return };
+    let (mut states, mut row) = ([INITIAL_STATE; LANES], [[0; 64]; LANES]);
     for at in 0..shortest {
-        for (block, message) in blocks.iter_mut().zip(&*messages) {
-            *block = message.as_chunks().0[at];
+        for (block, message) in row.iter_mut().zip(messages.clone()) {
+            *block = message[at];
         }
-        compress_each(&mut states[..messages.len()], &blocks[..messages.len()]);
+        compress_each(&mut states[..messages.len()], &row[..messages.len()]);
     }
-    for (mut state, message) in states.into_iter().zip(&*messages) {
-        compress256(&mut state, &message.as_chunks().0[shortest..]);
-        digests.push(digest_of(state));
+    for (state, message) in states.iter_mut().zip(messages) {
+        if message.len() > shortest {
+            compress256(state, &message[shortest..]);
+        }
+        digests.push(digest_of(*state));
     }
 }
 
