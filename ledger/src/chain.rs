@@ -558,7 +558,7 @@ fn follow(index: &Index, state: &State, recent: &Recent, options: &Options) -> H
 /// A state fits into the cache if that has this many bytes for each leaf.
 const LEAF_BYTES: usize = 400;
 /// If it does not fit, a start reads each changed entry from the disk. That takes as long as executing so much weight.
-const COLD_READ_WEIGHT: usize = 6_000;
+const COLD_READ_WEIGHT: usize = 2_400;
 
 /// The result of executing a block on the head. The tree has been updated.
 struct Attempt {

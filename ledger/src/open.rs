@@ -125,7 +125,7 @@ impl Options {
 
     pub(crate) fn cache(&self) -> Cache {
         let eighth = self.cache_bytes / 8;
-        Cache { state: 2 * eighth, tree: 3 * eighth, pages: 3 * eighth }
+        Cache { state: 2 * eighth, tree: 2 * eighth, pages: 4 * eighth }
     }
 
     pub(crate) fn home(&self) -> Option<&dyn Home> {

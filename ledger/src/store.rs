@@ -2,7 +2,7 @@
 //!
 //! Everything here can be rebuilt from a snapshot and the block log. So it is written later than the log, and discarded
 //! when anything about it is wrong. sled 0.34 is used in a simple way: one tree, values of a kilobyte or more (many
-//! small ones need tens of times their size in memory), and one small batch at a time. A leaf of sled's tree
+//! small ones need tens of times their size in memory), and one write at a time. A leaf of sled's tree
 //! holds up to 17 values. If it exceeds a quarter of a segment, it becomes an unsynced blob file. With
 //! segments of 2 MiB and values of at most 24 KiB, no leaf comes close to that.
 //!
@@ -32,7 +32,7 @@ pub(crate) use self::trouble::{Trouble, forget_failure, noted_failure};
 pub(crate) const VALUE_LIMIT: usize = 24 * 1024;
 const SEGMENT_BYTES: usize = 2 * 1024 * 1024;
 /// sled divides its cache into 256 parts. With less, a few of its leaves push its own inner nodes out of a part.
-const CACHE_BYTES: u64 = 64 * 1024 * 1024;
+const CACHE_BYTES: u64 = 32 * 1024 * 1024;
 const CHECKSUM_BYTES: usize = 8;
 /// How often a locked folder is tried again, and the pause in between.
 const LOCK_TRIES: u32 = 200;
@@ -48,7 +48,7 @@ pub(crate) trait Pages: Send + Sync {
     /// The keys that begin with `prefix`, in order.
     fn keys(&self, prefix: &[u8]) -> Result<Vec<Vec<u8>>, StoreError>;
 
-    /// Writes the whole batch. After a crash, the batches up to some one are there, and nothing of later ones.
+    /// Writes the batch in its order. After a crash, the writes up to some one are there, and no later ones.
     fn write(&self, batch: Vec<Write>) -> Result<(), StoreError>;
 
     /// Passes the written data to the operating system.
@@ -123,21 +123,21 @@ impl Pages for SledPages {
     }
 
     fn write(&self, batch: Vec<Write>) -> Result<(), StoreError> {
-        let mut whole = sled::Batch::default();
-        let mut longest = 0;
-        for (key, value) in batch {
-            match value {
-                Some(value) => {
-                    longest = longest.max(value.len());
-                    whole.insert(key.as_slice(), seal(&key, &value));
-                }
-                None => whole.remove(key),
+        self.run(|db| {
+            for (key, value) in batch {
+                match value {
+                    None => db.remove(key)?,
+                    Some(value) if value.len() <= VALUE_LIMIT => db.insert(&key, seal(&key, &value))?,
+                    // sled might store the value as a blob.
+                    Some(value) => {
+                        let length = value.len();
+                        return Err(StoreError::Failed(format!(
+                            "a value of {length} bytes, above {VALUE_LIMIT}"
+                        )));
+                    }
+                };
             }
-        }
-        self.run(|db| match longest {
-            0..=VALUE_LIMIT => Ok(db.apply_batch(whole)?),
-            // sled might store the value as a blob.
-            _ => Err(StoreError::Failed(format!("a value of {longest} bytes, above {VALUE_LIMIT}"))),
+            Ok(())
         })
     }
 
@@ -172,7 +172,10 @@ fn seal(key: &[u8], value: &[u8]) -> Vec<u8> {
 
 fn unseal(key: &[u8], sealed: &[u8]) -> Result<Vec<u8>, StoreError> {
     let (sum, value) = sealed.split_at_checked(CHECKSUM_BYTES).ok_or(StoreError::Damaged("a short value"))?;
-    if sum == checksum(key, value) {
+    // Format 1 has the beginning of a SHA-256 hash.
+    if sum == checksum(key, value)
+        || sha256(&[&(key.len() as u64).to_be_bytes(), key, value]).starts_with(sum)
+    {
         Ok(value.to_vec())
     } else {
         Err(StoreError::Damaged("a wrong checksum"))
@@ -180,8 +183,7 @@ fn unseal(key: &[u8], sealed: &[u8]) -> Result<Vec<u8>, StoreError> {
 }
 
 fn checksum(key: &[u8], value: &[u8]) -> [u8; CHECKSUM_BYTES] {
-    let digest = sha256(&[&(key.len() as u64).to_be_bytes(), key, value]);
-    digest.0[..CHECKSUM_BYTES].try_into().expect("eight of 32 bytes")
+    (u64::from(crc32fast::hash(key)) << 32 | u64::from(crc32fast::hash(value))).to_be_bytes()
 }
 
 #[cfg(test)]

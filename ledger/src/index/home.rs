@@ -15,7 +15,7 @@ use crate::store::memory::MemoryPages;
 use crate::store::{SledPages, StoreError, Trouble, forget_failure, noted_failure};
 
 /// sled's file shrinks only at its end. A start copies the accounts into a new one, if it is so many times as large as
-/// they are, and larger than the second number in bytes.
+/// they are, and larger than the second number in bytes. It also copies those of format 1.
 const SWOLLEN: (u64, u64) = (8, if cfg!(test) { 8 << 20 } else { 1 << 30 });
 
 pub(crate) trait Home {
@@ -62,8 +62,10 @@ impl Home for PathBuf {
         remove(&copy).and_then(|()| self.clear_scratch()).map_err(failed)?;
         let versions = open(&folder)?;
         let size = std::fs::metadata(folder.join("db")).map_or(0, |file| file.len());
-        let is_swollen = |version: &Arc<Version>| size > (version.bytes() * SWOLLEN.0).max(SWOLLEN.1);
-        let Some(version) = versions.newest().filter(is_swollen) else { return Ok(versions) };
+        let needs_copy = |version: &Arc<Version>| {
+            version.has_unpacked_pages() || size > (version.stored_bytes() * SWOLLEN.0).max(SWOLLEN.1)
+        };
+        let Some(version) = versions.newest().filter(needs_copy) else { return Ok(versions) };
         match open(&copy).and_then(|into| copy_version(&version, &into)) {
             Err(StoreError::Full) => return remove(&copy).map(|()| versions).map_err(failed),
             copied => copied?,

@@ -424,10 +424,22 @@ impl Merge {
         for _ in 0..STEP {
             let heads =
                 self.inputs.iter().enumerate().filter_map(|(at, input)| Some((at, input.cursor.entry()?)));
-            let Some((at, (key, value))) = heads.min_by_key(|(_, (key, _))| *key) else { return Ok(false) };
+            let Some((at, (key, value))) =
+                heads.reduce(|least, next| if is_less(next.1.0, least.1.0) { next } else { least })
+            else {
+                return Ok(false);
+            };
             self.output.add(key, value)?;
             self.inputs[at].advance()?;
         }
         Ok(true)
+    }
+}
+
+/// Most keys differ in their first eight bytes, which are compared without a call.
+fn is_less(one: &[u8], other: &[u8]) -> bool {
+    match one.first_chunk().zip(other.first_chunk()) {
+        Some((one, other)) if one != other => u64::from_be_bytes(*one) < u64::from_be_bytes(*other),
+        _ => one < other,
     }
 }

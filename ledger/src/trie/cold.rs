@@ -11,6 +11,9 @@ use synod_types::codec::fixed;
 use super::proof::{End, Proof, Step};
 use super::{Leaf, Link, Node, Slot, Trie, bit, first_difference, hash};
 
+/// Of so few pieces only the needed path is kept: hashing them again for another key costs less than their memory.
+const FEW_PIECES: usize = 32;
+
 /// The first bits of keys. The other bits are zero. No two keys will ever share 248 bits, so a length fits into the
 /// last byte.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -29,7 +32,14 @@ impl Prefix {
     }
 
     pub(crate) fn covers(&self, key: &B256) -> bool {
-        Self::of(key, self.length).bits == self.bits
+        let whole = usize::from(self.length / 8);
+        key[whole] & !(0xff >> (self.length % 8)) == self.bits[whole]
+            && (0..whole).all(|at| key[at] == self.bits[at])
+    }
+
+    /// The bytes that hold its bits.
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.bits[..usize::from(self.length.div_ceil(8))]
     }
 
     /// Its two halves.
@@ -81,8 +91,8 @@ fn split(pieces: &[Piece]) -> Option<(u8, &[Piece], &[Piece])> {
 
 /// The stored tree. Its methods return only if they succeed.
 pub(crate) trait ColdPart {
-    /// The pieces below a prefix, each smaller than it.
-    fn below(&self, prefix: Prefix) -> Vec<Piece>;
+    /// The pieces below a prefix, each smaller than it. Those near the key are the smallest.
+    fn below(&self, prefix: Prefix, key: &B256) -> Vec<Piece>;
 
     /// Reports that the pieces do not have their known hash.
     fn differs(&self) -> !;
@@ -110,7 +120,7 @@ impl Trie {
                 match self.piece(link) {
                     Piece::Cold(prefix, hash) if prefix.covers(key) => {
                         self.free_leaves.push(link.index() as u32);
-                        link = self.load(prefix, hash, stored);
+                        link = self.load(prefix, hash, key, stored);
                         self.set_link(slot, link);
                     }
                     _ => break,
@@ -140,7 +150,7 @@ impl Trie {
             Piece::Leaf(leaf) => Proof { steps, end: Some(End { key: leaf.key, value_hash: leaf.value }) },
             Piece::Cold(prefix, hash) => {
                 let mut below = Self::default();
-                below.root = Some(below.load(prefix, hash, stored));
+                below.root = Some(below.load(prefix, hash, key, stored));
                 let rest = below.prove_through(key, stored);
                 Proof { steps: [steps, rest.steps].concat(), end: rest.end }
             }
@@ -167,18 +177,26 @@ impl Trie {
         self.new_node(Node { children: [left, right], depth }, hashes)
     }
 
-    fn load(&mut self, prefix: Prefix, hash: B256, stored: &dyn ColdPart) -> Link {
-        match self.graft(&stored.below(prefix)) {
+    fn load(&mut self, prefix: Prefix, hash: B256, key: &B256, stored: &dyn ColdPart) -> Link {
+        let pieces = stored.below(prefix, key);
+        match self.graft(&pieces, Some(key).filter(|_| pieces.len() <= FEW_PIECES)) {
             Some((link, found)) if found == hash => link,
             _ => stored.differs(),
         }
     }
 
-    fn graft(&mut self, pieces: &[Piece]) -> Option<(Link, B256)> {
+    /// Adds the tree of these pieces. With a key, everything beside its path stays cold.
+    fn graft(&mut self, pieces: &[Piece], key: Option<&B256>) -> Option<(Link, B256)> {
         let Some((depth, left, right)) = split(pieces) else {
             return pieces.first().map(|piece| (self.add(piece), piece.hash()));
         };
-        let (left, right) = (self.graft(left)?, self.graft(right)?);
+        let mut graft = |side: usize, pieces: &[Piece]| match key {
+            Some(key) if bit(key, depth) != side && pieces.len() > 1 => {
+                self.graft(&[Piece::Cold(Prefix::of(pieces[0].key(), depth + 1), root_of(pieces)?)], None)
+            }
+            _ => self.graft(pieces, key),
+        };
+        let (left, right) = (graft(0, left)?, graft(1, right)?);
         let link = self.new_node(Node { children: [left.0, right.0], depth }, [left.1, right.1]);
         Some((link, hash::inner_hash(depth, &left.1, &right.1)))
     }

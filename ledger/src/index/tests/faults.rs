@@ -123,7 +123,7 @@ fn sto_5_a_failed_read_of_an_account_gives_no_value() {
     Machine::start(&disk).unwrap().follow(&story.blocks).unwrap();
     let machine = Machine::start(&disk).unwrap();
     let pages = machine.ledger.index.as_ref().unwrap().accounts.pages();
-    pages.write(pages.keys(b"p").unwrap().into_iter().map(|key| (key, Some(Vec::new()))).collect()).unwrap();
+    pages.write(pages.keys(b"q").unwrap().into_iter().map(|key| (key, Some(Vec::new()))).collect()).unwrap();
     let (view, mut failed) = (machine.ledger.view(), 0);
     for (address, account) in story.ledger.view().entries().accounts {
         match catch_unwind(AssertUnwindSafe(|| view.account(&address))) {

@@ -1,20 +1,70 @@
-//! Pages that were read or written lately, decoded and checked.
+//! Pages that were read or written lately, and checked.
+//!
+//! They lie one after another in large chunks, which are reused in turn. With an allocation for each page, the allocator
+//! takes a third of a transfer's time, and its gaps as much memory as the pages.
 
-use std::collections::HashMap;
-use std::sync::Arc;
+use std::collections::{HashMap, VecDeque};
+use std::ops::Range;
 
-use super::page::{Link, Page};
-use crate::trie::cold::Prefix;
+use synod_types::B256;
 
-type Key = (Prefix, u64);
+use super::branch::Link;
 
-/// Two generations of pages. When the young one has half of the room, the old one is dropped. A page that is used moves
-/// to the young one.
+const CHUNK_BYTES: usize = 256 * 1024;
+/// A chunk's last page may end this far behind it without a new allocation.
+const OVERHANG_BYTES: usize = 16 * 1024;
+
+/// A page's place in the index. Two pages may have the same one, so the cache compares their hashes, too.
+///
+/// A bucket keeps its key when it moves to another pack. The hash of a branch does not cover where its children are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Key {
+    Bucket { hash: u64, depth: u8 },
+    Branch { hash: u32, depth: u8, pack: u64 },
+}
+
+impl From<&Link> for Key {
+    fn from(link: &Link) -> Self {
+        let hash = u64::from_le_bytes(*link.hash.first_chunk().expect("eight of 32 bytes"));
+        match link.is_branch {
+            true => Self::Branch { hash: hash as u32, depth: link.prefix.length, pack: link.pack },
+            false => Self::Bucket { hash, depth: link.prefix.length },
+        }
+    }
+}
+
+/// Where a page is, behind its hash.
+#[derive(Debug, Clone, Copy)]
+struct Place {
+    chunk: u32,
+    start: u32,
+    end: u32,
+    /// Whether it was read since its chunk was last compacted.
+    is_used: bool,
+}
+
+impl Place {
+    fn range(&self) -> Range<usize> {
+        self.start as usize..self.end as usize
+    }
+}
+
+#[derive(Debug)]
+struct Chunk {
+    bytes: Vec<u8>,
+    /// Each page's key and start, also of those that were dropped.
+    pages: Vec<(Key, u32)>,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Cache {
-    young: HashMap<Key, Arc<Page>>,
-    old: HashMap<Key, Arc<Page>>,
-    young_bytes: usize,
+    index: HashMap<Key, Place>,
+    chunks: Vec<Chunk>,
+    /// The chunks' numbers, oldest first. The last one takes new pages.
+    order: VecDeque<u32>,
+    /// The bytes of the pages in the index.
+    branch_bytes: usize,
+    bucket_bytes: usize,
     room_bytes: usize,
 }
 
@@ -23,30 +73,71 @@ impl Cache {
         Self { room_bytes, ..Self::default() }
     }
 
-    pub(super) fn get(&mut self, link: &Link) -> Option<Arc<Page>> {
-        if let Some(page) = self.young.get(&key(link)) {
-            return Some(Arc::clone(page));
+    pub(super) fn get(&mut self, link: &Link) -> Option<&[u8]> {
+        let place = self.index.get_mut(&link.into())?;
+        place.is_used = true;
+        self.chunks[place.chunk as usize].bytes[place.range()].strip_prefix(link.hash.as_slice())
+    }
+
+    pub(super) fn put(&mut self, link: &Link, page: &[u8]) {
+        let key = Key::from(link);
+        self.forget(key);
+        let Some(chunk) = self.chunk_with_room() else { return };
+        let Chunk { bytes, pages } = &mut self.chunks[chunk as usize];
+        let start = bytes.len() as u32;
+        bytes.extend_from_slice(link.hash.as_slice());
+        bytes.extend_from_slice(page);
+        pages.push((key, start));
+        self.index.insert(key, Place { chunk, start, end: bytes.len() as u32, is_used: false });
+        *self.bytes_of(key) += size_of::<B256>() + page.len();
+    }
+
+    pub(super) fn forget(&mut self, key: Key) {
+        *self.bytes_of(key) -= self.index.remove(&key).map_or(0, |place| place.range().len());
+    }
+
+    fn bytes_of(&mut self, kind: Key) -> &mut usize {
+        match kind {
+            Key::Bucket { .. } => &mut self.bucket_bytes,
+            Key::Branch { .. } => &mut self.branch_bytes,
         }
-        let page = self.old.remove(&key(link))?;
-        self.put(link, Arc::clone(&page));
-        Some(page)
     }
 
-    pub(super) fn put(&mut self, link: &Link, page: Arc<Page>) {
-        if self.young_bytes > self.room_bytes / 2 {
-            (self.old, self.young_bytes) = (std::mem::take(&mut self.young), 0);
+    /// Adds a chunk if the others are half full of live pages and there is room for it, or else compacts the oldest ones.
+    fn chunk_with_room(&mut self) -> Option<u32> {
+        let size = Some(CHUNK_BYTES.min(self.room_bytes / 4)).filter(|size| *size > 0)?;
+        while self.order.back().is_none_or(|last| self.chunks[*last as usize].bytes.len() >= size) {
+            let taken = self.chunks.len() * size;
+            if taken + size <= self.room_bytes && taken <= 2 * (self.branch_bytes + self.bucket_bytes) {
+                self.order.push_back(self.chunks.len() as u32);
+                self.chunks
+                    .push(Chunk { bytes: Vec::with_capacity(size + OVERHANG_BYTES), pages: Vec::new() });
+            } else {
+                self.compact(self.order[0]);
+                self.order.rotate_left(1);
+            }
         }
-        self.young_bytes += page.memory_bytes();
-        self.young.insert(key(link), page);
+        self.order.back().copied()
     }
 
-    /// Drops a page that was replaced.
-    pub(super) fn forget(&mut self, link: &Link) {
-        self.old.remove(&key(link));
-        self.young_bytes -= self.young.remove(&key(link)).map_or(0, |page| page.memory_bytes());
+    /// Keeps the pages that were used. Others stay, too, while that leaves a third of the cache free; branches first.
+    fn compact(&mut self, chunk: u32) {
+        let keeps_branches = self.branch_bytes < self.room_bytes / 2;
+        let keeps_all = self.branch_bytes + self.bucket_bytes < self.room_bytes / 3 * 2;
+        let mut end = 0;
+        for (key, start) in std::mem::take(&mut self.chunks[chunk as usize].pages) {
+            let is_here = |place: &&mut Place| place.chunk == chunk && place.start == start;
+            let Some(place) = self.index.get_mut(&key).filter(is_here) else { continue };
+            if place.is_used || keeps_all || (keeps_branches && matches!(key, Key::Branch { .. })) {
+                let Chunk { bytes, pages } = &mut self.chunks[chunk as usize];
+                bytes.copy_within(place.range(), end as usize);
+                pages.push((key, end));
+                *place = Place { chunk, start: end, end: end + place.end - start, is_used: false };
+                end = place.end;
+            } else {
+                self.forget(key);
+            }
+        }
+        self.chunks[chunk as usize].bytes.truncate(end as usize);
     }
-}
-
-fn key(link: &Link) -> Key {
-    (link.prefix, link.generation)
 }

@@ -1,20 +1,23 @@
 //! The state in sled: every account, slot and piece of code, as of the last checkpoint.
 //!
-//! **Buckets and branches.** The state tree is cut into *buckets* of at most 32 leaves, one value each. They are cut by
+//! **Buckets and branches.** The state tree is cut into *buckets* of at most 32 leaves. They are cut by
 //! count, so keys that somebody ground to share a prefix only make the tree deeper. Above them are *branches*, each with
 //! the hashes of the next eight bits. The manifest names the top page. So a start reads one value, whatever the size.
 //!
 //! **Each read checks itself.** A page's hash is computed and compared with the one in the page above it, and the top
 //! one is the block's state root.
 //!
-//! **Pages never change.** A checkpoint writes new ones under a new generation, then the manifest (STO-2). A [`Version`]
-//! stays readable for as long as somebody holds it: the pages that it lost are removed afterwards (STO-6).
+//! **Pages never change.** A checkpoint writes new ones into [packs](pack), then the manifest (STO-2). A [`Version`]
+//! stays readable for as long as somebody holds it: the packs that only it needs are removed afterwards (STO-6).
 
+mod branch;
+mod bucket;
 mod cache;
-mod page;
+mod pack;
 #[cfg(test)]
 mod tests;
 mod update;
+mod versions;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -22,15 +25,17 @@ use serde::{Deserialize, Serialize};
 use synod_types::codec::{self, fixed};
 use synod_types::{B256, Bytes, Commitment, Header, Height};
 
+use self::branch::Link;
+use self::bucket::{Bucket, Entry};
 use self::cache::Cache;
-use self::page::{Link, Page};
-pub(crate) use self::update::{Update, Versions};
+use self::pack::{FIRST_PACK, Packs};
+pub(crate) use self::update::Update;
+pub(crate) use self::versions::Versions;
 use super::item::{Item, Name};
 use crate::store::{Pages, StoreError, VALUE_LIMIT};
-use crate::trie::Leaf;
 use crate::trie::cold::{ColdPart, Piece, Prefix};
 
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
 const MANIFEST_KEY: &[u8] = b"manifest";
 const CODE: u8 = b'c';
 
@@ -45,22 +50,69 @@ impl Store {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn page(&self, link: &Link) -> Result<Arc<Page>, StoreError> {
-        if link.generation == 0 {
-            return Ok(Arc::new(Page::Bucket(page::Bucket::default())));
-        }
+    /// Calls `read` with a page as it is in memory. The cache is locked meanwhile.
+    fn page<T>(&self, link: &Link, read: impl FnOnce(&[u8]) -> T) -> Result<T, StoreError> {
         if let Some(page) = self.cache().get(link) {
-            return Ok(page);
+            return Ok(read(page));
         }
-        let page = self.read(link)?;
-        self.cache().put(link, Arc::clone(&page));
-        Ok(page)
+        let page = match link.is_branch {
+            true => branch::encode(link.prefix, &self.load_branch(link)?),
+            false => self.load(link, |bytes| {
+                let bucket = Bucket::of(link.prefix, &bucket::decode(link.prefix, bytes)?);
+                (bucket.hash() == link.hash).then_some(bucket.0)
+            })?,
+        };
+        self.cache().put(link, &page);
+        Ok(read(&page))
     }
 
-    fn read(&self, link: &Link) -> Result<Arc<Page>, StoreError> {
-        let page = self.pages.page(&link.key())?.and_then(|bytes| Page::read(link, &bytes));
-        let page = page.filter(|page| page.hash() == link.hash).map(Arc::new);
-        page.ok_or_else(|| self.pages.fail(StoreError::Damaged("a page of accounts is missing or wrong")))
+    fn bucket(&self, link: &Link) -> Result<Bucket, StoreError> {
+        match link.pack {
+            0 => Ok(Bucket::of(link.prefix, &[])),
+            _ => self.page(link, |page| Bucket(page.to_vec())),
+        }
+    }
+
+    /// The link in a branch that has the key.
+    fn child(&self, link: &Link, key: B256) -> Result<Link, StoreError> {
+        self.page(link, |page| branch::links_from(link.prefix, page, key).next().expect("each key has one"))
+    }
+
+    /// The links in a branch that are below a prefix.
+    fn children(&self, link: &Link, prefix: Prefix) -> Result<Vec<Link>, StoreError> {
+        self.page(link, |page| {
+            let links = branch::links_from(link.prefix, page, prefix.bits);
+            links.take_while(|child| prefix.covers(&child.prefix.bits)).collect()
+        })
+    }
+
+    fn load_branch(&self, link: &Link) -> Result<Vec<Link>, StoreError> {
+        self.load(link, |bytes| {
+            branch::decode(link.prefix, bytes).filter(|links| branch::root(links) == link.hash)
+        })
+    }
+
+    fn load_entries(&self, link: &Link) -> Result<Vec<Entry>, StoreError> {
+        self.load(link, |bytes| {
+            bucket::decode(link.prefix, bytes).filter(|all| bucket::root(all) == link.hash)
+        })
+    }
+
+    /// Reads a page from the disk. `check` decodes it and compares its hash.
+    fn load<T>(&self, link: &Link, check: impl FnOnce(&[u8]) -> Option<T>) -> Result<T, StoreError> {
+        let page = match link.pack {
+            0 => check(&[]),
+            1..FIRST_PACK => self.pages.page(&link.unpacked_key())?.and_then(|bytes| check(&bytes)),
+            number => self.pages.page(&pack::key(number))?.and_then(|bytes| {
+                let (_, page) = pack::pages(&bytes).find(|(prefix, _)| *prefix == link.prefix)?;
+                check(page)
+            }),
+        };
+        page.ok_or_else(|| self.damaged())
+    }
+
+    fn damaged(&self) -> StoreError {
+        self.pages.fail(StoreError::Damaged("a page of accounts is missing or wrong"))
     }
 }
 
@@ -75,16 +127,24 @@ struct Manifest {
     leaves: u64,
     /// The bytes of all pages and all code.
     bytes: u64,
+    /// The number of updates that were written in format 1.
     generation: u64,
+    /// Format 1 lacks this field.
+    packs: Packs,
 }
 
 impl Manifest {
     fn read(bytes: &[u8]) -> Option<Self> {
-        let manifest = codec::decode::<Self, VALUE_LIMIT>(bytes).ok()?;
+        let lacking = match u32::from_be_bytes(*bytes.first_chunk()?) {
+            1 => codec::encode(&Packs::default()),
+            FORMAT => Vec::new(),
+            _ => return None,
+        };
+        let manifest = codec::decode::<Self, VALUE_LIMIT>(&[bytes, &lacking].concat()).ok()?;
         let is_whole = manifest.header.commitment == manifest.commitment.digest()
             && manifest.top.hash == manifest.commitment.state_root
             && manifest.top.prefix == Prefix::default();
-        (manifest.format == FORMAT && is_whole).then_some(manifest)
+        is_whole.then_some(manifest)
     }
 }
 
@@ -122,19 +182,22 @@ impl Version {
         self.manifest.bytes
     }
 
+    /// About the same, with the replaced pages that wait for cleaning.
+    pub(crate) fn stored_bytes(&self) -> u64 {
+        self.manifest.bytes.max(self.manifest.packs.bytes)
+    }
+
+    /// Whether the store has pages of format 1. They are slower to read, and no cleaning removes them.
+    pub(crate) fn has_unpacked_pages(&self) -> bool {
+        self.manifest.generation > 0
+    }
+
     pub(crate) fn item(&self, name: &Name) -> Result<Option<Item>, StoreError> {
         let (key, mut link) = (name.key(), self.manifest.top);
-        loop {
-            match &*self.store.page(&link)? {
-                Page::Branch(links) => {
-                    link = links[links.partition_point(|link| link.prefix.bits <= key) - 1];
-                }
-                Page::Bucket(bucket) => {
-                    let found = bucket.leaves.binary_search_by_key(&key, |leaf| leaf.key);
-                    return Ok(found.ok().map(|at| bucket.item(at)));
-                }
-            }
+        while link.is_branch {
+            link = self.store.child(&link, key)?;
         }
+        Ok(self.store.bucket(&link)?.item(name, &key))
     }
 
     pub(crate) fn code(&self, hash: &B256) -> Result<Option<Bytes>, StoreError> {
@@ -148,7 +211,7 @@ impl Version {
     }
 
     /// Every leaf in the order of the keys. It leaves the cache as it is.
-    pub(crate) fn items(&self) -> impl Iterator<Item = Result<(Leaf, Item), StoreError>> + '_ {
+    pub(crate) fn items(&self) -> impl Iterator<Item = Result<Entry, StoreError>> + '_ {
         let (mut ahead, mut open) = (vec![self.manifest.top], Vec::new().into_iter());
         std::iter::from_fn(move || {
             loop {
@@ -156,17 +219,12 @@ impl Version {
                     return Some(Ok(entry));
                 }
                 let link = ahead.pop()?;
-                if link.generation == 0 {
-                    continue;
-                }
-                match self.store.read(&link).as_deref() {
-                    Err(error) => return Some(Err(error.clone())),
-                    Ok(Page::Branch(links)) => ahead.extend(links.iter().rev()),
-                    Ok(Page::Bucket(bucket)) => {
-                        let entries =
-                            bucket.leaves.iter().enumerate().map(|(at, leaf)| (*leaf, bucket.item(at)));
-                        open = entries.collect::<Vec<_>>().into_iter();
-                    }
+                let loaded = match link.is_branch {
+                    true => self.store.load_branch(&link).map(|links| ahead.extend(links.iter().rev())),
+                    false => self.store.load_entries(&link).map(|entries| open = entries.into_iter()),
+                };
+                if let Err(error) = loaded {
+                    return Some(Err(error));
                 }
             }
         })
@@ -174,24 +232,16 @@ impl Version {
 }
 
 impl ColdPart for Version {
-    fn below(&self, prefix: Prefix) -> Vec<Piece> {
+    fn below(&self, prefix: Prefix, key: &B256) -> Vec<Piece> {
         let mut link = self.manifest.top;
-        loop {
-            match &*or_stop(self.store.page(&link)) {
-                Page::Bucket(bucket) => {
-                    let leaves = bucket.leaves.iter().filter(|leaf| prefix.covers(&leaf.key));
-                    return leaves.copied().map(Piece::Leaf).collect();
-                }
-                Page::Branch(links) => {
-                    let first = links.partition_point(|link| link.prefix.bits <= prefix.bits) - 1;
-                    link = links[first];
-                    if link.prefix.length > prefix.length {
-                        let below = links[first..].iter().take_while(|link| prefix.covers(&link.prefix.bits));
-                        return below.filter_map(Link::piece).collect();
-                    }
-                }
+        while link.is_branch {
+            let child = or_stop(self.store.child(&link, prefix.bits));
+            if child.prefix.length > prefix.length {
+                return or_stop(self.store.children(&link, prefix)).iter().filter_map(Link::piece).collect();
             }
+            link = child;
         }
+        or_stop(self.store.bucket(&link)).below(prefix, key)
     }
 
     fn differs(&self) -> ! {
@@ -212,4 +262,10 @@ fn stop(error: &StoreError) -> ! {
 
 fn code_key(hash: &B256) -> Vec<u8> {
     [&[CODE], hash.as_slice()].concat()
+}
+
+/// Splits off the first elements, as long as they belong.
+fn take_while<'a, T>(all: &mut &'a [T], belongs: impl Fn(&T) -> bool) -> &'a [T] {
+    let count = all.iter().take_while(|one| belongs(one)).count();
+    all.split_off(..count).unwrap_or_default()
 }

@@ -5,19 +5,22 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use synod_types::{Address, B256, U256};
+use synod_types::{Address, B256, U256, codec};
 
-use super::page::{Link, Page};
-use super::{Version, Versions};
+use super::branch::{self, Link};
+use super::bucket::{self, Bucket};
+use super::cache::Cache;
+use super::{MANIFEST_KEY, Manifest, Version, Versions, pack};
 use crate::disk::{Choices, SimDisk};
 use crate::execution::genesis_block;
 use crate::hostile::{Decoder, alone, inputs, try_decoders};
 use crate::index::home::Home;
 use crate::state::Account;
 use crate::state::item::{Item, Name, sorted};
-use crate::store::Pages;
 use crate::store::memory::MemoryPages;
+use crate::store::{Pages, SledPages};
 use crate::testing::genesis;
+use crate::trie::cold::Prefix;
 use crate::trie::{Change, Trie};
 
 /// Accounts of which a third have keys that begin with the same ten bits.
@@ -51,6 +54,18 @@ fn listed(version: &Version) -> Vec<Item> {
     version.items().map(|entry| entry.unwrap().1).collect()
 }
 
+/// Every page of a version, as it is on the disk.
+fn live_pages(version: &Version) -> Vec<(Link, Vec<u8>)> {
+    let (mut ahead, mut pages) = (vec![version.manifest.top], Vec::new());
+    while let Some(link) = ahead.pop() {
+        if link.is_branch {
+            ahead.extend(version.store.load_branch(&link).unwrap());
+        }
+        pages.push((link, version.store.load(&link, |bytes| Some(bytes.to_vec())).unwrap()));
+    }
+    pages
+}
+
 #[test]
 fn a_cold_trie_has_the_roots_and_proofs_of_a_whole_one() {
     let addresses = addresses();
@@ -75,17 +90,112 @@ fn a_cold_trie_has_the_roots_and_proofs_of_a_whole_one() {
             assert_eq!((cold.root(), cold.prove_through(&key, &*before)), (whole.root(), whole.prove(&key)));
             assert_eq!(listed(&before), kept, "a version stays while it is held");
         }
-        versions.sweep().unwrap();
-        let newest = versions.newest().unwrap();
-        let keys = pages.keys(b"p").unwrap();
-        let stored: usize = keys.iter().map(|key| pages.page(key).unwrap().unwrap().len()).sum();
-        assert_eq!(
-            (newest.leaves(), newest.bytes()),
-            (whole.len() as u64, stored as u64),
-            "no page is left over"
-        );
-        assert!(keys.iter().any(|key| key[key.len() - 9] > 8), "the ground keys made a second level");
+        let is_deep = |(link, _): &(Link, _)| link.prefix.length > 8;
+        assert!(live_pages(&versions.newest().unwrap()).iter().any(is_deep), "there is a second level");
     }
+}
+
+/// STO-6, STO-7: busy and idle accounts, held versions, abandoned updates and restarts, with caches of every size.
+#[test]
+fn sto_7_cleaning_bounds_the_packs_and_loses_nothing() {
+    let addresses = addresses();
+    let seeds = std::env::var("SYNOD_STORE_SEEDS").map_or(12, |text| text.parse().unwrap());
+    for seed in 0..seeds {
+        let (mut choices, pages) =
+            (Choices::new(seed), Arc::new(MemoryPages::open(&SimDisk::new(0)).unwrap()));
+        let open = || Versions::open(pages.clone(), B256::ZERO, (1 << (seed % 12 * 2)) - 1).unwrap();
+        let (mut versions, mut whole, mut held) = (open(), Trie::default(), Vec::new());
+        let mut model: BTreeMap<_, _> = addresses.iter().map(|address| (*address, 1)).collect();
+        publish(&versions, &mut whole, model.clone());
+        for round in 0..120 {
+            match choices.below(12) {
+                0 => held.push((versions.newest().unwrap(), model.clone())),
+                1 => held.truncate(choices.below(2) as usize),
+                2 => (versions, held) = (open(), Vec::new()),
+                3 => versions.update().apply(&sorted([(Name::Account(addresses[0]), None)])).unwrap(),
+                _ => {}
+            }
+            let (busy, count) = (if round / 30 % 2 == 0 { 89 } else { 3 }, choices.below(20));
+            let mut value = || (addresses[1 + choices.below(busy) as usize], choices.below(3));
+            let values: BTreeMap<_, _> = (0..count).map(|_| value()).collect();
+            model.extend(&values);
+            publish(&versions, &mut whole, values);
+            let newest = versions.newest().unwrap();
+            for (version, model) in held.iter().chain([&(newest.clone(), model.clone())]) {
+                for (address, balance) in model {
+                    let (name, item) = Item::account(*address, &Account::funded(U256::from(*balance)));
+                    assert_eq!(version.item(&name).unwrap(), item, "seed {seed}, round {round}");
+                }
+            }
+            let Manifest { leaves, bytes, packs, .. } = newest.manifest;
+            let live: usize = live_pages(&newest).iter().map(|(_, page)| page.len()).sum();
+            assert_eq!((leaves, bytes), (whole.len() as u64, live as u64), "seed {seed}");
+            assert!(packs.bytes < 5 * bytes, "seed {seed}: {packs:?} for {bytes} bytes");
+            let is_swept = pages.keys(b"q").unwrap()[0] == pack::key(packs.first);
+            assert!(is_swept || !held.is_empty(), "seed {seed}: old packs are left over");
+        }
+    }
+}
+
+#[test]
+fn the_cache_keeps_what_fits_and_what_is_used_and_never_gives_another_page() {
+    let link =
+        |number: u16| Link { hash: B256::right_padding_from(&number.to_be_bytes()), ..Link::default() };
+    let (page, mut cache) = (|number: u16| number.to_be_bytes().repeat(34), Cache::new(40_000));
+    let found = |cache: &mut Cache| {
+        let has =
+            |number: &u16| cache.get(&link(*number)).inspect(|it| assert_eq!(*it, page(*number))).is_some();
+        (0..2_000).filter(has).count()
+    };
+    (0..200).chain((0..10).cycle().take(2_000)).for_each(|number| cache.put(&link(number), &page(number)));
+    assert_eq!(found(&mut cache), 200);
+    for number in 200..2_000 {
+        cache.put(&link(number), &page(number));
+        assert!(cache.get(&link(7)).is_some());
+    }
+    assert!((200..=400).contains(&found(&mut cache)));
+    assert_eq!(cache.get(&Link { hash: link(7).hash | B256::with_last_byte(1), ..link(7) }), None);
+}
+
+/// Writes a version as format 1 had it, with each page under a key of its own.
+fn write_format_1(version: &Version, into: &dyn Pages) {
+    let unpacked = |link: Link| Link { pack: link.pack.min(1), ..link };
+    for (link, mut page) in live_pages(version) {
+        if link.is_branch {
+            let below: Vec<_> =
+                branch::decode(link.prefix, &page).unwrap().into_iter().map(unpacked).collect();
+            page = branch::encode(link.prefix, &below).split_off(below.len());
+        }
+        into.write(vec![(unpacked(link).unpacked_key(), Some(page))]).unwrap();
+    }
+    let old = Manifest {
+        format: 1,
+        generation: 1,
+        top: unpacked(version.manifest.top),
+        ..version.manifest.clone()
+    };
+    let bytes = codec::encode(&old).strip_suffix(&codec::encode(&old.packs)[..]).unwrap().to_vec();
+    into.write(vec![(MANIFEST_KEY.to_vec(), Some(bytes))]).unwrap();
+    into.flush().unwrap();
+}
+
+#[test]
+fn a_store_of_format_1_works_as_it_is_until_a_start_has_room_to_copy_it() {
+    let (home, addresses, mut whole) = (tempfile::tempdir().unwrap(), addresses(), Trie::default());
+    let source =
+        Versions::open(Arc::new(MemoryPages::open(&SimDisk::new(0)).unwrap()), B256::ZERO, 0).unwrap();
+    publish(&source, &mut whole, addresses.iter().map(|address| (*address, 1)).collect());
+    let pages = SledPages::open(&home.path().join("accounts")).unwrap();
+    write_format_1(&source.newest().unwrap(), &pages);
+    let mixed = Versions::open(Arc::new(pages), B256::ZERO, 0).unwrap();
+    for (round, address) in (2..).zip(&addresses[..20]) {
+        publish(&mixed, &mut whole, [(*address, round)].into());
+    }
+    let items = listed(&mixed.newest().unwrap());
+    drop(mixed);
+    let copied = home.path().to_owned().accounts(B256::ZERO, 0).unwrap();
+    assert_eq!((items.len(), &items), (90, &listed(&copied.newest().unwrap())));
+    assert!(copied.pages().keys(b"p").unwrap().is_empty() && !copied.newest().unwrap().has_unpacked_pages());
 }
 
 /// STO-7: sled's file shrinks only at its end.
@@ -116,16 +226,24 @@ fn sto_9_hostile_bytes_in_a_page_are_refused_or_kept_exactly() {
             addresses().into_iter().take(9).map(|address| (address, 5)).collect(),
         );
         let samples = |is_branch| {
-            let all = pages.keys(b"p").unwrap().into_iter().map(|key| pages.page(&key).unwrap().unwrap());
-            all.filter(|bytes| again(is_branch, bytes).is_some()).collect()
+            let all = live_pages(&versions.newest().unwrap()).into_iter();
+            all.filter(|(link, _)| link.pack > 0 && link.is_branch == is_branch)
+                .map(|(_, page)| page)
+                .collect()
         };
-        fn again(is_branch: bool, bytes: &[u8]) -> Option<Vec<u8>> {
-            let link = Link { is_branch, ..Link::default() };
-            Page::read(&link, bytes).inspect(|page| _ = page.hash()).map(|page| page.to_bytes(link.prefix))
-        }
         let decoders = [
-            Decoder::bytes("branch", samples(true), |bytes| again(true, bytes)),
-            Decoder::bytes("bucket", samples(false), |bytes| again(false, bytes)),
+            Decoder::bytes("branch", samples(true), |bytes| {
+                let links =
+                    branch::decode(Prefix::default(), bytes).inspect(|links| _ = branch::root(links))?;
+                Some(branch::encode(Prefix::default(), &links).split_off(links.len()))
+            }),
+            Decoder::bytes("bucket", samples(false), |bytes| {
+                Some(
+                    Bucket::of(Prefix::default(), &bucket::decode(Prefix::default(), bytes)?)
+                        .encoded()
+                        .concat(),
+                )
+            }),
         ];
         try_decoders(&decoders, inputs(6_000));
     });

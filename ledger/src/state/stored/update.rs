@@ -1,53 +1,20 @@
 //! Writes the next version of the stored state.
 
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
+use synod_types::{B256, Commitment, Header, mutant};
 
-use synod_types::{B256, Commitment, Header, codec, mutant};
-
-use super::cache::Cache;
-use super::page::{BUCKET_LEAVES, Bucket, Link, Page};
-use super::{FORMAT, MANIFEST_KEY, Manifest, Store, Version, code_key};
+use super::branch::{self, LINK_BYTES, Link};
+use super::bucket::{BUCKET_LEAVES, Bucket, Entry, halves, merged};
+use super::cache::Key;
+use super::pack::{self, FIRST_PACK, PACK_BYTES, Packs};
+use super::{FORMAT, Manifest, Version, Versions, code_key, take_while};
 use crate::state::item::Item;
-use crate::store::{Pages, StoreError, Write};
-use crate::trie::Leaf;
+use crate::store::{StoreError, Write};
 use crate::trie::cold::Prefix;
 
-/// Pages are written in batches of about this size. Readers wait for one batch at most.
-const BATCH_BYTES: usize = if cfg!(test) { 2 * 1024 } else { 256 * 1024 };
-
-/// The newest version, and the pages that only older ones need.
-pub(crate) struct Versions {
-    store: Arc<Store>,
-    genesis: B256,
-    newest: RwLock<Option<Arc<Version>>>,
-    /// Oldest first.
-    replaced: Mutex<VecDeque<Replaced>>,
-}
-
-/// A replaced version, with the keys of the pages that the next one lacks.
-type Replaced = (Weak<Version>, Vec<Vec<u8>>);
+/// Pages are written in batches of about this size.
+const BATCH_BYTES: usize = if cfg!(test) { 2 * 1024 } else { 32 * 1024 };
 
 impl Versions {
-    pub(crate) fn open(pages: Arc<dyn Pages>, genesis: B256, cache_bytes: usize) -> Result<Self, StoreError> {
-        let read = |bytes: Vec<u8>| Manifest::read(&bytes).ok_or(StoreError::Damaged("its manifest"));
-        let manifest = pages.page(MANIFEST_KEY)?.map(read).transpose()?;
-        if manifest.as_ref().is_some_and(|manifest| manifest.genesis != genesis) {
-            return Err(StoreError::Damaged("it belongs to another network"));
-        }
-        let store = Arc::new(Store { pages, cache: Mutex::new(Cache::new(cache_bytes)) });
-        let newest = manifest.map(|manifest| Arc::new(Version { store: Arc::clone(&store), manifest }));
-        Ok(Self { store, genesis, newest: RwLock::new(newest), replaced: Mutex::default() })
-    }
-
-    pub(crate) fn pages(&self) -> &dyn Pages {
-        &*self.store.pages
-    }
-
-    pub(crate) fn newest(&self) -> Option<Arc<Version>> {
-        self.newest.read().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
     /// Begins the next version as a copy of the newest. There is one update at a time.
     pub(crate) fn update(&self) -> Update<'_> {
         let mut update = self.begin_anew();
@@ -57,30 +24,19 @@ impl Versions {
         update
     }
 
-    /// Begins the next version as an empty state. The pages of the newest one stay until the store is copied.
+    /// Begins the next version as an empty state. Cleaning removes the pages of the newest one in time.
     pub(crate) fn begin_anew(&self) -> Update<'_> {
         Update {
             versions: self,
             top: Link::default(),
             leaves: 0,
             bytes: 0,
-            generation: self.newest().map_or(0, |newest| newest.manifest.generation),
+            packs: self.newest().map(|newest| newest.manifest.packs).unwrap_or_default(),
+            open_pack: Vec::new(),
             batch: Vec::new(),
             batch_bytes: 0,
             replaced: Vec::new(),
         }
-    }
-
-    /// Removes the pages that no reader can reach any more.
-    pub(crate) fn sweep(&self) -> Result<(), StoreError> {
-        let mut replaced = self.replaced.lock().unwrap_or_else(PoisonError::into_inner);
-        while replaced.front().is_some_and(|(version, _)| version.strong_count() == 0) {
-            let (_, keys) = replaced.pop_front().expect("there is a first one");
-            for keys in keys.chunks(256) {
-                self.store.pages.write(keys.iter().map(|key| (key.clone(), None)).collect())?;
-            }
-        }
-        Ok(())
     }
 }
 
@@ -90,148 +46,204 @@ pub(crate) struct Update<'a> {
     top: Link,
     leaves: u64,
     bytes: u64,
-    generation: u64,
+    packs: Packs,
+    /// The pack with the number `packs.next`.
+    open_pack: Vec<u8>,
     batch: Vec<Write>,
     batch_bytes: usize,
-    replaced: Vec<Vec<u8>>,
+    replaced: Vec<Key>,
 }
 
-/// A leaf with its encoded item.
-type Entry<'a> = (Leaf, &'a [u8]);
+/// A page in a pack that is being cleaned. If the tree still links to it, it is copied.
+struct Cleaned<'a> {
+    prefix: Prefix,
+    pack: u64,
+    bytes: &'a [u8],
+}
 
 impl Update<'_> {
     /// Applies changes that are sorted by key.
     pub(crate) fn apply(&mut self, changes: &[(B256, Option<Item>)]) -> Result<(), StoreError> {
-        self.generation += 1;
-        let mut top = Vec::new();
-        self.change(self.top, changes, &mut top)?;
+        self.versions.sweep()?;
+        let (first, mut cleaned, mut top) = (self.packs.first, Vec::new(), Vec::new());
+        let oldest = self.take_oldest_packs()?;
+        for (pack, bytes) in (first..).zip(&oldest) {
+            cleaned.extend(pack::pages(bytes).map(|(prefix, bytes)| Cleaned { prefix, pack, bytes }));
+        }
+        cleaned.sort_by_key(|page| page.prefix.bits);
+        self.change(self.top, changes, &cleaned, &mut top)?;
         self.top = top[0];
+        self.close_pack()?;
         self.write_batch()
     }
 
     pub(crate) fn add_code(&mut self, hash: &B256, code: &[u8]) -> Result<(), StoreError> {
+        self.bytes += code.len() as u64;
         self.put(code_key(hash), code.to_vec())
     }
 
     /// Makes this the newest version, if it is the state after the block.
     pub(crate) fn publish(mut self, header: Header, commitment: Commitment) -> Result<(), StoreError> {
-        let Versions { store, genesis, newest, replaced } = self.versions;
-        if self.top.hash != commitment.state_root {
-            return Err(store.pages.fail(StoreError::Damaged("the accounts do not give their block's root")));
+        let Self { versions, top, leaves, bytes, packs, .. } = self;
+        if top.hash != commitment.state_root {
+            let error = StoreError::Damaged("the accounts do not give their block's root");
+            return Err(versions.pages().fail(error));
         }
         self.write_batch()?;
-        let Self { top, leaves, bytes, generation, .. } = self;
         let manifest = Manifest {
             format: FORMAT,
-            genesis: *genesis,
+            genesis: versions.genesis,
             header,
             commitment,
             top,
             leaves,
             bytes,
-            generation,
+            generation: versions.newest().map_or(0, |newest| newest.manifest.generation),
+            packs,
         };
-        if mutant!("sto-2-head-apart") {
-            store.pages.write(self.replaced.iter().map(|key| (key.clone(), None)).collect())?;
+        if let Some(before) = versions.newest().filter(|_| mutant!("sto-2-head-apart")) {
+            versions.pages().write(vec![(pack::key(before.manifest.top.pack), None)])?;
         }
-        store.pages.write(vec![(MANIFEST_KEY.to_vec(), Some(codec::encode(&manifest)))])?;
-        let version = Arc::new(Version { store: Arc::clone(store), manifest });
-        let before = newest.write().unwrap_or_else(PoisonError::into_inner).replace(version);
-        let before = before.map_or_else(Weak::new, |before| Arc::downgrade(&before));
-        replaced.lock().unwrap_or_else(PoisonError::into_inner).push_back((before, self.replaced));
-        self.versions.sweep()?;
-        store.pages.flush()
+        versions.install(manifest, self.replaced)?;
+        versions.sweep()?;
+        versions.pages().flush()
     }
 
-    /// Applies the changes below a link, and adds the links that take its place.
+    /// Takes the packs out of this version that are due for cleaning.
+    fn take_oldest_packs(&mut self) -> Result<Vec<Vec<u8>>, StoreError> {
+        let (goal, store, mut oldest) =
+            (self.packs.cleaning_goal(self.bytes), &self.versions.store, Vec::new());
+        while self.packs.bytes > goal {
+            let pack = store.pages.page(&pack::key(self.packs.first))?.ok_or_else(|| store.damaged())?;
+            let bytes = pack::pages(&pack).map(|(_, page)| page.len() as u64).sum();
+            self.packs.bytes = self.packs.bytes.saturating_sub(bytes);
+            self.packs.first += 1;
+            oldest.push(pack);
+        }
+        self.packs.replaced_bytes = 0;
+        Ok(oldest)
+    }
+
+    /// Applies the changes below a link, copies its live pages out of cleaned packs, and adds the links that take its place.
     fn change(
         &mut self,
         link: Link,
         mut changes: &[(B256, Option<Item>)],
+        mut cleaned: &[Cleaned<'_>],
         links: &mut Vec<Link>,
     ) -> Result<(), StoreError> {
-        if changes.is_empty() {
+        let (is_changed, must_move) =
+            (!changes.is_empty(), (FIRST_PACK..self.packs.first).contains(&link.pack));
+        if !is_changed && (cleaned.is_empty() || !link.is_branch) {
+            links.push(if must_move { self.move_bucket(link, cleaned)? } else { link });
+            return Ok(());
+        }
+        if !link.is_branch {
+            return self.change_bucket(&link, changes, links);
+        }
+        let children = self.versions.store.children(&link, link.prefix)?;
+        let mut below = Vec::with_capacity(children.len());
+        for child in &children {
+            let changes = take_while(&mut changes, |(key, _)| child.prefix.covers(key));
+            let cleaned = take_while(&mut cleaned, |page| child.prefix.covers(&page.prefix.bits));
+            self.change(*child, changes, cleaned, &mut below)?;
+        }
+        if !must_move && below == children {
             links.push(link);
             return Ok(());
         }
-        let page = self.versions.store.page(&link)?;
-        if link.generation > 0 {
-            self.versions.store.cache().forget(&link);
-            self.bytes = self.bytes.saturating_sub(page.to_bytes(link.prefix).len() as u64);
-            self.replaced.push(link.key());
-        }
-        let children = match &*page {
-            Page::Branch(children) => children,
-            Page::Bucket(bucket) => return self.change_bucket(link.prefix, bucket, changes, links),
-        };
-        let mut below = Vec::with_capacity(children.len());
-        for child in children {
-            let count = changes.iter().take_while(|(key, _)| child.prefix.covers(key)).count();
-            self.change(*child, changes.split_off(..count).unwrap_or_default(), &mut below)?;
-        }
-        self.write(link.prefix, Page::Branch(below), links)
+        self.replace(&link, children.len() * LINK_BYTES);
+        links.push(self.write_branch(link.prefix, &below)?);
+        Ok(())
+    }
+
+    /// Copies a bucket as it is. Whoever reads it later compares its hash.
+    fn move_bucket(&mut self, link: Link, cleaned: &[Cleaned<'_>]) -> Result<Link, StoreError> {
+        let page = cleaned.iter().find(|page| page.pack == link.pack && page.prefix == link.prefix);
+        let page = page.ok_or_else(|| self.versions.store.damaged())?;
+        self.append(link.prefix, &[page.bytes])?;
+        Ok(Link { pack: self.packs.next, ..link })
+    }
+
+    /// Notes that this version no longer has a page.
+    fn replace(&mut self, link: &Link, bytes: usize) {
+        self.bytes = self.bytes.saturating_sub(bytes as u64);
+        self.packs.replaced_bytes += bytes as u64;
+        self.replaced.push(link.into());
     }
 
     fn change_bucket(
         &mut self,
-        prefix: Prefix,
-        bucket: &Bucket,
+        link: &Link,
         changes: &[(B256, Option<Item>)],
         links: &mut Vec<Link>,
     ) -> Result<(), StoreError> {
-        let encode = |(key, item): &(B256, Option<Item>)| {
-            let (item, mut bytes) = (item.as_ref()?, Vec::with_capacity(64));
-            item.write(&mut bytes);
-            Some((Leaf { key: *key, value: item.value_hash()? }, bytes))
-        };
-        let new: Vec<(Leaf, Vec<u8>)> = changes.iter().filter_map(encode).collect();
-        let stays =
-            |(_, leaf): &(usize, &Leaf)| changes.binary_search_by_key(&leaf.key, |(key, _)| *key).is_err();
-        let old =
-            bucket.leaves.iter().enumerate().filter(stays).map(|(at, leaf)| (*leaf, bucket.encoded(at)));
-        let mut entries: Vec<Entry<'_>> =
-            old.chain(new.iter().map(|(leaf, bytes)| (*leaf, &bytes[..]))).collect();
-        entries.sort_by_key(|(leaf, _)| leaf.key);
-        self.leaves = (self.leaves + entries.len() as u64).saturating_sub(bucket.leaves.len() as u64);
-        self.place(prefix, &entries, links)
-    }
-
-    /// Writes all leaves with a prefix, as one bucket if they fit.
-    fn place(
-        &mut self,
-        prefix: Prefix,
-        entries: &[Entry<'_>],
-        links: &mut Vec<Link>,
-    ) -> Result<(), StoreError> {
-        if entries.is_empty() {
-            links.push(Link { prefix, ..Link::default() });
-            return Ok(());
+        let old = self.versions.store.bucket(link)?;
+        self.replace(link, old.encoded().iter().map(|part| part.len()).sum());
+        self.leaves = self.leaves.saturating_sub(old.leaves() as u64);
+        let new = (changes.len() <= BUCKET_LEAVES).then(|| old.changed(changes));
+        match new.filter(|new| (1..=BUCKET_LEAVES).contains(&new.leaves())) {
+            Some(new) => links.push(self.write_bucket(link.prefix, &new)?),
+            None => self.place(link.prefix, &merged(old.entries(), changes), links)?,
         }
-        if entries.len() <= BUCKET_LEAVES {
-            return self.write(prefix, Page::Bucket(Bucket::of(entries)), links);
-        }
-        let ([left, right], mut below) = (prefix.halves(), Vec::new());
-        let middle = entries.partition_point(|(leaf, _)| leaf.key < right.bits);
-        self.place(left, &entries[..middle], &mut below)?;
-        self.place(right, &entries[middle..], &mut below)?;
-        if prefix.length.is_multiple_of(8) {
-            return self.write(prefix, Page::Branch(below), links);
-        }
-        links.append(&mut below);
         Ok(())
     }
 
-    fn write(&mut self, prefix: Prefix, page: Page, links: &mut Vec<Link>) -> Result<(), StoreError> {
-        let is_branch = matches!(page, Page::Branch(_));
-        let link = Link { prefix, is_branch, generation: self.generation, hash: page.hash() };
-        links.push(link);
-        self.put(link.key(), page.to_bytes(prefix))?;
-        self.versions.store.cache().put(&link, Arc::new(page));
+    /// Writes all leaves with a prefix, as one bucket if they fit.
+    fn place(&mut self, prefix: Prefix, entries: &[Entry], links: &mut Vec<Link>) -> Result<(), StoreError> {
+        match entries.len() {
+            0 => links.push(Link { prefix, ..Link::default() }),
+            1..=BUCKET_LEAVES => links.push(self.write_bucket(prefix, &Bucket::of(prefix, entries))?),
+            _ => {
+                let first = links.len();
+                for (half, entries) in halves(prefix, entries) {
+                    self.place(half, entries, links)?;
+                }
+                if prefix.length.is_multiple_of(8) {
+                    let below = links.split_off(first);
+                    links.push(self.write_branch(prefix, &below)?);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn write_bucket(&mut self, prefix: Prefix, bucket: &Bucket) -> Result<Link, StoreError> {
+        self.bytes += self.append(prefix, &bucket.encoded())?;
+        self.leaves += bucket.leaves() as u64;
+        let link = Link { prefix, is_branch: false, pack: self.packs.next, hash: bucket.hash() };
+        self.versions.store.cache().put(&link, &bucket.0);
+        Ok(link)
+    }
+
+    fn write_branch(&mut self, prefix: Prefix, below: &[Link]) -> Result<Link, StoreError> {
+        let page = branch::encode(prefix, below);
+        self.bytes += self.append(prefix, &[&page[below.len()..]])?;
+        let link = Link { prefix, is_branch: true, pack: self.packs.next, hash: branch::root(below) };
+        self.versions.store.cache().put(&link, &page);
+        Ok(link)
+    }
+
+    /// Adds a page to the open pack, and returns its length.
+    fn append(&mut self, prefix: Prefix, parts: &[&[u8]]) -> Result<u64, StoreError> {
+        if self.open_pack.len() >= PACK_BYTES {
+            self.close_pack()?;
+        }
+        let length = pack::append(&mut self.open_pack, prefix, parts);
+        self.packs.bytes += length;
+        Ok(length)
+    }
+
+    fn close_pack(&mut self) -> Result<(), StoreError> {
+        if !self.open_pack.is_empty() {
+            self.put(pack::key(self.packs.next), self.open_pack.clone())?;
+            self.open_pack.clear();
+            self.packs.next += 1;
+        }
         Ok(())
     }
 
     fn put(&mut self, key: Vec<u8>, value: Vec<u8>) -> Result<(), StoreError> {
-        self.bytes += value.len() as u64;
         self.batch_bytes += value.len();
         self.batch.push((key, Some(value)));
         if self.batch_bytes < BATCH_BYTES { Ok(()) } else { self.write_batch() }
