@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_api::client::Url;
 use synod_node::config::{Config, Size};
-use synod_node::driver::growth::{self, Loaded, Written};
+use synod_node::driver::growth::{self, CatchUp, Loaded, Written};
 use synod_node::ports::unused;
 
 use super::{Figures, Scratch};
@@ -73,6 +73,7 @@ struct GrowthResult {
     disk_bytes: u64,
     accounts_disk_bytes: u64,
     transfer_disk_bytes: Written,
+    catch_up_per_second: CatchUp,
     #[serde(flatten)]
     load: UnderLoad,
 }
@@ -107,6 +108,8 @@ impl Growth {
         let (written, load) = (written.expect("it ran")?, load.expect("it ran")?);
         progress.say("starting a node");
         let (start, memory_bytes) = start_node(folder, &format!("http://{rpc}"))?;
+        progress.say("catching up");
+        let lone = self.blocks.clamp(100, 10_000) as usize;
         let result = GrowthResult {
             blocks: self.blocks,
             accounts: self.accounts,
@@ -115,6 +118,7 @@ impl Growth {
             disk_bytes: growth::disk_bytes(folder),
             accounts_disk_bytes: growth::disk_bytes(&folder.join("index/accounts")),
             transfer_disk_bytes: written,
+            catch_up_per_second: growth::catch_up(&folder.join("catch-up"), lone).map_err(failed)?,
             load,
         };
         Ok(Figures::new(&result, result.text()))
@@ -197,7 +201,9 @@ impl GrowthResult {
              memory    {} MB after the start; at most {} MB for the ledger under load\n\
              disk      {} MB, of which {} MB are accounts; {} bytes for a transfer in a full block, {} for a lone one\n\
              transfer  {:.1} µs among a thousand accounts, {:.1} µs between any two (processor time, without signatures)\n\
-             reads     a balance at an old height {:.0} µs, {:.0} µs without the system's cache; a block of SLOADs {:.0} ms",
+             reads     a balance at an old height {:.0} µs, {:.0} µs without the system's cache\n\
+             SLOADs    a full block of them {:.0} ms for absent slots, {:.0} ms for filled ones\n\
+             catch up  an import takes {:.0} transfers a second in full blocks, {:.0} lone ones (a thousand accounts)",
             self.blocks,
             self.accounts,
             self.start_ms,
@@ -212,6 +218,9 @@ impl GrowthResult {
             load.old_balance_us,
             load.old_balance_uncached_us,
             load.reading_block_ms,
+            load.reading_filled_block_ms,
+            self.catch_up_per_second.in_full_blocks,
+            self.catch_up_per_second.alone,
         )
     }
 }

@@ -1,0 +1,212 @@
+//! The bench's chain. Its blocks go through the real ledger and logs, without a network and without syncs. Unless it is
+//! signed, transactions and old certificates have blank signatures, which a node does not check again in its own files.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use synod_consensus_core::agreement::Record;
+use synod_consensus_core::committee::{
+    Attestation, Attested, Certificate, Committee, Limits, MemberIndex, Payload, Signatures, Signer,
+};
+use synod_consensus_core::pbft::messages::{Choice, Phase, Prepared, Vote};
+use synod_consensus_core::{Frame, Journal, pbft};
+use synod_ledger::disk::Choices;
+use synod_ledger::execution::Proposal;
+use synod_ledger::log::blocks::OpenedBlocks;
+use synod_ledger::state::StateRead;
+use synod_ledger::testing::{deploying, key, unsigned};
+use synod_ledger::{Ledger, Options};
+use synod_types::address::address_of;
+use synod_types::amount::{GWEI, SYN};
+use synod_types::genesis::{Member, Ordering};
+use synod_types::hash::sha256;
+use synod_types::transaction::SignedNative;
+use synod_types::{
+    Address, Genesis, NativeTransaction, PublicKey, SecretKey, Signature, Slot, Transaction, U256, UnixMillis,
+};
+
+use crate::config::Config;
+use crate::driver::committee::proofs::certificates::{Certificates, open_certificates};
+use crate::driver::committee::proofs::epoch_ends::first_committee;
+use crate::driver::committee::seat::OwnSeat;
+use crate::driver::committee::seat::commands::begin_seat;
+use crate::driver::committee::seat::keys::OwnKeys;
+use crate::driver::error::NodeError;
+use crate::driver::ordering::RecordJournal;
+use crate::driver::storage::block_log::{BLOCKS, SharedBlocks, open_log};
+use crate::driver::storage::disk::NodeDisk;
+use crate::driver::storage::stores::{INDEX, open_ledger};
+use crate::identity;
+
+/// So many certificates share a frame, as with 160 blocks a second.
+const CERTIFICATES: usize = 16;
+
+/// The network of the bench. Account 0 has all the money.
+pub fn genesis() -> Genesis {
+    let member = |number: u8| Member { name: format!("member{number}"), key: member_key(number).public() };
+    let (members, alloc) = ((0..4).map(member).collect(), [(address(0), U256::from(SYN) << 64)].into());
+    Genesis { ordering: Ordering::Pbft, members, alloc, ..synod_ledger::testing::genesis() }
+}
+
+fn member_key(number: u8) -> SecretKey {
+    SecretKey::from_seed(&[number; 32])
+}
+
+fn public(account: u64) -> PublicKey {
+    PublicKey(sha256(&[&account.to_be_bytes()]).0)
+}
+
+pub(super) fn address(account: u64) -> Address {
+    address_of(&public(account))
+}
+
+pub(super) struct Growing {
+    pub(super) ledger: Ledger<SharedBlocks<NodeDisk>>,
+    blocks: SharedBlocks<NodeDisk>,
+    certificates: Certificates<NodeDisk>,
+    waiting: Vec<Certificate>,
+    committee: Committee,
+    pub(super) choices: Choices,
+    /// The accounts' keys, if the chain is signed.
+    keys: BTreeMap<PublicKey, SecretKey>,
+}
+
+impl Growing {
+    pub(super) fn open(
+        config: &Config,
+        genesis: &Genesis,
+        adjust: impl FnOnce(Options) -> Options,
+    ) -> Result<Self, NodeError> {
+        let OpenedBlocks::Whole(log, _) = open_log(config, genesis, BLOCKS, &mut |_| {})? else {
+            return Err(NodeError::Damaged("use an empty folder".to_owned()));
+        };
+        let (ledger, blocks) = open_ledger(config, genesis, log, INDEX, adjust)?;
+        let (certificates, _) = open_certificates(&config.folder, false)?;
+        let committee = first_committee(genesis)?.ok_or(NodeError::Ordering(genesis.ordering))?;
+        Ok(Self {
+            ledger,
+            blocks,
+            certificates,
+            waiting: Vec::new(),
+            committee,
+            choices: Choices::new(0),
+            keys: BTreeMap::new(),
+        })
+    }
+
+    /// Signs everything from now on, as so many accounts of [`key`].
+    pub(super) fn sign_as(&mut self, accounts: u64) {
+        self.keys = (0..accounts).map(key).map(|key| (key.public(), key)).collect();
+    }
+
+    /// Adds a block of payments: from whom, to whom, and how much.
+    pub(super) fn pay(&mut self, payments: impl Iterator<Item = (u64, u64, u128)>) -> Result<(), NodeError> {
+        let (rules, view, mut nonces) = (self.ledger.rules(), self.ledger.view(), BTreeMap::new());
+        let signers: Vec<PublicKey> = self.keys.keys().copied().collect();
+        let public = |account: u64| signers.get(account as usize).copied().unwrap_or_else(|| public(account));
+        let address = |account: u64| address_of(&public(account));
+        let transactions = payments.map(|(from, to, value)| {
+            let nonce = nonces
+                .entry(from)
+                .and_modify(|nonce| *nonce += 1)
+                .or_insert_with(|| view.account(&address(from)).nonce);
+            unsigned(rules, public(from), *nonce, address(to), value)
+        });
+        self.add(transactions.collect())
+    }
+
+    /// A call by account 0 that may use all gas of a block.
+    pub(super) fn call(&self, contract: Address) -> NativeTransaction {
+        let (rules, nonce) = (self.ledger.rules(), self.ledger.view().account(&address(0)).nonce);
+        NativeTransaction {
+            gas_limit: rules.limits.block_gas,
+            ..unsigned(rules, public(0), nonce, contract, 0)
+        }
+    }
+
+    pub(super) fn deploy(&mut self, code: &[u8]) -> Result<(), NodeError> {
+        self.add(vec![NativeTransaction { to: None, data: deploying(code), ..self.call(Address::ZERO) }])
+    }
+
+    pub(super) fn proposal(&self, transactions: Vec<NativeTransaction>) -> Proposal {
+        let (rules, head) = (self.ledger.rules(), self.ledger.head());
+        // At half of the target rate, the base fee stays low.
+        let pause = 2_000 * head.commitment.gas_used.0 / rules.fees.target_gas_per_second + 100;
+        let sign = |transaction| {
+            let transaction = NativeTransaction { max_fee: 1_000 * GWEI, ..transaction };
+            let signed = match self.keys.get(&transaction.sender) {
+                Some(key) => transaction.sign(rules.genesis, key),
+                None => SignedNative { transaction, signature: Signature([0; 64]) },
+            };
+            Transaction::Native(signed).accepted_before(rules.genesis)
+        };
+        let (time, proposer) =
+            (UnixMillis(head.time().0 + pause), address_of(&self.committee.record().members[0].key));
+        let transactions = transactions.into_iter().map(sign).collect();
+        Proposal { time, proposer, fee_recipient: proposer, transactions }
+    }
+
+    pub(super) fn add(&mut self, transactions: Vec<NativeTransaction>) -> Result<(), NodeError> {
+        let extended = self.ledger.extend(self.proposal(transactions))?;
+        assert!(
+            extended.left_out.is_empty(),
+            "the bench's transactions are valid: {:?}",
+            extended.left_out[0].1
+        );
+        self.ledger.commit()?;
+        self.certify(false)
+    }
+
+    /// Adds the head's certificate. The last one of a run is always signed.
+    pub(super) fn certify(&mut self, is_last: bool) -> Result<(), NodeError> {
+        let head = self.ledger.head();
+        let statement =
+            Attested { position: head.commitment.position, height: head.height(), block_hash: head.hash };
+        let sign = |member| {
+            let signer = Signer::new(&self.committee, member_key(member)).expect("it is a member");
+            Attestation::new(&self.committee, &signer, statement).signature
+        };
+        let is_signed = is_last || !self.keys.is_empty();
+        let signatures =
+            (0..3).map(|member| if is_signed { sign(member) } else { Signature([0; 64]) }).collect();
+        self.waiting.retain(|earlier| earlier.statement != statement);
+        let full =
+            if self.waiting.len() == CERTIFICATES { std::mem::take(&mut self.waiting) } else { Vec::new() };
+        self.waiting.push(Certificate { statement, signatures: Signatures::from_parts(0b111, signatures) });
+        let last = if is_last { std::mem::take(&mut self.waiting) } else { Vec::new() };
+        for group in [full, last].iter().filter(|group| !group.is_empty()) {
+            self.certificates
+                .secure_all(group)
+                .and_then(|()| self.certificates.seal_next())
+                .map_err(NodeError::Certificates)?;
+            self.blocks.seal()?;
+        }
+        Ok(())
+    }
+
+    /// Makes the folder that of a member whose journal is about to be trimmed, with votes for lone payments.
+    pub(super) fn fill_votes(&self, folder: &Path) -> Result<(), NodeError> {
+        identity::write_plain(&folder.join(identity::VALIDATOR_KEY_FILE), &[1; 32])?;
+        begin_seat(folder, &member_key(1).public())?;
+        let seat = OwnSeat::new(folder.to_owned(), false, OwnKeys::of(member_key(1)));
+        let (mut journal, tip) = (seat.enter(&self.committee)?.journal, self.ledger.head().height().0);
+        let blocks = Limits::JOURNAL_RECORDS as u64 / 3;
+        for age in (0..blocks).rev() {
+            // A short chain has fewer slots, so they repeat.
+            let (slot, signature) = (Slot(tip - age % tip), Signature([0; 64]));
+            let payload =
+                Payload::new(age.to_be_bytes().repeat(32).into()).expect("its length is a payment's");
+            let choice = Choice { view: pbft::View(0), slot, digest: Some(payload.digest()) };
+            let pre_prepare = Vote { phase: Phase::PrePrepare, choice, member: MemberIndex(0), signature };
+            let prepared =
+                Prepared { pre_prepare, prepares: Signatures::from_parts(0b110, vec![signature; 2]) };
+            let accepted = vec![pbft::Record::Body { slot, payload }, pbft::Record::Accepted(pre_prepare)];
+            for records in [accepted, vec![pbft::Record::Prepared(prepared)]] {
+                let records = records.into_iter().map(Record::Pbft).collect();
+                let frame = Frame { number: journal.durable_through().next(), records, restates: false };
+                journal.write(&frame).map_err(NodeError::Memory)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,269 @@
+//! For `synod bench growth`: writes a long chain into a node's folder, and measures the ledger on it.
+
+mod chain;
+
+use std::path::Path;
+use std::time::Instant;
+
+use alloy_primitives::hex;
+use serde::{Deserialize, Serialize};
+use synod_ledger::Options;
+use synod_ledger::disk::{Choices, Disk, DiskFile, RealDisk};
+use synod_ledger::state::{StateRead, leaves};
+use synod_ledger::testing::account;
+use synod_types::amount::SYN;
+use synod_types::{Genesis, Height, NativeTransaction, U256};
+
+pub use self::chain::genesis;
+use self::chain::{Growing, address};
+use crate::config::Config;
+use crate::driver::archive::{Selection, export_chain, import_chain};
+use crate::driver::error::NodeError;
+use crate::driver::storage::archive_file::ArchiveError;
+use crate::driver::storage::block_log::BLOCKS;
+use crate::driver::storage::stores::INDEX;
+
+/// The transfers in a full block.
+const FULL: usize = 2_000;
+/// Lone payments go among so many accounts.
+const REGULARS: u64 = 1_000;
+const LOAD_BLOCKS: usize = 40;
+const READS: usize = 500;
+/// A contract. Without input, it reads one slot after another until its gas ends. With a number, it fills the 4,096 slots
+/// below that.
+const SLOTS: [u8; 35] = hex!(
+    "36600f57"         // CALLDATASIZE, PUSH1 15, JUMPI
+    "5f5b805450"       // PUSH0, JUMPDEST, DUP1, SLOAD, POP
+    "600101600556"     // PUSH1 1, ADD, PUSH1 5, JUMP
+    "5b5f35"           // JUMPDEST, PUSH0, CALLDATALOAD
+    "5b5f1901338155"   // JUMPDEST, PUSH0, NOT, ADD, CALLER, DUP2, SSTORE
+    "80610fff16601257" // DUP1, PUSH2 4095, AND, PUSH1 18, JUMPI
+    "5000"             // POP, STOP
+);
+/// A block's gas reads fewer slots than this.
+const FILLED_SLOTS: u64 = 12 * 4_096;
+
+/// The bytes on the disk for one transfer, with its old state.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Written {
+    /// In a full block, to a new account; without the account itself.
+    pub in_full_block: u64,
+    /// Alone in its block, with the certificate.
+    pub alone: u64,
+}
+
+/// The ledger under load. Signatures are not checked.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Loaded {
+    /// The processor time of a transfer among a thousand accounts, in µs.
+    pub warm_transfer_us: f64,
+    /// The same between any two accounts.
+    pub any_transfer_us: f64,
+    /// The time of a block that spends all its gas on reading absent slots, in ms.
+    pub reading_block_ms: f64,
+    /// The same with filled slots. There are at most as many as accounts.
+    #[serde(default)]
+    pub reading_filled_block_ms: f64,
+    /// The median time for a balance at an old height, in µs.
+    pub old_balance_us: f64,
+    /// The same, after the index's files were dropped from the system's cache.
+    pub old_balance_uncached_us: f64,
+}
+
+/// How many transfers a second a new node imports, with their signatures and certificates.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct CatchUp {
+    /// In full blocks.
+    pub in_full_blocks: f64,
+    /// Each alone in its block.
+    pub alone: f64,
+}
+
+/// Makes so many accounts in full blocks, then adds blocks of one payment up to that height.
+///
+/// # Errors
+/// The disk failed.
+pub fn write(
+    config: &Config,
+    blocks: u64,
+    accounts: u64,
+    reached: &dyn Fn(&str, u64, u64),
+) -> Result<Written, NodeError> {
+    let open = || Growing::open(config, &genesis(), |options| Options { checkpoint_every: 8_192, ..options });
+    let mut chain = open()?;
+    chain.deploy(&SLOTS)?;
+    chain.deploy(&SLOTS)?;
+    for end in (4_096..=FILLED_SLOTS.min(accounts)).step_by(4_096) {
+        let data = U256::from(end).to_be_bytes::<32>().into();
+        chain.add(vec![NativeTransaction { data, ..chain.call(address(0).create(1)) }])?;
+        assert_eq!(chain.ledger.head().diff.as_ref().map(|diff| diff.records.len()), Some(4_096));
+    }
+    let ((slots, _), mut chain) = (chain.settle(config)?, open()?);
+    // In the order of the state tree, each bucket is written once. Any other order gives the same state, only later.
+    let mut order: Vec<u64> = (1..accounts).collect();
+    order.sort_by_cached_key(|account| {
+        u64::from_be_bytes(leaves::account_key(&address(*account))[..8].try_into().expect("eight"))
+    });
+    for (done, some) in order.chunks(FULL).enumerate() {
+        chain.pay(some.iter().map(|account| (0, *account, 1_000 * SYN)))?;
+        reached("making accounts", (done * FULL) as u64, accounts);
+    }
+    drop(order);
+    let (full, height) = chain.settle(config)?;
+    let mut chain = open()?;
+    for at in height..blocks {
+        chain.pay_among(REGULARS.min(accounts), 1)?;
+        reached("making blocks", at, blocks);
+    }
+    let (all, _) = chain.settle(config)?;
+    Ok(Written {
+        in_full_block: full.saturating_sub(slots) / accounts,
+        alone: all.saturating_sub(full).checked_div(blocks.saturating_sub(height)).unwrap_or(0),
+    })
+}
+
+/// Measures the ledger, and leaves the folder as `kill -9` would: the process must end after this.
+///
+/// # Errors
+/// The disk failed.
+pub fn load(config: &Config, accounts: u64) -> Result<Loaded, NodeError> {
+    let open = || Growing::open(config, &genesis(), |options| options);
+    let reading_filled_block_ms = open()?.reading_block(config, 1);
+    let mut chain = open()?;
+    let old_balance_uncached_us = chain.old_balances(accounts, &|| drop_cached(&config.folder.join(INDEX)));
+    chain.choices = Choices::new(1);
+    chain.old_balances(accounts, &|| {});
+    chain.choices = Choices::new(1);
+    let old_balance_us = chain.old_balances(accounts, &|| {});
+    let reading_block_ms = chain.reading_block(config, 0);
+    let [warm_transfer_us, any_transfer_us] =
+        [chain.transfers(REGULARS.min(accounts))?, chain.transfers(accounts)?];
+    chain.certify(true)?;
+    chain.fill_votes(&config.folder)?;
+    std::mem::forget(chain);
+    Ok(Loaded {
+        warm_transfer_us,
+        any_transfer_us,
+        reading_block_ms,
+        reading_filled_block_ms,
+        old_balance_us,
+        old_balance_uncached_us,
+    })
+}
+
+/// Writes two signed chains below a folder, and imports their archives. One has so many lone transfers, the other twenty
+/// times as many in full blocks.
+///
+/// # Errors
+/// The disk failed.
+pub fn catch_up(folder: &Path, lone: usize) -> Result<CatchUp, ArchiveError> {
+    Ok(CatchUp {
+        in_full_blocks: import_rate(&folder.join("full"), (20 * lone).div_ceil(FULL), FULL)?,
+        alone: import_rate(&folder.join("lone"), lone, 1)?,
+    })
+}
+
+fn import_rate(folder: &Path, blocks: usize, transfers: usize) -> Result<f64, ArchiveError> {
+    let alloc = (0..REGULARS).map(|number| (account(number), U256::from(1_000 * SYN))).collect();
+    let genesis = Genesis { alloc, ..genesis() };
+    let [source, target, archive] = ["source", "target", "archive"].map(|name| folder.join(name));
+    for (node, sync) in [(&source, false), (&target, true)] {
+        std::fs::create_dir_all(node)
+            .and_then(|()| std::fs::write(node.join("genesis.json"), genesis.to_json()))
+            .and_then(|()| std::fs::write(node.join("node.toml"), format!("storage.sync = {sync}\n")))
+            .map_err(NodeError::System)?;
+    }
+    let config = Config::read(&source.join("node.toml")).map_err(NodeError::from)?;
+    let mut chain = Growing::open(&config, &genesis, |options| options)?;
+    chain.sign_as(REGULARS);
+    (0..blocks).try_for_each(|_| chain.pay_among(REGULARS, transfers))?;
+    chain.settle(&config)?;
+    export_chain(&source, &archive, &Selection::default(), &|_, _, _| {})?;
+    let begun = Instant::now();
+    let imported = import_chain(&target, &[archive], &|_, _, _| {})?;
+    Ok((imported.newer * transfers as u64) as f64 / begun.elapsed().as_secs_f64())
+}
+
+impl Growing {
+    /// Adds a block of transfers between any two of so many accounts.
+    fn pay_among(&mut self, accounts: u64, transfers: usize) -> Result<(), NodeError> {
+        let mut any = || self.choices.below(accounts);
+        let payments: Vec<_> = (0..transfers).map(|_| (any(), any(), 1)).collect();
+        self.pay(payments.into_iter())
+    }
+
+    /// Closes the ledger. Returns the bytes of its blocks, certificates and tables, and its height.
+    fn settle(mut self, config: &Config) -> Result<(u64, u64), NodeError> {
+        self.certify(true)?;
+        let (reader, height) = (self.ledger.reader(), self.ledger.head().height());
+        self.ledger.close();
+        reader.compact().map_err(synod_ledger::OpenError::Index)?;
+        Ok((
+            [BLOCKS, "certificates", "index/past"]
+                .iter()
+                .map(|name| disk_bytes(&config.folder.join(name)))
+                .sum(),
+            height.0,
+        ))
+    }
+
+    /// The processor time of a transfer between two of so many accounts, in µs.
+    fn transfers(&mut self, accounts: u64) -> Result<f64, NodeError> {
+        let now = || {
+            let time = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
+            time.tv_sec as f64 * 1e6 + time.tv_nsec as f64 / 1e3
+        };
+        let begun = now();
+        (0..LOAD_BLOCKS).try_for_each(|_| self.pay_among(accounts, FULL))?;
+        Ok((now() - begun) / (LOAD_BLOCKS * FULL) as f64)
+    }
+
+    /// The time to build a block that calls the first or the second contract, in ms.
+    fn reading_block(&mut self, config: &Config, contract: u64) -> f64 {
+        drop_cached(&config.folder.join(INDEX));
+        let (proposal, begun) = (self.proposal(vec![self.call(address(0).create(contract))]), Instant::now());
+        let built = self.ledger.build(proposal, 0);
+        assert_eq!(built.block.commitment.gas_used, self.ledger.rules().limits.block_gas);
+        begun.elapsed().as_secs_f64() * 1e3
+    }
+
+    /// The median time for any account's balance at any height, in µs.
+    fn old_balances(&mut self, accounts: u64, before_each: &dyn Fn()) -> f64 {
+        let reader = self.ledger.reader();
+        let mut read = || {
+            let (height, account) =
+                (self.choices.below(reader.head().height().0 + 1), address(self.choices.below(accounts)));
+            before_each();
+            let begun = Instant::now();
+            std::hint::black_box(
+                reader.view_at(Height(height)).expect("all states are kept").account(&account),
+            );
+            begun.elapsed()
+        };
+        let mut times: Vec<_> = (0..READS).map(|_| read()).collect();
+        times.sort();
+        times[READS / 2].as_secs_f64() * 1e6
+    }
+}
+
+/// The space that a folder's files take on the disk.
+pub fn disk_bytes(folder: &Path) -> u64 {
+    use std::os::unix::fs::MetadataExt;
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let size = |entry: std::fs::DirEntry| {
+        let file = entry.metadata().ok()?;
+        Some(if file.is_dir() { disk_bytes(&entry.path()) } else { file.blocks() * 512 })
+    };
+    entries.filter_map(size).sum()
+}
+
+fn drop_cached(index: &Path) {
+    for disk in ["accounts", "past"].iter().filter_map(|name| RealDisk::open_to_read(&index.join(name)).ok())
+    {
+        for file in disk.list().unwrap_or_default().iter().filter_map(|name| disk.open(name).ok()) {
+            // Only clean pages are dropped.
+            let _unsynced = file.sync_data();
+            file.release_memory();
+        }
+    }
+}
