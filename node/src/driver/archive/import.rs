@@ -197,6 +197,7 @@ impl Archives {
                 if height.0 == next { prover.block(&block) } else { Ok(()) }
             }
         })?;
+        prover.check_deferred()?;
         Ok((prover.proven, is_cut || prover.proven < prover.tip.height))
     }
 }

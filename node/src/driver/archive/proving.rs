@@ -1,6 +1,8 @@
 //! Finds out how far some blocks are the network's: by certificates, or by their work. Nothing is executed here.
 
 use std::collections::VecDeque;
+use std::fmt::Display;
+use std::num::NonZero;
 
 use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, Succession};
 use synod_consensus_core::pow::header::{MEDIAN_SPAN, check_work, is_too_early, median_time};
@@ -16,6 +18,9 @@ use crate::driver::committee::proofs::epoch_ends::next_record;
 use crate::driver::error::NodeError;
 use crate::driver::storage::archive_file::ArchiveError;
 
+/// So many certificates are checked together.
+const DEFERRED: usize = 1_024;
+
 /// Follows blocks upwards from one that is trusted.
 pub(super) struct Prover {
     /// The last block that was taken.
@@ -23,6 +28,8 @@ pub(super) struct Prover {
     /// All blocks up to this height are proven.
     pub(super) proven: Height,
     by: By,
+    /// Certificates whose signatures wait for [`Prover::check_deferred`]. `None` if each is checked at once.
+    deferred: Option<Vec<(Committee, Certificate)>>,
 }
 
 /// Without the committee or the rules, only the form of a certificate or of the work is checked.
@@ -34,7 +41,7 @@ enum By {
 }
 
 impl Prover {
-    /// Begins at a ledger's head.
+    /// Begins at a ledger's head. `proven` holds only after [`Prover::check_deferred`].
     pub(super) fn above<H: BlockHistory<Error: Into<NodeError>>>(
         reader: &Reader<H>,
     ) -> Result<Self, ArchiveError> {
@@ -54,7 +61,12 @@ impl Prover {
                 By::Work(Some(Box::new(Rules::new(&reader.genesis().pow, &first).map_err(of_node)?)), times)
             }
         };
-        Ok(Self { tip: Tip { height: head.height(), hash: head.hash }, proven: head.height(), by })
+        Ok(Self {
+            tip: Tip { height: head.height(), hash: head.hash },
+            proven: head.height(),
+            by,
+            deferred: Some(Vec::new()),
+        })
     }
 
     /// Begins below any block. `record` is that of its epoch, unless that is the first one.
@@ -81,7 +93,7 @@ impl Prover {
             None if block.header.bits == 0 => By::Certificates(None, None),
             None => By::Work(None, VecDeque::new()),
         };
-        Ok(Self { tip, proven: tip.height, by })
+        Ok(Self { tip, proven: tip.height, by, deferred: None })
     }
 
     pub(super) fn knows_rules(&self) -> bool {
@@ -136,8 +148,7 @@ impl Prover {
     /// Takes the tip's certificate.
     pub(super) fn certificate(&mut self, certificate: &Certificate) -> Result<(), ArchiveError> {
         let (statement, height) = (certificate.statement, self.tip.height);
-        let wrong =
-            |problem: &dyn std::fmt::Display| refused(height, format!("has a wrong certificate: {problem}"));
+        let wrong = |problem: &dyn Display| wrong_certificate(height, problem);
         let By::Certificates(committee, end) = &mut self.by else {
             return Err(wrong(&"this network has no committee"));
         };
@@ -146,7 +157,10 @@ impl Prover {
         }
         match (committee, end.take()) {
             (None, _) => {}
-            (Some(committee), None) => certificate.verify(committee).map_err(|error| wrong(&error))?,
+            (Some(committee), None) => match &mut self.deferred {
+                Some(deferred) => deferred.push((committee.clone(), certificate.clone())),
+                None => certificate.verify(committee).map_err(|error| wrong(&error))?,
+            },
             (Some(committee), Some(block)) => {
                 let next = next_record(&block)
                     .ok_or_else(|| wrong(&"the block does not name the next committee"))?;
@@ -156,6 +170,27 @@ impl Prover {
             }
         }
         self.proven = height;
+        if self.deferred.as_ref().is_some_and(|deferred| deferred.len() >= DEFERRED) {
+            self.check_deferred()?;
+        }
         Ok(())
     }
+
+    /// Checks the certificates that wait, on all cores.
+    pub(super) fn check_deferred(&mut self) -> Result<(), ArchiveError> {
+        let deferred = self.deferred.as_mut().map(std::mem::take).unwrap_or_default();
+        let check = |(committee, one): &(Committee, Certificate)| {
+            one.verify(committee).map_err(|error| wrong_certificate(one.statement.height, &error))
+        };
+        let share = DEFERRED.div_ceil(std::thread::available_parallelism().map_or(1, NonZero::get));
+        std::thread::scope(|scope| {
+            let threads: Vec<_> =
+                deferred.chunks(share).map(|some| scope.spawn(|| some.iter().try_for_each(check))).collect();
+            threads.into_iter().try_for_each(|thread| thread.join().expect("a check does not panic"))
+        })
+    }
+}
+
+fn wrong_certificate(height: Height, problem: &dyn Display) -> ArchiveError {
+    refused(height, format!("has a wrong certificate: {problem}"))
 }

@@ -201,14 +201,17 @@ impl Fetching {
                 head.hash
             )));
         }
-        let mut done = 0;
-        while done < hashes.len() {
-            let first = Height(head.height().0 + 1 + done as u64);
-            let expected = &hashes[done..];
-            let blocks =
-                self.ask(Question::Blocks { first }, &mut askable, |answer| read_blocks(answer, expected))?;
+        let mut fetch_after = |done: usize| {
+            let (first, expected) = (Height(head.height().0 + 1 + done as u64), &hashes[done..]);
+            if expected.is_empty() {
+                return Ok(Vec::new());
+            }
+            self.ask(Question::Blocks { first }, &mut askable, |answer| read_blocks(answer, expected))
+        };
+        let (mut blocks, mut done) = (fetch_after(0)?, 0);
+        while !blocks.is_empty() {
             done += blocks.len();
-            install(blocks, &self.commands, &self.stop)?;
+            blocks = install(blocks, &self.commands, &self.stop, || fetch_after(done))?;
         }
         Ok(())
     }
@@ -292,10 +295,16 @@ impl Servers for Fetching {
     }
 }
 
-/// Has the ledger's thread execute the blocks, and waits for it.
-fn install(blocks: Vec<Block>, commands: &Sender<Command<Task>>, stop: &Stop) -> Result<(), Ended> {
+/// Has the ledger's thread execute the blocks, calls `meanwhile`, and waits for both.
+fn install<T>(
+    blocks: Vec<Block>,
+    commands: &Sender<Command<Task>>,
+    stop: &Stop,
+    meanwhile: impl FnOnce() -> Result<T, Ended>,
+) -> Result<T, Ended> {
     let (reply, verdict) = bounded(1);
     commands.send(Command::Task(Task::Install { blocks, reply })).map_err(|_| Ended::Stopping)?;
+    let next = meanwhile();
     // If that thread stops first, the task stays in its queue, and `reply` is never dropped.
     let verdict = select! {
         recv(verdict) -> verdict => verdict.map_err(|_| Ended::Stopping)?,
@@ -307,7 +316,8 @@ fn install(blocks: Vec<Block>, commands: &Sender<Command<Task>>, stop: &Stop) ->
             ExecutionError::Append(AppendError::Refused(_)) => Ended::Diverged(reason),
             _ => Ended::Failed(reason),
         }
-    })
+    })?;
+    next
 }
 
 /// Reads an answer's headers, the highest first. `None` unless they are `count` and lead down from
@@ -376,7 +386,7 @@ mod tests {
     fn a_stop_ends_the_wait_for_blocks_that_the_ledger_has_not_taken_up() {
         let ((commands, queue), (tell, ended), stop) = (bounded(1), bounded(1), Stop::new());
         let seen = stop.clone();
-        std::thread::spawn(move || tell.send(install(chain(1), &commands, &seen)));
+        std::thread::spawn(move || tell.send(install(chain(1), &commands, &seen, || Ok(()))));
         let mut arrival = crossbeam_channel::Select::new();
         arrival.recv(&queue);
         arrival.ready();
