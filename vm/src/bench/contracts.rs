@@ -1,4 +1,4 @@
-//! Calls of the example contracts: a transfer of a token, and a swap of two tokens.
+//! Calls of the example contracts: transfers of a token, directly and through a proxy, and two kinds of swap.
 
 use super::{CALLER, Program, block, call, world};
 use crate::machine::Status;
@@ -9,9 +9,11 @@ use alloy_primitives::{Address, Bytes, U256, keccak256};
 /// The artifact of the example token.
 pub const TOKEN: &str = include_str!("../../contracts/out/Token.json");
 const EXCHANGE: &str = include_str!("../../contracts/out/Exchange.json");
+const PAIR: &str = include_str!("../../contracts/out/Pair.json");
+const PROXY: &str = include_str!("../../contracts/out/Proxy.json");
 
 pub(super) fn programs() -> Vec<Program> {
-    vec![transfer(), swap()]
+    vec![transfer(), proxied_transfer(), swap(), pair_swap()]
 }
 
 /// The data to create the example token with this supply, in whole tokens.
@@ -36,6 +38,17 @@ fn transfer() -> Program {
     stage.program("erc-20 transfer", token, transfer_data(holder, 1_000))
 }
 
+fn proxied_transfer() -> Program {
+    let Program { world, transaction, .. } = transfer();
+    let (mut stage, token) = (Stage { world, vm: Vm::new() }, transaction.to.unwrap());
+    let admin = Address::with_last_byte(0xad);
+    let proxy = stage.create([&creation(PROXY)[..], &address(token), &address(admin)].concat().into());
+    // The token has a constructor and no initializer, so its storage is moved to the proxy by hand.
+    let slots = stage.world.storage.remove(&token).unwrap();
+    stage.world.storage.entry(proxy).or_default().extend(slots);
+    stage.program("erc-20 through a proxy", proxy, transaction.data)
+}
+
 fn swap() -> Program {
     let mut stage = Stage::default();
     let (gold, silver) = (stage.create(token_data(1_000_000)), stage.create(token_data(1_000_000)));
@@ -49,6 +62,23 @@ fn swap() -> Program {
     stage.run(Some(exchange), provide);
     let swap = method("swap(address,uint256,uint256)", &[address(gold), word(1_000_000), word(1)]);
     stage.program("swap of two tokens", exchange, swap)
+}
+
+fn pair_swap() -> Program {
+    let whole = |tokens: u128| U256::from(tokens * 10u128.pow(18)).to_be_bytes::<32>();
+    let mut stage = Stage::default();
+    let (gold, silver) = (stage.create(token_data(1_000_000)), stage.create(token_data(1_000_000)));
+    // The pair reads its reserves when it is created, after these two transfers.
+    let pair = crate::create_address(&CALLER, stage.world.accounts[&CALLER].nonce + 2);
+    stage.run(Some(gold), method("transfer(address,uint256)", &[address(pair), whole(7_000)]));
+    stage.run(Some(silver), method("transfer(address,uint256)", &[address(pair), whole(590_000)]));
+    stage.create([&creation(PAIR)[..], &address(gold), &address(silver)].concat().into());
+    stage.run(Some(gold), method("approve(address,uint256)", &[address(pair), whole(100)]));
+    let swap = method("swap(uint256,uint256,uint256)", &[word(0), whole(25), whole(2_000)]);
+    let mut program = stage.program("swap on a pair", pair, swap);
+    // The cumulative prices change only when time has passed.
+    program.block.time_seconds += 12;
+    program
 }
 
 /// A world in which one sender prepares the contracts.

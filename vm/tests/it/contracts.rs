@@ -9,7 +9,7 @@ use synod_vm::{Execution, Status, Transaction};
 
 use crate::stage::{COINBASE, SENDER, Stage};
 
-const NAMES: [&str; 4] = ["Escrow", "Exchange", "MultiSignatureWallet", "Token"];
+const NAMES: [&str; 6] = ["Escrow", "Exchange", "MultiSignatureWallet", "Pair", "Proxy", "Token"];
 const BOB: Address = Address::with_last_byte(0xb0);
 const SELLER: Address = Address::with_last_byte(0x5e);
 
@@ -152,7 +152,7 @@ fn every_artifact_is_what_its_source_compiled_to() {
             artifact.json["source"]["keccak256"], hash,
             "{name} is older than its source: npm run build"
         );
-        assert!(!artifact.creation.is_empty() && !artifact.abi.functions.is_empty());
+        assert!(!artifact.creation.is_empty() && !artifact.abi.is_empty());
     }
 }
 
@@ -165,6 +165,8 @@ fn what_lies_on_the_chain_is_the_deployed_bytecode() {
         ("Escrow", vec![address(SELLER), address(BOB), number(60)], 5),
         ("Exchange", vec![address(gold.address), address(silver.address)], 0),
         ("MultiSignatureWallet", vec![DynSolValue::Array(vec![address(BOB), address(SENDER)]), number(2)], 9),
+        ("Pair", vec![address(gold.address), address(silver.address)], 0),
+        ("Proxy", vec![address(gold.address), address(BOB)], 0),
         ("Token", vec![text("Gold"), text("GLD"), number(7)], 0),
     ];
     for (name, arguments, value) in deployed {
