@@ -46,6 +46,8 @@ pub(crate) struct Tables {
     account_index: BTreeMap<Address, AccountId>,
     slots: Vec<Slot>,
     slot_index: BTreeMap<(AccountId, U256), SlotId>,
+    /// Guesses for `slot_index`, by the lowest byte of the key. They are checked, so old ones do no harm.
+    recent_slots: Vec<SlotId>,
     /// Transient storage (EIP-1153), by slot number.
     transient: Vec<U256>,
     transient_index: BTreeMap<(AccountId, U256), u32>,
@@ -77,6 +79,8 @@ struct Entry {
 /// A storage slot as seen by this transaction.
 #[derive(Debug)]
 struct Slot {
+    account: AccountId,
+    key: U256,
     original: U256,
     current: U256,
     warm: bool,
@@ -138,6 +142,7 @@ impl Tables {
         self.account_index.clear();
         self.slots.clear();
         self.slot_index.clear();
+        self.recent_slots.resize(256, SlotId(0));
         if !synod_types::mutant!("evm-transient-not-wiped") {
             self.transient.clear();
             self.transient_index.clear();

@@ -50,12 +50,21 @@ impl Journal<'_> {
     }
 
     fn load_slot(&mut self, account: AccountId, key: U256) -> SlotId {
+        let line = usize::from(key.byte(0));
+        let guess = self.tables.slots.get(self.tables.recent_slots[line].0 as usize);
+        if guess.is_none_or(|slot| slot.account != account || slot.key != key) {
+            self.tables.recent_slots[line] = self.search_slot(account, key);
+        }
+        self.tables.recent_slots[line]
+    }
+
+    fn search_slot(&mut self, account: AccountId, key: U256) -> SlotId {
         if let Some(&id) = self.tables.slot_index.get(&(account, key)) {
             return id;
         }
         let value = self.stored(account, &key);
         let id = SlotId(self.tables.slots.len() as u32);
-        self.tables.slots.push(Slot { original: value, current: value, warm: false });
+        self.tables.slots.push(Slot { account, key, original: value, current: value, warm: false });
         self.tables.slot_index.insert((account, key), id);
         id
     }
