@@ -4,7 +4,7 @@
 //! code. [`CodeCache`] keeps the results by code hash, up to a limit.
 
 use crate::opcode;
-use alloy_primitives::{B256, Bytes, KECCAK256_EMPTY, keccak256};
+use alloy_primitives::{B256, Bytes, KECCAK256_EMPTY, U256, keccak256};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -16,6 +16,8 @@ pub struct Code {
     /// The code alone, in the same memory.
     bytes: Bytes,
     jump_destinations: Box<[u64]>,
+    /// A [`CodeCache`] numbers the bytes of all code that it ever analyses. This is the number of the first byte.
+    pub(crate) cache_position: Option<u64>,
 }
 
 /// Zeros after the code. So the code ends with a `STOP`, and push data that is cut off reads as zeros.
@@ -29,7 +31,7 @@ impl Code {
         padded.extend_from_slice(bytes);
         padded.resize(bytes.len() + PADDING_BYTES, 0);
         let padded = Bytes::from(padded);
-        Self { bytes: padded.slice(..bytes.len()), padded, jump_destinations }
+        Self { bytes: padded.slice(..bytes.len()), padded, jump_destinations, cache_position: None }
     }
 
     /// The deployed code.
@@ -41,6 +43,12 @@ impl Code {
     #[inline(always)]
     pub(crate) fn padded(&self) -> &[u8] {
         &self.padded
+    }
+
+    /// A stack item as a position in the code, if a jump may land there.
+    #[inline(always)]
+    pub(crate) fn destination(&self, target: &U256) -> Option<usize> {
+        crate::memory::small(target).filter(|&offset| self.is_jump_destination(offset))
     }
 
     /// Returns whether a jump may land on `offset`.
@@ -71,6 +79,7 @@ pub struct CodeCache {
     young: BTreeMap<B256, Arc<Code>>,
     young_bytes: usize,
     old: BTreeMap<B256, Arc<Code>>,
+    next_position: u64,
 }
 
 impl CodeCache {
@@ -84,7 +93,11 @@ impl CodeCache {
         }
         let code = match self.old.remove(hash) {
             Some(code) => code,
-            None => Arc::new(Code::new(&load())),
+            None => {
+                let code = Code { cache_position: Some(self.next_position), ..Code::new(&load()) };
+                self.next_position += code.padded.len() as u64;
+                Arc::new(code)
+            }
         };
         self.insert(*hash, code.clone());
         code

@@ -1,7 +1,7 @@
 //! A frame: one run of one contract's code, and everything that its instructions can use.
 
 use crate::code::Code;
-use crate::interpreter::STACK_LIMIT;
+use crate::interpreter::{STACK_LIMIT, STACK_ROOM, Stack};
 use crate::journal::{AccountId, Checkpoint, Journal};
 use crate::memory::Memory;
 use crate::tracer::CallKind;
@@ -95,8 +95,8 @@ impl Stacks {
 
     /// The stack that begins at `base`.
     #[inline]
-    pub(crate) fn window(&mut self, base: usize) -> &mut [U256; STACK_LIMIT] {
-        let end = base + STACK_LIMIT;
+    pub(crate) fn window(&mut self, base: usize) -> &mut Stack {
+        let end = base + STACK_ROOM;
         if self.0.len() < end {
             self.0.resize(end, U256::ZERO);
         }

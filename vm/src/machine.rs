@@ -8,7 +8,7 @@ use crate::code::Code;
 use crate::frame::{Environment, Frame, Input, Scope, Source, Stacks};
 use crate::gas;
 use crate::halt::Halt;
-use crate::interpreter::{self, CallRequest, CreateRequest, Exit};
+use crate::interpreter::{self, CallRequest, CreateRequest, Exit, Segments};
 use crate::journal::{AccountId, Checkpoint, Journal};
 use crate::memory::Memory;
 use crate::precompile::Precompile;
@@ -44,6 +44,7 @@ pub(crate) struct Buffers {
     stacks: Stacks,
     memory: Memory,
     return_data: Vec<u8>,
+    pub(crate) segments: Segments,
 }
 
 /// The running transaction.
@@ -119,7 +120,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
         if T::STOPS && self.tracer.stop(self.buffers.memory.total()) {
             return Exit::Halt(Halt::Stopped);
         }
-        let Buffers { frames, stacks, memory, return_data } = &mut *self.buffers;
+        let Buffers { frames, stacks, memory, return_data, segments } = &mut *self.buffers;
         let depth = frames.len() - 1;
         let frame = &mut frames[depth];
         let stack = stacks.window(frame.stack_base);
@@ -131,7 +132,7 @@ impl<T: Tracer> Machine<'_, '_, T> {
             tracer: self.tracer,
             depth,
         };
-        interpreter::run(frame, stack, scope)
+        interpreter::run(frame, stack, segments, scope)
     }
 
     fn top(&mut self) -> &mut Frame {

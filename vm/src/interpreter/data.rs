@@ -10,29 +10,11 @@ use crate::memory::{Memory, saturated, small};
 use crate::tracer::Tracer;
 use alloy_primitives::{Log, LogData, U256, keccak256 as keccak};
 
-/// The `LENGTH` bytes of push data at `pc`, as a word. The code is padded, so all 32 bytes can be read.
+/// The `length` bytes of push data at `pc`, as a word.
 #[inline(always)]
-pub(super) fn push_data<const LENGTH: usize>(code: &[u8], pc: usize) -> U256 {
-    let Some(window) = code.get(pc..).and_then(|rest| rest.first_chunk::<32>()) else { return U256::ZERO };
-    let mut limbs = [0u64; 4];
-    let mut index = 0;
-    while index * 8 < LENGTH {
-        let missing = (index + 1) * 8;
-        limbs[index] = match LENGTH.checked_sub(missing) {
-            Some(start) => limb(window, start),
-            // The highest limb is partial, and is at the start of the window.
-            None => limb(window, 0) >> (8 * (missing - LENGTH)),
-        };
-        index += 1;
-    }
-    U256::from_limbs(limbs)
-}
-
-#[inline(always)]
-fn limb(window: &[u8; 32], start: usize) -> u64 {
-    let mut bytes = [0; 8];
-    bytes.copy_from_slice(&window[start..start + 8]);
-    u64::from_be_bytes(bytes)
+pub(super) fn push_data(code: &[u8], pc: usize, length: usize) -> U256 {
+    let window = code[pc..].first_chunk::<32>().expect("the code is padded");
+    super::arithmetic::shr(&U256::from(256 - 8 * length), &U256::from_be_bytes(*window))
 }
 
 /// Charges for a range of memory from two stack items. Returns (gas left, offset, length). An empty range is
@@ -176,17 +158,11 @@ mod tests {
     fn evm_12_push_data_of_every_length() {
         let bytes: Vec<u8> = (1..=40).collect();
         let code = Code::new(&bytes);
-        fn expected(bytes: &[u8], at: usize, len: usize) -> U256 {
-            let read = (at..at + len).map(|i| bytes.get(i).copied().unwrap_or(0)).collect::<Vec<_>>();
-            U256::from_be_slice(&read)
+        for length in 1..=32 {
+            for at in 0..=bytes.len() {
+                let read: Vec<u8> = (at..at + length).map(|i| bytes.get(i).copied().unwrap_or(0)).collect();
+                assert_eq!(push_data(code.padded(), at, length), U256::from_be_slice(&read), "{at}");
+            }
         }
-        macro_rules! check {
-            ($($len:literal)*) => {$(
-                for at in 0..=bytes.len() {
-                    assert_eq!(push_data::<$len>(code.padded(), at), expected(&bytes, at, $len), "{at}");
-                }
-            )*};
-        }
-        check!(1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31 32);
     }
 }

@@ -41,7 +41,7 @@ pub struct Case {
 }
 
 /// The result of one case.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CaseReport {
     /// The test's name.
     pub name: String,

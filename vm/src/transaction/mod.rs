@@ -151,7 +151,7 @@ impl Burnt {
 
 /// The virtual machine. It executes one transaction at a time, on any host.
 ///
-/// Between transactions it keeps only analysed code and spare memory, so equal inputs always give equal
+/// Between transactions it keeps only analysed and translated code and spare memory, so equal inputs always give equal
 /// results.
 #[derive(Default)]
 pub struct Vm {
@@ -164,6 +164,13 @@ impl Vm {
     /// A VM with empty caches.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// A VM for tests of the translation: it translates deployed code at once, not only when it is hot.
+    pub fn eager() -> Self {
+        let mut vm = Self::new();
+        vm.buffers.segments.is_eager = true;
+        vm
     }
 }
 

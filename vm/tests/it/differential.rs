@@ -71,6 +71,9 @@ fn verdict(world: &World, execution: Option<&Execution>) -> Verdict {
 fn difference(vm: &mut Vm, scene: &Scene) -> Option<String> {
     let world = scene.world();
     let execution = ours(vm, scene, &world);
+    if self::ours(&mut Vm::eager(), scene, &world) != execution {
+        return Some("translated code gives another result".to_owned());
+    }
     let ours = verdict(&world, execution.as_ref());
     let theirs = oracle::execute(&world, &scene.block(), &scene.transaction());
     if let (Some((ours, our_world)), Some((theirs, their_world))) = (&ours, &theirs) {

@@ -9,6 +9,7 @@ mod hostile;
 mod money;
 mod mutants;
 mod precompiles;
+mod segments;
 mod simulation;
 mod stage;
 mod state_tests;

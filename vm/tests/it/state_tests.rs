@@ -23,12 +23,13 @@ fn json_files(folder: &Path, files: &mut Vec<PathBuf>) {
 /// Runs files taken from `queue` until it is empty.
 fn work(fork: ForkName, root: &Path, queue: &Mutex<Vec<PathBuf>>) -> Summary {
     let mut summary = Summary::default();
-    let mut vm = Vm::new();
+    let (mut vm, mut eager) = (Vm::new(), Vm::eager());
     loop {
         let Some(path) = queue.lock().unwrap().pop() else { return summary };
         let text = std::fs::read_to_string(&path).unwrap();
         let reports =
             run_fork(&mut vm, fork, &text).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        assert_eq!(run_fork(&mut eager, fork, &text).unwrap(), reports, "{}", path.display());
         let relative = path.strip_prefix(root).unwrap();
         let directory = relative.parent().unwrap().display().to_string();
         summary.add(&directory, &relative.file_name().unwrap().to_string_lossy(), &reports);

@@ -1,0 +1,219 @@
+//! Segments: runs of instructions without a branch, translated to operations on registers once they are hot.
+//!
+//! The interpreter spends most of its time on mispredicted dispatches, and two in three instructions only push, move
+//! or drop an item. A segment has no operation for those, and checks the stack limits once, at its start.
+//!
+//! No result depends on what is translated. If the check fails, the interpreter runs the instructions and finds the
+//! exact halt. Each operation first charges for the instructions before it, so it sees the same gas as when interpreted.
+
+mod translate;
+
+use super::arithmetic::{self, truth};
+use super::{Stack, data, storage, word};
+use crate::code::Code;
+use crate::frame::{Frame, Scope};
+use crate::gas;
+use crate::halt::Halt;
+use crate::memory::saturated;
+use crate::opcode as op;
+use alloy_primitives::U256;
+use std::ops::Range;
+pub(super) use translate::is_translated;
+
+/// A place on the stack or above it, counted from the deepest item that the segment uses.
+type Register = u8;
+pub(super) const REGISTERS: usize = 1 << Register::BITS;
+/// Holds the constant of the running operation.
+const CONSTANT: Register = Register::MAX;
+/// The operation that copies its input.
+const COPY: u8 = op::DUP1;
+
+pub(super) struct Segment {
+    /// Where it starts: see [`Code::cache_position`].
+    position: u64,
+    /// The stack heights at its start with which no instruction underflows or overflows.
+    heights: Range<usize>,
+    /// How many items it leaves in place of the `heights.start` that it takes.
+    outputs: usize,
+    operations: Box<[Operation]>,
+    /// The base gas of the instructions after the last operation.
+    closing_gas: u16,
+    end: End,
+    end_operand: Register,
+    /// The position after its last instruction.
+    next_pc: usize,
+}
+
+struct Operation {
+    opcode: u8,
+    /// The base gas of all instructions since the previous operation, including this one.
+    base_gas: u16,
+    inputs: [Register; 3],
+    output: Register,
+    constant: U256,
+}
+
+/// What follows the last operation.
+#[derive(Clone, Copy)]
+enum End {
+    /// An instruction for the interpreter.
+    Interpret,
+    /// Another segment: this one has reached a limit of its size.
+    Continue,
+    /// `JUMP` to the place in the operand.
+    Jump,
+    /// `JUMPI` to a constant, valid place. The operand is the condition.
+    Branch { if_zero: bool, target: usize },
+}
+
+/// The hot segments of all contracts, in a direct-mapped cache. It starts again empty when it is full.
+#[derive(Default)]
+pub(crate) struct Segments {
+    /// Whether to translate at the first visit.
+    pub(crate) is_eager: bool,
+    lines: Vec<Line>,
+    segments: Vec<Segment>,
+    bytes: usize,
+}
+
+#[derive(Default, Clone, Copy)]
+struct Line {
+    segment: u16,
+    misses: u16,
+}
+
+impl Segments {
+    const LINES: usize = 1 << 15;
+    const LIMIT_BYTES: usize = 4 << 20;
+    /// A translation takes this many misses in a row on one line, so their gas pays for it.
+    const HOT: u16 = 32;
+
+    /// The segment that starts at `pc`, if it is hot.
+    #[inline(always)]
+    pub(super) fn find(&mut self, code: &Code, pc: usize) -> Option<&Segment> {
+        let position = code.cache_position? + pc as u64;
+        if self.lines.is_empty() {
+            self.lines = vec![Line::default(); Self::LINES];
+        }
+        let line = &mut self.lines[position as usize % Self::LINES];
+        if self.segments.get(usize::from(line.segment)).is_none_or(|found| found.position != position) {
+            line.misses += 1;
+            if line.misses < Self::HOT && !self.is_eager {
+                return None;
+            }
+            let segment = translate::segment(code, pc, position);
+            if self.bytes > Self::LIMIT_BYTES {
+                (self.segments, self.bytes) = (Vec::new(), 0);
+            }
+            self.bytes += size_of::<Segment>() + size_of_val(&*segment.operations);
+            const { assert!(Self::LIMIT_BYTES / size_of::<Segment>() < u16::MAX as usize) };
+            line.segment = self.segments.len() as u16;
+            self.segments.push(segment);
+        }
+        line.misses = 0;
+        self.segments.get(usize::from(line.segment))
+    }
+
+    /// Runs segments from the frame's position, until the interpreter must go on.
+    #[inline(never)]
+    pub(super) fn run<T>(
+        &mut self,
+        frame: &mut Frame,
+        stack: &mut Stack,
+        scope: &mut Scope<'_, '_, T>,
+    ) -> Result<(), Halt> {
+        while let Some(segment) = self.find(&frame.code, frame.pc)
+            && segment.heights.contains(&frame.stack_height)
+        {
+            let base = frame.stack_height - segment.heights.start;
+            let registers = stack[base..].first_chunk_mut().expect("there is room above a full stack");
+            let mut gas = frame.gas;
+            frame.stack_height = base + segment.outputs;
+            frame.pc = segment.next_pc;
+            for operation in &segment.operations {
+                gas = operation.run(registers, frame, scope, gas)?;
+            }
+            frame.gas = gas::charge(gas, segment.closing_gas.into())?;
+            let operand = registers[usize::from(segment.end_operand)];
+            let target = match segment.end {
+                End::Branch { if_zero, target } if operand.const_is_zero() == if_zero => target,
+                End::Branch { .. } | End::Continue => continue,
+                End::Jump => frame.code.destination(&operand).ok_or(Halt::BadJump)?,
+                End::Interpret => break,
+            };
+            frame.gas = gas::charge(frame.gas, op::row(op::JUMPDEST).gas.into())?;
+            frame.pc = target + 1;
+        }
+        Ok(())
+    }
+}
+
+impl Operation {
+    /// Runs the operation. Returns the gas left.
+    #[inline(always)]
+    fn run<T>(
+        &self,
+        registers: &mut [U256; REGISTERS],
+        frame: &Frame,
+        scope: &mut Scope<'_, '_, T>,
+        gas: u64,
+    ) -> Result<u64, Halt> {
+        let mut gas = gas::charge(gas, self.base_gas.into())?;
+        registers[usize::from(CONSTANT)] = self.constant;
+        let input = |n: usize| registers[usize::from(self.inputs[n])];
+        let output = usize::from(self.output);
+        // Each arm stores its own result: a value of the whole `match` would take a detour through memory.
+        match self.opcode {
+            op::ADD => registers[output] = input(0).wrapping_add(input(1)),
+            op::MUL => registers[output] = input(0).wrapping_mul(input(1)),
+            op::SUB => registers[output] = input(0).wrapping_sub(input(1)),
+            op::DIV => registers[output] = arithmetic::div(&input(0), &input(1)),
+            op::SDIV => registers[output] = arithmetic::sdiv(&input(0), &input(1)),
+            op::MOD => registers[output] = arithmetic::rem(&input(0), &input(1)),
+            op::SMOD => registers[output] = arithmetic::smod(&input(0), &input(1)),
+            op::SIGNEXTEND => registers[output] = arithmetic::signextend(&input(0), &input(1)),
+            op::LT => registers[output] = truth(input(0) < input(1)),
+            op::GT => registers[output] = truth(input(0) > input(1)),
+            op::SLT => registers[output] = truth(arithmetic::signed_cmp(&input(0), &input(1)).is_lt()),
+            op::SGT => registers[output] = truth(arithmetic::signed_cmp(&input(0), &input(1)).is_gt()),
+            op::EQ => registers[output] = truth(input(0).const_eq(&input(1))),
+            op::AND => registers[output] = input(0) & input(1),
+            op::OR => registers[output] = input(0) | input(1),
+            op::XOR => registers[output] = input(0) ^ input(1),
+            op::BYTE => registers[output] = arithmetic::byte(&input(0), &input(1)),
+            op::SHL => registers[output] = arithmetic::shl(&input(0), &input(1)),
+            op::SHR => registers[output] = arithmetic::shr(&input(0), &input(1)),
+            op::SAR => registers[output] = arithmetic::sar(&input(0), &input(1)),
+            op::ADDMOD => registers[output] = arithmetic::addmod(&input(0), &input(1), &input(2)),
+            op::MULMOD => registers[output] = arithmetic::mulmod(&input(0), &input(1), &input(2)),
+            op::ISZERO => registers[output] = truth(input(0).const_is_zero()),
+            op::NOT => registers[output] = !input(0),
+            op::KECCAK256 => {
+                (gas, registers[output]) = data::keccak256(scope.memory, gas, &input(0), &input(1))?;
+            }
+            op::CALLER => registers[output] = word(&frame.caller),
+            op::CALLVALUE => registers[output] = frame.value,
+            op::CALLDATALOAD => registers[output] = data::call_data_word(scope, frame, &input(0)),
+            op::CALLDATASIZE => registers[output] = U256::from(frame.input.len),
+            op::MLOAD => {
+                let offset = saturated(&input(0));
+                gas = scope.memory.expand(gas, offset, 32)?;
+                registers[output] = scope.memory.word(offset);
+            }
+            op::MSTORE => {
+                let offset = saturated(&input(0));
+                gas = scope.memory.expand(gas, offset, 32)?;
+                scope.memory.set_word(offset, &input(1));
+            }
+            op::SLOAD => {
+                registers[output] = input(0);
+                gas = storage::sload(scope, frame, gas, &mut registers[output])?;
+            }
+            op::SSTORE if frame.is_static => return Err(Halt::WriteInStaticFrame),
+            op::SSTORE => gas = storage::sstore(scope, frame, gas, &input(0), &input(1))?,
+            COPY => registers[output] = input(0),
+            _ => unreachable!("no other instruction becomes an operation"),
+        }
+        Ok(gas)
+    }
+}

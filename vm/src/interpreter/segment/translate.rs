@@ -1,0 +1,235 @@
+//! Translates a segment by running its instructions on a stack of symbolic values.
+
+use super::{CONSTANT, COPY, End, Operation, Register, Segment, arithmetic};
+use crate::code::Code;
+use crate::interpreter::STACK_LIMIT;
+use crate::opcode::{self as op, Opcode};
+use alloy_primitives::U256;
+
+/// A segment sees this many items below the top of the stack, and this many slots in all.
+const DEPTH: usize = 48;
+const SLOTS: usize = 80;
+const INSTRUCTION_LIMIT: usize = 256;
+/// Each slot, each operation and a copy for each slot need a register. The last instruction may need three.
+const OPERATION_LIMIT: usize = CONSTANT as usize - 2 * SLOTS - 3;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Value {
+    /// What this slot held at the start.
+    Slot(usize),
+    /// The result of the operation with this index.
+    Result(usize),
+    Constant(U256),
+}
+
+/// An operation before it has registers.
+struct Draft {
+    opcode: u8,
+    base_gas: u16,
+    inputs: [Option<Value>; 3],
+    /// The slot for its result; otherwise the result gets a register of its own.
+    slot: Option<usize>,
+}
+
+struct Translator<'c> {
+    code: &'c Code,
+    pc: usize,
+    stack: Vec<Value>,
+    drafts: Vec<Draft>,
+    /// Base gas that no draft charges yet.
+    pending_gas: u16,
+    end_operand: Option<Value>,
+}
+
+/// Returns whether a segment always goes on after this instruction.
+pub(in crate::interpreter) const fn is_translated(opcode: u8) -> bool {
+    matches!(opcode, op::ADD..=op::MULMOD | op::SIGNEXTEND | op::LT..=op::SAR | op::KECCAK256 | op::JUMPDEST
+        | op::CALLER..=op::CALLDATASIZE | op::POP..=op::MSTORE | op::SLOAD | op::SSTORE | op::PUSH0..=op::SWAP16)
+}
+
+/// The segment that starts at `pc`. It follows jumps to constant places.
+#[cold]
+pub(super) fn segment(code: &Code, pc: usize, position: u64) -> Segment {
+    let stack = (0..DEPTH).map(Value::Slot).collect();
+    let mut this = Translator { code, pc, stack, drafts: Vec::new(), pending_gas: 0, end_operand: None };
+    let (mut lowest, mut highest, mut end) = (DEPTH, DEPTH, End::Continue);
+    for _ in 0..INSTRUCTION_LIMIT {
+        let opcode = code.padded()[this.pc];
+        if !(is_translated(opcode) || opcode == op::JUMP || opcode == op::JUMPI && this.target().is_some()) {
+            end = End::Interpret;
+            break;
+        }
+        let row = op::row(opcode);
+        if !(usize::from(row.inputs)..SLOTS).contains(&this.stack.len())
+            || this.drafts.len() >= OPERATION_LIMIT
+        {
+            break;
+        }
+        this.pending_gas += row.gas;
+        lowest = lowest.min(this.stack.len() - usize::from(row.inputs));
+        if let Some(jump) = this.instruction(opcode, row) {
+            end = jump;
+            break;
+        }
+        highest = highest.max(this.stack.len());
+    }
+    let operand = this.end_operand.map(|operand| this.preserve(operand));
+    this.write_back(lowest);
+    let register = |value| this.register(value, lowest);
+    let operation = |(index, draft): (usize, &Draft)| Operation {
+        opcode: draft.opcode,
+        base_gas: draft.base_gas,
+        inputs: draft.inputs.map(|input| input.map_or(CONSTANT, register)),
+        output: register(Value::Result(index)),
+        constant: draft.inputs.iter().flatten().find_map(Value::constant).unwrap_or_default(),
+    };
+    Segment {
+        position,
+        heights: DEPTH - lowest..STACK_LIMIT - (highest - DEPTH) + 1,
+        outputs: this.stack.len() - lowest,
+        operations: this.drafts.iter().enumerate().map(operation).collect(),
+        closing_gas: this.pending_gas,
+        end,
+        end_operand: operand.map_or(CONSTANT, register),
+        next_pc: this.pc,
+    }
+}
+
+impl Translator<'_> {
+    /// Translates one instruction. Returns the end of the segment, if this is it.
+    fn instruction(&mut self, opcode: u8, row: Opcode) -> Option<End> {
+        let data = &self.code.padded()[self.pc + 1..][..row.immediate.into()];
+        self.pc += 1 + data.len();
+        let height = self.stack.len();
+        let deepest = height - usize::from(row.inputs);
+        match opcode {
+            op::POP | op::JUMPDEST => self.stack.truncate(deepest),
+            op::PUSH0..=op::PUSH32 => self.stack.push(Value::Constant(U256::from_be_slice(data))),
+            op::DUP1..=op::DUP16 => self.stack.push(self.stack[deepest]),
+            op::SWAP1..=op::SWAP16 => self.stack.swap(deepest, height - 1),
+            op::JUMP | op::JUMPI => {
+                let (target, operand) = (self.target(), self.stack[deepest]);
+                self.stack.truncate(deepest);
+                match target {
+                    Some(target) if opcode == op::JUMP => self.pc = target,
+                    Some(target) => return Some(self.branch(operand, target)),
+                    None => {
+                        self.end_operand = Some(operand);
+                        return Some(End::Jump);
+                    }
+                }
+            }
+            _ => {
+                let inputs =
+                    std::array::from_fn(|n| if n < row.inputs.into() { self.stack.pop() } else { None });
+                let result = self.compute(opcode, inputs);
+                self.stack.extend((row.outputs == 1).then_some(result));
+            }
+        }
+        None
+    }
+
+    /// The top item, if it is a constant and a jump may land there.
+    fn target(&self) -> Option<usize> {
+        self.code.destination(&self.stack.last()?.constant()?)
+    }
+
+    /// A branch absorbs the `ISZERO`s before it, unless the stack keeps their results.
+    fn branch(&mut self, mut condition: Value, target: usize) -> End {
+        let mut if_zero = false;
+        while let Some(&Draft { opcode: op::ISZERO, base_gas, inputs: [Some(input), ..], .. }) =
+            self.drafts.last()
+            && condition == Value::Result(self.drafts.len() - 1)
+            && !self.stack.contains(&condition)
+        {
+            self.drafts.pop();
+            self.pending_gas += base_gas;
+            (condition, if_zero) = (input, !if_zero);
+        }
+        self.end_operand = Some(condition);
+        End::Branch { if_zero, target }
+    }
+
+    /// Makes sure that the value is still in a register after [`Self::write_back`].
+    fn preserve(&mut self, value: Value) -> Value {
+        match value {
+            Value::Result(_) => value,
+            Value::Slot(slot) if self.stack.get(slot).is_none_or(|now| *now == value) => value,
+            _ => self.copy(value, None),
+        }
+    }
+
+    fn compute(&mut self, opcode: u8, mut inputs: [Option<Value>; 3]) -> Value {
+        if let [Some(Value::Constant(a)), Some(Value::Constant(b)), None] = inputs {
+            // Compilers build masks and offsets from constants with these.
+            match opcode {
+                op::ADD => return Value::Constant(a.wrapping_add(b)),
+                op::MUL => return Value::Constant(a.wrapping_mul(b)),
+                op::SUB => return Value::Constant(a.wrapping_sub(b)),
+                op::SHL => return Value::Constant(arithmetic::shl(&a, &b)),
+                _ => {}
+            }
+        }
+        // An operation has room for one constant.
+        for input in inputs.iter_mut().flatten().filter(|input| input.constant().is_some()).skip(1) {
+            *input = self.copy(*input, None);
+        }
+        self.drafts.push(Draft {
+            opcode,
+            base_gas: std::mem::take(&mut self.pending_gas),
+            inputs,
+            slot: None,
+        });
+        Value::Result(self.drafts.len() - 1)
+    }
+
+    /// Adds a copy, and returns its result.
+    fn copy(&mut self, value: Value, slot: Option<usize>) -> Value {
+        self.drafts.push(Draft { opcode: COPY, base_gas: 0, inputs: [Some(value), None, None], slot });
+        Value::Result(self.drafts.len() - 1)
+    }
+
+    /// Puts the final values into their slots. An operation writes straight to its slot if no later one reads what was
+    /// there. The other values are copied at the end, when all reads of slots are over.
+    fn write_back(&mut self, lowest: usize) {
+        let mut changed = Vec::new();
+        for slot in lowest..self.stack.len() {
+            match self.stack[slot] {
+                Value::Slot(from) if from == slot => {}
+                moved @ Value::Slot(_) => changed.push((slot, self.copy(moved, None))),
+                value => changed.push((slot, value)),
+            }
+        }
+        let mut last_read = [0; SLOTS];
+        for (index, draft) in self.drafts.iter().enumerate() {
+            for input in &draft.inputs {
+                if let Some(Value::Slot(slot)) = input {
+                    last_read[*slot] = index;
+                }
+            }
+        }
+        for (slot, value) in changed {
+            match value {
+                Value::Result(index) if last_read[slot] <= index && self.drafts[index].slot.is_none() => {
+                    self.drafts[index].slot = Some(slot);
+                }
+                _ => _ = self.copy(value, Some(slot)),
+            }
+        }
+    }
+
+    fn register(&self, value: Value, lowest: usize) -> Register {
+        let register = match value {
+            Value::Slot(slot) => slot - lowest,
+            Value::Result(index) => self.drafts[index].slot.map_or(SLOTS + index, |slot| slot - lowest),
+            Value::Constant(_) => return CONSTANT,
+        };
+        register.try_into().expect("the limits leave a register for each value")
+    }
+}
+
+impl Value {
+    fn constant(&self) -> Option<U256> {
+        if let Self::Constant(constant) = self { Some(*constant) } else { None }
+    }
+}
