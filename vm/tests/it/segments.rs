@@ -8,6 +8,7 @@ use synod_vm::tracer::{Limited, NoTracer};
 /// `#` is a number up to 16, `$` any word, and `%` a new label.
 const STATEMENTS: &str = "DUP#,SWAP#,POP,$,ADD,$ SUB,DUP# DUP# XOR,NOT,$ $ $ MULMOD,$ # SHL,# MSTORE,# MLOAD,\
     # SLOAD,# SSTORE,GAS,@% JUMP %:,@% JUMPI NOT %:,ISZERO DUP1 ISZERO @% JUMPI NOT %:,ISZERO ISZERO @% JUMPI $ %:,\
+    $ # SIGNEXTEND,$ SDIV,$ SMOD,$ SLT,$ SGT,$ # SAR,# 3 KECCAK256,CALLER,CALLDATASIZE,\
     @% PC SWAP1 JUMP %:,@% PC POP JUMPI NOT %:,# NOT JUMP";
 
 /// A program repeats a few kinds of statement, so that segments reach each of their limits. It returns its stack.

@@ -59,14 +59,12 @@ pub(super) fn segment(code: &Code, pc: usize, position: u64) -> Segment {
             end = End::Interpret;
             break;
         }
-        let row = op::row(opcode);
-        if !(usize::from(row.inputs)..SLOTS).contains(&this.stack.len())
-            || this.drafts.len() >= OPERATION_LIMIT
-        {
+        let (row, height) = (op::row(opcode), this.stack.len());
+        if !(usize::from(row.inputs)..SLOTS).contains(&height) || this.drafts.len() >= OPERATION_LIMIT {
             break;
         }
         this.pending_gas += row.gas;
-        lowest = lowest.min(this.stack.len() - usize::from(row.inputs));
+        lowest = lowest.min(height - usize::from(row.inputs));
         if let Some(jump) = this.instruction(opcode, row) {
             end = jump;
             break;

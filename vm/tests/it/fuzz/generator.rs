@@ -23,6 +23,8 @@ impl<'r> Generator<'r> {
     pub fn program(&mut self) -> Vec<Piece> {
         let length = 2 + self.random.below(24);
         let mut pieces: Vec<_> = (0..length).map(|_| self.piece()).collect();
+        let logged_items = self.random.choose(&[0, self.height as usize]);
+        pieces.push(Piece::Code([op::PUSH0, op::PUSH0, op::LOG1].repeat(logged_items)));
         pieces.push(Piece::Code(self.ending()));
         pieces
     }
