@@ -16,7 +16,7 @@ use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::accounts;
 use crate::wallet::delivery::Rerun;
-use crate::wallet::draft::{Draft, Unsigned};
+use crate::wallet::draft::Unsigned;
 use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, suggested};
 use crate::wallet::outbox::{Outbox, Record, Slot};
 use crate::wallet::password::PasswordSource;
@@ -136,7 +136,7 @@ impl Replacement {
             return Err(Failure::new(Exit::Refused, "no_fees", message)
                 .hint("`synod wallet history ACCOUNT` says why it waits"));
         }
-        self.show(context, &session, &transaction)?;
+        super::submit::show(context, &session, &transaction)?;
         let earlier = slot.latest();
         let purpose = earlier.purpose.clone().filter(|_| earlier.transaction.data == transaction.data);
         let record = payment.record(transaction, &key, purpose)?;
@@ -147,20 +147,6 @@ impl Replacement {
         slot.records.push(record);
         let told = payment.finish(Sent { slot, resumed: false })?;
         Ok(if told == replacement { Taken::Replacement } else { Taken::Original })
-    }
-
-    fn show(&self, context: &Context, session: &Session, transaction: &Unsigned) -> Outcome<()> {
-        let account = |address| session.names.account(&format_address(&address));
-        let from = account(transaction.sender)?;
-        let to = transaction.to.map(account).transpose()?;
-        context.output.note(Draft {
-            network: &session.network,
-            from: &from,
-            to: to.as_ref(),
-            action: None,
-            transaction,
-        });
-        Ok(())
     }
 }
 

@@ -14,7 +14,7 @@ use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::accounts;
 use crate::wallet::delivery::Rerun;
-use crate::wallet::draft::Draft;
+use crate::wallet::draft::{Draft, Unsigned};
 use crate::wallet::outbox::{Record, Slot};
 
 /// The longest input that is read. A transaction has at most 128 KiB, which is twice as much in hex, and four times
@@ -45,7 +45,7 @@ impl Submit {
         let record = verify(&transaction, &session)?;
         let sender = record.transaction.sender;
         let payment = Payment::new(context, &session, sender, &self.waiting, Rerun::Resumes)?;
-        show(context, &session, &record)?;
+        show(context, &session, &record.transaction)?;
         demand_success(context, &session, &record, self.force)?;
         interrupt::arm();
         let slot = if session.names.signer(&format_address(&sender)).is_ok() {
@@ -80,8 +80,7 @@ impl Submit {
     }
 }
 
-fn show(context: &Context, session: &Session, record: &Record) -> Outcome<()> {
-    let transaction = &record.transaction;
+pub(super) fn show(context: &Context, session: &Session, transaction: &Unsigned) -> Outcome<()> {
     let account = |address| session.names.account(&format_address(&address));
     let from = account(transaction.sender)?;
     let to = transaction.to.map(account).transpose()?;

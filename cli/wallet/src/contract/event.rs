@@ -88,17 +88,10 @@ fn read(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Opt
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::contract::show::tests::Alice;
     use alloy_primitives::{Address, U256, keccak256};
     use serde_json::json;
     use synod_types::address::format_address;
-
-    struct Alice;
-
-    impl Titles for Alice {
-        fn title(&self, address: Address) -> Option<String> {
-            (address == Address::repeat_byte(0xa1)).then(|| "alice".to_owned())
-        }
-    }
 
     fn abi() -> JsonAbi {
         JsonAbi::parse([

@@ -266,11 +266,11 @@ fn arguments_of(inputs: &[Param]) -> String {
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use synod_types::Address;
 
-    struct Nobody;
+    pub(crate) struct Nobody;
 
     impl Addresses for Nobody {
         fn address(&self, text: &str) -> Result<Address, String> {

@@ -207,14 +207,7 @@ fn cut(name: &str) -> &str {
 mod tests {
     use super::*;
     use crate::contract::compiler::{Links, Place};
-
-    struct Nobody;
-
-    impl Addresses for Nobody {
-        fn address(&self, text: &str) -> Result<Address, String> {
-            text.parse().map_err(|_| format!("{text:?} is nobody"))
-        }
-    }
+    use crate::contract::interface::tests::Nobody;
 
     const MATH: &str = "contracts/Math.sol:Math";
     const OTHER: &str = "vendor/Math.sol:Math";

@@ -104,12 +104,12 @@ pub fn keyed(pairs: Vec<(&str, Value)>) -> Value {
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use alloy_primitives::{B256, I256, U256};
     use serde_json::json;
 
-    struct Alice;
+    pub(crate) struct Alice;
 
     impl Titles for Alice {
         fn title(&self, address: Address) -> Option<String> {
