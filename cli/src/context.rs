@@ -222,7 +222,9 @@ impl Context {
             return Err(stranger);
         }
         let local = endpoints(&home)?.map(|endpoints| endpoints.genesis_hash);
-        if pin.check(&network, local.as_deref())? == Pinned::Renewed {
+        // Without the genesis, the chain id is only the node's word, so it must not become the first pin.
+        let may_pin = node.demand_genesis().is_ok() || pin.read()?.is_some();
+        if may_pin && pin.check(&network, local.as_deref())? == Pinned::Renewed {
             self.output
                 .note(format_args!("the local network was reset; the wallet now uses {}", network.title()));
         }
@@ -255,7 +257,11 @@ impl Context {
                 ),
             ),
         };
-        Ok(Reading { node, status, unpinned: unpinned.map(|reason| Check::Unproven(reason.to_owned())) })
+        let unpinned = unpinned.map(|reason| Check::Unproven(reason.to_owned()));
+        if let Some(Err(failure)) = unpinned.as_ref().map(|check| self.checking.admit(check)) {
+            return Err(failure.hint("take the genesis hash from a source that you trust, and run `synod wallet network --accept HASH`"));
+        }
+        Ok(Reading { node, status, unpinned })
     }
 
     fn pinned(&self) -> Option<B256> {

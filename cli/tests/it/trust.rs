@@ -10,7 +10,7 @@ use synod_types::{Address, B256};
 
 use crate::support::liar::{Answer, Call, Liar};
 use crate::support::net::Net;
-use crate::support::{Ran, ask, ran, token};
+use crate::support::{Home, Ran, ask, ran, token};
 
 const SHOP: Address = Address::repeat_byte(0x11);
 
@@ -243,6 +243,79 @@ fn an_answer_is_proven_refuted_or_not_checked() {
 }
 
 #[test]
+fn a_node_without_readable_proofs_is_passed_over_or_marked() {
+    let world = World::new();
+    let at_both = |line: &str| world.honest(&format!("{line} --rpc {},{}", world.liar.url, world.net.rpc(0)));
+    world.liar.answers(|call| match call.method {
+        "synod_proof" | "synod_inclusion" => Ok(json!(7)),
+        "synod_genesis" => no(ErrorCode::LimitExceeded),
+        "synod_status" => call.with("/chain_id", json!(7)),
+        "synod_account" => call.with("/balance", json!("0")),
+        _ => call.truth(),
+    });
+    for read in [&format!("chain tx {}", world.paid), "wallet balance dev0"] {
+        let alone = world.lied_to(read).json();
+        assert!(alone["checked"] == false && alone["settled"] != true, "{alone}");
+        assert_eq!(at_both(read).json()["checked"], true);
+    }
+    std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},2 wei\n")).unwrap();
+    for payment in [send("dev1"), format!("wallet pay {} --from dev2", world.file("list.csv"))] {
+        assert!(world.lied_to(&payment).error(3)["message"].to_string().contains("not checked"));
+        assert_eq!(at_both(&payment).json()["checked"], true);
+    }
+
+    let newcomer = Home::new();
+    let pin_after = |rpc: &str| {
+        newcomer.run(&["wallet", "balance", &SHOP.to_string(), "--json", "--rpc", rpc]).json();
+        newcomer.run(&["wallet", "network", "--json"]).json()
+    };
+    assert_eq!(pin_after(&world.liar.url)["network"], Value::Null);
+    assert_eq!(
+        pin_after(&format!("{},{}", world.liar.url, world.net.rpc(0))),
+        world.honest("wallet network").json()
+    );
+
+    world.liar.answers(|call| {
+        if call.method == "synod_status" {
+            call.with("/genesis_hash", json!(B256::ZERO))
+        } else {
+            call.truth()
+        }
+    });
+    assert_eq!(world.lied_to("chain block").json()["checked"], false);
+    assert_eq!(world.lied_to("chain block --checked").error_code(5), "not_checked");
+}
+
+#[test]
+fn unproven_calls_do_not_overrule_the_proven_output_of_a_token() {
+    let world = World::new();
+    for (name, returns) in [("yes", true), ("no", false)] {
+        token::deploy(&world.net, name, token::Habit { returns: Some(returns), ..token::SILENT });
+    }
+    let pay = |name: &str| {
+        world.lied_to(&format!("wallet send --from dev5 --to {SHOP} --token {name} 1 --force")).stderr
+    };
+    // The balances move, as a liar could claim.
+    assert!(pay("no").contains("outcome_unclear"));
+    let node = world.net.rpc(0);
+    world.liar.answers(move |call| match call.method {
+        "synod_call" => ask(&node, call.method, json!([call.params[0], "latest"])),
+        _ => call.truth(),
+    });
+    assert!(pay("yes").contains("outcome_unclear"));
+    let mut is_sent = false;
+    world.liar.answers(move |call| {
+        is_sent |= call.method == "synod_submit";
+        if is_sent && call.method == "synod_call" {
+            call.with("/succeeded", json!(false))
+        } else {
+            call.truth()
+        }
+    });
+    assert!(pay("no").contains("is no longer a token"));
+}
+
+#[test]
 fn a_refused_payment_is_not_made_twice() {
     let world = World::new();
     let (keep, kept) = sync_channel(8);
@@ -290,10 +363,26 @@ fn a_refused_payment_is_not_made_twice() {
         "synod_submit" => Ok(json!({"id": B256::ZERO, "outcome": "pending"})),
         _ => call.truth(),
     });
-    let held = world.lied_to(&(send("dev4") + " --timeout 1")).error(5).to_string();
-    let id = held.split(|c: char| !c.is_alphanumeric()).find(|word| word.len() == 66).unwrap();
+    let hold = |from| {
+        world.lied_to(&(send(from) + " --timeout 1")).error(5)["details"]["id"].as_str().unwrap().to_owned()
+    };
+    let (id, other) = (hold("dev4"), hold("dev5"));
     world.lied_to(&format!("wallet cancel {id} --timeout 1")).error(5);
     assert_eq!(world.lied_to(&(send("dev4") + " --timeout 1")).error_code(5), "outcome_unknown");
+
+    // It refuses a higher fee, and runs that transaction in place of the cancellation.
+    let (node, mut bump) = (world.net.rpc(0), None);
+    world.liar.answers(move |call| match (call.method, bump.clone()) {
+        ("synod_submit", None) => {
+            bump = Some(call.params.clone());
+            no(ErrorCode::PoolFull)
+        }
+        ("synod_submit", Some(bump)) => ask(&node, call.method, bump),
+        _ => call.truth(),
+    });
+    world.lied_to(&format!("wallet bump {other}")).error(3);
+    let cancelled = world.lied_to(&format!("wallet cancel {other}"));
+    assert!(cancelled.stderr.contains("too_late"), "{cancelled:?}");
 }
 
 #[test]
@@ -320,8 +409,9 @@ fn no_answer_raises_a_fee_scales_an_amount_or_adds_a_member() {
     assert_eq!(world.lied_to("validator order paxos").error_code(6), "answer_refuted");
     std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},1 wei\n")).unwrap();
     assert_eq!(world.lied_to(&format!("wallet pay {} --from dev0", world.file("list.csv"))).code, 0);
-    // No block has this base fee yet.
-    world.honest("validator set base_fee_floor=500gwei").json();
+    // No block has this base fee yet, and none is of this epoch.
+    world.liar.answers(as_an_earlier_release);
+    world.lied_to("validator set base_fee_floor=500gwei").json();
     assert_eq!(world.honest(&send("dev1")).json()["warnings"], Value::Null);
 }
 

@@ -10,6 +10,7 @@
 use std::time::{Duration, Instant};
 
 use synod_api::types::{ErrorCode, TransactionStatus, TransactionStatusView};
+use synod_client::check::not_checked;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::node::{CallError, Node, Settle, is_ledgers, is_passing, refused};
 use synod_client::observer::{Observer, Progress};
@@ -227,7 +228,12 @@ impl Delivery<'_> {
             let seen = seen.map(|seen| seen.value);
             let claimed =
                 seen.as_ref().ok().filter(|view| view.index.is_some() && matches!(check, Check::Unproven(_)));
-            let unproven = claimed.and_then(|_| check.demand().err());
+            let unproven = match &seen {
+                Err(error) if error.is_unreadable() => {
+                    Some(not_checked("the node gives no answer that can be read"))
+                }
+                _ => claimed.and_then(|_| check.demand().err()),
+            };
             if let Ok(view) = &seen {
                 has_grown = view.tip_height > *first_tip.get_or_insert(view.tip_height);
             }

@@ -3,9 +3,11 @@
 use std::sync::MutexGuard;
 
 use serde::{Deserialize, Serialize};
-use synod_api::types::{StatusView, WeakestView};
+use synod_api::types::{CommitteeView, MemberView, StatusView, WeakestView};
 use synod_consensus_core::committee::succession::SuccessionError;
 use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, Succession};
+use synod_types::committee::{Member, fault_model};
+use synod_types::genesis::Ordering;
 use synod_types::{B256, Epoch, Genesis};
 
 use super::{Check, Fault, locked, refuted, unproven};
@@ -19,7 +21,7 @@ pub(super) struct Committees {
     #[serde(with = "synod_types::codec::fixed")]
     genesis_hash: B256,
     chain_id: u64,
-    testnet: bool,
+    pub(super) testnet: bool,
     /// By epoch. Proof of work has none.
     records: Vec<EpochRecord>,
 }
@@ -92,7 +94,7 @@ impl Node {
                     .genesis_files
                     .first()
                     .map(|path| format!("; copy it from a node's folder to {}", path.display()));
-                Err(Fault::Unproven(format!(
+                Err(Fault::Unusable(format!(
                     "the node gives no genesis that can be read{}",
                     step.unwrap_or_default()
                 )))
@@ -155,4 +157,17 @@ impl Node {
             },
         ))
     }
+}
+
+/// The record that a view shows; `None` if this release does not know its ordering.
+pub fn epoch_record(view: &CommitteeView) -> Option<EpochRecord> {
+    let member =
+        |one: &MemberView| Member { name: one.name.clone(), key: one.key, incarnation: one.incarnation };
+    Some(EpochRecord {
+        epoch: Epoch(view.epoch),
+        ordering: view.ordering.clone(),
+        model: Ordering::from_name(&view.ordering).and_then(fault_model)?,
+        base: view.base,
+        members: view.members.iter().map(member).collect(),
+    })
 }

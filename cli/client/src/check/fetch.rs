@@ -15,7 +15,7 @@ use synod_types::{
 };
 
 use super::proofs::{self, Excerpt, PaymentProof};
-use super::{Check, Checked, Fault, not_checked, refuted, unproven};
+use super::{Check, Checked, Fault, epoch_record, not_checked, refuted, unproven};
 use crate::failure::Outcome;
 use crate::node::{CallError, Node};
 
@@ -31,10 +31,8 @@ impl Node {
         loop {
             match self.assemble(id) {
                 Ok(proof) => return Ok(proof),
-                Err(Fault::Unproven(reason)) => return Err(not_checked(&reason)),
-                Err(Fault::Call(error)) => return Err(error.into()),
-                Err(Fault::Refuted(claim)) => self.replace_liar(&claim)?,
-            };
+                Err(fault) => self.recover(fault)?.map_or(Ok(()), |reason| Err(not_checked(&reason)))?,
+            }
         }
     }
 
@@ -118,7 +116,13 @@ impl Node {
     pub(super) fn epoch_ends(&self, epochs: Range<Epoch>) -> Result<Vec<Succession>, Fault> {
         let count = EPOCHS.min(epochs.end.0 - epochs.start.0);
         let all: Vec<Bytes> = match self.call("synod_epochs", json!([epochs.start.0, count])) {
-            Err(error) if is_unknown(&error) => self.proof(Address::ZERO)?.epochs,
+            Err(error) if is_unknown(&error) => {
+                let proof = self.proof(Address::ZERO)?;
+                if let Some(end) = self.end_at_tip(&proof, epochs.start)? {
+                    return Ok(vec![end]);
+                }
+                proof.epochs
+            }
             all => all?,
         };
         let mut ends: Vec<_> = all
@@ -130,6 +134,22 @@ impl Node {
             return Err(Fault::Unproven(format!("the node lacks the end of epoch {}", epochs.start)));
         }
         Ok(ends)
+    }
+
+    /// The end of `epoch`, if that is the proof's own block. A proof lists it only once the next epoch has a block.
+    fn end_at_tip(&self, proof: &ProofView, epoch: Epoch) -> Result<Option<Succession>, Fault> {
+        let certificate = certificate_in(proof.certificate.as_ref())?;
+        if certificate.statement.position.epoch != epoch {
+            return Ok(None);
+        }
+        let block = proofs::account(proof).map_err(refuted)?;
+        let next = epoch_record(&self.validators()?).filter(|next| next.base == proof.height);
+        Ok(next.map(|next| Succession {
+            header: block.header,
+            commitment: block.commitment,
+            certificate,
+            next,
+        }))
     }
 
     pub(super) fn account_proof(&self, address: Address) -> Result<ProofView, CallError> {

@@ -1,7 +1,7 @@
 //! The light client: checks a node's answers, starting from a genesis hash.
 //!
 //! An answer is proven, refuted, or not provable now. It is refuted only if it contradicts a hash or a signature. A refusal or a
-//! missing part accuses nobody. After a refuted answer, the next node is asked.
+//! missing part accuses nobody. After a refuted or unreadable answer, the next node is asked.
 //!
 //! - `committees`: from the genesis to the committee of a certificate. `store`: what is kept between commands.
 //! - [`proofs`]: the checks that need no node. `fetch`: gets proofs, also from nodes of earlier releases.
@@ -26,6 +26,7 @@ use synod_files::escape::shown;
 use synod_types::{Address, B256, Genesis, Height};
 
 use self::committees::Committees;
+pub use self::committees::epoch_record;
 pub use self::reads::Place;
 use self::store::Store;
 use crate::failure::{Exit, Failure, Outcome};
@@ -123,6 +124,8 @@ pub(crate) struct Checks {
 enum Fault {
     Refuted(String),
     Unproven(String),
+    /// Unproven, and waiting for this node will not help.
+    Unusable(String),
     Call(CallError),
 }
 
@@ -131,6 +134,9 @@ impl From<CallError> for Fault {
         match error {
             CallError::Refused(refusal) => {
                 Self::Unproven(format!("the node gives no proof ({})", refusal.code.as_str()))
+            }
+            error if error.is_unreadable() => {
+                Self::Unusable("the node gives no proof that can be read".to_owned())
             }
             error => Self::Call(error),
         }
@@ -165,21 +171,22 @@ impl Node {
         let committees = loop {
             match self.first_committees() {
                 Ok(committees) => break committees,
-                Err(Fault::Call(error)) => return Err(error.into()),
-                Err(Fault::Refuted(claim)) => *status = self.replace_liar(&claim)?,
-                Err(Fault::Unproven(reason)) => {
-                    self.checks.committees = Some(Err(reason));
-                    return Ok(());
+                Err(fault) => {
+                    if let Some(reason) = self.recover(fault)? {
+                        self.checks.committees = Some(Err(reason));
+                        return Ok(());
+                    }
+                    *status = StatusView { genesis_hash: status.genesis_hash, ..self.status()? };
                 }
             }
         };
+        committees.correct(status);
+        self.checks.committees = committees.exist().then(|| Ok(Mutex::new(committees)));
         let seen = self.checks.store.height();
         // Another command may have seen that block since the status was read.
         if status.head.height < seen {
             self.warn_if_behind(self.status()?.head.height, seen);
         }
-        committees.correct(status);
-        self.checks.committees = committees.exist().then(|| Ok(Mutex::new(committees)));
         Ok(())
     }
 
@@ -224,7 +231,16 @@ impl Node {
 
     fn warn_if_behind(&self, height: Height, seen: Height) {
         if height < seen {
-            self.warn(format!("the node at {} is behind: it answers from block {height}, and this wallet has seen block {seen}", self.url()));
+            let step = self.restore_hint();
+            self.warn(format!("the node at {} is behind: it answers from block {height}, and this wallet has seen block {seen}{step}", self.url()));
+        }
+    }
+
+    /// Another home may have restored a test network, which voids what this one has proven.
+    fn restore_hint(&self) -> &'static str {
+        match self.committees().is_ok_and(|committees| committees.testnet) {
+            true => "; if the network was restored, delete its folders in wallet/proven and wallet/outbox",
+            false => "",
         }
     }
 
@@ -235,31 +251,56 @@ impl Node {
         prove: impl Fn(&mut T) -> Result<Check, Fault>,
     ) -> Result<Checked<T>, CallError> {
         loop {
-            let mut value = ask()?;
-            match if self.checks_answers() { prove(&mut value) } else { Ok(Check::Skipped) } {
-                Ok(check) => return Ok(Checked { value, check }),
-                Err(Fault::Unproven(reason)) => return Ok(Checked { value, check: Check::Unproven(reason) }),
-                Err(Fault::Call(error)) => return Err(error),
-                Err(Fault::Refuted(claim)) => self.replace_liar(&claim)?,
+            let mut value = match ask() {
+                Err(error) if error.is_unreadable() && self.ask_next("gives no answer that can be read") => {
+                    continue;
+                }
+                value => value?,
             };
+            let check = match if self.checks_answers() { prove(&mut value) } else { Ok(Check::Skipped) } {
+                Ok(check) => Some(check),
+                Err(fault) => self.recover(fault)?.map(Check::Unproven),
+            };
+            if let Some(check) = check {
+                return Ok(Checked { value, check });
+            }
         }
     }
 
-    /// Turns to the next node of this network that answers, and returns its status.
-    fn replace_liar(&self, claim: &str) -> Result<StatusView, CallError> {
-        let message = format!("the node at {} gave a false answer: {}", self.url(), shown(claim));
-        for (index, next) in self.candidates.iter().enumerate().skip(self.current.load(Ordering::Relaxed) + 1)
-        {
-            if let Ok(status) = Self::new(next.clone()).status()
-                && status.genesis_hash == self.checks.trust.genesis_hash
-            {
-                self.warn(format!("{message}; asking {} instead", next.url));
-                self.current.store(index, Ordering::Relaxed);
-                return Ok(status);
+    /// Returns why an answer stays unproven, or `None` if the question must go to the next node.
+    fn recover(&self, fault: Fault) -> Result<Option<String>, CallError> {
+        match fault {
+            Fault::Unusable(_) if self.ask_next("gives no proof that can be read") => Ok(None),
+            Fault::Unusable(reason) | Fault::Unproven(reason) => Ok(Some(reason)),
+            Fault::Call(error) => Err(error),
+            Fault::Refuted(claim) => {
+                let (url, problem) =
+                    (self.url().to_string(), format!("gave a false answer: {}", shown(&claim)));
+                if self.ask_next(&problem) {
+                    return Ok(None);
+                }
+                let failure = Failure::new(
+                    Exit::Verification,
+                    "answer_refuted",
+                    format!("the node at {url} {problem}"),
+                );
+                let hint = format!("ask another node with --rpc{}", self.restore_hint());
+                Err(CallError::Denied(failure.hint(hint).details(json!({"node": url}))))
             }
         }
-        let failure =
-            Failure::new(Exit::Verification, "answer_refuted", message).hint("ask another node with --rpc");
-        Err(CallError::Denied(failure.details(json!({"node": self.url().to_string()}))))
+    }
+
+    /// Turns to the next node of this network that answers, if there is one, and warns of the present one's `problem`.
+    fn ask_next(&self, problem: &str) -> bool {
+        let mut later = self.candidates.iter().enumerate().skip(self.current.load(Ordering::Relaxed) + 1);
+        let fits = |next: &Located| {
+            Self::new(next.clone())
+                .status()
+                .is_ok_and(|status| status.genesis_hash == self.checks.trust.genesis_hash)
+        };
+        let Some((index, next)) = later.find(|(_, next)| fits(next)) else { return false };
+        self.warn(format!("the node at {} {problem}; asking {} instead", self.url(), next.url));
+        self.current.store(index, Ordering::Relaxed);
+        true
     }
 }

@@ -73,9 +73,7 @@ impl Node {
     pub fn proven_at(&self, places: &[Place]) -> Result<Transactions, CallError> {
         match self.prove_places(places.iter().copied()) {
             Ok(all) => Ok(all.into_values().flatten().collect()),
-            Err(Fault::Unproven(_)) => Ok(Vec::new()),
-            Err(Fault::Call(error)) => Err(error),
-            Err(Fault::Refuted(claim)) => self.replace_liar(&claim).map(|_| Vec::new()),
+            Err(fault) => self.recover(fault).map(|_| Vec::new()),
         }
     }
 
@@ -189,18 +187,23 @@ impl Node {
             let place = |view: &TransactionStatusView| {
                 Some(Place { id: view.id, height: view.height?, index: view.index? })
             };
-            let proofs = self.prove_places(
-                all.iter().filter(|one| one.value.settled).filter_map(|one| place(&one.value)),
-            )?;
+            let proofs = self
+                .prove_places(all.iter().filter(|one| one.value.settled).filter_map(|one| place(&one.value)));
+            // Without a next node these answers are returned, so each must be marked.
+            let (proofs, unusable) = match proofs {
+                Err(Fault::Unusable(reason)) => (HashMap::new(), Some(reason)),
+                proofs => (proofs?, None),
+            };
+            let no_proof = unusable.as_deref().unwrap_or("the transaction is in no certified block");
             for (id, Checked { value: view, check }) in ids.iter().zip(all) {
                 compare("id", &view.id.to_string(), &id.to_string())?;
                 *check = match proofs.get(id) {
                     Some(Ok(proven)) => adopt(view, proven)?,
                     Some(Err(reason)) => self.check_unproven(view, reason)?,
-                    None => self.check_unproven(view, "the transaction is in no certified block")?,
+                    None => self.check_unproven(view, no_proof)?,
                 };
             }
-            Ok(Check::Skipped)
+            unusable.map_or(Ok(Check::Skipped), |reason| Err(Fault::Unusable(reason)))
         };
         Ok(self.checked(unchecked, prove)?.value)
     }

@@ -35,6 +35,8 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
 /// The error code for a request that a proxy refuses for its size.
 const TOO_LARGE: &str = "request_too_large";
+/// The error code for an answer that cannot be read.
+const UNREADABLE: &str = "not_a_node";
 /// How often a pause checks for Ctrl-C.
 const PAUSE_SLICE: Duration = Duration::from_millis(50);
 
@@ -369,12 +371,17 @@ impl Node {
 
     fn stranger(&self, problem: &str) -> Failure {
         let message = format!("{} is not a Synod node of this version: {problem}", self.url());
-        Failure::new(Exit::Unreachable, "not_a_node", message)
+        Failure::new(Exit::Unreachable, UNREADABLE, message)
             .hint("name a node's RPC address with --rpc http://HOST:PORT, or its proxy's with https://")
     }
 }
 
 impl CallError {
+    /// Whether an answer came, but cannot be read.
+    pub fn is_unreadable(&self) -> bool {
+        matches!(self, Self::Silent(failure) if failure.code() == UNREADABLE)
+    }
+
     /// Whether a smaller request may be answered.
     pub(crate) fn is_too_large(&self) -> bool {
         match self {

@@ -4,13 +4,13 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use synod_api::types::{CommitteeView, ErrorCode, MemberView, RulesView};
-use synod_client::check::{Check, Checked, not_checked};
+use synod_api::types::{CommitteeView, ErrorCode, RulesView};
+use synod_client::check::{Check, Checked, epoch_record, not_checked};
 use synod_consensus::epaxos;
 use synod_node::identity::{self, Password};
-use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange, fault_model};
+use synod_types::committee::{ChangeError, CommitteeChange, EpochRecord, Member, SignedChange};
 use synod_types::genesis::Ordering;
-use synod_types::{Address, B256, Epoch, PublicKey, SecretKey};
+use synod_types::{Address, B256, PublicKey, SecretKey};
 
 use crate::client::{CallError, Settle};
 use crate::context::{Context, Session};
@@ -75,24 +75,12 @@ impl Standing {
     }
 
     fn of(session: Session, view: CommitteeView) -> Outcome<Self> {
-        let model = Ordering::from_name(&view.ordering).and_then(fault_model).ok_or_else(|| {
+        let record = epoch_record(&view).ok_or_else(|| {
             Failure::failed(
                 "unknown_ordering",
                 format!("this version of synod does not know the ordering {:?}", view.ordering),
             )
         })?;
-        let member = |member: MemberView| Member {
-            name: member.name,
-            key: member.key,
-            incarnation: member.incarnation,
-        };
-        let record = EpochRecord {
-            epoch: Epoch(view.epoch),
-            ordering: view.ordering,
-            model,
-            base: view.base,
-            members: view.members.into_iter().map(member).collect(),
-        };
         let quorum = view.quorum as usize;
         Ok(Self { session, record, quorum })
     }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use synod_api::types::AccountView;
+use synod_client::{Check, Checked};
 use synod_types::amount::format_syn;
 use synod_types::{Address, Bytes, Height, U256, UnixMillis};
 
@@ -274,14 +275,14 @@ pub(super) fn demand_funds(
     if held.balance >= needed {
         return Ok(());
     }
-    let held = &session.node.checked_account(from.address, false)?.value;
+    let Checked { value: held, check } = &session.node.checked_account(from.address, false)?;
     if held.balance >= needed {
         return Ok(());
     }
     let (name, has, immature) = (from.short(), format_syn(held.balance), held.immature);
     let message =
         format!("{name} can spend {has} SYN, but this needs {} SYN with the fee", format_syn(needed));
-    let failure = Failure::new(Exit::Refused, "insufficient_funds", message)
+    let failure = lack_of_funds(message, check)
         .details(serde_json::json!({"balance": held.balance.to_string(), "needed": needed.to_string()}));
     Err(match (Maturity::ask(session, held)?, session.network.testnet) {
         (Some(maturity), _) => {
@@ -292,4 +293,10 @@ pub(super) fn demand_funds(
         }
         (None, false) => failure,
     })
+}
+
+/// The failure for a balance that is too low, marked if that balance is not proven.
+pub(super) fn lack_of_funds(message: String, check: &Check) -> Failure {
+    let failure = Failure::new(Exit::Refused, "insufficient_funds", message);
+    if let Check::Unproven(reason) = check { failure.at(&format!("not checked ({reason})")) } else { failure }
 }

@@ -6,10 +6,11 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::types::{AccountView, BlockReference, TransactionStatusView};
 use synod_client::Check;
+use synod_client::Checked;
 use synod_types::amount::{format_syn, parse_amount};
 use synod_types::{Bytes, U256};
 
-use super::intent::{Intent, SendOptions};
+use super::intent::{Intent, SendOptions, lack_of_funds};
 use super::payment::{Paid, Payment, Sent, verdict};
 use super::trial::{payment_gas, request_for, token_gas, token_warning};
 use crate::amount::Units;
@@ -130,7 +131,7 @@ impl Sending<'_> {
     /// nothing of that price comes back, whatever the base fee is.
     fn empty_the_account(&self, request: &str) -> Outcome<Sent> {
         let (node, mut options) = (&self.payment.session.node, self.command.options.clone());
-        let account = node.checked_account(self.from.address, false)?.value;
+        let Checked { value: account, check } = node.checked_account(self.from.address, false)?;
         let (spendable, seen) = (account.balance.saturating_sub(account.pending_out), suggested(node)?);
         let after_fee = |gas: u64| {
             let fee = self.command.options.fees.decide(Some(&seen), gas)?.most();
@@ -138,7 +139,7 @@ impl Sending<'_> {
                 let (name, has, fee) = (self.from.short(), format_syn(spendable), format_syn(fee));
                 let message =
                     format!("{name} can spend {has} SYN, and the fee is {fee} SYN: nothing is left to send");
-                Failure::new(Exit::Refused, "insufficient_funds", message)
+                lack_of_funds(message, &check)
             })
         };
         let gas = self.gas(after_fee(TRANSFER_GAS)?)?;

@@ -254,7 +254,9 @@ impl Paying<'_> {
     fn report(&self, list: &mut List, summary: &Summary<'_>) -> Outcome<()> {
         let results = Results::new(self, list, summary);
         if self.command.options.waiting.wait != Wait::Submitted && results::verdict(list).is_ok() {
-            self.payment.context.checking.admit(&results.check)?;
+            let hint =
+                "without --checked, --json lists the rows' ids; check one with `synod chain tx ID --checked`";
+            self.payment.context.checking.admit(&results.check).map_err(|failure| failure.hint(hint))?;
         }
         self.payment.context.output.result_and_stay(&results)?;
         let verdict = results::verdict(list);

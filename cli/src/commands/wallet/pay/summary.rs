@@ -5,6 +5,7 @@ use std::fmt::{self, Write};
 
 use serde::Serialize;
 use synod_api::types::{AccountView, BlockReference};
+use synod_client::Check;
 use synod_types::U256;
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
@@ -12,7 +13,8 @@ use synod_types::amount::{format_gwei, format_syn};
 use super::Paying;
 use super::earlier::{equal_payments, runs_of};
 use super::results::Overview;
-use crate::failure::{Exit, Failure, Outcome};
+use crate::commands::wallet::intent::lack_of_funds;
+use crate::failure::{Failure, Outcome};
 use crate::output::{briefly, count, quoted};
 use crate::table::ranges;
 use crate::wallet::asset::{Sums, sums};
@@ -45,6 +47,8 @@ pub(super) struct Summary<'a> {
     /// The sums that the account must hold, and what it holds. Its coins also pay the fees.
     needed: Sums,
     held: Sums,
+    /// The check of a balance in coins that is too low.
+    check: Check,
     highest_fee: U256,
     /// How many rows `--again` pays once more.
     pub(super) repeated: usize,
@@ -79,6 +83,12 @@ impl<'a> Summary<'a> {
         ignored: Vec<String>,
     ) -> Outcome<Self> {
         let (needed, mut held) = (sum(unspent(list, account)), Sums::from([(None, account.balance)]));
+        let mut check = Check::Skipped;
+        if needed.get(&None).is_some_and(|needed| *needed > account.balance) {
+            let proven = paying.payment.session.node.checked_account(account.address, false)?;
+            held.insert(None, proven.value.balance);
+            check = proven.check;
+        }
         for token in needed.keys().filter_map(|asset| paying.assets.of(*asset).token()) {
             let at = BlockReference::Height(account.height);
             held.insert(
@@ -93,6 +103,7 @@ impl<'a> Summary<'a> {
             due,
             needed,
             held,
+            check,
             highest_fee: U256::ZERO,
             repeated,
             equal: equal_payments(list),
@@ -131,7 +142,7 @@ impl<'a> Summary<'a> {
             (self.paying.assets.of(*token), self.held[token], self.paying.signer.account().short());
         let message = format!("{name} has {}, but the rows need {}", asset.told(held), asset.told(*needed));
         let details = serde_json::json!({"balance": held.to_string(), "needed": needed.to_string()});
-        Some(Failure::new(Exit::Refused, "insufficient_funds", message).details(details))
+        Some(lack_of_funds(message, &self.check).details(details))
     }
 
     /// The question to confirm.
