@@ -16,6 +16,7 @@ use libp2p::swarm::{ConnectionId, DialError};
 use libp2p::{PeerId, Stream};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 use tokio::sync::oneshot;
 
@@ -183,6 +184,12 @@ impl Driver {
     /// Dials a peer. Host names are looked up first.
     pub(super) fn begin_dial(&mut self, due: Due) {
         let Due { name, endpoints, source } = due;
+        self.has_private_peer |=
+            self.peers.all().filter_map(|(_, peer)| peer.connection).any(|one| is_private(&one.address));
+        let is_open_follower =
+            self.may_discover.load(Ordering::Relaxed) && self.policy.borrow().guests.is_none();
+        let source =
+            if is_open_follower && !self.has_private_peer { source.through_public_peers() } else { source };
         if let Some(sockets) = lookup::known(&endpoints, source) {
             self.dial(name, &sockets);
             return;
@@ -210,6 +217,7 @@ impl Driver {
     }
 
     pub(super) fn dial(&mut self, peer: PeerName, sockets: &[SocketAddr]) -> Option<ConnectionId> {
+        self.has_private_peer |= sockets.iter().any(is_private);
         let addresses = sockets.iter().copied().map(name::multiaddr).collect();
         let dial = DialOpts::peer_id(peer.peer_id())
             .condition(PeerCondition::DisconnectedAndNotDialing)
@@ -318,4 +326,8 @@ fn dial_problem(error: &DialError) -> String {
         }
         error => error.to_string(),
     }
+}
+
+fn is_private(socket: &SocketAddr) -> bool {
+    Scope::of_peer(socket.ip()) < Scope::Public
 }

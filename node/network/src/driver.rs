@@ -27,6 +27,7 @@ use libp2p::{PeerId, Stream, Swarm};
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -73,6 +74,9 @@ pub(super) struct Driver {
     pub(super) services: Arc<Services>,
     /// The dials and connections to peers from the address book.
     pub(super) leases: HashMap<ConnectionId, (PeerName, Lease)>,
+    pub(super) may_discover: Arc<AtomicBool>,
+    /// Whether a peer at a private or loopback address has been dialled or connected.
+    pub(super) has_private_peer: bool,
     pub(super) reached_from: watch::Sender<Option<Scope>>,
     /// The peers that sessions have admitted.
     pub(super) admitted: (mpsc::Sender<PeerName>, mpsc::Receiver<PeerName>),

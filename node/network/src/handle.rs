@@ -38,7 +38,7 @@ pub(super) struct Shared {
     pub(super) genesis: B256,
     pub(super) policy: watch::Sender<AdmissionPolicy>,
     pub(super) services: Arc<Services>,
-    pub(super) may_discover: AtomicBool,
+    pub(super) may_discover: Arc<AtomicBool>,
     pub(super) reachable_peers: watch::Sender<Option<usize>>,
     pub(super) reached_from: watch::Receiver<Option<Scope>>,
     pub(super) asking: Semaphore,

@@ -1,8 +1,8 @@
 //! Resolves peers' host names with the system's resolver, again at each dial.
 //!
-//! Configured addresses are dialled as they are. The addresses that another member gives for itself are
-//! restricted: a dishonest member must not send this node to services on its own machine, or to those that
-//! clouds offer at link-local addresses.
+//! Configured addresses are dialled as they are. A member's addresses are restricted: a dishonest member must not send this node to
+//! services on its own machine, or to those that clouds offer at link-local addresses. No public host name leads to the latter
+//! either, since it may come from an invitation.
 
 use super::endpoint::Endpoint;
 use super::scope::Scope;
@@ -35,20 +35,29 @@ pub(super) enum Source {
 }
 
 impl Source {
+    /// The same for a follower that has only public peers: they cannot make it dial a member's private address.
+    pub(super) fn through_public_peers(self) -> Self {
+        if self == (Self::Member { is_near: false }) { Self::Peer(Scope::Public) } else { self }
+    }
+
     /// Whether an address from this source may be dialled.
     fn allows(self, socket: SocketAddr) -> bool {
-        let is_near = match self {
-            Self::Configuration => return true,
-            Self::Peer(scope) => return scope.may_share(socket),
-            Self::Member { is_near } => is_near,
-        };
-        match socket.ip().to_canonical() {
-            ip if ip.is_loopback() => is_near,
-            IpAddr::V4(ip) => {
-                !(ip.is_unspecified() || ip.is_link_local() || ip.is_multicast() || ip.is_broadcast())
+        match self {
+            Self::Configuration => true,
+            Self::Peer(scope) => scope.may_share(socket),
+            Self::Member { is_near } => {
+                may_be_peer(socket.ip()) && (is_near || !socket.ip().to_canonical().is_loopback())
             }
-            IpAddr::V6(ip) => !(ip.is_unspecified() || ip.is_unicast_link_local() || ip.is_multicast()),
         }
+    }
+}
+
+fn may_be_peer(ip: IpAddr) -> bool {
+    match ip.to_canonical() {
+        IpAddr::V4(ip) => {
+            !(ip.is_unspecified() || ip.is_link_local() || ip.is_multicast() || ip.is_broadcast())
+        }
+        IpAddr::V6(ip) => !(ip.is_unspecified() || ip.is_unicast_link_local() || ip.is_multicast()),
     }
 }
 
@@ -83,8 +92,9 @@ impl Lookup {
                 sockets.extend(place.socket());
                 continue;
             };
+            let fits = |ip| place.takes(ip) && (may_be_peer(ip) || place.scope() != Some(Scope::Public));
             match timeout(patience, (self.0)(name.to_owned(), place.port())).await {
-                Ok(Ok(found)) => sockets.extend(found.into_iter().filter(|socket| place.takes(socket.ip()))),
+                Ok(Ok(found)) => sockets.extend(found.into_iter().filter(|socket| fits(socket.ip()))),
                 // A stranger must not fill the log.
                 _ if matches!(source, Source::Peer(_)) => {}
                 Ok(Err(error)) => tracing::warn!(name, %error, "a peer's host name cannot be resolved now"),
@@ -137,6 +147,7 @@ mod tests {
             known(&all, source).unwrap().iter().map(ToString::to_string).collect()
         };
         assert_eq!(dialled(MEMBER), ["203.0.113.5:1", "10.0.0.5:1", "[2001:db8::1]:1"]);
+        assert_eq!(dialled(MEMBER.through_public_peers()), ["203.0.113.5:1", "[2001:db8::1]:1"]);
         assert_eq!(dialled(NEIGHBOUR).len(), 5, "loopback addresses count on the same machine");
         assert_eq!(
             dialled(Source::Configuration).len(),
@@ -152,6 +163,7 @@ mod tests {
                 "paris" => {
                     Ok(vec![SocketAddr::from(([203, 0, 113, 5], port)), ([127, 0, 0, 1], port).into()])
                 }
+                "rome.example" | "rome.local" => Ok(vec![([169, 254, 1, 1], port).into()]),
                 _ => Err(io::Error::other("no such host")),
             }
         });
@@ -161,6 +173,9 @@ mod tests {
         assert_eq!(found, [([203, 0, 113, 5], 7).into(), ([192, 0, 2, 1], 8).into()]);
         let found = lookup.sockets(&asked, Source::Configuration, Duration::from_secs(9)).await;
         assert_eq!(found.len(), 3);
+        let asked = places(&["rome.example:1", "rome.local:2"]);
+        let found = lookup.sockets(&asked, Source::Configuration, Duration::from_secs(9)).await;
+        assert_eq!(found, [([169, 254, 1, 1], 2).into()]);
     }
 
     #[tokio::test]

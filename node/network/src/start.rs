@@ -63,6 +63,7 @@ pub(super) async fn start_with(
     let (running, over) = watch::channel(());
     let (set_policy, policy) = watch::channel(config.door);
     let (services, reached_from) = (Arc::default(), watch::Sender::new(None));
+    let may_discover = Arc::default();
     let budget = || Budget::new(limits.waiting_bytes);
     let driver = Driver {
         swarm,
@@ -77,6 +78,8 @@ pub(super) async fn start_with(
         policy,
         services: Arc::clone(&services),
         leases: HashMap::new(),
+        may_discover: Arc::clone(&may_discover),
+        has_private_peer: false,
         reached_from: reached_from.clone(),
         admitted: mpsc::channel(ADMITTED),
         shutdown,
@@ -100,7 +103,7 @@ pub(super) async fn start_with(
         genesis: config.genesis,
         policy: set_policy,
         services,
-        may_discover: false.into(),
+        may_discover,
         reachable_peers: watch::Sender::new(None),
         reached_from: reached_from.subscribe(),
         asking: Semaphore::new(ASKING),

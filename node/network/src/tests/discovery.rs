@@ -27,7 +27,8 @@ async fn peers_of_one_node_meet_as_strangers_and_one_that_does_not_learn_is_left
     };
     timeout(BOUND, stored.wait_for(has_both)).await.unwrap().unwrap();
     assert_eq!((apart.network.peers().len(), apart.network.reached_from()), (1, None));
-    assert_eq!(one.network.reached_from(), Some(Scope::Loopback));
+    let mut reached_from = one.network.0.reached_from.clone();
+    timeout(BOUND, reached_from.wait_for(|scope| *scope == Some(Scope::Loopback))).await.unwrap().unwrap();
 
     // A closed network tells no addresses, even to a listed node.
     let list = Allowlist { nodes: [one.network.name()].into(), ..Allowlist::default() };
