@@ -2,16 +2,19 @@
 
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
+use std::net::ToSocketAddrs;
 use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
+use synod_api::types::StatusView;
 use synod_node::config::Config;
 use synod_node::network::{Endpoint, Invitation, PeerAddress, PeerName, Scope, interface_addresses};
 use synod_node::{discovery, home};
 use synod_types::{B256, Genesis};
 
 use super::node::{self, local_url};
+use crate::client::Node;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::password::PasswordSource;
@@ -47,6 +50,11 @@ struct Invited {
     scope: &'static str,
 }
 
+struct Running {
+    node: Node,
+    status: StatusView,
+}
+
 impl Invite {
     /// Prints the invitation, and for whom it works.
     ///
@@ -60,19 +68,18 @@ impl Invite {
         let random = RandomState::new();
         others.sort_by_cached_key(|peer| random.hash_one(peer.name));
         others.truncate(2);
-        let name = match running(context, &mut config, &genesis) {
-            Some((name, members)) => {
-                others.splice(0..0, members);
-                name
+        let (name, running) = self.find_node(context, &config, &genesis)?;
+        if let Some(Running { node, status }) = running {
+            others.splice(0..0, members(&node));
+            // Flags may have changed the file's addresses.
+            if let Some(reach) = status.reach {
+                (config.p2p.listen, config.p2p.announce) = (reach.listen, reach.announce);
             }
-            None => {
-                context.output.warning(match synod_node::home::is_locked(&config.folder) {
-true => "the node runs with other settings than its file's; if its port for peers differs, give --address",
-false => "the node does not answer; it must run when somebody joins",
-});
-                node::peer_name(&config, &self.password.ask("the node's key")?)?
-            }
-        };
+        } else if home::is_locked(&config.folder) {
+            context.output.warning("the node runs with other settings than its file's; name it with --rpc");
+        } else {
+            context.output.warning("the node does not answer; it must run when somebody joins");
+        }
         let own = self.own_addresses(&config)?;
         let Some(scope) = own.iter().filter_map(Endpoint::scope).max() else {
             return Err(Failure::failed("no_address", "this node has no address that others can use")
@@ -123,6 +130,27 @@ false => "the node does not answer; it must run when somebody joins",
         Ok(())
     }
 
+    /// The name of the folder's key, and its node, if that answers at the file's address or at `--rpc`.
+    fn find_node(
+        &self,
+        context: &Context,
+        config: &Config,
+        genesis: &Genesis,
+    ) -> Outcome<(PeerName, Option<Running>)> {
+        let ask = |node: Node| {
+            let status = home::is_locked(&config.folder).then(|| node.status())?.ok()?;
+            (status.genesis_hash == genesis.hash()).then_some(Running { node, status })
+        };
+        let usual = context.within(local_url(config.rpc.listen)).node().ok().and_then(ask);
+        let same = usual.as_ref().filter(|one| one.status.name == config.name);
+        let name: PeerName = match same.and_then(|one| one.status.peer_id.parse().ok()) {
+            Some(name) => name,
+            None => node::peer_name(config, &self.password.ask("the node's key")?)?,
+        };
+        let mut all = usual.into_iter().chain(context.named_nodes()?.into_iter().filter_map(ask));
+        Ok((name, all.find(|one| one.status.peer_id == name.to_string())))
+    }
+
     /// The given addresses, else the announced ones, else this machine's with the widest scope.
     fn own_addresses(&self, config: &Config) -> Outcome<Vec<Endpoint>> {
         if self.address.len() > Invitation::PEERS || self.address.iter().any(|one| one.scope().is_none()) {
@@ -145,31 +173,21 @@ false => "the node does not answer; it must run when somebody joins",
     }
 }
 
-/// Asks the running node for its name and, in an open network, for the members' addresses. `config` gets the addresses that
-/// the node really has, since flags may have changed them.
-fn running(
-    context: &Context,
-    config: &mut Config,
-    genesis: &Genesis,
-) -> Option<(PeerName, Vec<PeerAddress>)> {
-    let node =
-        home::is_locked(&config.folder).then(|| context.within(local_url(config.rpc.listen)).node())?.ok()?;
-    let status = node
-        .status()
-        .ok()
-        .filter(|status| status.genesis_hash == genesis.hash() && status.name == config.name)?;
-    if let Some(reach) = status.reach {
-        (config.p2p.listen, config.p2p.announce) = (reach.listen, reach.announce);
-    }
+/// The connected members of an open network. A newcomer dials them without checks. So their host names are resolved here, and a
+/// public member names no private address.
+fn members(node: &Node) -> Vec<PeerAddress> {
     let is_open = node.rules(None, None).is_ok_and(|rules| !rules.settings.closed);
+    let peers = node.peers().unwrap_or_default();
     let members = node.validators().into_iter().filter(|_| is_open).flat_map(|view| view.members);
     let members = members.filter_map(|member| {
-        Some(PeerAddress {
-            name: member.peer_id?.parse().ok()?,
-            endpoint: member.addresses.first()?.parse().ok()?,
-        })
+        let peer = peers.iter().find(|peer| Some(&peer.peer_id) == member.peer_id.as_ref())?;
+        let scope = peer.address.parse::<Endpoint>().ok()?.scope()?;
+        let signed: Endpoint = member.addresses.first()?.parse().ok()?;
+        let socket =
+            signed.socket().or_else(|| (signed.host_name()?, signed.port()).to_socket_addrs().ok()?.min())?;
+        scope.may_share(socket).then_some(PeerAddress::new(peer.peer_id.parse().ok()?, socket))
     });
-    Some((status.peer_id.parse().ok()?, members.collect()))
+    members.collect()
 }
 
 impl fmt::Display for Invited {

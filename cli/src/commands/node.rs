@@ -119,7 +119,7 @@ impl NodeCommand {
             // The log goes to standard error, where a program expects nothing but JSON.
             settings.log_format.get_or_insert(LogFormat::Json);
         }
-        super::settings::check_reward_variable(context, genesis.testnet)?;
+        super::settings::reward_variable(context, genesis.testnet)?;
         config.apply(settings);
         config.p2p.attack = self.attack;
         config.rpc.unlock_test_accounts = self.unlock_test_accounts;
@@ -212,8 +212,12 @@ pub(super) fn failure(error: &RunError) -> Failure {
     let message = error.to_string();
     let start = match error {
         RunError::Config(ConfigError::File(FileError::Read { .. })) => {
+            let step = match super::join::wallet::joined_config() {
+                Some(file) => format!("the joined node's is {}", shell_word(file.display())),
+                None => "`synod init FOLDER` makes one".to_owned(),
+            };
             return Failure::usage("config", message)
-                .hint("name the node's file with --config FILE; `synod init FOLDER` makes one");
+                .hint(format!("name the node's file with --config FILE; {step}"));
         }
         RunError::Config(_) | RunError::Logging(_) => return misconfigured(message),
         RunError::System(_) | RunError::Stopped(_) => return Failure::failed("node", message),

@@ -130,8 +130,11 @@ pub(crate) fn recipient(context: &Context, text: &str, testnet: bool) -> Outcome
     Ok(address)
 }
 
-/// Holds `SYNOD_REWARD_TO` to the same rule as `--reward-to`.
-pub(super) fn check_reward_variable(context: &Context, testnet: bool) -> Outcome<()> {
+/// The account of `SYNOD_REWARD_TO`, held to the same rule as `--reward-to`.
+pub(super) fn reward_variable(context: &Context, testnet: bool) -> Outcome<Option<Address>> {
     let text = std::env::var("SYNOD_REWARD_TO").unwrap_or_default();
-    if text.trim().is_empty() { Ok(()) } else { recipient(context, text.trim(), testnet).map(drop) }
+    Some(text.trim())
+        .filter(|text| !text.is_empty())
+        .map(|text| recipient(context, text, testnet))
+        .transpose()
 }

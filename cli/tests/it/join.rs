@@ -9,6 +9,7 @@ use crate::init::{Node, start, until};
 use crate::support::{self, Home, Ran};
 
 const SHOP: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
+const HARDHAT: &str = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266";
 
 /// Somebody with a home and ports of their own.
 struct Person {
@@ -51,6 +52,15 @@ impl Person {
         (node, found)
     }
 
+    /// Waits until the address book on disk has so many reached peers. `folder` gets the genesis hash.
+    fn until_stored(&self, folder: impl Fn(&str) -> String, peers: usize) {
+        self.until_status(|status| {
+            let genesis = status["genesis_hash"].as_str().unwrap();
+            let folder = self.home.folder().join(folder(genesis));
+            synod_node::discovery::read_book(&folder, genesis.parse().unwrap()).reachable().len() >= peers
+        });
+    }
+
     fn until_status(&self, holds: impl Fn(&Value) -> bool) -> Value {
         until(&self.home, &["chain", "status", "--json", "--rpc", words(&self.listen)[1]], holds)
     }
@@ -81,11 +91,13 @@ fn outlive_the_founder(count: usize) -> Duration {
         || -> Vec<Node> { people.iter().map(|person| person.join(&invitation, "joined").0).collect() };
     let mut nodes = join_all();
     for person in &people {
-        let genesis = person.until_status(|_| true)["genesis_hash"].as_str().unwrap().to_owned();
-        let folder = person.home.folder().join("networks").join(&genesis[2..10]);
-        let stored = || synod_node::discovery::read_book(&folder, genesis.parse().unwrap()).reachable();
-        person.until_status(|_| stored().len() >= count.min(4));
+        person.until_stored(|genesis| format!("networks/{}", &genesis[2..10]), count.min(4));
     }
+    // Two random peers join the inviter. The same order 25 times has a chance below 2^-60.
+    let peers = || founder.run("invite --config ours/node.toml").json()["peers"].take();
+    founder.until_stored(|_| "ours".to_owned(), 3);
+    let named = peers();
+    assert!(named.as_array().unwrap().len() == 3 && (0..24).any(|_| peers() != named), "{named}");
     drop(first);
     nodes.drain(..count / 3);
     let killed = Instant::now();
@@ -94,7 +106,7 @@ fn outlive_the_founder(count: usize) -> Duration {
     drop(nodes);
     let _nodes = join_all();
     for person in &people {
-        person.until_status(|status| status["head"]["height"] == 1);
+        person.until_status(|status| status["head"]["height"] != 0);
     }
     agree_on_a_new_block(&people);
     needed
@@ -112,6 +124,33 @@ fn thirty_nodes_outlive_their_founder() {
     let needed = outlive_the_founder(30);
     println!("one tip after {needed:?}");
     assert!(needed < Duration::from_secs(30));
+}
+
+#[test]
+fn the_hints_of_join_lead_to_a_node_that_can_invite() {
+    let (founder, guest) = (Person::new(), Person::new());
+    let (_first, invitation) = founder.found();
+    let hint =
+        |flags: &str, code| guest.run(&format!("join {invitation} {flags}")).error(code)["hint"].to_string();
+    std::fs::copy(founder.home.folder().join("ours/genesis.json"), guest.home.folder().join("genesis.json"))
+        .unwrap();
+    assert!(hint(".", 2).contains("--genesis"));
+    let on_taken_ports = format!("new --genesis genesis.json {}", founder.listen);
+    assert!(hint(&format!("{on_taken_ports} --mine 1"), 2).contains("wallet new"));
+    let with_variable = |line: &str, account: &str| {
+        support::ran(
+            guest.home.command(&words(line)).arg("--json").env("SYNOD_REWARD_TO", account).output().unwrap(),
+        )
+    };
+    let join = format!("join {invitation} {on_taken_ports} --mine 1");
+    assert!(with_variable(&join, SHOP).error(1)["hint"].to_string().contains("--p2p-listen"));
+    for line in [&join, "node --check --config new/node.toml"] {
+        assert_eq!(with_variable(line, HARDHAT).error_code(2), "dev_account");
+    }
+    let _node = guest.join(&format!("{invitation} new --mine 0"), "ready");
+    let listen = words(&guest.listen);
+    let invited = guest.run(&format!("invite --config new/node.toml --rpc {}", listen[1])).json();
+    assert!(invited["peers"][0].to_string().contains(&listen[3].replace(':', "/tcp/")), "{invited}");
 }
 
 #[test]
@@ -142,7 +181,7 @@ fn a_closed_network_gives_nothing_until_the_printed_commands_are_run() {
     assert_eq!(wrong.error_code(6), "wrong_network");
 
     std::fs::copy(founder.home.folder().join("genesis.json"), guest.home.folder().join("copy")).unwrap();
-    let (node, refused) = guest.join(&format!("{invitation} --genesis copy"), "refused");
+    let (node, refused) = guest.join(&format!("{invitation} mine --genesis copy"), "refused");
     let allow = refused["message"]
         .as_str()
         .unwrap()
@@ -155,10 +194,12 @@ fn a_closed_network_gives_nothing_until_the_printed_commands_are_run() {
     let status = guest.until_status(|status| status["peers"] == 2);
     assert_eq!(status["reach"]["reachable_peers"], Value::Null);
     assert_eq!(node.end(), 0);
+    let checked = guest.home.run(&words("node --check --config mine/node.toml"));
+    assert!(checked.code == 0 && !format!("{checked:?}").contains("p2p.peers"), "{checked:?}");
 
     let other = format!(r#"{{"chain_id":1,"genesis_hash":"0x{:064}","testnet":true}}"#, 1);
     std::fs::write(guest.home.folder().join("wallet/network.json"), other).unwrap();
-    let (_node, joined) = guest.join(&invitation, "joined");
+    let (_node, joined) = guest.join(&format!("{invitation} mine"), "joined");
     let switch = format!("{} --json", joined["switch_wallet"].as_str().unwrap());
     until(&guest.home, &words(&switch)[1..], |_| true);
     guest.run(&format!("wallet balance {SHOP}")).json();

@@ -119,7 +119,7 @@ impl Config {
         // The only peers of a small committee's member are the other members.
         let others = genesis.members.len().saturating_sub(1);
         let enough = if genesis.ordering.has_committee() { ENOUGH_PEERS.min(others) } else { ENOUGH_PEERS };
-        let finds_peers = self.p2p.learn && !genesis.ordering.has_committee();
+        let finds_peers = self.p2p.learn && genesis.members.iter().all(|member| member.name != self.name);
         if !genesis.testnet && !finds_peers && peers < enough {
             warnings.push(format!(
                 "{peers} of the {enough} peers that a node should dial are configured: whoever controls \

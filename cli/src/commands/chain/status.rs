@@ -92,6 +92,9 @@ impl fmt::Display for Shown {
                     row!(formatter, "           {}", each.join(", "))?;
                 }
             }
+            Some(mining) => {
+                row!(formatter, "  mining   waits for work, {} found", count(mining.blocks_found, "block"))?
+            }
             _ if status.ordering == "pow" => row!(formatter, "  mining   off")?,
             _ => {}
         }

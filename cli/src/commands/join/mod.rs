@@ -20,7 +20,7 @@ use self::report::Joined;
 use super::init::nodes::{CONFIG_FILE, Nodes, PEER_PORT};
 use super::init::{self, invited};
 use super::node::{self, local_url};
-use super::settings::SettingsOptions;
+use super::settings::{SettingsOptions, reward_variable};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::keystore::random_secret;
@@ -62,7 +62,7 @@ impl Join {
     /// When no peer gives the genesis, the folder cannot be made, or the node fails.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let mut settings = self.settings.clone().resolve(context, false)?;
-        super::settings::check_reward_variable(context, false)?;
+        reward_variable(context, false)?;
         settings.announce.extend(self.address.as_ref().map(Endpoint::to_string));
         let folder = self.folder.clone().map_or_else(|| wallet::usual_folder(self.invitation.genesis), Ok)?;
         if home::is_locked(&folder) {
@@ -135,6 +135,7 @@ impl Join {
         }
         let nodes = Nodes::plan(folder, &[], &options, self.address.clone());
         let mut settings = options.resolve(context, false)?;
+        settings.reward_to = settings.reward_to.or(reward_variable(context, false)?);
         if settings.mine.is_some_and(|threads| threads > 0) && settings.reward_to.is_none() {
             return Err(Failure::usage("config", "--mine needs --reward-to ACCOUNT")
                 .hint("`synod wallet new NAME` makes an account"));

@@ -43,8 +43,16 @@ pub(super) fn connect(config: &Config, genesis: &Genesis) -> Outcome<Option<Stri
 
 /// The address of the joined node of the wallet's network, while that node runs.
 pub(crate) fn running_node() -> Option<String> {
+    joined_node().filter(|node| home::is_locked(&node.folder)).map(|node| node.rpc)
+}
+
+/// The configuration file of the joined node of the wallet's network.
+pub(crate) fn joined_config() -> Option<PathBuf> {
+    Some(joined_node()?.folder.join(super::CONFIG_FILE)).filter(|file| file.exists())
+}
+
+fn joined_node() -> Option<JoinedNode> {
     let pinned = Pin::new(&Home::locate().ok()?.wallet()).read().ok()??;
     let path = usual_folder(pinned.genesis_hash).ok()?.with_extension("json");
-    let node: JoinedNode = files::read_json(&path, FILE_LIMIT).ok()?;
-    home::is_locked(&node.folder).then_some(node.rpc)
+    files::read_json(&path, FILE_LIMIT).ok()
 }
