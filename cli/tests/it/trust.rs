@@ -96,6 +96,7 @@ fn as_an_earlier_release(call: &Call<'_>) -> Answer {
     match call.method {
         "synod_inclusion" | "synod_epochs" => no(ErrorCode::MethodNotFound),
         "synod_proof" if call.params.get(1).is_some() => no(ErrorCode::Malformed),
+        "synod_transaction" => call.with("/block_time", Value::Null),
         _ => call.truth(),
     }
 }

@@ -287,6 +287,8 @@ fn adopt(view: &mut TransactionStatusView, proven: &Checked<TransactionStatusVie
     if let (Some(said), Some(receipt)) = (&mut view.receipt, &proven.value.receipt) {
         said.reason.clone_from(&receipt.reason);
     }
+    // The first release does not tell it.
+    view.block_time = view.block_time.or(proven.value.block_time);
     view.depth = view.depth.max(Some(1));
     let TransactionStatusView { depth, work_on_top, tip_height, .. } = *view;
     compare("", view, &TransactionStatusView { depth, work_on_top, tip_height, ..proven.value.clone() })?;
