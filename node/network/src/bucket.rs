@@ -54,6 +54,11 @@ impl Bucket {
         self.parts -= i128::from(tokens) * PARTS;
     }
 
+    /// The same for `amount / per_token` tokens.
+    pub(crate) fn charge_fraction(&mut self, amount: usize, per_token: usize) {
+        self.parts -= amount as i128 * PARTS / per_token as i128;
+    }
+
     /// How long until the debt is paid. Zero if there is none.
     pub(crate) fn debt(&mut self, now: Instant) -> Duration {
         self.fill(now);
@@ -95,7 +100,7 @@ mod tests {
         let start = Instant::now();
         let mut bucket = Bucket::new(3, 2, start);
         assert!(bucket.take(start));
-        bucket.charge(4);
+        (0..16).for_each(|_| bucket.charge_fraction(1, 4));
         assert!(!bucket.take(start + Duration::from_secs(1)));
         assert!(bucket.take(start + Duration::from_secs(2)));
     }

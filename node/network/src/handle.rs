@@ -200,7 +200,7 @@ impl Network {
     /// Charges a peer for an answer of this many bytes.
     pub fn charge_answer(&self, peer: PeerName, bytes: usize) {
         if let Some(link) = self.0.links.find(&peer) {
-            link.charge(u32::try_from(bytes / request::BYTES_PER_TOKEN).unwrap_or(u32::MAX));
+            link.charge_bytes(bytes);
         }
     }
 

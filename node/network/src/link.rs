@@ -212,6 +212,11 @@ impl Link {
         lock(&self.bucket).charge(tokens);
     }
 
+    /// Takes the cost of so many bytes, which may be less than a token.
+    pub(super) fn charge_bytes(&self, bytes: usize) {
+        lock(&self.bucket).charge_fraction(bytes, crate::request::BYTES_PER_TOKEN);
+    }
+
     pub(super) fn set_scores(&self, standing: f64, score: f64) {
         *lock(&self.scores) = Scores { standing, score };
     }

@@ -22,6 +22,8 @@ use crate::network::{
 /// A gossiped block whose target is this many times easier than the tip's is not passed on, because anybody
 /// can make such a block with little work.
 const EASIER_LIMIT: u64 = 64;
+/// A question for a body costs as much as an answer of this size: a quarter of another question. A new node asks one for each block.
+const BODY_QUESTION_BYTES: usize = 8 * 1024;
 
 /// The compact target of the tip, shared with the code that judges gossip.
 #[derive(Debug, Clone, Default)]
@@ -116,8 +118,11 @@ impl<D: TransactionHandler> Reader<D> {
         let Some(number) = self.peers.number(from) else { return };
         match Message::from_bytes(data) {
             Ok(message) => {
-                if is_question(&message) {
-                    self.network.charge_question(from);
+                // Short messages that ask for long answers (P2P-5).
+                match message {
+                    Message::AskTip | Message::AskHeaders { .. } => self.network.charge_question(from),
+                    Message::AskBody { .. } => self.network.charge_answer(from, BODY_QUESTION_BYTES),
+                    _ => {}
                 }
                 if let Message::Tip { height, .. } = &message {
                     self.peers.told_height(from, *height);
@@ -201,11 +206,6 @@ impl Writer {
             blame(&self.network, name, fault);
         }
     }
-}
-
-/// Whether a short message asks for a long answer (P2P-5).
-fn is_question(message: &Message) -> bool {
-    matches!(message, Message::AskTip | Message::AskHeaders { .. } | Message::AskBody { .. })
 }
 
 fn class(message: &Message) -> Class {
