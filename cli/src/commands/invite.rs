@@ -71,6 +71,11 @@ impl Invite {
         let (name, running) = self.find_node(context, &config, &genesis)?;
         if let Some(Running { node, status }) = running {
             others.splice(0..0, members(&node));
+            if !genesis.ordering.has_committee() && status.base_height.0 > 0 {
+                context.output.warning(
+                    "this node has pruned blocks; newcomers must also reach a node that keeps everything",
+                );
+            }
             // Flags may have changed the file's addresses.
             if let Some(reach) = status.reach {
                 (config.p2p.listen, config.p2p.announce) = (reach.listen, reach.announce);

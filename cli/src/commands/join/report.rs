@@ -22,6 +22,8 @@ use crate::wallet::draft::Wei;
 
 /// How many of the first balances are shown.
 const BALANCES: usize = 3;
+/// A node that lags all its peers by more blocks is not called ready.
+const BEHIND: u64 = 100;
 const POLL: Duration = Duration::from_millis(500);
 /// The pause between two lines about the sync, and before the one about missing peers.
 const LINES: Duration = Duration::from_secs(5);
@@ -109,7 +111,7 @@ impl fmt::Display for Joined {
     }
 }
 
-/// The node's state: `refused`, `alone`, `syncing` or `ready`.
+/// The node's state: `refused`, `alone`, `syncing`, `behind` or `ready`.
 #[derive(Serialize)]
 struct State {
     event: &'static str,
@@ -119,7 +121,8 @@ struct State {
 }
 
 impl State {
-    fn of(status: &StatusView, joined: &Joined) -> Self {
+    /// `lowest` is the lowest height that a peer claims.
+    fn of(status: &StatusView, joined: &Joined, lowest: Option<Height>) -> Self {
         let (height, peers) = (status.head.height, status.peers);
         let (event, message) = if peers == 0 && status.links.iter().any(|link| link.refuses) {
             let command = allow_command(&joined.name, &joined.peer_id);
@@ -137,6 +140,12 @@ impl State {
             )
         } else if let Some(sync) = &status.syncing {
             ("syncing", bar(height.0, sync.target_height.max(joined.height.unwrap_or_default()).0, "block"))
+        } else if let Some(lowest) = lowest.filter(|lowest| lowest.0.saturating_sub(height.0) > BEHIND) {
+            let step = "they may have pruned them; ask for an invitation from a node that keeps everything";
+            (
+                "behind",
+                format!("at block {height}; the peers are at block {lowest}, but send no blocks\n  {step}"),
+            )
         } else {
             let mined = status
                 .mining
@@ -167,13 +176,14 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
     let (mut seen, mut told, mut told_at) = ("", "", Instant::now());
     while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
         let Ok(status) = node.status_within(LINES) else { continue };
-        let state = State::of(&status, joined);
+        let lowest = node.peers().into_iter().flatten().filter_map(|peer| peer.height).min();
+        let state = State::of(&status, joined, lowest);
         progress.say(state.message.lines().next().unwrap_or_default());
         // A node seems ready between its first connection and the first headers.
         let is_steady = std::mem::replace(&mut seen, state.event) == state.event;
         let (is_new, is_due) = (state.event != told, told_at.elapsed() >= LINES);
         let must_tell = match state.event {
-            "alone" => is_new && is_due && is_steady,
+            "alone" | "behind" => is_new && is_due && is_steady,
             "syncing" => is_new || is_due,
             _ => is_new && is_steady,
         };
