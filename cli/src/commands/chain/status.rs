@@ -93,7 +93,7 @@ impl fmt::Display for Shown {
                 }
             }
             Some(mining) => {
-                row!(formatter, "  mining   waits for work, {} found", count(mining.blocks_found, "block"))?
+                row!(formatter, "  mining   waits for work, {} found", count(mining.blocks_found, "block"))?;
             }
             _ if status.ordering == "pow" => row!(formatter, "  mining   off")?,
             _ => {}
