@@ -38,7 +38,7 @@ pub(super) struct Shared {
     pub(super) genesis: B256,
     pub(super) policy: watch::Sender<AdmissionPolicy>,
     pub(super) services: Arc<Services>,
-    pub(super) may_discover: AtomicBool,
+    pub(super) may_discover: Arc<AtomicBool>,
     pub(super) reachable_peers: watch::Sender<Option<usize>>,
     pub(super) reached_from: watch::Receiver<Option<Scope>>,
     pub(super) asking: Semaphore,
@@ -200,7 +200,7 @@ impl Network {
     /// Charges a peer for an answer of this many bytes.
     pub fn charge_answer(&self, peer: PeerName, bytes: usize) {
         if let Some(link) = self.0.links.find(&peer) {
-            link.charge(u32::try_from(bytes / request::BYTES_PER_TOKEN).unwrap_or(u32::MAX));
+            link.charge_bytes(bytes);
         }
     }
 
