@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use synod_log::blocks::{BlockLog, BlockLogError, DamagedBlockLog, OpenedBlocks, Record, Tip};
-use synod_log::disk::{Choices, Disk, Faults, PowerCut, SimDisk};
+use synod_log::disk::{Choices, Disk, PowerCut, SimDisk};
 use synod_log::{FrameNumber, LogError};
 use synod_types::{B256, BlockHash, Height, mutant};
 
@@ -81,7 +81,7 @@ impl Model {
     }
 }
 
-fn whole(opened: OpenedBlocks<SimDisk>) -> BlockLog<SimDisk> {
+pub(crate) fn whole(opened: OpenedBlocks<SimDisk>) -> BlockLog<SimDisk> {
     match opened {
         OpenedBlocks::Whole(log, _) => log,
         OpenedBlocks::Damaged(log) => panic!("damaged: {:?}", log.lost()),
@@ -119,18 +119,19 @@ struct World {
     trimmed: u64,
 }
 
-impl World {
-    fn new(seed: u64) -> Self {
-        let disk = SimDisk::new(seed);
+impl Workload for World {
+    type Log = BlockLog<SimDisk>;
+    type Error = BlockLogError;
+    const STEPS_BEFORE_CRASH: u64 = 10;
+    const STEPS_AFTER_CRASH: u64 = 3;
+
+    fn new(disk: SimDisk) -> Self {
         World { disk, acknowledged: Model::default(), written: None, next_number: 1, trimmed: 1 }
     }
 
     /// Opens the log after a crash: it shows the last commit, or the one that was under way, and nothing between.
     fn recover(&mut self) -> Result<BlockLog<SimDisk>, BlockLogError> {
-        let log = match BlockLog::open(self.disk.clone(), options(3))? {
-            OpenedBlocks::Whole(log, _) => log,
-            OpenedBlocks::Damaged(log) => panic!("damaged: {:?}", log.lost()),
-        };
+        let log = whole(BlockLog::open(self.disk.clone(), options(3))?);
         let shown = |model: &Model| log.tip() == model.tip.map(|(height, number)| tip(height, number));
         match self.written.take() {
             Some(written) if shown(&written) => self.acknowledged = written,
@@ -172,38 +173,8 @@ impl World {
     }
 }
 
-/// Works until the power fails at operation `crash`, dies again somewhere in the recovery, recovers, works on.
-/// True when the work survived, so that there is no later crash point.
-fn life(seed: u64, crash: u64, cut: PowerCut) -> bool {
-    let mut world = World::new(seed);
-    let (mut choices, mut fate) = (Choices::new(seed), Choices::new(seed ^ (crash << 8)));
-    world.disk.set_faults(Faults { power_off_after: Some(crash), ..Faults::default() });
-    let worked = world.work(&mut choices, 10);
-    if fate.once_in(3) {
-        world.disk.kill();
-        let _ = world.recover().unwrap();
-    }
-    world.disk.power_cut(cut, &mut fate);
-    for _ in 0..2 {
-        let death = world.disk.operations() + fate.below(20);
-        world.disk.set_faults(Faults { power_off_after: Some(death), ..Faults::default() });
-        // A recovery that died has promised nothing; one that lived has promised what it found.
-        let _ = world.recover();
-        world.disk.power_cut(cut, &mut fate);
-    }
-    world.work(&mut choices, 3).unwrap();
-    world.disk.power_cut(PowerCut::LoseUnsynced, &mut fate);
-    world.recover().unwrap();
-    worked.is_ok()
-}
-
 fn every_crash_point(seed: u64) {
-    let survived = |crash: u64| {
-        let cuts = [PowerCut::LoseUnsynced, PowerCut::KeepUnsynced, PowerCut::Tear];
-        cuts.map(|cut| life(seed, crash, cut)) == [true; 3]
-    };
-    let points = (0..).find(|crash| survived(*crash)).unwrap();
-    assert!(points > 30, "the workload is too small to mean anything: {points} operations");
+    crash_everywhere::<World>(seed, 30);
 }
 
 #[test]

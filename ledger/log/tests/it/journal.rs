@@ -9,7 +9,7 @@ use synod_log::{LogError, LogKind, LogOptions, Salt};
 use synod_types::{Epoch, Position, Slot, mutant};
 
 use crate::support;
-use crate::support::{payload, seeds, segment_names};
+use crate::support::{Workload, crash_everywhere, payload, seeds, segment_names};
 
 fn options() -> LogOptions {
     LogOptions { kind: LogKind::Votes, ..support::options(5) }
@@ -57,10 +57,15 @@ struct World {
     slot: u64,
 }
 
-impl World {
-    fn new(seed: u64) -> Self {
+impl Workload for World {
+    type Log = Journal<SimDisk>;
+    type Error = JournalError;
+    const STEPS_BEFORE_CRASH: u64 = 16;
+    const STEPS_AFTER_CRASH: u64 = 4;
+
+    fn new(disk: SimDisk) -> Self {
         let acknowledged = Model::default();
-        World { disk: SimDisk::new(seed), acknowledged, written: None, created: false, slot: 0 }
+        World { disk, acknowledged, written: None, created: false, slot: 0 }
     }
 
     fn recover(&mut self) -> Result<Journal<SimDisk>, JournalError> {
@@ -123,38 +128,8 @@ impl World {
     }
 }
 
-/// Works until the power fails at operation `crash`, dies again somewhere in the recovery, recovers, works on.
-/// True when the work survived, so that there is no later crash point.
-fn life(seed: u64, crash: u64, cut: PowerCut) -> bool {
-    let mut world = World::new(seed);
-    let (mut choices, mut fate) = (Choices::new(seed), Choices::new(seed ^ (crash << 8)));
-    world.disk.set_faults(Faults { power_off_after: Some(crash), ..Faults::default() });
-    let worked = world.work(&mut choices, 16);
-    if fate.once_in(3) {
-        world.disk.kill();
-        let _ = world.recover().unwrap();
-    }
-    world.disk.power_cut(cut, &mut fate);
-    for _ in 0..2 {
-        let death = world.disk.operations() + fate.below(20);
-        world.disk.set_faults(Faults { power_off_after: Some(death), ..Faults::default() });
-        // A recovery that died has promised nothing; one that lived has promised what it found.
-        let _ = world.recover();
-        world.disk.power_cut(cut, &mut fate);
-    }
-    world.work(&mut choices, 4).unwrap();
-    world.disk.power_cut(PowerCut::LoseUnsynced, &mut fate);
-    world.recover().unwrap();
-    worked.is_ok()
-}
-
 fn every_crash_point(seed: u64) {
-    let survived = |crash: u64| {
-        let cuts = [PowerCut::LoseUnsynced, PowerCut::KeepUnsynced, PowerCut::Tear];
-        cuts.map(|cut| life(seed, crash, cut)) == [true; 3]
-    };
-    let points = (0..).find(|crash| survived(*crash)).unwrap();
-    assert!(points > 50, "the workload is too small to mean anything: {points} operations");
+    crash_everywhere::<World>(seed, 50);
 }
 
 #[test]

@@ -13,6 +13,7 @@ use synod_log::blocks::{
 use synod_log::disk::{Choices, Faults, Folders as _, PowerCut, SimDisk};
 use synod_types::{B256, BlockHash, Bytes, Height};
 
+use crate::blocks::whole;
 use crate::support::*;
 
 /// All blocks that were ever written, by hash, and the chain at the end.
@@ -83,13 +84,6 @@ impl Story {
         self.check_chain(log);
         assert_eq!(log.tip(), self.chain.last().copied());
         assert!(self.blocks.keys().all(|hash| log.block_with(*hash).unwrap().is_some()));
-    }
-}
-
-fn whole(opened: OpenedBlocks<SimDisk>) -> BlockLog<SimDisk> {
-    match opened {
-        OpenedBlocks::Whole(log, _) => log,
-        OpenedBlocks::Damaged(log) => panic!("damaged: {:?}", log.lost()),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Shared by the log's tests: small options, payloads that depend on their frame, openings that expect one outcome.
 #![allow(dead_code, unreachable_pub)]
 
-use synod_log::disk::{Choices, Disk, SimDisk};
+use synod_log::disk::{Choices, Disk, Faults, PowerCut, SimDisk};
 use synod_log::{
     DamagedLog, FrameLog, FrameNumber, LogError, LogKind, LogOptions, Opened, Report, Salt, create, open,
 };
@@ -74,4 +74,49 @@ pub fn segment_names(disk: &SimDisk) -> Vec<String> {
     names.retain(|name| name.ends_with(".seg"));
     names.sort();
     names
+}
+
+/// A log on a simulated disk, with a model of what it has acknowledged.
+pub trait Workload {
+    type Log;
+    type Error: std::fmt::Debug;
+    const STEPS_BEFORE_CRASH: u64;
+    const STEPS_AFTER_CRASH: u64;
+
+    fn new(disk: SimDisk) -> Self;
+    fn recover(&mut self) -> Result<Self::Log, Self::Error>;
+    fn work(&mut self, choices: &mut Choices, steps: u64) -> Result<(), Self::Error>;
+}
+
+/// Cuts the power at every operation of a workload, which must have more than `operations`.
+pub fn crash_everywhere<W: Workload>(seed: u64, operations: u64) {
+    let cuts = [PowerCut::LoseUnsynced, PowerCut::KeepUnsynced, PowerCut::Tear];
+    let points = (0..).find(|crash| cuts.map(|cut| life::<W>(seed, *crash, cut)) == [true; 3]).unwrap();
+    assert!(points > operations, "the workload is too small to mean anything: {points} operations");
+}
+
+/// Works until the power fails at operation `crash`, dies again somewhere in the recovery, recovers, works on.
+/// True when the work survived, so that there is no later crash point.
+fn life<W: Workload>(seed: u64, crash: u64, cut: PowerCut) -> bool {
+    let disk = SimDisk::new(seed);
+    let mut world = W::new(disk.clone());
+    let (mut choices, mut fate) = (Choices::new(seed), Choices::new(seed ^ (crash << 8)));
+    disk.set_faults(Faults { power_off_after: Some(crash), ..Faults::default() });
+    let worked = world.work(&mut choices, W::STEPS_BEFORE_CRASH);
+    if fate.once_in(3) {
+        disk.kill();
+        let _ = world.recover().unwrap();
+    }
+    disk.power_cut(cut, &mut fate);
+    for _ in 0..2 {
+        let death = disk.operations() + fate.below(20);
+        disk.set_faults(Faults { power_off_after: Some(death), ..Faults::default() });
+        // A recovery that died has promised nothing; one that lived has promised what it found.
+        let _ = world.recover();
+        disk.power_cut(cut, &mut fate);
+    }
+    world.work(&mut choices, W::STEPS_AFTER_CRASH).unwrap();
+    disk.power_cut(PowerCut::LoseUnsynced, &mut fate);
+    world.recover().unwrap();
+    worked.is_ok()
 }
