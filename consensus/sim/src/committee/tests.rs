@@ -21,25 +21,27 @@ pub(super) fn seeds(default: u64) -> u64 {
     from_environment("SYNOD_SIM_SEEDS", default)
 }
 
-pub(super) fn assert_whole(range: &RangeReport) {
+/// Runs the seeds below `until`. None may break a rule.
+pub(super) fn run_without_violation(options: &Options, until: u64) -> RangeReport {
+    let mut range = RangeReport::starting_at(0);
+    run_range(&mut range, options, &run, until, 1, |_| true);
+    println!(
+        "{} runs, {} events, {} short; {:?}",
+        range.runs, range.events, range.short_runs, range.coverage
+    );
     let failed: Vec<String> = range
         .violations
         .iter()
         .map(|report| format!("{:?} {:?}\n  {}", report.violation, report.faults, report.command))
         .collect();
     assert!(failed.is_empty(), "{}\n{} failed", failed.join("\n"), failed.len());
+    range
 }
 
 /// Ordinary runs keep all rules, and contain the expected events (A15).
 #[test]
 fn a1_to_a15_hold_over_some_seeds() {
-    let mut range = RangeReport::starting_at(0);
-    run_range(&mut range, &Options::pbft(0), &run, seeds(12), 1, |_| true);
-    println!(
-        "{} runs, {} events, {} short; {:?}",
-        range.runs, range.events, range.short_runs, range.coverage
-    );
-    assert_whole(&range);
+    let range = run_without_violation(&Options::pbft(0), seeds(12));
     assert!(
         range.short_runs <= range.runs / 50,
         "nearly every run decides twenty blocks and sees a view change"
@@ -71,13 +73,17 @@ fn a11_a_seed_run_twice_tells_one_story() {
 /// Two liars among four members can break agreement. Then evidence names exactly these two.
 #[test]
 fn a9_with_more_liars_than_it_survives_agreement_breaks_and_the_liars_are_named() {
+    two_liars_of_four_are_named(Options::pbft);
+}
+
+pub(super) fn two_liars_of_four_are_named(options_of: fn(u64) -> Options) {
     let mut broken = 0;
     for seed in 0..seeds(8) {
         let options = Options {
             nodes: Some(4),
             byzantine: Some(2),
             only: Some(vec![Fault::Equivocate, Fault::DoubleVote]),
-            ..Options::pbft(seed)
+            ..options_of(seed)
         };
         let report = run(&options);
         let Some(violation) = &report.violation else { continue };
@@ -116,13 +122,7 @@ fn a1_to_a15_hold_under_zab_over_some_seeds() {
 }
 
 fn holds_where_members_crash(subject: Subject, count: u64) {
-    let mut range = RangeReport::starting_at(0);
-    run_range(&mut range, &Options::of(subject, 0), &run, seeds(count), 1, |_| true);
-    println!(
-        "{} runs, {} events, {} short; {:?}",
-        range.runs, range.events, range.short_runs, range.coverage
-    );
-    assert_whole(&range);
+    let range = run_without_violation(&Options::of(subject, 0), seeds(count));
     assert!(range.short_runs * 20 <= range.runs, "nearly every run sees a change of the leader");
     for name in [
         "view change",
@@ -159,25 +159,13 @@ fn elected_leaders_keep_every_rule_while_ledgers_hang() {
 /// Fast Paxos: the same, with members that propose their own clients' transactions.
 #[test]
 fn a1_to_a15_hold_under_fast_paxos_over_some_seeds() {
-    let mut range = RangeReport::starting_at(0);
-    run_range(&mut range, &Options::of(Subject::FastPaxos, 0), &run, seeds(30), 1, |_| true);
-    println!(
-        "{} runs, {} events, {} short; {:?}",
-        range.runs, range.events, range.short_runs, range.coverage
-    );
-    assert_whole(&range);
+    run_without_violation(&Options::of(Subject::FastPaxos, 0), seeds(30));
 }
 
 /// A committee whose ordering changes repeatedly, while members crash, lag, and lose their disks.
 #[test]
 fn a1_to_a15_hold_while_the_ordering_is_switched() {
-    let mut range = RangeReport::starting_at(0);
-    run_range(&mut range, &Options::of(Subject::Switching, 0), &run, seeds(30), 1, |_| true);
-    println!(
-        "{} runs, {} events, {} short; {:?}",
-        range.runs, range.events, range.short_runs, range.coverage
-    );
-    assert_whole(&range);
+    let range = run_without_violation(&Options::of(Subject::Switching, 0), seeds(30));
     for name in [
         "epoch begun",
         "member added",

@@ -2,22 +2,16 @@
 #![allow(clippy::unwrap_used)]
 
 use super::super::figures::figures;
-use super::super::tests::{assert_whole, from_environment, seeds};
+use super::super::tests::{from_environment, run_without_violation, seeds, two_liars_of_four_are_named};
 use super::super::twins::{CASES, run_case_under};
-use crate::{Fault, Options, RangeReport, Subject, run, run_range};
+use crate::{Options, Subject, run};
 use synod_consensus_core::bpcon::Bpcon;
 use synod_consensus_core::pbft::Pbft;
 
 /// Ordinary runs with this many members keep all rules, and contain the expected events (A15).
 fn holds_among(members: usize, until: u64, contain: &[&str]) {
-    let mut range = RangeReport::starting_at(0);
     let options = Options { nodes: Some(members), ..Options::of(Subject::Bpcon, 0) };
-    run_range(&mut range, &options, &run, until, 1, |_| true);
-    println!(
-        "n = {members}: {} runs, {} events, {} short; {:?}",
-        range.runs, range.events, range.short_runs, range.coverage
-    );
-    assert_whole(&range);
+    let range = run_without_violation(&options, until);
     assert!(
         range.short_runs <= range.runs / 50,
         "nearly every run decides twenty blocks and sees a change of ballot"
@@ -49,22 +43,7 @@ fn a11_a_seed_run_twice_under_bpcon_tells_one_story() {
 /// Two liars among four members can break agreement. Then evidence names exactly these two.
 #[test]
 fn a9_with_more_liars_than_bpcon_survives_agreement_breaks_and_the_liars_are_named() {
-    let mut broken = 0;
-    for seed in 0..seeds(8) {
-        let options = Options {
-            nodes: Some(4),
-            byzantine: Some(2),
-            only: Some(vec![Fault::Equivocate, Fault::DoubleVote]),
-            ..Options::of(Subject::Bpcon, seed)
-        };
-        let report = run(&options);
-        let Some(violation) = &report.violation else { continue };
-        assert_eq!(violation.oracle, "A1", "seed {seed}: {violation:?}");
-        assert_eq!(report.coverage.get("members proven to lie"), Some(&2), "seed {seed}: {violation:?}");
-        broken += 1;
-    }
-    println!("{broken} runs lost agreement");
-    assert!(broken > 0, "no liars ever broke anything: the search is too weak");
+    two_liars_of_four_are_named(|seed| Options::of(Subject::Bpcon, seed));
 }
 
 /// Every way to split the network in two rounds while one member runs twice. By default only one case in 128

@@ -9,24 +9,15 @@ use synod_types::{Epoch, PublicKey};
 use super::super::application::{Chain, Node as _};
 use super::super::ledger::{ModelValidity, Transfer};
 use super::super::model::{ModelChain, ModelNode};
+use super::super::tests::{from_environment, seeds};
 use super::super::{World, run_on};
 use super::*;
-#[cfg(feature = "mutants")]
-use crate::mutants::hunt;
 use crate::{Options, RangeReport, Report, Timing, run_range};
 use synod_consensus_core::committee::{Footprint, Payload, Validity};
 use synod_consensus_core::epaxos::Record;
 use synod_consensus_core::protocol::{Input, Peer};
 use synod_consensus_core::random::Random;
 use synod_consensus_core::time::Time;
-
-fn seeds(default: u64) -> u64 {
-    std::env::var("SYNOD_SIM_SEEDS").ok().and_then(|text| text.parse().ok()).unwrap_or(default)
-}
-
-fn first_seed() -> u64 {
-    std::env::var("SYNOD_SIM_FIRST").ok().and_then(|text| text.parse().ok()).unwrap_or(0)
-}
 
 /// The model's chain with artificial interference: two payloads interfere with a probability of one in `OF`,
 /// whatever their transfers are. With 0, none interfere.
@@ -97,9 +88,10 @@ fn assert_whole(name: &str, range: &RangeReport) {
 }
 
 fn search(nodes: Option<usize>, count: u64, run: &dyn Fn(&Options) -> Report) -> RangeReport {
-    let mut range = RangeReport::starting_at(first_seed());
+    let first = from_environment("SYNOD_SIM_FIRST", 0);
+    let mut range = RangeReport::starting_at(first);
     let options = Options { nodes, ..Options::of(Subject::EPaxos, 0) };
-    run_range(&mut range, &options, run, first_seed() + count, 1, |_| true);
+    run_range(&mut range, &options, run, first + count, 1, |_| true);
     range
 }
 
@@ -209,16 +201,7 @@ fn a11_a_seed_run_twice_under_epaxos_tells_one_story() {
 #[test]
 fn the_mutants_of_epaxos_die() {
     let (run, budget) = (run_on::<ModelChain<EPaxos>>, seeds(60));
-    let mut survivors = Vec::new();
-    for prey in mutants::MUTANTS {
-        let fate = hunt(prey, &Options::of(Subject::EPaxos, 0), &run, |tried| tried < budget);
-        let oracle = fate.oracle.clone().unwrap_or_default();
-        println!("{:<36} {:>4} seeds  {oracle:<8} {}", fate.mutant, fate.seeds, fate.meaning);
-        if fate.oracle.is_none() {
-            survivors.push(fate.mutant);
-        }
-    }
-    assert!(survivors.is_empty(), "survived {budget} seeds: {survivors:?}");
+    super::super::tests::hunt_all(mutants::MUTANTS, &Options::of(Subject::EPaxos, 0), &run, budget);
 }
 
 /// In these runs a member lags by more than its window, and the others need it for a quorum.
