@@ -337,7 +337,7 @@ async fn serve(
         // It does not matter how a monitor's connection ended.
         _ = &mut connection => return,
         // The connection was idle when it was chosen. A request that arrived since then is still answered.
-        () = slot.sent_away() => {
+        () = slot.evicted() => {
             if !slot.is_busy() {
                 return;
             }

@@ -70,20 +70,20 @@ impl Protocol for Voter {
 
 /// A journal in memory whose sync is called by hand.
 #[derive(Default)]
-struct Paper {
+struct MemoryJournal {
     written: Vec<Frame<u64>>,
     synced: usize,
 }
 
-impl Journal for Paper {
+impl Journal for MemoryJournal {
     fn durable_through(&self) -> FrameNumber {
         self.written[..self.synced].last().map_or(FrameNumber(0), |frame| frame.number)
     }
 }
 
-fn start(paper: &Paper) -> Replica<Voter> {
-    let records = paper.written[..paper.synced].iter().flat_map(|frame| frame.records.clone()).collect();
-    Replica::recover((), records, (), &Durable::proven_by(paper), 1, Time(0), UnixMillis(0))
+fn start(journal: &MemoryJournal) -> Replica<Voter> {
+    let records = journal.written[..journal.synced].iter().flat_map(|frame| frame.records.clone()).collect();
+    Replica::recover((), records, (), &Durable::proven_by(journal), 1, Time(0), UnixMillis(0))
 }
 
 fn step(replica: &mut Replica<Voter>, number: u64) {
@@ -101,15 +101,15 @@ fn sent(replica: &mut Replica<Voter>) -> Vec<Word> {
 
 /// A vote leaves once its frame is durable. A hint does not wait.
 fn a_vote_waits_for_its_frame() {
-    let mut paper = Paper::default();
-    let mut replica = start(&paper);
+    let mut journal = MemoryJournal::default();
+    let mut replica = start(&journal);
     step(&mut replica, 2);
     assert_eq!(sent(&mut replica), [Word::Hint(2)], "only what promises nothing leaves at once");
-    paper.written.push(replica.take_frame().unwrap());
-    replica.durable(&Durable::proven_by(&paper));
+    journal.written.push(replica.take_frame().unwrap());
+    replica.durable(&Durable::proven_by(&journal));
     assert_eq!(sent(&mut replica), [], "written is not durable");
-    paper.synced = 1;
-    replica.durable(&Durable::proven_by(&paper));
+    journal.synced = 1;
+    replica.durable(&Durable::proven_by(&journal));
     assert_eq!(sent(&mut replica), [Word::Vote(2)]);
 }
 
@@ -120,30 +120,30 @@ fn gen_1_a_vote_leaves_only_when_its_frame_is_durable() {
 
 #[test]
 fn gen_1_steps_keep_their_order_and_share_the_next_frame() {
-    let mut paper = Paper::default();
-    let mut replica = start(&paper);
+    let mut journal = MemoryJournal::default();
+    let mut replica = start(&journal);
     step(&mut replica, 2);
-    paper.written.push(replica.take_frame().unwrap());
+    journal.written.push(replica.take_frame().unwrap());
     step(&mut replica, 4);
     step(&mut replica, 5);
     step(&mut replica, 6);
     assert_eq!(replica.take_frame(), None, "one unsynced frame at a time");
     sent(&mut replica);
-    paper.synced = 1;
-    replica.durable(&Durable::proven_by(&paper));
+    journal.synced = 1;
+    replica.durable(&Durable::proven_by(&journal));
     assert_eq!(sent(&mut replica), [Word::Vote(2)]);
     let group = replica.take_frame().unwrap();
     assert_eq!((group.number, group.records.as_slice()), (FrameNumber(2), [4, 6].as_slice()));
-    paper.written.push(group);
-    paper.synced = 2;
-    replica.durable(&Durable::proven_by(&paper));
+    journal.written.push(group);
+    journal.synced = 2;
+    replica.durable(&Durable::proven_by(&journal));
     assert_eq!(sent(&mut replica), [Word::Vote(4), Word::Vote(5), Word::Vote(6)]);
 }
 
 #[test]
 fn gen_1_a_step_without_records_waits_only_for_its_predecessors() {
-    let paper = Paper::default();
-    let mut replica = start(&paper);
+    let journal = MemoryJournal::default();
+    let mut replica = start(&journal);
     step(&mut replica, 3);
     assert_eq!(sent(&mut replica), [Word::Hint(3), Word::Vote(3)]);
     step(&mut replica, 2);
@@ -154,14 +154,14 @@ fn gen_1_a_step_without_records_waits_only_for_its_predecessors() {
 
 /// After a failed write, the replica releases no effects and ignores all inputs.
 fn a_failed_write_is_the_end() {
-    let mut paper = Paper::default();
-    let mut replica = start(&paper);
+    let mut journal = MemoryJournal::default();
+    let mut replica = start(&journal);
     step(&mut replica, 2);
-    paper.written.push(replica.take_frame().unwrap());
+    journal.written.push(replica.take_frame().unwrap());
     replica.stop("journal: sync failed: EIO".into());
     step(&mut replica, 4);
-    paper.synced = 1;
-    replica.durable(&Durable::proven_by(&paper));
+    journal.synced = 1;
+    replica.durable(&Durable::proven_by(&journal));
     assert_eq!(sent(&mut replica), []);
     assert_eq!((replica.wake_at(), replica.take_frame()), (None, None));
     assert!(replica.status().waits_for.contains("EIO"));
@@ -174,12 +174,12 @@ fn gen_4_a_failed_write_stops_the_replica() {
 
 #[test]
 fn gen_1_a_restart_goes_on_after_the_last_durable_frame() {
-    let mut paper = Paper::default();
-    let mut replica = start(&paper);
+    let mut journal = MemoryJournal::default();
+    let mut replica = start(&journal);
     step(&mut replica, 2);
-    paper.written.push(replica.take_frame().unwrap());
-    paper.synced = 1;
-    let mut replica = start(&paper);
+    journal.written.push(replica.take_frame().unwrap());
+    journal.synced = 1;
+    let mut replica = start(&journal);
     assert_eq!(replica.protocol().voted, [2]);
     step(&mut replica, 4);
     assert_eq!(replica.take_frame().unwrap().number, FrameNumber(2));
@@ -188,11 +188,11 @@ fn gen_1_a_restart_goes_on_after_the_last_durable_frame() {
 #[test]
 #[should_panic(expected = "never got")]
 fn a_foreign_journal_is_refused() {
-    let foreign = Paper {
+    let foreign = MemoryJournal {
         written: vec![Frame { number: FrameNumber(9), records: vec![], restates: false }],
         synced: 1,
     };
-    start(&Paper::default()).durable(&Durable::proven_by(&foreign));
+    start(&MemoryJournal::default()).durable(&Durable::proven_by(&foreign));
 }
 
 #[cfg(feature = "mutants")]

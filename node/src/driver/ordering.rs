@@ -368,15 +368,15 @@ mod tests {
 
     type Story = Sender<&'static str>;
 
-    struct Paper(FrameNumber, Story);
+    struct MemoryJournal(FrameNumber, Story);
 
-    impl Journal for Paper {
+    impl Journal for MemoryJournal {
         fn durable_through(&self) -> FrameNumber {
             self.0
         }
     }
 
-    impl RecordJournal<u64> for Paper {
+    impl RecordJournal<u64> for MemoryJournal {
         fn write(&mut self, frame: &Frame<u64>) -> Result<(), String> {
             self.1.send("a sync").unwrap();
             self.0 = frame.number;
@@ -399,7 +399,7 @@ mod tests {
     fn gen_1_what_promises_nothing_does_not_wait_for_the_disk() {
         let (story, told) = crossbeam_channel::bounded(8);
         let (inputs, inbox) = queues::<Voter>();
-        let journal = Paper(FrameNumber(0), story.clone());
+        let journal = MemoryJournal(FrameNumber(0), story.clone());
         let proof = Durable::proven_by(&journal);
         let replica = Replica::recover((), Vec::new(), (), &proof, 1, Time(0), UnixMillis(0));
         let (status, stop) = (watch::channel(replica.status()).0, Stop::new());

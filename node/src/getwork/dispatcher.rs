@@ -71,7 +71,7 @@ pub(super) struct Counts {
 pub(super) struct Dispatcher<B> {
     backend: Arc<B>,
     base: watch::Receiver<Option<TemplateBase>>,
-    stocks: tokio::sync::Mutex<HashMap<Address, Stocked>>,
+    stocks: tokio::sync::Mutex<HashMap<Address, Cached>>,
     units: Mutex<Units>,
     given: Mutex<HashMap<Miner, Given>>,
     pub(super) counts: Counts,
@@ -79,7 +79,7 @@ pub(super) struct Dispatcher<B> {
 
 /// An account's current template.
 #[derive(Debug, Clone)]
-struct Stocked {
+struct Cached {
     stock: Arc<Stock>,
     made_at: Instant,
     /// Signals a change as soon as a new template would differ.
@@ -206,8 +206,8 @@ impl<B: Backend> Dispatcher<B> {
     /// The account's template. An outdated one is built again.
     async fn stock(&self, account: Address) -> Result<Arc<Stock>, Refusal> {
         let mut stocks = self.stocks.lock().await;
-        if let Some(stocked) = stocks.get(&account).filter(|stocked| stocked.is_fresh()) {
-            return Ok(Arc::clone(&stocked.stock));
+        if let Some(cached) = stocks.get(&account).filter(|cached| cached.is_fresh()) {
+            return Ok(Arc::clone(&cached.stock));
         }
         let mut base = self.base.clone();
         base.mark_unchanged();
@@ -216,11 +216,10 @@ impl<B: Backend> Dispatcher<B> {
         let view = tokio::time::timeout(TEMPLATE_TIMEOUT, asking).await.map_err(|_| slow())??;
         let stock = Arc::new(Stock::new(&view).ok_or_else(Refusal::internal)?);
         if stocks.len() >= ACCOUNTS && !stocks.contains_key(&account) {
-            let oldest =
-                stocks.iter().min_by_key(|(_, stocked)| stocked.made_at).map(|(account, _)| *account);
+            let oldest = stocks.iter().min_by_key(|(_, cached)| cached.made_at).map(|(account, _)| *account);
             oldest.map(|oldest| stocks.remove(&oldest));
         }
-        stocks.insert(account, Stocked { stock: Arc::clone(&stock), made_at: Instant::now(), base });
+        stocks.insert(account, Cached { stock: Arc::clone(&stock), made_at: Instant::now(), base });
         Ok(stock)
     }
 
@@ -249,7 +248,7 @@ fn stopping() -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "the node is stopping")
 }
 
-impl Stocked {
+impl Cached {
     fn is_fresh(&self) -> bool {
         self.made_at.elapsed() < OLDEST && !self.base.has_changed().unwrap_or(false)
     }

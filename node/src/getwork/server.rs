@@ -208,7 +208,7 @@ async fn serve<B: Backend>(
         // It does not matter how a miner's connection ended.
         _ = &mut connection => return,
         // The connection was idle when it was chosen. A request that arrived since then is still answered.
-        () = slot.sent_away() => match slot.is_busy() {
+        () = slot.evicted() => match slot.is_busy() {
             true => LAST_ANSWER_TIMEOUT,
             false => return,
         },
@@ -218,7 +218,7 @@ async fn serve<B: Backend>(
     connection.as_mut().graceful_shutdown();
     tokio::select! {
         _ = tokio::time::timeout(last_answer, connection) => {}
-        () = slot.sent_away() => {}
+        () = slot.evicted() => {}
         () = stopping(&mut stopped), if last_answer == LAST_ANSWER_TIMEOUT => {}
     }
 }

@@ -250,7 +250,7 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
     tokio::pin!(speaking);
     let ended = tokio::select! {
         ended = &mut speaking => ended,
-        () = connection.slot.sent_away() => {
+        () = connection.slot.evicted() => {
             // The connection was idle when it was chosen. A request that came since is answered first.
             if !connection.slot.is_busy() {
                 return;

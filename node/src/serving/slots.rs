@@ -32,21 +32,21 @@ pub(crate) struct Slots {
     listener: &'static str,
     most: usize,
     most_of_one: usize,
-    guests: Mutex<Guests>,
+    connections: Mutex<Connections>,
     /// Signals that a connection has closed.
     gone: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Guests {
+struct Connections {
     next: u64,
     /// By number, in the order of arrival.
-    here: BTreeMap<u64, Guest>,
-    crowd: Crowd,
+    open: BTreeMap<u64, Connection>,
+    unlogged: Unlogged,
 }
 
 #[derive(Debug)]
-struct Guest {
+struct Connection {
     client: Client,
     trusted: bool,
     /// How many requests are in progress. A WebSocket counts as one that never ends.
@@ -60,8 +60,8 @@ struct Guest {
 
 /// Refused connections that are not logged yet.
 #[derive(Debug, Clone, Copy, Default)]
-struct Crowd {
-    told_at: Option<Instant>,
+struct Unlogged {
+    logged_at: Option<Instant>,
     closed: u64,
     refused: u64,
 }
@@ -81,7 +81,7 @@ pub(crate) struct UnderWay<'a>(&'a Slot);
 impl Slots {
     /// Limits the connections: in all, and for each address except loopback.
     pub(crate) fn new(listener: &'static str, most: usize, most_of_one: usize) -> Arc<Self> {
-        Arc::new(Self { listener, most, most_of_one, guests: Mutex::default(), gone: Notify::new() })
+        Arc::new(Self { listener, most, most_of_one, connections: Mutex::default(), gone: Notify::new() })
     }
 
     /// A slot for a connection from this address, if there is one or an idle connection can be closed.
@@ -98,16 +98,16 @@ impl Slots {
 
     fn take(self: &Arc<Self>, address: IpAddr) -> Option<Slot> {
         let client = Client::from(address);
-        let mut guests = self.guests();
-        let has_room = self.make_room(&mut guests, &client);
+        let mut connections = self.connections();
+        let has_room = self.make_room(&mut connections, &client);
         if has_room.is_none() {
-            guests.crowd.refused += 1;
+            connections.unlogged.refused += 1;
         }
-        self.tell(&mut guests);
+        self.log_overload(&mut connections);
         has_room?;
-        let (number, leave) = (guests.next, Arc::new(Notify::new()));
-        guests.next += 1;
-        let guest = Guest {
+        let (number, leave) = (connections.next, Arc::new(Notify::new()));
+        connections.next += 1;
+        let connection = Connection {
             client,
             trusted: false,
             requests: 0,
@@ -116,40 +116,40 @@ impl Slots {
             leaving: false,
             leave: Arc::clone(&leave),
         };
-        guests.here.insert(number, guest);
+        connections.open.insert(number, connection);
         Some(Slot { slots: Arc::clone(self), number, leave })
     }
 
-    fn make_room(&self, guests: &mut Guests, client: &Client) -> Option<()> {
-        if guests.here.len() >= self.most + LEAVING {
+    fn make_room(&self, connections: &mut Connections, client: &Client) -> Option<()> {
+        if connections.open.len() >= self.most + LEAVING {
             return None;
         }
-        self.make_room_for_one(guests, client)?;
-        if guests.staying().count() >= self.most {
-            guests.send_away(|_| true)?;
+        self.make_room_for_one(connections, client)?;
+        if connections.staying().count() >= self.most {
+            connections.evict(|_| true)?;
         }
         Some(())
     }
 
     /// Makes room for one more connection within a client's share.
-    fn make_room_for_one(&self, guests: &mut Guests, client: &Client) -> Option<()> {
-        let of_one = guests.staying().filter(|guest| guest.client == *client).count();
+    fn make_room_for_one(&self, connections: &mut Connections, client: &Client) -> Option<()> {
+        let of_one = connections.staying().filter(|connection| connection.client == *client).count();
         if of_one >= self.most_of_one && !client.is_local() {
-            guests.send_away(|guest| guest.client == *client)?;
+            connections.evict(|connection| connection.client == *client)?;
         }
         Some(())
     }
 
     /// Logs one line about many connections, not one for each.
-    fn tell(&self, guests: &mut Guests) {
-        let Crowd { told_at, closed, refused } = guests.crowd;
-        if closed + refused == 0 || told_at.is_some_and(|at| at.elapsed() < LOG_PAUSE) {
+    fn log_overload(&self, connections: &mut Connections) {
+        let Unlogged { logged_at, closed, refused } = connections.unlogged;
+        if closed + refused == 0 || logged_at.is_some_and(|at| at.elapsed() < LOG_PAUSE) {
             return;
         }
-        guests.crowd = Crowd { told_at: Some(Instant::now()), ..Crowd::default() };
-        let (address, most) = guests.most_of_one();
+        connections.unlogged = Unlogged { logged_at: Some(Instant::now()), ..Unlogged::default() };
+        let (address, most) = connections.most_of_one();
         tracing::warn!(
-            listener = self.listener, connections = guests.here.len(), %address, of_this_address = most, closed, refused,
+            listener = self.listener, connections = connections.open.len(), %address, of_this_address = most, closed, refused,
             "too many connections: idle ones are closed for new ones, and without an idle one new ones are \
              refused"
         );
@@ -157,34 +157,34 @@ impl Slots {
 
     /// How many connections there are.
     pub(crate) fn taken(&self) -> usize {
-        self.guests().here.len()
+        self.connections().open.len()
     }
 
     /// How many connections have no request in progress.
     #[cfg(test)]
     pub(crate) fn idle(&self) -> usize {
-        self.guests().here.values().filter(|guest| !guest.is_busy()).count()
+        self.connections().open.values().filter(|connection| !connection.is_busy()).count()
     }
 
-    fn guests(&self) -> MutexGuard<'_, Guests> {
-        self.guests.lock().unwrap_or_else(PoisonError::into_inner)
+    fn connections(&self) -> MutexGuard<'_, Connections> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Guest {
+impl Connection {
     fn is_busy(&self) -> bool {
         self.requests > 0 || self.unsent.load(Ordering::Relaxed) > 0
     }
 }
 
-impl Guests {
-    fn staying(&self) -> impl Iterator<Item = &Guest> {
-        self.here.values().filter(|guest| !guest.leaving)
+impl Connections {
+    fn staying(&self) -> impl Iterator<Item = &Connection> {
+        self.open.values().filter(|connection| !connection.leaving)
     }
 
     fn by_client(&self) -> HashMap<Client, usize> {
         let mut held = HashMap::new();
-        self.staying().for_each(|guest| *held.entry(guest.client.clone()).or_insert(0) += 1);
+        self.staying().for_each(|connection| *held.entry(connection.client.clone()).or_insert(0) += 1);
         held
     }
 
@@ -194,15 +194,19 @@ impl Guests {
     }
 
     /// Closes one of these connections, if one is idle.
-    fn send_away(&mut self, among: impl Fn(&Guest) -> bool) -> Option<()> {
+    fn evict(&mut self, among: impl Fn(&Connection) -> bool) -> Option<()> {
         let held = self.by_client();
-        let idle = self.here.values_mut().filter(|guest| !guest.is_busy() && !guest.leaving && among(guest));
+        let idle = self
+            .open
+            .values_mut()
+            .filter(|connection| !connection.is_busy() && !connection.leaving && among(connection));
         // Of equal ones, the first is the one that came first.
-        let guest =
-            idle.min_by_key(|guest| (guest.trusted, Reverse(held[&guest.client]), guest.idle_since))?;
-        guest.leaving = true;
-        guest.leave.notify_one();
-        self.crowd.closed += 1;
+        let connection = idle.min_by_key(|connection| {
+            (connection.trusted, Reverse(held[&connection.client]), connection.idle_since)
+        })?;
+        connection.leaving = true;
+        connection.leave.notify_one();
+        self.unlogged.closed += 1;
         Some(())
     }
 }
@@ -210,30 +214,30 @@ impl Guests {
 impl Slot {
     /// The connection has sent the password.
     pub(crate) fn trust(&self) {
-        self.change(|guest| guest.trusted = true);
+        self.change(|connection| connection.trusted = true);
     }
 
     /// Counts the connection for the client of its request. False if that has its share already, and all of it is busy.
     pub(crate) fn claim(&self, client: &Client) -> bool {
-        let mut guests = self.slots.guests();
-        if guests.here.get(&self.number).is_some_and(|guest| guest.client == *client) {
+        let mut connections = self.slots.connections();
+        if connections.open.get(&self.number).is_some_and(|connection| connection.client == *client) {
             return true;
         }
-        let has_room = self.slots.make_room_for_one(&mut guests, client).is_some();
-        if let Some(guest) = guests.here.get_mut(&self.number).filter(|_| has_room) {
-            (guest.client, guest.trusted) = (client.clone(), true);
+        let has_room = self.slots.make_room_for_one(&mut connections, client).is_some();
+        if let Some(connection) = connections.open.get_mut(&self.number).filter(|_| has_room) {
+            (connection.client, connection.trusted) = (client.clone(), true);
         }
         has_room
     }
 
     /// Whether it has sent the password.
     pub(crate) fn is_trusted(&self) -> bool {
-        self.slots.guests().here.get(&self.number).is_some_and(|guest| guest.trusted)
+        self.slots.connections().open.get(&self.number).is_some_and(|connection| connection.trusted)
     }
 
     /// A request also counts as in progress while this many bytes of its answer are not sent.
     pub(crate) fn count_unsent(&self, unsent: Arc<AtomicUsize>) {
-        self.change(|guest| guest.unsent = unsent);
+        self.change(|connection| connection.unsent = unsent);
     }
 
     /// A request begins.
@@ -244,30 +248,30 @@ impl Slot {
 
     /// The connection is a WebSocket, until [`Self::release`].
     pub(crate) fn keep(&self) {
-        self.change(|guest| guest.requests += 1);
+        self.change(|connection| connection.requests += 1);
     }
 
     /// The WebSocket has closed, or was not opened.
     pub(crate) fn release(&self) {
-        self.change(|guest| {
-            guest.requests -= 1;
-            guest.idle_since = Instant::now();
+        self.change(|connection| {
+            connection.requests -= 1;
+            connection.idle_since = Instant::now();
         });
     }
 
     /// Whether a request is in progress.
     pub(crate) fn is_busy(&self) -> bool {
-        self.slots.guests().here.get(&self.number).is_some_and(Guest::is_busy)
+        self.slots.connections().open.get(&self.number).is_some_and(Connection::is_busy)
     }
 
     /// Returns when the slot is needed for another connection.
-    pub(crate) async fn sent_away(&self) {
+    pub(crate) async fn evicted(&self) {
         self.leave.notified().await;
     }
 
-    fn change(&self, change: impl FnOnce(&mut Guest)) {
-        if let Some(guest) = self.slots.guests().here.get_mut(&self.number) {
-            change(guest);
+    fn change(&self, change: impl FnOnce(&mut Connection)) {
+        if let Some(connection) = self.slots.connections().open.get_mut(&self.number) {
+            change(connection);
         }
     }
 }
@@ -280,7 +284,7 @@ impl Drop for UnderWay<'_> {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        self.slots.guests().here.remove(&self.number);
+        self.slots.connections().open.remove(&self.number);
         self.slots.gone.notify_one();
     }
 }
@@ -300,7 +304,7 @@ mod tests {
 
     /// Whether this connection was told to close.
     fn leaves(slot: &Slot) -> bool {
-        slot.slots.guests().here[&slot.number].leaving
+        slot.slots.connections().open[&slot.number].leaving
     }
 
     #[test]
@@ -326,7 +330,7 @@ mod tests {
         drop(socket.request());
         socket.keep();
         let fourth = slots.take(home()).unwrap();
-        idle.sent_away().await;
+        idle.evicted().await;
         drop(idle);
         let _answering = fourth.request();
         assert!(slots.take(home()).is_none());
@@ -342,7 +346,7 @@ mod tests {
         miner.trust();
         let (first, second) = (slots.take(home()).unwrap(), slots.take(home()).unwrap());
         let _third = slots.take(home()).unwrap();
-        first.sent_away().await;
+        first.evicted().await;
         assert!(miner.is_trusted() && !first.is_trusted() && !leaves(&miner) && !leaves(&second));
         drop(first);
         assert_eq!(slots.taken(), 3, "a slot is freed only once");
@@ -368,11 +372,11 @@ mod tests {
         assert_eq!(held.len(), 2 + LEAVING);
         // However many arrive at once: each idle one closes, and the next gets its slot.
         for slot in held {
-            tokio::spawn(async move { slot.sent_away().await });
+            tokio::spawn(async move { slot.evicted().await });
         }
         for _ in 0..1000 {
             let slot = slots.enter(home()).await.unwrap();
-            tokio::spawn(async move { slot.sent_away().await });
+            tokio::spawn(async move { slot.evicted().await });
         }
     }
 

@@ -15,7 +15,7 @@ use crate::support::{self, RunningNode, folder_with, miner};
 
 /// Without call data it reverts with one byte. Otherwise it stores the first word in slot 0, emits it with the topic 7,
 /// and returns it.
-pub(crate) const KEEPER: [u8; 26] = [
+pub(crate) const STORAGE_CODE: [u8; 26] = [
     0x36, 0x60, 8, 0x57, 0x60, 1, 0x5f, 0xfd, 0x5b, 0x5f, 0x35, 0x80, 0x5f, 0x55, 0x5f, 0x52, 0x60, 7, 0x60,
     0x20, 0x5f, 0xa1, 0x60, 0x20, 0x5f, 0xf3,
 ];
@@ -191,9 +191,9 @@ async fn try_calls_out(tool: &Tool) {
 
 async fn use_a_contract(tool: &Tool) {
     let word = |last: u8| B256::with_last_byte(last).to_string();
-    let created = tool.send(None, 0, deploying(&KEEPER)).await;
+    let created = tool.send(None, 0, deploying(&STORAGE_CODE)).await;
     let contract: Address = serde_json::from_value(created["contractAddress"].clone()).unwrap();
-    let code = alloy_primitives::hex::encode_prefixed(KEEPER);
+    let code = alloy_primitives::hex::encode_prefixed(STORAGE_CODE);
     assert_eq!(tool.ask("eth_getCode", json!([contract, "latest"])).await, code);
     let creation = json!({ "hash": created["transactionHash"], "creator": key().address() });
     assert_eq!(tool.ask("ots_getContractCreator", json!([contract])).await, creation);

@@ -13,13 +13,13 @@ use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRe
 use synod_types::genesis::Contract;
 use synod_types::{Address, B256, Bytes, ForkName, Gas, Genesis, U256};
 
-use crate::ethereum::{KEEPER, Tool, number};
+use crate::ethereum::{STORAGE_CODE, Tool, number};
 use crate::support::{RunningNode, folder_with, follower};
 
 /// The first two unlocked accounts.
 const ME: Address = address!("f39Fd6e51aad88F6F4ce6aB8827279cffFb92266");
 const YOU: Address = address!("70997970C51812dc3A010C7d01b50e0d17dc79C8");
-/// It has the code [`KEEPER`], and 1 in its slot 0.
+/// It has the code [`STORAGE_CODE`], and 1 in its slot 0.
 const KEPT: Address = Address::repeat_byte(0xc0);
 const NOBODY: Address = Address::repeat_byte(0x42);
 
@@ -29,7 +29,7 @@ fn genesis() -> Genesis {
     genesis.pow.bits = 0x1f0f_ffff;
     genesis.alloc.extend([ME, YOU, account(1), stranger().address()].map(|owner| (owner, U256::from(SYN))));
     let storage = [(B256::ZERO, word(1))].into();
-    genesis.contracts.insert(KEPT, Contract { nonce: 1, code: KEEPER.into(), storage });
+    genesis.contracts.insert(KEPT, Contract { nonce: 1, code: STORAGE_CODE.into(), storage });
     genesis
 }
 
@@ -97,7 +97,7 @@ async fn pending_is_the_same_block_in_every_method() {
         let authorization = Authorization::signed(77, KEPT, 0, &stranger());
         let sent = [
             send(json!({ "from": ME, "to": NOBODY, "value": "0x5" })).await,
-            send(json!({ "from": YOU, "data": deploying(&KEEPER) })).await,
+            send(json!({ "from": YOU, "data": deploying(&STORAGE_CODE) })).await,
             send(json!({ "from": ME, "to": owner, "data": word(9), "authorizationList": [authorization] })).await,
             send(json!({ "from": YOU, "to": created, "data": word(7), "gasPrice": format!("{:#x}", 5 * GWEI) })).await,
         ];
@@ -106,7 +106,7 @@ async fn pending_is_the_same_block_in_every_method() {
         for (method, mut parameters, latest, pending) in [
             ("eth_getBalance", json!([NOBODY]), json!("0x0"), json!("0x5")),
             ("eth_call", json!([balance]), json!(word(0)), json!(word(5))),
-            ("eth_getCode", json!([created]), json!("0x"), json!(Bytes::from(KEEPER))),
+            ("eth_getCode", json!([created]), json!("0x"), json!(Bytes::from(STORAGE_CODE))),
             ("eth_getStorageAt", json!([owner, "0x0"]), json!(word(0)), json!(word(9))),
             ("eth_getTransactionCount", json!([ME]), json!("0x0"), json!("0x2")),
             ("eth_getTransactionCount", json!([owner]), json!("0x0"), json!("0x1")),
@@ -235,7 +235,7 @@ async fn a_block_is_traced_whole_and_shows_transactions_of_every_kind() {
             assert_eq!(all[number(index) as usize], json!({ "txHash": hash, "result": one }));
         }
         let [kept, sender] = [KEPT, stranger().address()].map(|address| format!("{address:#x}"));
-        let was = json!({ "balance": "0x0", "nonce": 1, "code": Bytes::from(KEEPER), "storage": { word(0).to_string(): word(1) } });
+        let was = json!({ "balance": "0x0", "nonce": 1, "code": Bytes::from(STORAGE_CODE), "storage": { word(0).to_string(): word(1) } });
         let before = tool.ask("debug_traceTransaction", json!([hash, prestate(json!({}))])).await;
         assert_eq!((&before[&kept], &before[&sender]), (&was, &json!({ "balance": format!("{SYN:#x}") })));
         let diff = tool.ask("debug_traceTransaction", json!([hash, prestate(json!({ "diffMode": true }))])).await;

@@ -31,9 +31,9 @@ impl Validity for AnyBytes {
 }
 
 /// A journal in which every frame is durable at once.
-pub(crate) struct Paper(FrameNumber);
+pub(crate) struct InstantJournal(FrameNumber);
 
-impl Journal for Paper {
+impl Journal for InstantJournal {
     fn durable_through(&self) -> FrameNumber {
         self.0
     }
@@ -63,7 +63,7 @@ pub(crate) struct Stage<P: CommitteeProtocol> {
     pub(crate) signers: Vec<Signer>,
     pub(crate) config: P::Config,
     pub(crate) replica: Replica<P>,
-    journal: Paper,
+    journal: InstantJournal,
     pub(crate) records: Vec<P::Record>,
     pub(crate) now: Time,
     /// The sent messages, each to one member or to all.
@@ -85,7 +85,7 @@ impl<P: CommitteeProtocol> Stage<P> {
             limits,
             horizon: Arc::default(),
         });
-        let journal = Paper(FrameNumber(0));
+        let journal = InstantJournal(FrameNumber(0));
         let replica = Self::replica(&config, Vec::new(), History::default(), &journal, Time(0));
         let mut stage = Self {
             committee,
@@ -109,7 +109,7 @@ impl<P: CommitteeProtocol> Stage<P> {
         config: &P::Config,
         records: Vec<P::Record>,
         history: History,
-        journal: &Paper,
+        journal: &InstantJournal,
         now: Time,
     ) -> Replica<P> {
         Replica::recover(config.clone(), records, history, &Durable::proven_by(journal), 1, now, WALL)

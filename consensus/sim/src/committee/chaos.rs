@@ -192,10 +192,10 @@ impl<C: Chain> World<C> {
     }
 
     /// Draws new lies for the liars, and new connections for the two copies of a twin.
-    pub(super) fn change_minds(&mut self) {
+    pub(super) fn change_strategies(&mut self) {
         let now = self.scheduler.now();
         let wait = self.random.between(100, 2_500);
-        self.scheduler.schedule(now.plus_ms(wait), Event::Minds);
+        self.scheduler.schedule(now.plus_ms(wait), Event::Strategies);
         if let Some((_, sides)) = self.twins.as_mut().filter(|_| self.script.is_none()) {
             let cut = self.random.next_u64();
             let both = if self.random.chance(300_000) { self.random.next_u64() } else { 0 };

@@ -19,7 +19,6 @@ mod epochs;
 mod fast_paxos;
 pub mod figures;
 mod ledger;
-mod mind;
 mod model;
 pub mod models;
 mod observer;
@@ -31,6 +30,7 @@ pub mod regions;
 mod round_trips;
 #[cfg(feature = "mutants")]
 pub mod strain;
+mod strategy;
 mod switching;
 mod sync;
 pub mod twins;
@@ -151,7 +151,7 @@ enum Event<T, P: Protocol> {
     Arrive { process: u8, transaction: T },
     Chaos,
     Mend(Vec<(usize, usize)>),
-    Minds,
+    Strategies,
     Held { from: u8, to: u8, message: Rc<P::Message> },
     Audit,
     Round(usize),
@@ -398,7 +398,7 @@ impl<C: Chain> World<C> {
         let now = self.scheduler.now();
         self.scheduler.schedule(now.plus_ms(AUDIT_MS), Event::Audit);
         self.scheduler.schedule(now.plus_ms(500), Event::Chaos);
-        self.scheduler.schedule(now, Event::Minds);
+        self.scheduler.schedule(now, Event::Strategies);
         self.scheduler.schedule(now, Event::RoundTripProbe);
         self.scheduler.schedule(now.plus_ms(5), Event::Submit);
     }
@@ -467,7 +467,7 @@ impl<C: Chain> World<C> {
             Event::Arrive { process, transaction } => self.arrive(process.into(), &transaction),
             Event::Chaos => self.chaos(),
             Event::Mend(directions) => self.mend(&directions),
-            Event::Minds => self.change_minds(),
+            Event::Strategies => self.change_strategies(),
             Event::Held { from, to, message } => {
                 self.post(from.into(), to.into(), Packet::Protocol(MessageOf::<C>::clone(&message)));
             }
@@ -480,7 +480,7 @@ impl<C: Chain> World<C> {
 
     /// Handles an event of a run that has clients and faults of its own.
     fn handle_undisturbed(&mut self, event: Event<C::Transaction, C::Ordering>) {
-        if !matches!(event, Event::Submit | Event::Chaos | Event::Minds | Event::Audit) {
+        if !matches!(event, Event::Submit | Event::Chaos | Event::Strategies | Event::Audit) {
             self.handle(event);
         }
     }

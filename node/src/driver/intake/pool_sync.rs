@@ -188,7 +188,7 @@ impl Drop for Claim {
 
 /// How far this node has read one connected peer's pool.
 #[derive(Debug)]
-struct Talk {
+struct PeerSync {
     /// How long the peer had been connected at the last look. A shorter time now means a new connection.
     connected_for: Duration,
     /// It does not answer questions about its pool.
@@ -236,7 +236,7 @@ impl Turn {
     }
 }
 
-impl Talk {
+impl PeerSync {
     fn new(connected_for: Duration, now: Instant) -> Self {
         Self {
             connected_for,
@@ -291,7 +291,7 @@ impl PoolSync {
     }
 
     async fn run(self) {
-        let mut talks = BTreeMap::<PeerName, Talk>::new();
+        let mut syncs = BTreeMap::<PeerName, PeerSync>::new();
         let mut turns = JoinSet::<(PeerName, Result<Turn, RequestError>)>::new();
         let under_way = UnderWay::default();
         let mut ticks = tokio::time::interval(TICK);
@@ -301,42 +301,42 @@ impl PoolSync {
                 _ = ticks.tick() => {}
                 () = self.intake.pool.resends_due() => self.resend(),
                 Some(Ok((peer, turn))) = turns.join_next() => {
-                    if let Some(talk) = talks.get_mut(&peer) {
-                        note(talk, turn);
+                    if let Some(sync) = syncs.get_mut(&peer) {
+                        note(sync, turn);
                     }
                 }
                 _ = self.stop.stopped() => return,
             }
             let peers = self.network.peers();
-            follow(&mut talks, &peers);
-            self.go_on(&mut talks, &peers, &under_way, &mut turns);
+            follow(&mut syncs, &peers);
+            self.go_on(&mut syncs, &peers, &under_way, &mut turns);
         }
     }
 
     /// Asks the peers that are due, the longest-waiting first.
     fn go_on(
         &self,
-        talks: &mut BTreeMap<PeerName, Talk>,
+        syncs: &mut BTreeMap<PeerName, PeerSync>,
         peers: &[PeerInfo],
         under_way: &UnderWay,
         turns: &mut JoinSet<(PeerName, Result<Turn, RequestError>)>,
     ) {
         let now = Instant::now();
-        let mut due: Vec<_> = talks.iter_mut().filter(|(_, talk)| talk.is_due(now)).collect();
-        due.sort_by_key(|(_, talk)| talk.next);
+        let mut due: Vec<_> = syncs.iter_mut().filter(|(_, sync)| sync.is_due(now)).collect();
+        due.sort_by_key(|(_, sync)| sync.next);
         let has_room = self.intake.pool.has_room(PIECE_BYTES);
-        for (peer, talk) in due {
-            if talk.is_of_first_release {
+        for (peer, sync) in due {
+            if sync.is_of_first_release {
                 let is_idle = peers.iter().any(|info| info.name == *peer && info.queued == 0);
                 if is_idle {
-                    talk.note(&self.send_piece(*peer, talk.place), now);
-                    talk.next = talk.next.min(now + TICK);
+                    sync.note(&self.send_piece(*peer, sync.place), now);
+                    sync.next = sync.next.min(now + TICK);
                 }
             } else if has_room && turns.len() < TURNS {
-                talk.is_asked = true;
+                sync.is_asked = true;
                 let (intake, network, peer, place) =
-                    (self.intake.clone(), self.network.clone(), *peer, talk.place);
-                let (under_way, is_eager) = (under_way.clone(), talk.is_fruitful);
+                    (self.intake.clone(), self.network.clone(), *peer, sync.place);
+                let (under_way, is_eager) = (under_way.clone(), sync.is_fruitful);
                 turns.spawn(async move {
                     (peer, turn(&intake, &network, &under_way, peer, place, is_eager).await)
                 });
@@ -382,27 +382,27 @@ impl PoolSync {
 }
 
 /// Forgets peers that left. For a peer that reconnected, reading starts again from the first place.
-fn follow(talks: &mut BTreeMap<PeerName, Talk>, peers: &[PeerInfo]) {
+fn follow(syncs: &mut BTreeMap<PeerName, PeerSync>, peers: &[PeerInfo]) {
     let now = Instant::now();
-    talks.retain(|name, _| peers.iter().any(|info| info.name == *name));
+    syncs.retain(|name, _| peers.iter().any(|info| info.name == *name));
     for info in peers {
-        let talk = talks.entry(info.name).or_insert_with(|| Talk::new(info.connected_for, now));
-        if info.connected_for < talk.connected_for {
-            *talk = Talk { is_asked: talk.is_asked, ..Talk::new(info.connected_for, now) };
+        let sync = syncs.entry(info.name).or_insert_with(|| PeerSync::new(info.connected_for, now));
+        if info.connected_for < sync.connected_for {
+            *sync = PeerSync { is_asked: sync.is_asked, ..PeerSync::new(info.connected_for, now) };
         }
-        talk.connected_for = info.connected_for;
+        sync.connected_for = info.connected_for;
     }
 }
 
-fn note(talk: &mut Talk, turn: Result<Turn, RequestError>) {
+fn note(sync: &mut PeerSync, turn: Result<Turn, RequestError>) {
     let now = Instant::now();
-    talk.is_asked = false;
+    sync.is_asked = false;
     match turn {
-        Ok(turn) => talk.note(&turn, now),
+        Ok(turn) => sync.note(&turn, now),
         Err(RequestError::Unsupported) => {
-            *talk = Talk { is_of_first_release: true, ..Talk::new(talk.connected_for, now) };
+            *sync = PeerSync { is_of_first_release: true, ..PeerSync::new(sync.connected_for, now) };
         }
-        Err(_) => talk.next = now + REST,
+        Err(_) => sync.next = now + REST,
     }
 }
 
@@ -602,22 +602,22 @@ mod tests {
     #[test]
     fn a_pool_is_gone_through_again_ever_more_seldom_while_that_brings_nothing() {
         let start = Instant::now();
-        let mut talk = Talk::new(Duration::ZERO, start);
+        let mut sync = PeerSync::new(Duration::ZERO, start);
         let through = |taken| Turn { place: 7, fetched: taken, taken, is_through: true };
-        talk.note(&through(3), start);
-        assert_eq!((talk.place, talk.next), (7, start + PAUSE));
-        talk.note(&through(0), start + ROUND);
-        assert_eq!((talk.place, talk.round), (0, ROUND), "this round brought something");
+        sync.note(&through(3), start);
+        assert_eq!((sync.place, sync.next), (7, start + PAUSE));
+        sync.note(&through(0), start + ROUND);
+        assert_eq!((sync.place, sync.round), (0, ROUND), "this round brought something");
         let mut now = start + ROUND;
         for _ in 0..9 {
-            now = talk.round_ends;
-            talk.note(&through(0), now);
+            now = sync.round_ends;
+            sync.note(&through(0), now);
         }
-        assert_eq!(talk.round, LONGEST_ROUND);
+        assert_eq!(sync.round, LONGEST_ROUND);
         let piece = |taken| Turn { place: 9, fetched: 2, taken, is_through: false };
-        talk.note(&piece(2), now);
-        assert!(talk.is_due(now), "the next piece is asked for at once");
-        talk.note(&piece(0), now);
-        assert!(!talk.is_due(now), "after a piece that was refused here there is a pause");
+        sync.note(&piece(2), now);
+        assert!(sync.is_due(now), "the next piece is asked for at once");
+        sync.note(&piece(0), now);
+        assert!(!sync.is_due(now), "after a piece that was refused here there is a pause");
     }
 }

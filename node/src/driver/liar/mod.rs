@@ -29,7 +29,7 @@ use synod_consensus_core::committee::{Limits, MemberIndex};
 
 use self::outlet::LyingOutlet;
 use self::selection::FalseSelection;
-use self::words::{Lies as _, Voice, falsify};
+use self::words::{Forger, Lies as _, falsify};
 use super::committee::catch_up::questions::Answer;
 use super::committee::execution::SelectionFilter;
 use super::committee::seat::vote_journal::VoteJournal;
@@ -97,25 +97,25 @@ impl Liar {
     }
 
     /// The messages that `to` gets instead of this one, in their order.
-    fn say(&mut self, voice: &Voice<'_>, to: MemberIndex, message: &Message, now_ms: u64) -> Vec<Message> {
+    fn say(&mut self, forger: &Forger<'_>, to: MemberIndex, message: &Message, now_ms: u64) -> Vec<Message> {
         let honest = || message.clone();
         match self.attack {
             Attack::Silent => Vec::new(),
-            Attack::Selective if is_deceived(voice, to) => Vec::new(),
+            Attack::Selective if is_deceived(forger, to) => Vec::new(),
             // Each half of the members hears another statement first.
-            Attack::Equivocate => match falsify!(message, own => own.contradicted(voice)) {
+            Attack::Equivocate => match falsify!(message, own => own.contradicted(forger)) {
                 None => vec![honest()],
-                Some(other) if !voice.is_provable() => {
-                    vec![if is_deceived(voice, to) { other } else { honest() }]
+                Some(other) if !forger.is_provable() => {
+                    vec![if is_deceived(forger, to) { other } else { honest() }]
                 }
-                Some(other) if is_deceived(voice, to) => vec![other, honest()],
+                Some(other) if is_deceived(forger, to) => vec![other, honest()],
                 Some(other) => vec![honest(), other],
             },
             Attack::Withhold => falsify!(message, own => own.without_payload()).into_iter().collect(),
             Attack::Forge => falsify!(message, own => Some(own.forged())).into_iter().collect(),
             Attack::Replay => [Some(honest()), self.repeated(message)].into_iter().flatten().collect(),
             Attack::ViewChanges => {
-                [Some(honest()), self.demand(voice, to, message, now_ms)].into_iter().flatten().collect()
+                [Some(honest()), self.demand(forger, to, message, now_ms)].into_iter().flatten().collect()
             }
             Attack::Selective
             | Attack::Slow
@@ -145,7 +145,7 @@ impl Liar {
     /// Asks a member for a later view than before.
     fn demand(
         &mut self,
-        voice: &Voice<'_>,
+        forger: &Forger<'_>,
         to: MemberIndex,
         message: &Message,
         now_ms: u64,
@@ -155,12 +155,12 @@ impl Liar {
             return None;
         }
         self.demanded.insert(to, view);
-        falsify!(message, own => own.demand(voice, view))
+        falsify!(message, own => own.demand(forger, view))
     }
 }
 
 /// Whether a member belongs to the deceived half: every second one of the others.
-fn is_deceived(voice: &Voice<'_>, to: MemberIndex) -> bool {
-    let rank = if to > voice.signer.index() { to.0 - 1 } else { to.0 };
+fn is_deceived(forger: &Forger<'_>, to: MemberIndex) -> bool {
+    let rank = if to > forger.signer.index() { to.0 - 1 } else { to.0 };
     rank % 2 == 1
 }

@@ -8,7 +8,7 @@ use synod_consensus_core::{Effect, Peer};
 use tokio::sync::mpsc;
 
 use super::Liar;
-use super::words::Voice;
+use super::words::Forger;
 use crate::driver::committee::wire::Writer;
 use crate::driver::committee::wire::outlet::CommitteeOutlet;
 use crate::driver::ordering::Outlet;
@@ -44,11 +44,11 @@ impl LyingOutlet {
     fn say(&mut self, to: Option<Peer>, message: &Message) {
         let current = self.honest.writer.now.current();
         let Some(signer) = current.config.signer() else { return };
-        let voice = Voice { committee: current.committee(), signer };
+        let forger = Forger { committee: current.committee(), signer };
         let now_ms = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        let others = voice.committee.indexes().filter(|member| *member != signer.index());
+        let others = forger.committee.indexes().filter(|member| *member != signer.index());
         for member in others.filter(|member| to.is_none_or(|to| to == member.peer())) {
-            for said in self.liar.say(&voice, member, message, now_ms) {
+            for said in self.liar.say(&forger, member, message, now_ms) {
                 self.send(member.peer(), said);
             }
         }

@@ -184,10 +184,10 @@ impl Stage {
     }
 
     /// Asks a member what it does as a liar; `None` if it is honest.
-    fn with_liar<T>(&mut self, member: usize, ask: impl FnOnce(&mut Liar, &Voice<'_>) -> T) -> Option<T> {
+    fn with_liar<T>(&mut self, member: usize, ask: impl FnOnce(&mut Liar, &Forger<'_>) -> T) -> Option<T> {
         let Member { config, liar, .. } = &mut self.members[member];
-        let voice = Voice { committee: config.committee(), signer: config.signer().unwrap() };
-        liar.as_mut().map(|liar| ask(liar, &voice))
+        let forger = Forger { committee: config.committee(), signer: config.signer().unwrap() };
+        liar.as_mut().map(|liar| ask(liar, &forger))
     }
 
     /// Carries out an effect, and returns the answers to it.
@@ -234,7 +234,7 @@ impl Stage {
 
     fn send(&mut self, from: usize, to: usize, message: &Message) {
         let (receiver, now_ms) = (MemberIndex(to as u8), self.now.0 / 1_000);
-        let said = self.with_liar(from, |liar, voice| liar.say(voice, receiver, message, now_ms));
+        let said = self.with_liar(from, |liar, forger| liar.say(forger, receiver, message, now_ms));
         for message in said.unwrap_or_else(|| vec![message.clone()]) {
             self.post(from, to, message);
         }
@@ -355,14 +355,14 @@ fn under_paxos_one_false_proposal_is_valid() {
     let committee = Committee::new(B256::repeat_byte(1), record).unwrap();
     let key = |seed: u8| SecretKey::from_seed(&[seed; 32]);
     let signer = Signer::new(&committee, key(1)).unwrap();
-    let voice = Voice { committee: &committee, signer: &signer };
+    let forger = Forger { committee: &committee, signer: &signer };
     let body = Payload::new(vec![1; 30].into()).unwrap();
     let ballot = synod_consensus_core::paxos::Ballot { round: 1, member: MemberIndex(0) };
     let vote =
         synod_consensus_core::paxos::messages::Vote { ballot, slot: Slot(1), digest: Some(body.digest()) };
     let message = Message::Paxos(synod_consensus_core::paxos::Message::Accept { vote, body: Some(body) });
     let mut liar = Liar::new(Attack::Equivocate);
-    let mut said = |to| liar.say(&voice, MemberIndex(to), &message, 0);
+    let mut said = |to| liar.say(&forger, MemberIndex(to), &message, 0);
     let [one, other] = [said(1), said(2)];
     assert_eq!((one.len(), other.len()), (1, 1));
     assert_ne!(one, other);

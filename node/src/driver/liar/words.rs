@@ -27,12 +27,12 @@ macro_rules! falsify {
 pub(super) use falsify;
 
 /// The liar's key, and the committee that checks its signatures.
-pub(super) struct Voice<'a> {
+pub(super) struct Forger<'a> {
     pub(super) committee: &'a Committee,
     pub(super) signer: &'a Signer,
 }
 
-impl Voice<'_> {
+impl Forger<'_> {
     /// Whether the members sign their votes, so that two contradicting ones are proof.
     pub(super) fn is_provable(&self) -> bool {
         self.committee.record().model == FaultModel::Byzantine
@@ -70,8 +70,8 @@ impl Voice<'_> {
 /// How the messages of one ordering are falsified. The defaults need only what all orderings share.
 pub(super) trait Lies: CommitteeMessage + Clone {
     /// A contradiction to the message; `None` if it states nothing.
-    fn contradicted(&self, voice: &Voice<'_>) -> Option<Self> {
-        self.as_attestation().map(|known| Self::attestation(voice.attest_another(known)))
+    fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
+        self.as_attestation().map(|known| Self::attestation(forger.attest_another(known)))
     }
 
     /// The message without its payload; `None` if nothing else is in it.
@@ -94,21 +94,21 @@ pub(super) trait Lies: CommitteeMessage + Clone {
     }
 
     /// A demand for another leader, where any member can make one.
-    fn demand(&self, _voice: &Voice<'_>, _view: u64) -> Option<Self> {
+    fn demand(&self, _forger: &Forger<'_>, _view: u64) -> Option<Self> {
         None
     }
 }
 
 impl Lies for pbft::Message {
-    fn contradicted(&self, voice: &Voice<'_>) -> Option<Self> {
+    fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
         Some(match self {
             Self::PrePrepare { vote, body } => {
-                let (vote, body) = voice.propose_otherwise(vote, body.as_ref());
+                let (vote, body) = forger.propose_otherwise(vote, body.as_ref());
                 Self::PrePrepare { vote, body }
             }
-            Self::Prepare(vote) => Self::Prepare(voice.vote_otherwise(vote)),
-            Self::Commit(vote) => Self::Commit(voice.vote_otherwise(vote)),
-            _ => Self::attestation(voice.attest_another(self.as_attestation()?)),
+            Self::Prepare(vote) => Self::Prepare(forger.vote_otherwise(vote)),
+            Self::Commit(vote) => Self::Commit(forger.vote_otherwise(vote)),
+            _ => Self::attestation(forger.attest_another(self.as_attestation()?)),
         })
     }
 
@@ -136,22 +136,22 @@ impl Lies for pbft::Message {
         message
     }
 
-    fn demand(&self, voice: &Voice<'_>, view: u64) -> Option<Self> {
+    fn demand(&self, forger: &Forger<'_>, view: u64) -> Option<Self> {
         let content = pbft::messages::CarriedOver { view: View(view), stable: None, prepared: Vec::new() };
-        Some(Self::ViewChange(ViewChange::new(voice.committee, voice.signer, content)))
+        Some(Self::ViewChange(ViewChange::new(forger.committee, forger.signer, content)))
     }
 }
 
 impl Lies for bpcon::Message {
-    fn contradicted(&self, voice: &Voice<'_>) -> Option<Self> {
+    fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
         Some(match self {
             Self::PrePrepare { vote, body } => {
-                let (vote, body) = voice.propose_otherwise(vote, body.as_ref());
+                let (vote, body) = forger.propose_otherwise(vote, body.as_ref());
                 Self::PrePrepare { vote, body }
             }
-            Self::Echo(vote) => Self::Echo(voice.vote_otherwise(vote)),
-            Self::Accepted(vote) => Self::Accepted(voice.vote_otherwise(vote)),
-            _ => Self::attestation(voice.attest_another(self.as_attestation()?)),
+            Self::Echo(vote) => Self::Echo(forger.vote_otherwise(vote)),
+            Self::Accepted(vote) => Self::Accepted(forger.vote_otherwise(vote)),
+            _ => Self::attestation(forger.attest_another(self.as_attestation()?)),
         })
     }
 
@@ -180,23 +180,23 @@ impl Lies for bpcon::Message {
         message
     }
 
-    fn demand(&self, voice: &Voice<'_>, view: u64) -> Option<Self> {
+    fn demand(&self, forger: &Forger<'_>, view: u64) -> Option<Self> {
         let (accepted, echoed) = (Vec::new(), Vec::new());
         let content = bpcon::messages::CarriedOver { view: View(view), stable: None, accepted, echoed };
-        Some(Self::Promise(ViewChange::new(voice.committee, voice.signer, content)))
+        Some(Self::Promise(ViewChange::new(forger.committee, forger.signer, content)))
     }
 }
 
 /// Under Multi-Paxos nothing but attestations is signed, so one false proposal is enough to break the chain.
 impl Lies for paxos::Message {
-    fn contradicted(&self, voice: &Voice<'_>) -> Option<Self> {
+    fn contradicted(&self, forger: &Forger<'_>) -> Option<Self> {
         match self {
             Self::Accept { vote, body: Some(body) } => {
                 let other = another_payload(body)?;
                 let vote = paxos::messages::Vote { digest: Some(other.digest()), ..*vote };
                 Some(Self::Accept { vote, body: Some(other) })
             }
-            _ => Some(Self::attestation(voice.attest_another(self.as_attestation()?))),
+            _ => Some(Self::attestation(forger.attest_another(self.as_attestation()?))),
         }
     }
 }

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use alloy_primitives::{B256, Bytes};
 use synod_types::{Signature, Slot};
 
-use super::super::mind::{Mind, spoil_signatures};
 use super::super::ordering::Lies;
+use super::super::strategy::{Strategy, spoil_signatures};
 use crate::swarm::{Fault, Swarm};
 use synod_consensus_core::bpcon::Bpcon;
 use synod_consensus_core::bpcon::messages::{
@@ -25,7 +25,7 @@ const KEPT: usize = 200;
 pub struct Liar {
     signer: Signer,
     committee: Committee,
-    mind: Mind,
+    strategy: Strategy,
     /// Makes a valid payload that differs from the given one.
     another: fn(&Payload) -> Payload,
     /// For each payload's digest, the digest of the alternative payload that the deceived members receive.
@@ -231,7 +231,7 @@ impl Lies<Bpcon> for Liar {
         Self {
             signer,
             committee,
-            mind: Mind::new(swarm),
+            strategy: Strategy::new(swarm),
             another,
             doubles: BTreeMap::new(),
             gathered: BTreeMap::new(),
@@ -249,20 +249,20 @@ impl Lies<Bpcon> for Liar {
     }
 
     fn change_mind(&mut self, random: &mut Random) {
-        self.mind.change(self.committee.len(), random);
+        self.strategy.change(self.committee.len(), random);
         self.echoed.clear();
     }
 
     fn conspire(&mut self, now: Option<Fault>, victims: u64) {
-        self.mind.conspire(now, victims);
+        self.strategy.conspire(now, victims);
     }
 
     fn conspires(&self) -> bool {
-        self.mind.conspires
+        self.strategy.conspires
     }
 
     fn lie(&self) -> Option<Fault> {
-        self.mind.lie
+        self.strategy.lie
     }
 
     fn alter(&mut self, to: MemberIndex, message: &Message, random: &mut Random) -> Vec<Message> {
@@ -270,9 +270,9 @@ impl Lies<Bpcon> for Liar {
             self.stale.push(message.clone());
         }
         let message = message.clone();
-        let said = match self.mind.lie {
-            Some(Fault::Silence) if self.mind.is_on_side(to) => None,
-            Some(Fault::Equivocate) if self.mind.is_on_side(to) => self.double(message),
+        let said = match self.strategy.lie {
+            Some(Fault::Silence) if self.strategy.is_on_side(to) => None,
+            Some(Fault::Equivocate) if self.strategy.is_on_side(to) => self.double(message),
             // Certificates are withheld, too, even from the members whose votes it collects.
             Some(Fault::WithholdBody) => match message {
                 Message::PrePrepare { vote, .. } => Some(Message::PrePrepare { vote, body: None }),
@@ -293,7 +293,7 @@ impl Lies<Bpcon> for Liar {
 
     /// Votes for every choice that it receives, in every ballot (S-B6), and for the alternative as well.
     fn echo(&mut self, heard: &Message) -> Vec<Message> {
-        if !matches!(self.mind.lie, Some(Fault::DoubleVote | Fault::Equivocate)) {
+        if !matches!(self.strategy.lie, Some(Fault::DoubleVote | Fault::Equivocate)) {
             return Vec::new();
         }
         match heard {
@@ -320,7 +320,7 @@ impl Lies<Bpcon> for Liar {
 
     /// Floods the members with promises for distant ballots (S-B7).
     fn volunteer(&mut self, ballot: u64, random: &mut Random) -> Vec<Message> {
-        if self.mind.lie != Some(Fault::ViewSpam) {
+        if self.strategy.lie != Some(Fault::ViewSpam) {
             return Vec::new();
         }
         let ballot = match random.below(4) {
@@ -334,12 +334,12 @@ impl Lies<Bpcon> for Liar {
 
     /// A slow primary delays its proposals until shortly before the timeout (S-B10).
     fn holds_back(&self, message: &Message) -> bool {
-        matches!(self.mind.lie, Some(Fault::SlowPrimary | Fault::Stuffing))
+        matches!(self.strategy.lie, Some(Fault::SlowPrimary | Fault::Stuffing))
             && matches!(message, Message::PrePrepare { .. })
     }
 
     fn spoil_blocks(&mut self, bodies: &mut Vec<Bytes>, random: &mut Random) {
-        self.mind.spoil_blocks(bodies, random);
+        self.strategy.spoil_blocks(bodies, random);
     }
 }
 

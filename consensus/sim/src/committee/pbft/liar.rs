@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use alloy_primitives::B256;
 use synod_types::Slot;
 
-use super::super::mind::{Mind, spoil_signatures};
+use super::super::strategy::{Strategy, spoil_signatures};
 use crate::swarm::{Fault, Swarm};
 use synod_consensus_core::committee::{Attestation, Certificate, Committee, MemberIndex, Payload, Signer};
 use synod_consensus_core::pbft::messages::{
@@ -21,7 +21,7 @@ const STALE: usize = 200;
 pub struct Liar {
     signer: Signer,
     committee: Committee,
-    pub(super) mind: Mind,
+    pub(super) strategy: Strategy,
     /// Makes a valid payload that differs from the given one.
     another: fn(&Payload) -> Payload,
     /// For each payload that it proposed, the digest of the alternative that it proposed as well.
@@ -42,7 +42,7 @@ impl Liar {
         Self {
             signer,
             committee,
-            mind: Mind::new(swarm),
+            strategy: Strategy::new(swarm),
             another,
             doubles: BTreeMap::new(),
             stale: Vec::new(),
@@ -60,7 +60,7 @@ impl Liar {
 
     /// Draws a new lie, and new victims.
     pub(super) fn change_mind(&mut self, random: &mut Random) {
-        self.mind.change(self.committee.len(), random);
+        self.strategy.change(self.committee.len(), random);
         self.echoed.clear();
     }
 
@@ -74,13 +74,13 @@ impl Liar {
             self.stale.push(message.clone());
         }
         let mut message = message.clone();
-        match self.mind.lie {
+        match self.strategy.lie {
             // Liars that coordinate their lies vote only in `echo`, as answers to other members' messages.
-            _ if self.mind.conspires && matches!(message, Message::Prepare(_) | Message::Commit(_)) => {
+            _ if self.strategy.conspires && matches!(message, Message::Prepare(_) | Message::Commit(_)) => {
                 return Vec::new();
             }
-            Some(Fault::Silence) if self.mind.is_on_side(to) => return Vec::new(),
-            Some(Fault::Equivocate) if self.mind.is_on_side(to) => message = self.double(message),
+            Some(Fault::Silence) if self.strategy.is_on_side(to) => return Vec::new(),
+            Some(Fault::Equivocate) if self.strategy.is_on_side(to) => message = self.double(message),
             Some(Fault::WithholdBody) => match &mut message {
                 Message::PrePrepare { body, .. } => *body = None,
                 Message::Body(_) => return Vec::new(),
@@ -129,7 +129,7 @@ impl Liar {
 
     /// Votes for every choice that it receives, in every view (S-B6).
     pub(super) fn echo(&mut self, heard: &Message) -> Vec<Message> {
-        if !matches!(self.mind.lie, Some(Fault::DoubleVote | Fault::Equivocate)) {
+        if !matches!(self.strategy.lie, Some(Fault::DoubleVote | Fault::Equivocate)) {
             return Vec::new();
         }
         let (voter, choice) = match heard {
@@ -138,7 +138,7 @@ impl Liar {
             }
             _ => return Vec::new(),
         };
-        if !self.echoed.insert((self.mind.conspires.then_some(voter), choice)) {
+        if !self.echoed.insert((self.strategy.conspires.then_some(voter), choice)) {
             return Vec::new();
         }
         let mut votes = vec![Message::Commit(self.vote(Phase::Commit, choice))];
@@ -153,7 +153,7 @@ impl Liar {
 
     /// Floods the members with view changes to distant views (S-B7).
     pub(super) fn volunteer(&mut self, view: View, random: &mut Random) -> Vec<Message> {
-        if self.mind.lie != Some(Fault::ViewSpam) {
+        if self.strategy.lie != Some(Fault::ViewSpam) {
             return Vec::new();
         }
         let view = match random.below(4) {

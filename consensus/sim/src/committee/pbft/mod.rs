@@ -201,15 +201,15 @@ impl Lies<Pbft> for Liar {
     }
 
     fn conspire(&mut self, now: Option<Fault>, victims: u64) {
-        self.mind.conspire(now, victims);
+        self.strategy.conspire(now, victims);
     }
 
     fn conspires(&self) -> bool {
-        self.mind.conspires
+        self.strategy.conspires
     }
 
     fn lie(&self) -> Option<Fault> {
-        self.mind.lie
+        self.strategy.lie
     }
 
     fn alter(&mut self, to: MemberIndex, message: &Message, random: &mut Random) -> Vec<Message> {
@@ -226,11 +226,11 @@ impl Lies<Pbft> for Liar {
 
     /// A slow primary delays its proposals until shortly before the timeout (S-B10).
     fn holds_back(&self, message: &Message) -> bool {
-        matches!(self.mind.lie, Some(Fault::SlowPrimary | Fault::Stuffing))
+        matches!(self.strategy.lie, Some(Fault::SlowPrimary | Fault::Stuffing))
             && matches!(message, Message::PrePrepare { .. })
     }
 
     fn spoil_blocks(&mut self, bodies: &mut Vec<Bytes>, random: &mut Random) {
-        self.mind.spoil_blocks(bodies, random);
+        self.strategy.spoil_blocks(bodies, random);
     }
 }

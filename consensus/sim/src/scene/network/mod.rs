@@ -69,7 +69,7 @@ struct Member<P: Protocol> {
 }
 
 /// A message on its way.
-struct Flight<M> {
+struct InFlight<M> {
     from: usize,
     to: usize,
     message: M,
@@ -89,7 +89,7 @@ enum Lost {
 
 enum Work<P: Protocol> {
     Input(usize, Input<P>),
-    Deliver(Flight<P::Message>),
+    Deliver(InFlight<P::Message>),
 }
 
 pub(super) struct Network<H: Host> {
@@ -99,7 +99,7 @@ pub(super) struct Network<H: Host> {
     /// One for each member.
     pub(super) reasons: Vec<Reasons>,
     members: Vec<Member<H::Ordering>>,
-    flights: Vec<Flight<MessageOf<H>>>,
+    flights: Vec<InFlight<MessageOf<H>>>,
     work: VecDeque<Work<H::Ordering>>,
     cuts: BTreeSet<(usize, usize)>,
     /// Every message so far, and whether it has arrived.
@@ -262,7 +262,7 @@ impl<H: Host> Network<H> {
             let is_repeat = self.sent.contains_key(&(from, to, text.clone()));
             log.because(self.reasons[from].for_message(&text, is_repeat));
         }
-        let flight = Flight { from, to, message, text, ticket, is_delayed: false };
+        let flight = InFlight { from, to, message, text, ticket, is_delayed: false };
         if is_lost {
             flight.mark(Kind::Lose, log);
         } else if is_chore {
@@ -274,9 +274,9 @@ impl<H: Host> Network<H> {
         }
     }
 
-    fn receive(&mut self, flight: Flight<MessageOf<H>>, log: &mut Log) {
+    fn receive(&mut self, flight: InFlight<MessageOf<H>>, log: &mut Log) {
         flight.mark(Kind::Receive, log);
-        let Flight { from, to, message, text, ticket, .. } = flight;
+        let InFlight { from, to, message, text, ticket, .. } = flight;
         self.sent.entry((from, to, text.clone())).and_modify(|has_arrived| *has_arrived = true);
         let before = log.events().len();
         let Some((_, config)) = &self.members[to].running else { return };
@@ -306,7 +306,7 @@ fn leads<P: Protocol>(replica: &Replica<P>) -> bool {
     says(["is_leader", "is_primary"], "true") && !says(["view_active", "ballot_active"], "false")
 }
 
-impl<M> Flight<M> {
+impl<M> InFlight<M> {
     fn mark(&self, kind: Kind, log: &mut Log) {
         if let Some(ticket) = &self.ticket {
             log.mark(kind, ticket);

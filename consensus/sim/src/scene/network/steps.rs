@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use synod_consensus_core::{Input, Peer};
 
-use super::{Flight, Host, INPUTS, Lost, Member, MessageOf, Network, Work, leads};
+use super::{Host, INPUTS, InFlight, Lost, Member, MessageOf, Network, Work, leads};
 use crate::scene::Stage;
 use crate::scene::script::{self, Line};
 use crate::scene::story::{Kind, Log, State};
@@ -19,7 +19,7 @@ impl<H: Host> Network<H> {
         let (wanted, [from, to]) = line.parts(["from", "to"]);
         let among = |words: Option<Vec<&str>>| script::members(&words.unwrap_or(vec!["all"]), self.count());
         let (from, to) = (among(from)?, among(to)?);
-        let fits = |it: &Flight<_>| {
+        let fits = |it: &InFlight<_>| {
             let is_named = if wanted.is_empty() { !it.is_delayed } else { script::fits(&it.text, &wanted) };
             is_named && from.contains(&it.from) && to.contains(&it.to)
         };
@@ -30,7 +30,7 @@ impl<H: Host> Network<H> {
         Ok(chosen)
     }
 
-    fn take_flights(&mut self, chosen: &[usize]) -> Vec<Flight<MessageOf<H>>> {
+    fn take_flights(&mut self, chosen: &[usize]) -> Vec<InFlight<MessageOf<H>>> {
         chosen.iter().enumerate().map(|(removed, at)| self.flights.remove(at - removed)).collect()
     }
 

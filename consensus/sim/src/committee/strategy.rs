@@ -24,7 +24,7 @@ const LIES: &[Fault] = &[
 ];
 
 /// One liar's strategy.
-pub(super) struct Mind {
+pub(super) struct Strategy {
     /// The lies that the seed allows.
     lies: Vec<Fault>,
     /// The current lie. Sometimes there is none.
@@ -35,7 +35,7 @@ pub(super) struct Mind {
     pub(super) conspires: bool,
 }
 
-impl Mind {
+impl Strategy {
     pub(super) fn new(swarm: &Swarm) -> Self {
         let lies = LIES.iter().copied().filter(|lie| swarm.has(*lie)).collect();
         Self { lies, lie: None, side: 0, conspires: false }
