@@ -109,7 +109,7 @@ impl<'a, P: Protocol> Context<'a, P> {
         self.records.push(record);
     }
 
-    /// Begins the journal anew with `records`. They must hold everything that this step and all earlier ones
+    /// Compacts the journal to `records`. They must hold everything that this step and all earlier ones
     /// have to remember: once they are durable, all earlier frames are dropped (GEN-13).
     pub fn restate(&mut self, records: Vec<P::Record>) {
         *self.records = records;

@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_showed_no_password_gives_way_first() {
+    async fn connections_without_a_password_are_evicted_first() {
         let slots = Slots::new("a test", 3, 3);
         let miner = slots.take(home()).unwrap();
         miner.trust();

@@ -92,7 +92,7 @@ fn bpx_2_the_primary_gathers_echoes_acceptances_and_attestations() {
 }
 
 #[test]
-fn bpx_1_what_is_not_to_be_echoed_is_not() {
+fn bpx_1_invalid_proposals_are_not_echoed() {
     let mut stage = Stage::new(1);
     let (payload, other) = (body("one"), body("two"));
     let one = choice(0, 1, &payload);

@@ -24,7 +24,7 @@ struct Held {
     slot: Slot,
     /// This member has voted for it.
     is_voted_for: bool,
-    /// The current journal holds it. A journal that begins anew leaves out bodies that are no longer needed.
+    /// The current journal holds it. A compacted journal leaves out bodies that are no longer needed.
     is_journalled: bool,
 }
 
@@ -118,7 +118,7 @@ impl Bodies {
         self.held.insert(held.payload.digest(), held);
     }
 
-    /// The bodies with which the journal begins anew: those that this member voted for, for slots above
+    /// The bodies that a compacted journal keeps: those that this member voted for, for slots above
     /// `slot`. A later vote for another body writes that one again.
     pub(crate) fn begin_anew_above(&mut self, slot: Slot) -> impl Iterator<Item = (Slot, Payload)> {
         for held in self.held.values_mut() {

@@ -57,7 +57,7 @@ pub struct Common {
     pub(crate) group_ends: Option<BTreeSet<Slot>>,
     /// When this member last answered each member's standing.
     helped: BTreeMap<Peer, Time>,
-    /// The weight of the records that the start read, and of those written since. It is 0 when the journal begins anew.
+    /// The weight of the records that the start read, and of those written since. It is 0 when the journal is compacted.
     pub(super) journalled: usize,
     /// The reason why this member halted.
     pub(super) halted: Option<String>,
@@ -242,7 +242,7 @@ impl Common {
         cx.persist(record);
     }
 
-    /// Whether the journal must begin anew (GEN-13). The count then restarts at 0. So before the next time,
+    /// Whether the journal must be compacted (GEN-13). The count then restarts at 0. So before the next time,
     /// at least `journal_bytes` more are written, however large the memory is.
     pub(crate) fn begins_journal_anew(&mut self) -> bool {
         let is_long = self.journalled > self.config.limits.journal_bytes;

@@ -64,7 +64,7 @@ pub struct Limits {
     pub retained_slots: u64,
     /// Bytes of executed payloads that are kept for lagging members.
     pub retained_bytes: usize,
-    /// Bytes after which the journal begins anew.
+    /// Bytes after which the journal is compacted.
     pub journal_bytes: usize,
     /// Milliseconds between two standings when nothing is pending.
     pub heartbeat_ms: u64,
@@ -92,7 +92,7 @@ impl Limits {
 }
 
 impl Limits {
-    /// The most records after which the journal begins anew. A start pays for each, however short it is.
+    /// The most records after which the journal is compacted. A start pays for each, however short it is.
     pub const JOURNAL_RECORDS: usize = 65_536;
 
     /// The bytes that a record counts towards `journal_bytes`.

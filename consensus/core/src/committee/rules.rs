@@ -1,7 +1,7 @@
 //! The interface that an ordering implements ([`Rules`]), and the machine that is the same for all orderings.
 //!
 //! [`Common`] handles each input first, and the ordering handles the rest. After each step, the ordering may
-//! propose and announce, the machine plans the repetition of pending messages, and a long journal begins anew.
+//! propose and announce, the machine plans the repetition of pending messages, and a long journal is compacted.
 
 use std::fmt::Debug;
 
@@ -51,7 +51,7 @@ pub trait Rules: Sized + Debug {
         history: &History,
         cx: &mut Context<'_, Self>,
     ) -> Self;
-    /// The records with which the journal begins anew: everything that this member must remember (GEN-13).
+    /// The records that a compacted journal keeps: everything that this member must remember (GEN-13).
     fn whole_memory(&mut self) -> Vec<Self::Record>;
 
     fn common(&self) -> &Common;

@@ -138,7 +138,7 @@ pub enum Record {
     },
     /// An accepted value. It also promises its ballot.
     Accepted(Vote),
-    /// The certificate at which the journal began anew. Accepted values up to its slot are trimmed.
+    /// The certificate at which the journal was compacted. Accepted values up to its slot are trimmed.
     Stable(Certificate),
 }
 

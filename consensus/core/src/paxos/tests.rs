@@ -412,7 +412,7 @@ fn what_is_out_of_bounds_or_another_s_is_refused() {
     assert_eq!(stage.refuse(0, other), Fault::WrongBody);
 }
 
-/// A journal that begins anew keeps all promises, and a restart restores them.
+/// A compacted journal keeps all promises, and a restart restores them.
 #[test]
 fn gen_13_a_restated_journal_keeps_what_is_promised() {
     let limits = Limits { journal_bytes: 600, ..Limits::default() };

@@ -21,7 +21,7 @@ impl Pbft {
                 }
                 let state = self.slots.entry(slot).or_default();
                 state.accepted = Some(vote);
-                // In a journal that began anew, the start of the view comes first, and its proposals stay valid.
+                // In a compacted journal, the start of the view comes first, and its proposals stay valid.
                 let is_later = |known: Vote| vote.choice.view >= known.choice.view;
                 if state.pre_prepare.is_none_or(is_later) || mutant!("pbft-8-restart-proposes") {
                     state.pre_prepare = Some(vote);

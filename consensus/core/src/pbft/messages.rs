@@ -162,7 +162,7 @@ pub enum Record {
     ViewChange(ViewChange),
     /// A view has begun.
     NewView(NewView),
-    /// The stable checkpoint at which the journal began anew.
+    /// The stable checkpoint at which the journal was compacted.
     Stable(Certificate),
 }
 

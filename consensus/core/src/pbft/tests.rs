@@ -50,7 +50,7 @@ fn pbft_3_a_backup_prepares_commits_delivers_and_attests() {
 }
 
 #[test]
-fn pbft_2_what_is_not_to_be_accepted_is_not() {
+fn pbft_2_invalid_proposals_are_not_accepted() {
     let mut stage = Stage::new(1);
     let (payload, other) = (body("one"), body("two"));
     let vote = stage.vote(0, Phase::PrePrepare, choice(0, 1, &payload));
@@ -222,7 +222,7 @@ fn pbft_14_a_member_that_is_behind_is_shown_the_view() {
     assert!(stage.has_said(|said| matches!(said, Message::NewView(_))));
 }
 
-/// A10, GEN-2: a member keeps all its promises after a power cut, even if the journal began anew.
+/// A10, GEN-2: a member keeps all its promises after a power cut, even if the journal was compacted.
 #[test]
 fn a10_a_restart_forgets_no_promise() {
     for journal_bytes in [usize::MAX, 100] {

@@ -29,7 +29,7 @@ pub(super) struct Process<N, P: Simulated> {
     pub(super) committee: Committee,
     /// The incarnation and epoch of the promises in its journal; `None` after it lost its disk.
     pub(super) memory: Option<Memory>,
-    /// The bytes of the records in its journal since that began anew. After a start, all records count.
+    /// The bytes of the records in its journal since the last compaction. After a start, all records count.
     pub(super) journal_bytes: usize,
     /// Whether it has handled an input since its start.
     pub(super) has_stepped: bool,

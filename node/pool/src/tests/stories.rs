@@ -95,7 +95,7 @@ fn the_floor_for_data_and_the_cap_on_gas_are_checked_on_arrival() {
 /// Twenty senders, and five places in a block. After four blocks each sender had one place, however many
 /// transactions the others added.
 #[test]
-fn whoever_was_served_goes_to_the_end_of_the_line() {
+fn a_served_sender_goes_to_the_end_of_the_queue() {
     let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
     for sender in 0..20 {
         for nonce in 0..if sender < 5 { 20 } else { 1 } {
@@ -195,7 +195,7 @@ fn cry_5_the_window_is_1024_nonces() {
 }
 
 #[test]
-fn what_no_block_can_take_is_refused_at_the_door() {
+fn a_transaction_that_fits_no_block_is_refused_at_once() {
     let (mut pool, accounts) = (pool(PoolLimits::default()), Accounts::rich());
     let mut refused = |terms| insert(&mut pool, &accounts, terms).unwrap_err();
     let low = Terms { max_fee: FLOOR - 1, max_tip: 0, ..Terms::default() };

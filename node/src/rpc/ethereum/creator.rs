@@ -1,4 +1,4 @@
-//! Who made a contract, in the form of Otterscan's methods. Ape asks so.
+//! Otterscan's methods that find a contract's creator. Ape uses them.
 
 use alloy_primitives::Address;
 use serde::Serialize;

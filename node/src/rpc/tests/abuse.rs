@@ -329,7 +329,7 @@ async fn rpc_1_answers_that_nobody_reads_are_bounded() {
 }
 
 #[tokio::test]
-async fn rpc_2_whoever_takes_nothing_is_closed() {
+async fn rpc_2_a_client_that_reads_nothing_is_closed() {
     let mock = Mock::padded(3_000_000);
     let (server, _, address) = serve_with(mock, |config| {
         config.limits.stall_timeout = Duration::from_millis(50);

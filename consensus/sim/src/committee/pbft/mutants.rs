@@ -43,13 +43,13 @@ pub const MUTANTS: &[Mutant] = &[
     running("gen-13-start-counts-nothing", "the journal's length counts from 0 after each start"),
     caught_by!(
         "gen-13-drop-executed-bodies",
-        "a journal that begins anew drops payloads that are executed but not certified",
+        "a compacted journal drops payloads that are executed but not certified",
         "GEN-13",
         pbft::the_last_copy_of_a_body_is_kept
     ),
     caught_by!(
         "gen-13-body-was-journalled",
-        "a payload counts as written although the journal began anew without it",
+        "a payload counts as written although the journal was compacted without it",
         "GEN-13",
         pbft::a_body_left_out_is_written_again
     ),

@@ -425,7 +425,7 @@ mod tests {
 
     /// Each frame is synced before the next one is written, whichever thread writes it.
     #[test]
-    fn whoever_secures_a_certificate_waits_for_whoever_writes() {
+    fn securing_a_certificate_waits_for_the_writer() {
         let roomy = LogOptions { segment_bytes: 1 << 20, step_bytes: 1 << 20, ..options() };
         let (store, waiting) = Certificates::open(SimDisk::new(0), roomy).unwrap();
         let stop = Stop::new();
@@ -459,7 +459,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_waits_for_a_certificate_gets_it_or_goes() {
+    fn a_wait_for_a_certificate_gets_it_or_times_out() {
         let (store, _waiting) = Certificates::open(SimDisk::new(0), options()).unwrap();
         assert_eq!(store.wait_for(Height(1), Instant::now()), None);
         let waiter = store.clone();
