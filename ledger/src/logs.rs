@@ -143,14 +143,16 @@ pub fn matching(
     block: (BlockHash, UnixMillis),
     receipts: &[Receipt],
 ) -> Vec<FoundLog> {
-    each_matching(filter, height, block, receipts).collect()
+    let (hash, time) = block;
+    each_matching(filter, height, hash, time, receipts).collect()
 }
 
 /// The same one by one, for a caller that may need only the first few.
 pub fn each_matching<'a>(
     filter: &LogFilter,
     height: Height,
-    (block_hash, time): (BlockHash, UnixMillis),
+    block_hash: BlockHash,
+    time: UnixMillis,
     receipts: &'a [Receipt],
 ) -> impl Iterator<Item = FoundLog> + use<'a> {
     let matches = filter.matcher();
@@ -199,13 +201,13 @@ impl<H: BlockHistory> Reader<H> {
             }
             let (block, receipts) = self.indexed_receipts(height)?;
             if let Some(next) =
-                page.take(each_matching(filter, height, (block.hash(), block.time()), &receipts))
+                page.take(each_matching(filter, height, block.hash(), block.time(), &receipts))
             {
                 return Ok(LogsPage { logs: page.logs, next: Some(next) });
             }
         }
         for block in kept {
-            let found = each_matching(filter, block.height(), (block.hash, block.time()), &block.receipts);
+            let found = each_matching(filter, block.height(), block.hash, block.time(), &block.receipts);
             if let Some(next) = page.take(found) {
                 return Ok(LogsPage { logs: page.logs, next: Some(next) });
             }

@@ -24,7 +24,7 @@ fn process(word: &str) -> Option<usize> {
     word.trim_end_matches([':', '*']).parse().ok()
 }
 
-fn read((line, number): (&String, usize)) -> Entry<'_> {
+fn read(line: &str, number: usize) -> Entry<'_> {
     let (time, rest) = line.trim_start().split_once(' ').unwrap_or_default();
     let (first, said) = rest.split_once(' ').unwrap_or_default();
     let (member, lies) = (process(first), first.ends_with('*'));
@@ -77,7 +77,8 @@ impl Story {
     /// The story of a run with a trace. Of a long run it has the beginning, or what led to the violation. `all` keeps
     /// the housekeeping.
     pub fn of_run(report: &Report, all: bool) -> Self {
-        let entries: Vec<Entry<'_>> = report.trace.iter().zip(1..).map(read).collect();
+        let entries: Vec<Entry<'_>> =
+            report.trace.iter().zip(1..).map(|(line, number)| read(line, number)).collect();
         let count =
             entries.iter().flat_map(|it| [it.member, it.to]).flatten().max().map_or(0, |last| last + 1);
         let cast: Vec<String> = (0..count.max(report.nodes)).map(|at| format!("node {at}")).collect();

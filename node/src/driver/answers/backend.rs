@@ -300,7 +300,7 @@ impl Backend for NodeBackend {
 
     fn block(&self, reference: BlockReference, full: bool) -> Result<BlockView, Refusal> {
         let (height, hash) = self.reference(reference)?;
-        let block = self.block_of((height, hash))?;
+        let block = self.block_of(height, hash)?;
         let is_best = self.chain.is_best(height, hash);
         let tip = self.chain.reader().head().height();
         let depth = if is_best { tip.0.saturating_sub(height.0) + 1 } else { 0 };
@@ -312,7 +312,8 @@ impl Backend for NodeBackend {
     }
 
     fn whole_block(&self, reference: BlockReference) -> Result<Block, Refusal> {
-        self.block_of(self.reference(reference)?)
+        let (height, hash) = self.reference(reference)?;
+        self.block_of(height, hash)
     }
 
     fn block_receipts(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
@@ -657,7 +658,7 @@ impl NodeBackend {
     }
 
     /// The block that a reference names. Most are on the best chain, where the height finds them fastest.
-    fn block_of(&self, (height, hash): (Height, BlockHash)) -> Result<Block, Refusal> {
+    fn block_of(&self, height: Height, hash: BlockHash) -> Result<Block, Refusal> {
         let reader = self.chain.reader();
         if (Height(1)..=reader.base()).contains(&height) {
             return Err(self.missing(&BlockReference::Height(height)));

@@ -226,7 +226,7 @@ impl NodeBackend {
             None => Cow::Owned(self.receipts(height)?.unwrap_or_default()),
         };
         let (mut told, mut bytes) = (Vec::new(), 0);
-        for found in each_matching(&asked, height, (hash, block.time()), &receipts) {
+        for found in each_matching(&asked, height, hash, block.time(), &receipts) {
             if told.len() == EVENT_LOGS || bytes > EVENT_BYTES {
                 return Ok(Some((told, true)));
             }
