@@ -55,14 +55,14 @@ impl Disorder {
     /// The messages to deliver when this one has arrived, in order.
     pub(super) fn pass(&mut self, message: Message, (duplicate, reorder): (u8, u8)) -> Vec<Message> {
         let is_short = message.0.len() <= SHORT;
-        if is_short && self.late.is_none() && self.falls(reorder) {
+        if is_short && self.late.is_none() && self.chance(reorder) {
             COUNT.fetch_add(1, Ordering::Relaxed);
             self.late = Some(message);
             return Vec::new();
         }
         let mut passed = Vec::with_capacity(3);
         let (data, mut share) = message;
-        if is_short && self.falls(duplicate) {
+        if is_short && self.chance(duplicate) {
             COUNT.fetch_add(1, Ordering::Relaxed);
             let half = share.num_permits() / 2;
             passed.extend(share.split(half).map(|half| (data.clone(), half)));
@@ -77,7 +77,7 @@ impl Disorder {
         self.late.take()
     }
 
-    fn falls(&mut self, percent: u8) -> bool {
+    fn chance(&mut self, percent: u8) -> bool {
         self.rolls += 1;
         self.seed.hash_one(self.rolls) % 100 < u64::from(percent)
     }

@@ -126,7 +126,7 @@ async fn pump(
     let (queue, mut queued) = mpsc::channel::<(Instant, Vec<u8>)>(QUEUE);
     let read_links = links.clone();
     let reading = async move {
-        let (mut buffer, mut dice) = (vec![0; CHUNK], Dice::default());
+        let (mut buffer, mut rng) = (vec![0; CHUNK], Rng::default());
         loop {
             // The link can become narrow while it is silent, so the size is chosen when data is there.
             if reader.readable().await.is_err() {
@@ -140,15 +140,15 @@ async fn pump(
             };
             let now = conditions(&read_links, from, to);
             let mut bytes = buffer[..read].to_vec();
-            if dice.falls(now.damage) {
-                let place = dice.below(read);
-                bytes[place] ^= 1 << dice.below(8);
+            if rng.chance(now.damage) {
+                let place = rng.below(read);
+                bytes[place] ^= 1 << rng.below(8);
             }
             if let Some(speed) = now.bytes_per_second {
                 // Not reading any further puts back-pressure on the sender, as a narrow link does.
                 tokio::time::sleep(Duration::from_secs_f64(read as f64 / speed.get() as f64)).await;
             }
-            let late = now.delay + dice.retransmissions(now.loss, read);
+            let late = now.delay + rng.retransmissions(now.loss, read);
             if queue.send((Instant::now() + late, bytes)).await.is_err() {
                 return;
             }
@@ -186,23 +186,23 @@ fn piece(conditions: Conditions) -> usize {
 
 /// Random numbers. They need not be secret.
 #[derive(Default)]
-pub(super) struct Dice {
+pub(super) struct Rng {
     seed: RandomState,
-    rolls: u64,
+    draws: u64,
 }
 
-impl Dice {
-    fn roll(&mut self) -> u64 {
-        self.rolls += 1;
-        self.seed.hash_one(self.rolls)
+impl Rng {
+    fn draw(&mut self) -> u64 {
+        self.draws += 1;
+        self.seed.hash_one(self.draws)
     }
 
     fn below(&mut self, limit: usize) -> usize {
-        usize::try_from(self.roll() % limit.max(1) as u64).unwrap_or_default()
+        usize::try_from(self.draw() % limit.max(1) as u64).unwrap_or_default()
     }
 
-    fn falls(&mut self, percent: u8) -> bool {
-        self.roll() % 100 < u64::from(percent)
+    fn chance(&mut self, percent: u8) -> bool {
+        self.draw() % 100 < u64::from(percent)
     }
 
     /// How much later data arrives because some of its packets are lost and sent again.
@@ -210,8 +210,8 @@ impl Dice {
         if loss == 0 {
             return Duration::ZERO;
         }
-        let packet = |dice: &mut Self| {
-            let times = (0..RETRIES).take_while(|_| dice.falls(loss)).count();
+        let packet = |rng: &mut Self| {
+            let times = (0..RETRIES).take_while(|_| rng.chance(loss)).count();
             // 200 ms, then 400 ms more, then 800 ms more, …
             RETRANSMISSION * ((1 << times) - 1)
         };

@@ -5,10 +5,10 @@
 //! own folder ([`nodes`]). [`table`] lists the active faults. Each ends after its time, whatever became of the command
 //! that began it; all end with this process.
 //!
-//! It takes commands as JSON lines on a loopback port ([`keeper`]).
+//! It takes commands as JSON lines on a loopback port ([`controller`]).
 
 mod carry;
-mod keeper;
+mod controller;
 mod nodes;
 mod table;
 #[cfg(test)]
@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::keeper::serve;
+pub use self::controller::serve;
 pub use self::nodes::{Nodes, forget};
 use crate::error::TestnetError;
 

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
 
-use super::carry::Dice;
+use super::carry::Rng;
 use super::table::{NodeState, Table};
 use super::*;
 use crate::plan::Link;
@@ -132,15 +132,15 @@ async fn nonsense_on_the_control_port_is_ignored() {
 
 #[test]
 fn lost_packets_come_later_and_more_of_them_later_still() {
-    let mut dice = Dice::default();
-    assert_eq!(dice.retransmissions(0, 1_000_000), Duration::ZERO);
+    let mut rng = Rng::default();
+    assert_eq!(rng.retransmissions(0, 1_000_000), Duration::ZERO);
     let mut mean =
-        |loss, bytes| (0..2_000).map(|_| dice.retransmissions(loss, bytes)).sum::<Duration>() / 2_000;
+        |loss, bytes| (0..2_000).map(|_| rng.retransmissions(loss, bytes)).sum::<Duration>() / 2_000;
     // A tenth of the packets waits 200 ms, a hundredth 600 ms.
     let (few, many, long) = (mean(10, 100), mean(40, 100), mean(10, 14_480));
     assert!((15..40).contains(&few.as_millis()), "{few:?}");
     assert!(many > few * 3 && long > few * 4, "{few:?} {many:?} {long:?}");
-    assert!(dice.retransmissions(99, 1) <= Duration::from_secs(60));
+    assert!(rng.retransmissions(99, 1) <= Duration::from_secs(60));
 }
 
 #[test]

@@ -124,9 +124,9 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         report: &mut SoakReport,
         found: &mut CommitteeReport,
     ) -> Result<(), TestnetError> {
-        let moment = LEAST_LOAD + Duration::from_millis(self.dice.below(400));
+        let moment = LEAST_LOAD + Duration::from_millis(self.rng.below(400));
         // The load goes to a random node, perhaps the one that is killed.
-        let busy = self.dice.below(self.clients.len() as u64) as usize;
+        let busy = self.rng.below(self.clients.len() as u64) as usize;
         let before = settled(&self.clients[busy]).await?;
         if !self.load_until(busy, moment, before, report).await {
             return Ok(());
@@ -186,7 +186,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         report: &mut SoakReport,
         found: &mut CommitteeReport,
     ) -> Result<(), TestnetError> {
-        let paused = self.dice.below(self.nodes.len() as u64) as usize;
+        let paused = self.rng.below(self.nodes.len() as u64) as usize;
         let alive = (paused + 1) % self.nodes.len();
         let before = settled(&self.clients[alive]).await?;
         let Some(pid) = process::running_pid(&self.nodes[paused]) else {
@@ -372,7 +372,7 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     /// The newest term, and the node that leads it. Under EPaxos it is any node, and there are no terms.
     async fn primary(&mut self) -> Result<Option<(Option<u64>, usize)>, TestnetError> {
         if self.clients[0].status().await?.ordering == Ordering::EPaxos.name() {
-            return Ok(Some((None, self.dice.below(self.nodes.len() as u64) as usize)));
+            return Ok(Some((None, self.rng.below(self.nodes.len() as u64) as usize)));
         }
         let mut newest = None;
         for client in &self.clients {

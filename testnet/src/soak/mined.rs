@@ -26,13 +26,13 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     }
 
     async fn round(&mut self, report: &mut SoakReport) -> Result<(), TestnetError> {
-        let all = self.dice.below(4) == 0;
-        let victim = self.dice.below(self.nodes.len() as u64) as usize;
+        let all = self.rng.below(4) == 0;
+        let victim = self.rng.below(self.nodes.len() as u64) as usize;
         let names = self.nodes.iter().map(|node| node.name.clone());
         let victims: Vec<String> = if all { names.collect() } else { vec![self.nodes[victim].name.clone()] };
         // The load goes to a random node, perhaps the one that is killed.
-        let busy = self.clients[self.dice.below(self.clients.len() as u64) as usize].clone();
-        let moment = Duration::from_millis(200 + self.dice.below(1_800));
+        let busy = self.clients[self.rng.below(self.clients.len() as u64) as usize].clone();
+        let moment = Duration::from_millis(200 + self.rng.below(1_800));
         let begun = Instant::now();
         // The kill comes at a random moment, but only after there is a new block that could be lost.
         while begun.elapsed() < moment || !has_grown(&busy, report.height).await {

@@ -91,7 +91,7 @@ pub async fn soak(
         load: Load::new(&clients[0], options.payers, rule).await?,
         clients,
         earlier: (report.submitted, report.acknowledged),
-        dice: Dice(options.seed ^ u64::from(report.kills).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
+        rng: Rng(options.seed ^ u64::from(report.kills).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
         state: state.clone(),
         progress,
     };
@@ -113,7 +113,7 @@ struct Soak<'a, F> {
     load: Load,
     /// How many transfers were submitted and acknowledged before this soak was interrupted.
     earlier: (u64, u64),
-    dice: Dice,
+    rng: Rng,
     state: PathBuf,
     progress: F,
 }
@@ -241,9 +241,9 @@ fn save(state: &PathBuf, report: &SoakReport) -> Result<(), TestnetError> {
 
 /// A small random generator (splitmix64). With the same seed, a soak makes the same choices, though not with the same
 /// timing.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, bound: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut word = self.0;

@@ -6,7 +6,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_types::address::format_address;
 
-use super::{Surroundings, interface_of};
+use super::{ContractSession, interface_of};
 use crate::client::Settle;
 use crate::context::Context;
 use crate::contract::book::Entry;
@@ -35,20 +35,20 @@ struct Added {
 
 impl Add {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let mut around = Surroundings::open(context)?;
+        let mut contracts = ContractSession::open(context)?;
         let name: Name = self
             .name
             .to_ascii_lowercase()
             .parse()
             .map_err(|error| Failure::usage("bad_name", format!("{}: {error}", self.name)))?;
-        around.book.demand_free(&name, &around.session.names)?;
-        let address = around.session.names.account(&self.address)?.address;
+        contracts.book.demand_free(&name, &contracts.session.names)?;
+        let address = contracts.session.names.account(&self.address)?.address;
         let abi = self.artifact.as_deref().map(interface_of).transpose()?;
-        if around.session.node.code(address).settle()?.code.is_empty() {
+        if contracts.session.node.code(address).settle()?.code.is_empty() {
             context.output.warning(format_args!("there is no contract at {} yet", format_address(&address)));
         }
         let added = Added { name: name.to_string(), address: format_address(&address) };
-        around.book.remember(Entry { name, address, abi, transaction: None })?;
+        contracts.book.remember(Entry { name, address, abi, transaction: None })?;
         context.output.result(&added);
         Ok(())
     }

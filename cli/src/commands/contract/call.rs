@@ -9,7 +9,7 @@ use synod_api::types::{CallRequest, CallView};
 use synod_types::amount::parse_amount;
 use synod_types::{Bytes, U256};
 
-use super::{Asked, Found, Surroundings, Target};
+use super::{Asked, ContractSession, Found, Target};
 use crate::client::Settle;
 use crate::commands::wallet::trial::{no_code, runs_code};
 use crate::context::Context;
@@ -56,15 +56,15 @@ struct Answer {
 
 impl CallCommand {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let around = Surroundings::about(context, &self.target)?;
-        let found = self.target.find(&around)?;
-        let from = self.from.as_deref().map(|from| around.session.names.account(from)).transpose()?;
+        let contracts = ContractSession::about(context, &self.target)?;
+        let found = self.target.find(&contracts)?;
+        let from = self.from.as_deref().map(|from| contracts.session.names.account(from)).transpose()?;
         let Some(function) = &self.function else {
             let name = found.account.short();
             return Err(Failure::usage("usage", format!("name the function of {name} to call"))
                 .hint(format!("its functions:{}", functions(found.interface()?))));
         };
-        let asked = found.asked(Some(function), &self.arguments, &around)?;
+        let asked = found.asked(Some(function), &self.arguments, &contracts)?;
         asked.warn(context);
         asked.demand_payable(self.value)?;
         let request = CallRequest {
@@ -74,46 +74,46 @@ impl CallCommand {
             data: asked.data.clone(),
             ..CallRequest::default()
         };
-        let view = around.session.node.call_contract(&request).settle()?;
+        let view = contracts.session.node.call_contract(&request).settle()?;
         if !view.succeeded {
-            return Err(undone(&view, &found, &around));
+            return Err(undone(&view, &found, &contracts));
         }
         if view.output.is_empty() {
-            demand_code(&found, &around)?;
+            demand_code(&found, &contracts)?;
         }
         if asked.call.as_ref().is_some_and(crate::contract::interface::Call::changes_state) {
             context
                 .output
                 .note("nothing was sent; this is the result that `synod contract send` would have now");
         }
-        context.output.result(&Answer::new(&asked, view, &around)?);
+        context.output.result(&Answer::new(&asked, view, &contracts)?);
         Ok(())
     }
 }
 
-fn undone(view: &CallView, found: &Found, around: &Surroundings) -> Failure {
+fn undone(view: &CallView, found: &Found, contracts: &ContractSession) -> Failure {
     let (stopped, address) = (view.reason.as_deref(), Some(found.account.address));
-    let reason = around.directory().reason(&view.output, stopped, address, found.abi.as_ref());
+    let reason = contracts.directory().reason(&view.output, stopped, address, found.abi.as_ref());
     Failure::new(Exit::Refused, "call_failed", format!("the contract reverted the call: {reason}"))
         .details(serde_json::json!({"reason": reason, "output": view.output}))
 }
 
 /// Refuses an account without code, which answers every call with an empty result.
-fn demand_code(found: &Found, around: &Surroundings) -> Outcome<()> {
-    match runs_code(&around.session, found.account.address)? {
+fn demand_code(found: &Found, contracts: &ContractSession) -> Outcome<()> {
+    match runs_code(&contracts.session, found.account.address)? {
         true => Ok(()),
-        false => Err(no_code(&around.session, &found.account, &around.book)),
+        false => Err(no_code(&contracts.session, &found.account, &contracts.book)),
     }
 }
 
 impl Answer {
-    fn new(asked: &Asked, view: CallView, around: &Surroundings) -> Outcome<Self> {
+    fn new(asked: &Asked, view: CallView, contracts: &ContractSession) -> Outcome<Self> {
         let (mut texts, mut values) = (vec![view.output.to_string()], None);
         if let Some(call) = &asked.call {
             let returned = call.returned(&view.output)?;
             let outputs = &call.function.outputs;
             let names = outputs.iter().map(|output| output.name.as_str());
-            texts = show::named_texts(names, &returned, &around.directory());
+            texts = show::named_texts(names, &returned, &contracts.directory());
             values = Some(show::object(outputs, &returned));
         }
         Ok(Self {

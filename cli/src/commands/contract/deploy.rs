@@ -7,7 +7,7 @@ use serde::Serialize;
 use synod_types::Address;
 use synod_types::address::format_address;
 
-use super::Surroundings;
+use super::ContractSession;
 use super::line::EventLine;
 use super::transact::{Transact, TransactOptions};
 use crate::commands::wallet::payment::Paid;
@@ -60,11 +60,11 @@ struct Deployed {
 
 impl Deploy {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let around = Surroundings::open(context)?;
-        let signer = around.session.names.signer(&self.options.from)?;
+        let contracts = ContractSession::open(context)?;
+        let signer = contracts.session.names.signer(&self.options.from)?;
         let artifact = Artifact::load(&self.artifact)?;
-        let name = self.name(&around, artifact.name.as_deref())?;
-        let directory = around.directory();
+        let name = self.name(&contracts, artifact.name.as_deref())?;
+        let directory = contracts.directory();
         let libraries =
             self.libraries.iter().map(|text| Library::read(text, &directory)).collect::<Outcome<Vec<_>>>()?;
         let code = artifact.creation(&libraries)?;
@@ -77,7 +77,7 @@ impl Deploy {
         let action = format!("the creation of {}", briefly(title));
         let transact = Transact {
             context,
-            around: &around,
+            contracts: &contracts,
             signer: &signer,
             to: None,
             data: &data,
@@ -88,10 +88,10 @@ impl Deploy {
         for library in libraries {
             transact.trial().demand_code(&Account { name: None, address: library.address })?;
         }
-        let (home, network) = (context.home()?, around.session.network.clone());
+        let (home, network) = (context.home()?, contracts.session.network.clone());
         let (mut address, mut known) = (Address::ZERO, name.clone());
         // A resumed creation has taken its name itself.
-        let is_free = || around.book.demand_free(&name, &around.session.names);
+        let is_free = || contracts.book.demand_free(&name, &contracts.session.names);
         // The name is stored before the wait begins, so that the contract is known even if the user stops waiting.
         let done = transact.run(is_free, |record| {
             address = address_of(record);
@@ -119,9 +119,9 @@ impl Deploy {
     }
 
     /// The contract's name, chosen before anything is sent.
-    fn name(&self, around: &Surroundings, source: Option<&str>) -> Outcome<Name> {
-        let names = &around.session.names;
-        let Some(given) = &self.name else { return Ok(around.book.free_name(source, names)) };
+    fn name(&self, contracts: &ContractSession, source: Option<&str>) -> Outcome<Name> {
+        let names = &contracts.session.names;
+        let Some(given) = &self.name else { return Ok(contracts.book.free_name(source, names)) };
         given.to_ascii_lowercase().parse().map_err(|error| {
             Failure::usage("bad_name", format!("{given}: {error}")).hint("upper and lower case are the same")
         })

@@ -14,7 +14,7 @@ use synod_api::types::{LogItem, LogsFilter, LogsRequest};
 use synod_types::{B256, BlockHash, Height};
 
 use super::line::EventLine;
-use super::{Found, Surroundings, Target};
+use super::{ContractSession, Found, Target};
 use crate::client::{CallError, Settle, interrupt};
 use crate::context::Context;
 use crate::contract::event::selectors;
@@ -71,10 +71,10 @@ type Place = (Height, u32, BlockHash);
 
 impl Events {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let around = Surroundings::about(context, &self.target)?;
-        let found = self.target.find(&around)?;
-        let watch = Watch { context, around: &around, found: &found, filter: self.filter(&found)? };
-        let tip = around.session.status.head.height.0;
+        let contracts = ContractSession::about(context, &self.target)?;
+        let found = self.target.find(&contracts)?;
+        let watch = Watch { context, contracts: &contracts, found: &found, filter: self.filter(&found)? };
+        let tip = contracts.session.status.head.height.0;
         let from = self.from_block.unwrap_or(tip.saturating_sub(RECENT - 1));
         if let Some(to) = self.to_block.filter(|to| *to < from) {
             return Err(Failure::usage("bad_range", format!("block {to} is before block {from}")));
@@ -95,7 +95,7 @@ impl Events {
 
 struct Watch<'a> {
     context: &'a Context,
-    around: &'a Surroundings,
+    contracts: &'a ContractSession,
     found: &'a Found,
     filter: LogsFilter,
 }
@@ -112,7 +112,7 @@ impl Watch<'_> {
         };
         let mut seen = BTreeMap::new();
         let tip = loop {
-            let page = self.around.session.node.logs(&request)?;
+            let page = self.contracts.session.node.logs(&request)?;
             for item in &page.logs {
                 let place = (item.height, item.index, item.block_hash);
                 let line = self.line(item);
@@ -138,8 +138,8 @@ impl Watch<'_> {
     fn follow(&self, begin: u64, mut shown: BTreeMap<Place, Line>) -> Outcome<()> {
         interrupt::arm();
         end_with_reader();
-        let node = &self.around.session.node;
-        let (mut tip, mut silent) = (self.around.session.status.head.height.0, 0);
+        let node = &self.contracts.session.node;
+        let (mut tip, mut silent) = (self.contracts.session.status.head.height.0, 0);
         loop {
             if matches!(node.pause(LOOK_EVERY), Err(CallError::Interrupted)) {
                 return Ok(());
@@ -158,8 +158,8 @@ impl Watch<'_> {
     fn line(&self, item: &LogItem) -> Line {
         let log = &item.log;
         let own: Option<&JsonAbi> = self.found.abi.as_ref();
-        let interfaces = own.into_iter().chain(self.around.book.interfaces(None));
-        let directory = self.around.directory();
+        let interfaces = own.into_iter().chain(self.contracts.book.interfaces(None));
+        let directory = self.contracts.directory();
         Line {
             height: item.height.0,
             block_hash: item.block_hash.to_string(),

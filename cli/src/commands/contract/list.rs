@@ -6,7 +6,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_types::address::format_address;
 
-use super::Surroundings;
+use super::ContractSession;
 use crate::context::Context;
 use crate::failure::Outcome;
 
@@ -30,14 +30,14 @@ struct Line {
 
 impl List {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let around = Surroundings::open(context)?;
+        let contracts = ContractSession::open(context)?;
         let line = |entry: &crate::contract::book::Entry| Line {
             name: entry.name.to_string(),
             address: format_address(&entry.address),
             transaction: entry.transaction.clone(),
             has_interface: entry.abi.is_some(),
         };
-        context.output.result(&Listed { contracts: around.book.entries().iter().map(line).collect() });
+        context.output.result(&Listed { contracts: contracts.book.entries().iter().map(line).collect() });
         Ok(())
     }
 }

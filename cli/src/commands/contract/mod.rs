@@ -61,12 +61,12 @@ impl Contract {
 }
 
 /// A node of the wallet's network, and the address book of contracts there.
-struct Surroundings {
+struct ContractSession {
     session: Session,
     book: Book,
 }
 
-impl Surroundings {
+impl ContractSession {
     fn open(context: &Context) -> Outcome<Self> {
         let session = context.session()?;
         let book = Book::open(&context.home()?, &session.network)?;
@@ -75,9 +75,9 @@ impl Surroundings {
 
     /// The same for a command about one contract, which then appears under the name that the user typed.
     fn about(context: &Context, target: &Target) -> Outcome<Self> {
-        let mut around = Self::open(context)?;
-        around.book.prefer(&target.contract);
-        Ok(around)
+        let mut contracts = Self::open(context)?;
+        contracts.book.prefer(&target.contract);
+        Ok(contracts)
     }
 
     fn directory(&self) -> Directory<'_> {
@@ -102,8 +102,8 @@ struct Found {
 }
 
 impl Target {
-    fn find(&self, around: &Surroundings) -> Outcome<Found> {
-        let (address, entry) = around.directory().contract(&self.contract)?;
+    fn find(&self, contracts: &ContractSession) -> Outcome<Found> {
+        let (address, entry) = contracts.directory().contract(&self.contract)?;
         let name = entry.map(|entry| entry.name.clone());
         let abi = match &self.abi {
             Some(artifact) => Some(interface_of(artifact)?),
@@ -124,7 +124,7 @@ impl Found {
     }
 
     /// Reads the call that the user typed: a function and its arguments, raw call data, or nothing for a payment.
-    fn asked(&self, function: Option<&str>, words: &[String], around: &Surroundings) -> Outcome<Asked> {
+    fn asked(&self, function: Option<&str>, words: &[String], contracts: &ContractSession) -> Outcome<Asked> {
         let Some(function) = function else { return Ok(Asked::plain(Bytes::new(), "a plain payment")) };
         if function.starts_with("0x") {
             let data = alloy_primitives::hex::decode(function).map_err(|_| {
@@ -144,11 +144,11 @@ impl Found {
             Some(written) => {
                 let (name, functions) = (written.name.clone(), vec![written]);
                 let abi = JsonAbi { functions: [(name.clone(), functions)].into(), ..JsonAbi::default() };
-                Call::read(&abi, &name, words, &around.directory())?
+                Call::read(&abi, &name, words, &contracts.directory())?
             }
-            None => Call::read(self.interface()?, function, words, &around.directory())?,
+            None => Call::read(self.interface()?, function, words, &contracts.directory())?,
         };
-        let action = call.told(&around.directory());
+        let action = call.told(&contracts.directory());
         Ok(Asked { data: call.data.clone(), action, call: Some(call) })
     }
 }

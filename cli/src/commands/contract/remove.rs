@@ -6,7 +6,7 @@ use clap::Args;
 use serde::Serialize;
 use synod_types::address::format_address;
 
-use super::Surroundings;
+use super::ContractSession;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::in_quotes;
@@ -27,7 +27,7 @@ struct Removed {
 
 impl Remove {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let mut book = Surroundings::open(context)?.book;
+        let mut book = ContractSession::open(context)?.book;
         let entry = book.named(&self.name).cloned().ok_or_else(|| {
             Failure::failed(
                 "unknown_name",

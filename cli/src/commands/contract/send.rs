@@ -8,7 +8,7 @@ use synod_types::U256;
 
 use super::line::EventLine;
 use super::transact::{Transact, TransactOptions};
-use super::{Surroundings, Target};
+use super::{ContractSession, Target};
 use crate::commands::wallet::payment::Paid;
 use crate::context::Context;
 use crate::contract::interface::{Call, functions};
@@ -54,12 +54,13 @@ struct Sent {
 
 impl SendCommand {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let around = Surroundings::about(context, &self.target)?;
-        let signer = around.session.names.signer(&self.options.from)?;
-        let found = self.target.find(&around)?;
-        let asked = found.asked(self.function.as_deref(), &self.arguments, &around)?;
+        let contracts = ContractSession::about(context, &self.target)?;
+        let signer = contracts.session.names.signer(&self.options.from)?;
+        let found = self.target.find(&contracts)?;
+        let asked = found.asked(self.function.as_deref(), &self.arguments, &contracts)?;
         asked.warn(context);
-        if let Some(remark) = asked.call.as_ref().and_then(|call| self.remark(call, &found.account, &around))
+        if let Some(remark) =
+            asked.call.as_ref().and_then(|call| self.remark(call, &found.account, &contracts))
         {
             context.output.warning(remark);
         }
@@ -73,7 +74,7 @@ impl SendCommand {
         }
         let transact = Transact {
             context,
-            around: &around,
+            contracts: &contracts,
             signer: &signer,
             to: Some(&found.account),
             data: &asked.data,
@@ -100,13 +101,13 @@ impl SendCommand {
     }
 
     /// A remark on a bare number that moves less than one token: it may be meant as whole tokens.
-    fn remark(&self, call: &Call, contract: &Account, around: &Surroundings) -> Option<String> {
+    fn remark(&self, call: &Call, contract: &Account, contracts: &ContractSession) -> Option<String> {
         let (typed, (amount, _)) = (self.arguments.last()?, call.arguments.last()?.as_uint()?);
         let is_bare = typed.bytes().all(|byte| byte.is_ascii_digit()) && !amount.is_zero();
         if !is_bare || !TOKEN_FUNCTIONS.contains(&call.function.signature().as_str()) {
             return None;
         }
-        let token = Token::ask(&around.session, &[contract.address]).ok()?.pop()??;
+        let token = Token::ask(&contracts.session, &[contract.address]).ok()?.pop()??;
         let (places, name) = (token.decimals, contract.short());
         (amount < U256::from(10).pow(U256::from(places))).then(|| {
             format!(

@@ -12,7 +12,7 @@ use synod_types::amount::format_syn;
 use synod_types::{Address, TransactionId};
 
 use super::line::EventLine;
-use super::{Surroundings, interface_of};
+use super::{ContractSession, interface_of};
 use crate::client::Settle;
 use crate::commands::wallet::payment::parse_id;
 use crate::context::Context;
@@ -70,26 +70,26 @@ struct Decoded {
 
 impl Trace {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let around = Surroundings::open(context)?;
+        let contracts = ContractSession::open(context)?;
         let more: Vec<JsonAbi> =
             self.abi.iter().map(|artifact| interface_of(artifact)).collect::<Outcome<_>>()?;
-        let trace = around.session.node.trace(self.id).settle()?;
-        let decoded = trace.calls.iter().map(|call| decode(call, &more, &around)).collect();
-        let titles = trace.calls.iter().map(|call| title(call.address, &around)).collect();
+        let trace = contracts.session.node.trace(self.id).settle()?;
+        let decoded = trace.calls.iter().map(|call| decode(call, &more, &contracts)).collect();
+        let titles = trace.calls.iter().map(|call| title(call.address, &contracts)).collect();
         context.output.result(&Traced { trace, decoded, titles });
         Ok(())
     }
 }
 
-fn title(address: Address, around: &Surroundings) -> String {
-    around.directory().title(address).unwrap_or_else(|| synod_types::address::format_address(&address))
+fn title(address: Address, contracts: &ContractSession) -> String {
+    contracts.directory().title(address).unwrap_or_else(|| synod_types::address::format_address(&address))
 }
 
-fn decode(call: &TracedCall, more: &[JsonAbi], around: &Surroundings) -> Decoded {
-    let directory = around.directory();
-    let interfaces = || more.iter().chain(around.book.interfaces(Some(call.code_address)));
+fn decode(call: &TracedCall, more: &[JsonAbi], contracts: &ContractSession) -> Decoded {
+    let directory = contracts.directory();
+    let interfaces = || more.iter().chain(contracts.book.interfaces(Some(call.code_address)));
     let events = call.logs.iter().map(|log| {
-        let interfaces = more.iter().chain(around.book.interfaces(Some(log.address)));
+        let interfaces = more.iter().chain(contracts.book.interfaces(Some(log.address)));
         EventLine::new(log.address, &log.topics, &log.data, interfaces, &directory)
     });
     let failure = (!call.succeeded).then(|| match &call.reason {

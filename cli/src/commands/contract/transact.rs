@@ -7,7 +7,7 @@ use synod_api::types::{CallRequest, LogView, ReceiptView, TransactionStatusView}
 use synod_types::amount::format_syn;
 use synod_types::{Bytes, U256};
 
-use super::Surroundings;
+use super::ContractSession;
 use super::line::EventLine;
 use crate::commands::wallet::intent::{Intent, SendOptions};
 use crate::commands::wallet::payment::{Paid, Payment, Sent};
@@ -38,7 +38,7 @@ pub(super) struct TransactOptions {
 /// A transaction to a contract, or one that creates it.
 pub(super) struct Transact<'a> {
     pub(super) context: &'a Context,
-    pub(super) around: &'a Surroundings,
+    pub(super) contracts: &'a ContractSession,
     pub(super) signer: &'a Signer,
     pub(super) to: Option<&'a Account>,
     pub(super) data: &'a Bytes,
@@ -75,7 +75,7 @@ impl<'a> Transact<'a> {
         check: impl FnOnce() -> Outcome<()>,
         submitted: impl FnOnce(&Record) -> Outcome<()>,
     ) -> Outcome<Done<'a>> {
-        let (context, session) = (self.context, &self.around.session);
+        let (context, session) = (self.context, &self.contracts.session);
         let from = self.signer.account();
         let payment = self.options.send.payment(context, session, from.address)?;
         let question = self.question();
@@ -126,8 +126,8 @@ impl<'a> Transact<'a> {
     pub(super) fn trial(&self) -> Trial<'_> {
         Trial {
             context: self.context,
-            session: &self.around.session,
-            book: &self.around.book,
+            session: &self.contracts.session,
+            book: &self.contracts.book,
             abi: self.abi,
             force: self.options.force,
         }
@@ -146,18 +146,18 @@ impl<'a> Transact<'a> {
     /// only a trace has the reason.
     fn reason(&self, view: &TransactionStatusView, receipt: &ReceiptView) -> Reason {
         let stopped = match receipt.output.is_empty() {
-            true => self.around.session.node.trace(view.id).ok().and_then(|trace| trace.reason),
+            true => self.contracts.session.node.trace(view.id).ok().and_then(|trace| trace.reason),
             false => None,
         };
         let contract = self.to.map(|to| to.address);
-        self.around.directory().reason(&receipt.output, stopped.as_deref(), contract, self.abi)
+        self.contracts.directory().reason(&receipt.output, stopped.as_deref(), contract, self.abi)
     }
 
     fn events(&self, receipt: &ReceiptView) -> Vec<EventLine> {
-        let directory = self.around.directory();
+        let directory = self.contracts.directory();
         let line = |log: &LogView| {
             let own = self.abi.filter(|_| self.to.is_none_or(|to| to.address == log.address));
-            let interfaces = own.into_iter().chain(self.around.book.interfaces(Some(log.address)));
+            let interfaces = own.into_iter().chain(self.contracts.book.interfaces(Some(log.address)));
             EventLine::new(log.address, &log.topics, &log.data, interfaces, &directory)
         };
         receipt.logs.iter().map(line).collect()

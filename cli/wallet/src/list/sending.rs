@@ -71,7 +71,7 @@ pub struct Sending<'a> {
 }
 
 /// How far a list has come. Each figure only grows while things go well.
-type Mileage = [u64; 3];
+type ProgressCounters = [u64; 3];
 
 impl<'a> Sending<'a> {
     /// Prepares to pay the entries that are not paid yet.
@@ -101,7 +101,7 @@ impl<'a> Sending<'a> {
     /// Exit 5 at the time-out, 130 at Ctrl-C, and the node's refusal of a transaction.
     pub fn finish(mut self, progress: &dyn Progress) -> Outcome<()> {
         let (session, total) = (self.terms.session, self.list.entries.len());
-        let (mut best, mut last_progress) = (Mileage::default(), Instant::now());
+        let (mut best, mut last_progress) = (ProgressCounters::default(), Instant::now());
         loop {
             let mut pause = if session.network_has_committee() { LOOK_SOON } else { LOOK_LATER };
             match self.round() {
@@ -111,9 +111,9 @@ impl<'a> Sending<'a> {
                         return Ok(());
                     }
                     progress.say(&bar((total - left) as u64, total as u64, "row"));
-                    let mileage = self.mileage(total - left);
-                    if mileage.iter().zip(best).any(|(now, best)| *now > best) {
-                        best = std::array::from_fn(|index| mileage[index].max(best[index]));
+                    let counters = self.counters(total - left);
+                    if counters.iter().zip(best).any(|(now, best)| *now > best) {
+                        best = std::array::from_fn(|index| counters[index].max(best[index]));
                         (last_progress, pause) = (Instant::now(), Duration::ZERO);
                     }
                 }
@@ -288,7 +288,7 @@ impl<'a> Sending<'a> {
         }
     }
 
-    fn mileage(&self, arrived: usize) -> Mileage {
+    fn counters(&self, arrived: usize) -> ProgressCounters {
         // Blocks are progress only for entries that wait for depth.
         let is_in_block = |(nonce, _): &(u64, usize)| {
             self.list.journal.slot(*nonce).is_some_and(|slot| slot.taken.is_some())

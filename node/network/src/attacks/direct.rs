@@ -125,10 +125,10 @@ async fn p2p_8_a_flood_that_nobody_reads_stops_at_the_sender() {
 async fn s_n4_hostile_bytes_after_a_good_hello_do_no_harm() {
     let before = take_turn().await;
     let mut victim = Victim::new().await;
-    let mut dice = Dice(0x5eed);
+    let mut rng = Rng(0x5eed);
     for _ in 0..40 {
         let (mut attacker, mut stream) = Attacker::joined(&mut victim, OTHER).await;
-        let bytes = dice.bytes(300);
+        let bytes = rng.bytes(300);
         let _ = attacker.during(frame::write(&mut stream, &bytes, BOUND)).await;
         let _ = attacker.during(stream.close()).await;
         attacker
@@ -141,10 +141,10 @@ async fn s_n4_hostile_bytes_after_a_good_hello_do_no_harm() {
 
 #[test]
 fn s_n4_hellos_of_any_bytes_are_refused_or_read() {
-    let mut dice = Dice(0xdecaf);
+    let mut rng = Rng(0xdecaf);
     for _ in 0..20_000 {
-        let mut bytes = dice.bytes(130);
-        if dice.roll().is_multiple_of(2) && bytes.len() > 6 {
+        let mut bytes = rng.bytes(130);
+        if rng.roll().is_multiple_of(2) && bytes.len() > 6 {
             bytes[..6].copy_from_slice(b"SYND\0\x01");
         }
         if let Ok(hello) = Hello::decode(&bytes) {

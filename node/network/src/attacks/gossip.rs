@@ -161,9 +161,9 @@ async fn p2p_1_floods_of_ihave_and_iwant_are_bounded() {
     let mut victim = Victim::new().await;
     let mut raw = Raw::joined(&mut victim).await;
     let blocks = topic(Topic::Blocks);
-    let mut dice = Dice(0xfeed);
+    let mut rng = Rng(0xfeed);
     for _ in 0..300 {
-        let ids: Vec<[u8; 32]> = (0..400).map(|_| std::array::from_fn(|_| dice.roll() as u8)).collect();
+        let ids: Vec<[u8; 32]> = (0..400).map(|_| std::array::from_fn(|_| rng.roll() as u8)).collect();
         if !(raw.rpc(&ihave(&blocks, &ids)).await && raw.rpc(&iwant(&ids)).await) {
             break;
         }
@@ -215,15 +215,15 @@ async fn p2p_2_a_message_beyond_its_topics_cap_never_reaches_the_node() {
 async fn s_n4_hostile_bytes_as_gossip_do_no_harm() {
     let before = take_turn().await;
     let mut victim = Victim::new().await;
-    let mut dice = Dice(0xace);
+    let mut rng = Rng(0xace);
     let mut raw = Raw::joined(&mut victim).await;
     for _ in 0..200 {
-        let mut bytes = dice.bytes(200);
-        if dice.roll().is_multiple_of(2) {
+        let mut bytes = rng.bytes(200);
+        if rng.roll().is_multiple_of(2) {
             // Half of them are valid messages with one flipped bit.
             let mut lawful = publish(&topic(Topic::Transactions), &bytes);
-            let at = dice.roll() as usize % lawful.len();
-            lawful[at] ^= 1 << (dice.roll() % 8);
+            let at = rng.roll() as usize % lawful.len();
+            lawful[at] ^= 1 << (rng.roll() % 8);
             bytes = lawful;
         }
         if !raw.rpc(&bytes).await {

@@ -105,16 +105,16 @@ async fn p2p_1_a_yamux_syn_with_more_data_than_the_window_is_refused() {
 async fn s_n4_hostile_bytes_at_every_layer_do_no_harm() {
     let before = take_turn().await;
     let mut victim = Victim::new().await;
-    let mut dice = Dice(0xbad);
+    let mut rng = Rng(0xbad);
     let socket = victim.address().endpoint.socket().unwrap();
     for _ in 0..60 {
         let mut stream = TcpStream::connect(socket).await.unwrap();
-        let _ = tokio::io::AsyncWriteExt::write_all(&mut stream, &dice.bytes(200)).await;
+        let _ = tokio::io::AsyncWriteExt::write_all(&mut stream, &rng.bytes(200)).await;
         let _ = tokio::io::AsyncWriteExt::shutdown(&mut stream).await;
         let mut said = Vec::new();
         let hung_up = tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut said);
         let _ = timeout(BOUND, hung_up).await.expect("the victim hangs up");
-        instead_of_yamux(victim.address(), dice.bytes(200), true).await;
+        instead_of_yamux(victim.address(), rng.bytes(200), true).await;
     }
     victim.still_works().await;
     grew_at_most(before, 64 * MIB);

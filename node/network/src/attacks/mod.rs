@@ -312,9 +312,9 @@ fn grew_at_most(before: Before, limit: usize) {
 }
 
 /// A small random generator, so that a failure can be repeated.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn roll(&mut self) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;

@@ -115,7 +115,7 @@ pub(crate) struct Mint {
 
 /// What a command asks for.
 #[derive(Debug)]
-enum Wish {
+enum Request {
     Set(Vec<Setting>),
     AllowNode(String, Option<NodeId>),
     DenyNode(String),
@@ -126,17 +126,17 @@ enum Wish {
 
 impl Set {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        Wish::Set(self.settings).pursue(context, self.options)
+        Request::Set(self.settings).run(context, self.options)
     }
 }
 
 impl Allow {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         match self {
-            Self::Node { name, peer, options } => Wish::AllowNode(name, peer).pursue(context, options),
+            Self::Node { name, peer, options } => Request::AllowNode(name, peer).run(context, options),
             Self::Account { accounts, deploy, options } => {
-                Wish::Accounts(accounts, Some(if deploy { Role::Deploy } else { Role::Send }))
-                    .pursue(context, options)
+                Request::Accounts(accounts, Some(if deploy { Role::Deploy } else { Role::Send }))
+                    .run(context, options)
             }
         }
     }
@@ -145,15 +145,15 @@ impl Allow {
 impl Deny {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         match self {
-            Self::Node { name, options } => Wish::DenyNode(name).pursue(context, options),
-            Self::Account { accounts, options } => Wish::Accounts(accounts, None).pursue(context, options),
+            Self::Node { name, options } => Request::DenyNode(name).run(context, options),
+            Self::Account { accounts, options } => Request::Accounts(accounts, None).run(context, options),
         }
     }
 }
 
 impl Mint {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        Wish::Mint(self.amount, self.to).pursue(context, self.options)
+        Request::Mint(self.amount, self.to).run(context, self.options)
     }
 }
 
@@ -171,11 +171,11 @@ pub(crate) fn admit_local_node(context: &Context, name: &str) -> Outcome<()> {
         return Ok(());
     }
     let Usual { options } = clap::Parser::parse_from(["allow", "--yes"]);
-    Wish::AllowNode(name.to_owned(), None).pursue(context, options)
+    Request::AllowNode(name.to_owned(), None).run(context, options)
 }
 
-impl Wish {
-    fn pursue(self, context: &Context, mut options: ChangeOptions) -> Outcome<()> {
+impl Request {
+    fn run(self, context: &Context, mut options: ChangeOptions) -> Outcome<()> {
         if options.out.is_none() && options.carry.resume(context, self.request())? {
             return Ok(());
         }

@@ -23,7 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const FOLDER_PAUSE: Duration = Duration::from_millis(200);
 
 /// Everything that can have a fault.
-struct Keeper {
+struct Controller {
     table: Table,
     links: watch::Sender<Links>,
     /// None in tests of links, and while a task works on them.
@@ -46,9 +46,9 @@ pub async fn serve(
     }
     let control = TcpListener::bind(("127.0.0.1", 0)).await?;
     listening(control.local_addr()?);
-    let mut keeper = Keeper { table: Table::default(), links: told, nodes };
+    let mut controller = Controller { table: Table::default(), links: told, nodes };
     loop {
-        let next_end = keeper.table.next_end();
+        let next_end = controller.table.next_end();
         let over = async {
             match next_end {
                 Some(end) => sleep_until(end).await,
@@ -59,27 +59,27 @@ pub async fn serve(
             accepted = control.accept() => {
                 let (stream, _) = accepted?;
                 // If a client goes away, its command still counts.
-                if keeper.obey(stream).await.unwrap_or(false) {
+                if controller.handle_command(stream).await.unwrap_or(false) {
                     return Ok(());
                 }
             }
-            () = sleep(FOLDER_PAUSE), if keeper.nodes.is_some() => {
-                if keeper.nodes.as_ref().is_some_and(Nodes::release_if_gone) {
+            () = sleep(FOLDER_PAUSE), if controller.nodes.is_some() => {
+                if controller.nodes.as_ref().is_some_and(Nodes::release_if_gone) {
                     return Ok(());
                 }
             }
             // A node that does not start again is seen by the user as down.
             () = over => {
-                keeper.notice();
-                drop(keeper.settle().await);
+                controller.notice();
+                drop(controller.settle().await);
             }
         }
     }
 }
 
-impl Keeper {
+impl Controller {
     /// Carries out one command; returns true if it was [`Order::Stop`].
-    async fn obey(&mut self, stream: TcpStream) -> std::io::Result<bool> {
+    async fn handle_command(&mut self, stream: TcpStream) -> std::io::Result<bool> {
         let (reader, mut writer) = stream.into_split();
         let mut line = String::new();
         let mut limited = BufReader::new(reader.take(LINE_LIMIT as u64));
