@@ -53,7 +53,7 @@ impl Disorder {
     }
 
     /// The messages to deliver when this one has arrived, in order.
-    pub(super) fn pass(&mut self, message: Message, (duplicate, reorder): (u8, u8)) -> Vec<Message> {
+    pub(super) fn pass(&mut self, message: Message, duplicate: u8, reorder: u8) -> Vec<Message> {
         let is_short = message.0.len() <= SHORT;
         if is_short && self.late.is_none() && self.chance(reorder) {
             COUNT.fetch_add(1, Ordering::Relaxed);
@@ -99,9 +99,10 @@ mod tests {
             let share = Arc::clone(&budget).try_acquire_many_owned(text.len() as u32).unwrap();
             (Bytes::from(text.into_bytes()), share)
         };
-        let run = |rates, texts: &[&str]| {
+        let run = |(duplicate, reorder), texts: &[&str]| {
             let mut disorder = Disorder::default();
-            let passed = texts.iter().flat_map(|text| disorder.pass(message((*text).to_owned()), rates));
+            let passed =
+                texts.iter().flat_map(|text| disorder.pass(message((*text).to_owned()), duplicate, reorder));
             let mut passed: Vec<Message> = passed.collect();
             passed.extend(disorder.rest());
             passed.into_iter().map(|(data, _)| String::from_utf8(data.to_vec()).unwrap()).collect::<Vec<_>>()

@@ -187,7 +187,8 @@ impl Session {
         if disorder.is_off() {
             return Ok(self.deliver((data.into(), share)).await);
         }
-        for message in disorder.pass((data.into(), share), crate::disorder::rates()) {
+        let (duplicate, reorder) = crate::disorder::rates();
+        for message in disorder.pass((data.into(), share), duplicate, reorder) {
             if !self.deliver(message).await {
                 return Ok(false);
             }

@@ -106,8 +106,8 @@ async fn carry(near: TcpStream, link: Arc<Link>, links: watch::Receiver<Links>) 
     let _ = (near.set_nodelay(true), far.set_nodelay(true));
     let (near_read, near_write) = near.into_split();
     let (far_read, far_write) = far.into_split();
-    let there = pump(near_read, far_write, (link.from, link.to), links.clone());
-    let back = pump(far_read, near_write, (link.to, link.from), links);
+    let there = pump(near_read, far_write, link.from, link.to, links.clone());
+    let back = pump(far_read, near_write, link.to, link.from, links);
     // When one direction ends, both sockets are closed.
     tokio::select! {
         () = there => {}
@@ -120,7 +120,8 @@ async fn carry(near: TcpStream, link: Arc<Link>, links: watch::Receiver<Links>) 
 async fn pump(
     reader: OwnedReadHalf,
     mut writer: OwnedWriteHalf,
-    (from, to): (usize, usize),
+    from: usize,
+    to: usize,
     links: watch::Receiver<Links>,
 ) {
     let (queue, mut queued) = mpsc::channel::<(Instant, Vec<u8>)>(QUEUE);

@@ -154,7 +154,7 @@ impl Counted<'_> {
         items.iter_mut().for_each(|row| transfers.entry(row.token).or_default().push(row));
         for (token, first) in &self.tokens {
             let transfers = transfers.remove(&Some(*token)).unwrap_or_default();
-            rows.extend(rows::of_token(book, &self.span, (*token, *first), transfers)?);
+            rows.extend(rows::of_token(book, &self.span, *token, *first, transfers)?);
         }
         rows.append(&mut items);
         rows.sort_by_key(Row::place);

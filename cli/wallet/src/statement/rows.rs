@@ -98,14 +98,15 @@ impl Span {
 pub(super) fn of_token(
     book: &Book<'_>,
     span: &Span,
-    (token, first): (Address, u64),
+    token: Address,
+    first: u64,
     transfers: Vec<&mut Row>,
 ) -> Outcome<Vec<Row>> {
     let [opening, closing] = span.ends();
     let around =
         transfers.iter().filter_map(|row| row.height).flat_map(|height| [height.saturating_sub(1), height]);
     let ends = closing.into_iter().flat_map(|closing| [opening.unwrap_or(span.base), closing]);
-    let balances = balances(book, (token, first), around.chain(ends).collect())?;
+    let balances = balances(book, token, first, around.chain(ends).collect())?;
     let at = |height: Option<u64>| height.map_or(span.before_base(), |height| balances[&height]);
     let is_unused = |balance: &Option<U256>| balance.map_or(first == u64::MAX, |balance| balance.is_zero());
     if transfers.is_empty() && balances.values().all(is_unused) {
@@ -138,7 +139,8 @@ pub(super) fn of_token(
 /// The balance that a token tells at each height. Before its first transfer, a call without output means that it does not exist yet.
 fn balances(
     book: &Book<'_>,
-    (token, first): (Address, u64),
+    token: Address,
+    first: u64,
     heights: BTreeSet<u64>,
 ) -> Outcome<BTreeMap<u64, Option<U256>>> {
     let kept = heights.range(book.session.status.state_height.unwrap_or_default().0..);

@@ -103,22 +103,22 @@ impl Fault {
     /// The command to the process that keeps the faults.
     fn order(self, places: &Places, endpoints: &[Endpoint], has_committee: bool) -> Outcome<Order> {
         let links = |name, effect, wanted: Where, lasting| -> Outcome<Order> {
-            Ok(begin(name, effect, (places.links(&wanted.places)?, Vec::new()), lasting))
+            Ok(begin(name, effect, places.links(&wanted.places)?, Vec::new(), lasting))
         };
-        let nodes = |name, effect, nodes, lasting| Ok(begin(name, effect, (Vec::new(), nodes), lasting));
+        let nodes = |name, effect, nodes, lasting| Ok(begin(name, effect, Vec::new(), nodes, lasting));
         match self {
             Self::Heal(Heal { names }) => Ok(Order::Heal { names }),
             Self::Show(_) => Ok(Order::Show),
             Self::Partition(Partition { groups, hold, lasting }) => {
                 let effect = if hold { Effect::Hold } else { Effect::Cut };
-                Ok(begin("partition", effect, (places.between(&groups)?, Vec::new()), lasting))
+                Ok(begin("partition", effect, places.between(&groups)?, Vec::new(), lasting))
             }
             Self::Cut(Cut { places: wanted, hold, lasting }) => {
                 let wanted = places.links(&wanted)?;
                 // TCP needs both directions. If only one is cut, the connection is not closed: its data vanishes.
                 let is_one_way = wanted.iter().any(|(from, to)| !wanted.contains(&(*to, *from)));
                 let effect = if hold || is_one_way { Effect::Hold } else { Effect::Cut };
-                Ok(begin("cut", effect, (wanted, Vec::new()), lasting))
+                Ok(begin("cut", effect, wanted, Vec::new(), lasting))
             }
             Self::Delay(Delay { milliseconds, places, lasting }) => {
                 links("delay", Effect::Delay(milliseconds), places, lasting)
@@ -183,7 +183,8 @@ pub(super) fn name_ended<T>(
 fn begin(
     name: &str,
     effect: Effect,
-    (links, nodes): (Vec<(usize, usize)>, Vec<usize>),
+    links: Vec<(usize, usize)>,
+    nodes: Vec<usize>,
     lasting: Lasting,
 ) -> Order {
     let ends_in_ms = lasting.time.map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
