@@ -484,16 +484,7 @@ mod tests {
             p2p_port: 37_600,
             web_port: 37_700,
             getwork_port: 37_800,
-            sync: true,
-            faults: false,
-            hash_rate: 1e6,
-            spacing_seconds: 2,
-            roomy: false,
-            heartbeat: synod_node::config::Span::default(),
-            chain_id: None,
-            fork: None,
-            native_as_type_2: false,
-            consortium: Default::default(),
+            ..crate::plan::tests::options()
         }
     }
 

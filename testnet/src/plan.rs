@@ -347,7 +347,7 @@ pub fn peer_address(address: SocketAddr, peer: &str) -> String {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
     #[test]
@@ -357,7 +357,7 @@ mod tests {
         assert_eq!([id(4_503_599_627_370_476), id(CHAIN_ID_LIMIT - 2)], [1, 19]);
     }
 
-    fn options() -> Options {
+    pub(crate) fn options() -> Options {
         Options {
             nodes: 4,
             ordering: Ordering::Pow,

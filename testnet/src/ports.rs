@@ -241,16 +241,8 @@ mod tests {
             p2p_port: 36_600,
             web_port: 36_700,
             getwork_port: 36_800,
-            sync: true,
             faults: true,
-            hash_rate: 1e6,
-            spacing_seconds: 2,
-            roomy: false,
-            heartbeat: synod_node::config::Span::default(),
-            chain_id: None,
-            fork: None,
-            native_as_type_2: false,
-            consortium: Default::default(),
+            ..crate::plan::tests::options()
         };
         let plan = Plan::new(&options).expect("free ports");
         let (p2p, link) = (plan.nodes[2].p2p, plan.links[0].listen);

@@ -11,10 +11,6 @@ use synod_types::{B256, Height, Slot, codec};
 
 use crate::support::net::Net;
 
-fn number(net: &Net, node: usize, fact: &str) -> u64 {
-    net.fact(node, fact).parse().unwrap()
-}
-
 #[test]
 fn a_committee_under_bpcon_survives_its_primary_and_changes_its_members_and_its_ordering() {
     let (net, started) = Net::up(&["--ordering", "bpcon"]);
@@ -32,12 +28,12 @@ fn a_committee_under_bpcon_survives_its_primary_and_changes_its_members_and_its_
     let said = String::from_utf8_lossy(&said.stdout).into_owned();
     assert!(said.contains("bpcon: ballot ") && said.contains(", primary member "), "{said}");
 
-    let primary = number(&net, 1, "primary") as usize;
-    let ballot = number(&net, 1, "ballot");
+    let primary = net.number(1, "primary") as usize;
+    let ballot = net.number(1, "ballot");
     net.json(&["testnet", "stop", &primary.to_string(), "--kill"]);
     let other = (primary + 1) % 4;
     net.pay(other);
-    assert!(number(&net, other, "ballot") > ballot);
+    assert!(net.number(other, "ballot") > ballot);
     // The fifth member votes before the killed one is back, which then comes through an epoch that is over.
     net.json(&["testnet", "join"]);
     let added = net.json(&["validator", "add", "4", "--rpc", &net.rpc(other)]);

@@ -20,7 +20,7 @@ use synod_ledger::disk::Choices;
 
 use self::world::{Process, TIP, copy, older, remove, status};
 use crate::support::net::{Net, logs};
-use crate::years::{call, folder, text};
+use crate::years::{call, text};
 
 const NODES: [&str; 3] = ["whole", "pruned", "joined"];
 const HARMS: [&str; 4] = ["flipped", "cut", "lost", "older"];
@@ -75,7 +75,7 @@ fn a_member_without_its_certificates_gets_the_end_of_an_epoch_from_a_peer() {
     net.json(&["validator", "order", "zab"]);
     let paid = net.pay(2);
     net.json(&["testnet", "stop", "2"]);
-    ["certificates", "epochs"].iter().for_each(|name| remove(&folder(&net, 2).join(name)));
+    ["certificates", "epochs"].iter().for_each(|name| remove(&net.folder(2).join(name)));
     let archive = net.0.path().join("chain.synod");
     let export = || net.synod(&["chain", "export", "2", text(&archive)]).status.code();
     assert_eq!(export(), Some(6));
@@ -90,7 +90,7 @@ fn matrix(ordering: &str, net: &Net, nodes: usize, sample: &str) {
     let seed: u64 = std::env::var("SYNOD_DAMAGE_SEED").map_or(0, |seed| seed.parse().unwrap());
     let (_peer, mut failed) = (Process::start(net, 0), Vec::new());
     for (node, kind) in (1..=nodes).zip(NODES) {
-        let (oracle, own) = (Oracle::record(net, node), folder(net, node));
+        let (oracle, own) = (Oracle::record(net, node), net.folder(node));
         copy(&own, &own.with_extension("good"));
         for (number, (file, harm)) in (0..).zip(FILES.iter().flat_map(|file| HARMS.map(|harm| (file, harm))))
         {
@@ -170,7 +170,7 @@ struct Oracle {
 impl Oracle {
     fn record(net: &Net, node: usize) -> Self {
         let (process, url) = (Process::start(net, node), net.rpc(node));
-        let is_pruned = || !folder(net, node).join("blocks/0000000000.seg").exists();
+        let is_pruned = || !net.folder(node).join("blocks/0000000000.seg").exists();
         net.until("the node", || status(net, node)["head"]["height"] == TIP && is_pruned() == (node == 2));
         let (base, mut questions) = ([0, TIP - 380, 50][node - 1], Vec::new());
         assert_eq!(status(net, node)["base_height"] == 0, base == 0);
@@ -193,7 +193,7 @@ impl Oracle {
     }
 
     fn judge(&self, net: &Net, node: usize) {
-        let (own, url, begun) = (folder(net, node), net.rpc(node), Instant::now());
+        let (own, url, begun) = (net.folder(node), net.rpc(node), Instant::now());
         let archive = net.0.path().join("chain.synod");
         remove(&archive);
         let exported = net.synod(&["chain", "export", text(&own), text(&archive)]);

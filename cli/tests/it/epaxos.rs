@@ -6,17 +6,13 @@ use serde_json::json;
 use crate::support::majority;
 use crate::support::net::Net;
 
-fn number(net: &Net, node: usize, fact: &str) -> u64 {
-    net.fact(node, fact).parse().unwrap()
-}
-
 #[test]
 fn every_member_proposes_and_the_committee_goes_on_through_all_its_changes() {
     let (net, started) = Net::up(&["--ordering", "epaxos"]);
     assert_eq!(started["endpoints"]["nodes"].as_array().unwrap().len(), 3, "{started}");
     for node in 0..3 {
         net.pay(node);
-        let own = number(&net, node, "fast_commits") + number(&net, node, "slow_commits");
+        let own = net.number(node, "fast_commits") + net.number(node, "slow_commits");
         assert!(own > 0, "node{node} proposed its own client's payment");
     }
     let said = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);

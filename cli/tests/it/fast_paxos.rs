@@ -6,10 +6,6 @@ use serde_json::json;
 use crate::support::majority;
 use crate::support::net::{Net, PAY};
 
-fn number(net: &Net, node: usize, fact: &str) -> u64 {
-    net.fact(node, fact).parse().unwrap()
-}
-
 #[test]
 fn any_member_decides_without_the_leader_and_three_of_four_go_on_without_it() {
     let (net, started) = Net::up(&["--ordering", "fast-paxos"]);
@@ -20,7 +16,7 @@ fn any_member_decides_without_the_leader_and_three_of_four_go_on_without_it() {
         net.pay(payment % 4);
     }
     // The machine may be so busy that the leader settles some.
-    assert!(number(&net, 0, "fast_decisions") > 0, "{}", net.json(&["chain", "status"]));
+    assert!(net.number(0, "fast_decisions") > 0, "{}", net.json(&["chain", "status"]));
     let said = net.synod(&["chain", "status", "--rpc", &net.rpc(0)]);
     let said = String::from_utf8_lossy(&said.stdout).into_owned();
     assert!(said.contains("fast-paxos: ballot ") && said.contains("in one exchange of messages"), "{said}");

@@ -11,10 +11,6 @@ use crate::support::{Ran, ran};
 /// A valid key that no node has.
 const STRANGER: &str = "ea4a6c63e29c520abef5507b132ec5f9954776aebebe7b92421eea691446d22c";
 
-fn folder(net: &Net, node: usize) -> PathBuf {
-    net.0.path().join(format!("testnet/node{node}"))
-}
-
 fn run(net: &Net, line: &[&str]) -> Ran {
     ran(net.synod(&[line, &["--json"]].concat()))
 }
@@ -31,13 +27,13 @@ fn key(net: &Net, node: usize) -> Value {
 /// Copies a stopped node's folder, as a backup of its machine does.
 fn copy(net: &Net, node: usize) -> PathBuf {
     let copy = net.0.path().join(format!("copy{node}"));
-    assert!(Command::new("cp").arg("-a").arg(folder(net, node)).arg(&copy).status().unwrap().success());
+    assert!(Command::new("cp").arg("-a").arg(net.folder(node)).arg(&copy).status().unwrap().success());
     copy
 }
 
 fn restore(net: &Net, node: usize, copy: PathBuf) {
-    std::fs::remove_dir_all(folder(net, node)).unwrap();
-    std::fs::rename(copy, folder(net, node)).unwrap();
+    std::fs::remove_dir_all(net.folder(node)).unwrap();
+    std::fs::rename(copy, net.folder(node)).unwrap();
 }
 
 #[test]
@@ -71,7 +67,7 @@ fn a_key_is_replaced_while_its_member_runs_and_while_it_is_down() {
     assert_eq!(changed["members"], json!(["node0", "node1", "node2", "node3"]));
     net.pay(0);
 
-    let next = net.json(&["validator", "key", &folder(&net, 3).display().to_string(), "--next"]);
+    let next = net.json(&["validator", "key", &net.folder(3).display().to_string(), "--next"]);
     net.json(&["validator", "replace", "3", "--key", next["key"].as_str().unwrap()]);
     net.json(&["testnet", "start", "3"]);
     net.agree(&[0, 1, 2, 3]);
@@ -98,7 +94,7 @@ fn gen_3_a_member_that_was_restored_from_a_copy_does_not_vote_until_it_rejoins()
         restore(&net, 1, night);
         net.synod(&["testnet", "start", "1"]);
         net.until("the advice to rejoin", || doctor(&net).contains("synod validator rejoin node1"));
-        assert!(folder(&net, 1).join("votes.outdated").is_dir());
+        assert!(net.folder(1).join("votes.outdated").is_dir());
         net.json(&["validator", "rejoin", "1"]);
         net.until_fact(1, "votes", "true");
     }
@@ -107,7 +103,7 @@ fn gen_3_a_member_that_was_restored_from_a_copy_does_not_vote_until_it_rejoins()
 #[test]
 fn gen_3_a_restored_next_key_gives_no_vote_and_a_former_member_returns_with_its_incarnation() {
     let (net, _) = Net::up(&["--ordering", "zab"]);
-    let next = net.json(&["validator", "key", &folder(&net, 1).display().to_string(), "--next"]);
+    let next = net.json(&["validator", "key", &net.folder(1).display().to_string(), "--next"]);
     net.json(&["testnet", "stop", "1"]);
     let night = copy(&net, 1);
     net.json(&["testnet", "start", "1"]);
@@ -118,7 +114,7 @@ fn gen_3_a_restored_next_key_gives_no_vote_and_a_former_member_returns_with_its_
     net.json(&["testnet", "start", "1"]);
     net.until_fact(1, "epoch", "1");
     assert_eq!([net.fact(1, "votes"), net.fact(1, "no_vote")], ["false", "missing"]);
-    let other = folder(&net, 2).display().to_string();
+    let other = net.folder(2).display().to_string();
     assert_eq!(run(&net, &["validator", "rejoin", "1", "--folder", &other]).error_code(3), "other_key");
     net.json(&["validator", "rejoin", "1"]);
     net.until_fact(1, "votes", "true");
@@ -158,7 +154,7 @@ fn a_member_that_was_away_keeps_its_blocks_also_when_it_must_jump_to_a_snapshot(
     net.until("a later snapshot", || has_snapshot(16));
     all("stop", &["1"]);
     for lost in ["blocks", "index", "certificates", "snapshots", "votes"] {
-        std::fs::remove_dir_all(folder(&net, 1).join(lost)).unwrap();
+        std::fs::remove_dir_all(net.folder(1).join(lost)).unwrap();
     }
     all("start", &["1"]);
     net.until("the peer's jump", || crate::snapshots::base(&net, 1) == Some(16));
@@ -166,7 +162,7 @@ fn a_member_that_was_away_keeps_its_blocks_also_when_it_must_jump_to_a_snapshot(
     all("stop", &["0"]);
     all("start", &["2"]);
     net.until("its own jump", || crate::snapshots::base(&net, 2) == Some(16));
-    assert!(folder(&net, 2).join("history/blocks-1-9").is_dir());
+    assert!(net.folder(2).join("history/blocks-1-9").is_dir());
     net.until("the doctor's warning", || doctor(&net).contains("the history from block 17 on"));
 }
 
@@ -196,7 +192,7 @@ fn after_a_fork_doctor_names_the_way_out_and_it_works() {
     assert!(!doctor(&net).contains("start it again"));
 
     for aside in ["blocks", "certificates", "evidence", "index", "snapshots", "votes"] {
-        std::fs::remove_dir_all(folder(&net, 2).join(aside)).unwrap();
+        std::fs::remove_dir_all(net.folder(2).join(aside)).unwrap();
     }
     net.json(&["testnet", "start", "2"]);
     net.json(&["validator", "rejoin", "2"]);

@@ -1,18 +1,12 @@
 //! Real processes that join late. They start from a snapshot of the state instead of executing all blocks, and report
 //! which blocks they do not have.
 
-use std::path::PathBuf;
-
 use serde_json::{Value, json};
 
 use crate::support::net::Net;
 
 fn status(net: &Net, node: usize) -> Value {
     net.json(&["chain", "status", "--rpc", &net.rpc(node)])
-}
-
-fn folder(net: &Net, node: usize) -> PathBuf {
-    net.0.path().join(format!("testnet/node{node}"))
 }
 
 /// The height above which a node has blocks; `None` while it does not answer.
@@ -23,7 +17,7 @@ pub(crate) fn base(net: &Net, node: usize) -> Option<u64> {
 
 /// Test networks have few blocks. So a node makes a snapshot every 4 blocks, and uses one if it is 4 blocks behind.
 pub(crate) fn set_small(net: &Net, node: usize) {
-    let path = folder(net, node).join("node.toml");
+    let path = net.folder(node).join("node.toml");
     let text = std::fs::read_to_string(&path).unwrap();
     let small = text
         .replace("snapshot_every = 10000", "snapshot_every = 4")
@@ -34,7 +28,7 @@ pub(crate) fn set_small(net: &Net, node: usize) {
 
 fn lose(net: &Net, node: usize, folders: &[&str]) {
     for lost in folders {
-        std::fs::remove_dir_all(folder(net, node).join(lost)).unwrap();
+        std::fs::remove_dir_all(net.folder(node).join(lost)).unwrap();
     }
 }
 
@@ -102,7 +96,7 @@ fn a_member_without_its_blocks_joins_by_snapshot_and_says_what_it_does_not_have(
         net.json(&["testnet", "stop", &node.to_string()]);
     }
     lose(&net, 3, &["blocks", "index", "certificates", "snapshots"]);
-    let path = folder(&net, 3).join("node.toml");
+    let path = net.folder(3).join("node.toml");
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(path, text.replace("snapshot_beyond = 4", "snapshot_beyond = 1000000")).unwrap();
     net.json(&["testnet", "start", "3"]);
@@ -132,7 +126,7 @@ fn members_that_only_crash_begin_at_a_snapshot_too() {
         net.json(&["testnet", "stop", "2"]);
         lose(&net, 2, &["blocks", "index", "certificates"]);
         // With its floor it would fetch all blocks again.
-        std::fs::remove_file(folder(&net, 2).join("floor")).unwrap();
+        std::fs::remove_file(net.folder(2).join("floor")).unwrap();
         net.json(&["testnet", "start", "2"]);
         net.until("the snapshot at the third", || base(&net, 2).is_some_and(|base| base >= 8));
         net.agree(&[0, 1, 2]);

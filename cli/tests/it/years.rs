@@ -1,6 +1,6 @@
 //! Real nodes with a past: old state, pruning, archives, and an old segment that is damaged.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
@@ -8,10 +8,6 @@ use synod_api::client::{self, Patience, Url, http};
 
 use crate::support::net::Net;
 use crate::support::ports;
-
-pub(crate) fn folder(net: &Net, node: usize) -> PathBuf {
-    net.0.path().join(format!("testnet/node{node}"))
-}
 
 pub(crate) fn text(path: &Path) -> &str {
     path.to_str().unwrap()
@@ -35,7 +31,7 @@ fn entries(archive: &[u8]) -> Vec<&[u8]> {
 #[test]
 fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--no-sync"]);
-    let settings = folder(&net, 2).join("node.toml");
+    let settings = net.folder(2).join("node.toml");
     let usual = std::fs::read_to_string(&settings).unwrap();
     let pruning = usual
         .replace("snapshot_every = 10000", "snapshot_every = 100")
@@ -85,7 +81,7 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
     };
     assert_eq!((&kinds(&whole)["kind"], &kinds(&pruned)["kind"]), (&json!("genesis"), &json!("opening")));
     assert_eq!(kinds(&pruned)["value"], call(&whole, "synod_account", json!([payee, 1]))["balance"]);
-    assert!(folder(&net, 2).join("epochs/2.synod").exists());
+    assert!(net.folder(2).join("epochs/2.synod").exists());
 
     // After a restart it still proves the succession of committees.
     net.json(&["testnet", "stop", "2", "--kill"]);
@@ -128,7 +124,7 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
     let last = net.json(&["chain", "export", "node0", text(&second)])["last"].clone();
     ["blocks", "index", "certificates"]
         .iter()
-        .for_each(|lost| std::fs::remove_dir_all(folder(&net, 1).join(lost)).unwrap());
+        .for_each(|lost| std::fs::remove_dir_all(net.folder(1).join(lost)).unwrap());
     net.refuses(&["chain", "import", "1", text(&second)], "blocks 1 to 2 are missing");
     assert_eq!(net.json(&["chain", "import", "1", text(&first), text(&second)])["height"], last);
     assert_eq!(net.json(&["chain", "check", "1"])["damaged"], json!([]));

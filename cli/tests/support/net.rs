@@ -1,6 +1,6 @@
 //! A local network of real processes, in a folder of its own.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -107,6 +107,15 @@ impl Net {
     pub fn fact(&self, node: usize, name: &str) -> String {
         let status = self.json(&["chain", "status", "--rpc", &self.rpc(node)]);
         status["facts"][name].as_str().unwrap_or_default().to_owned()
+    }
+
+    /// A fact that is a number.
+    pub fn number(&self, node: usize, fact: &str) -> u64 {
+        self.fact(node, fact).parse().unwrap()
+    }
+
+    pub fn folder(&self, node: usize) -> PathBuf {
+        self.0.path().join(format!("testnet/node{node}"))
     }
 
     pub fn until_fact(&self, node: usize, name: &str, value: &str) {

@@ -15,7 +15,7 @@ use synod_ledger::{Ledger, LoggedHistory, Options, testing};
 use synod_types::{Genesis, Height, UnixMillis};
 
 use crate::support::net::{Net, logs};
-use crate::years::{call, folder};
+use crate::years::call;
 
 /// The heights at which the older copies are taken, and the last one.
 const OLDER: u64 = 520;
@@ -28,7 +28,7 @@ impl Process {
     pub(super) fn start(net: &Net, node: usize) -> Self {
         let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
         command.args(["node", "--config", "node.toml", "--log-file", "logs/node.log"]);
-        Self(command.current_dir(folder(net, node)).stdout(Stdio::null()).spawn().unwrap())
+        Self(command.current_dir(net.folder(node)).stdout(Stdio::null()).spawn().unwrap())
     }
 
     pub(super) fn runs(&mut self) -> bool {
@@ -63,7 +63,7 @@ pub(super) fn copy(from: &Path, to: &Path) {
 }
 
 pub(super) fn older(net: &Net, node: usize) -> PathBuf {
-    folder(net, node).with_extension("older")
+    net.folder(node).with_extension("older")
 }
 
 fn small_log(path: &Path) -> BlockLog<RealDisk> {
@@ -78,7 +78,7 @@ fn small_log(path: &Path) -> BlockLog<RealDisk> {
 fn configure(net: &Net, nodes: usize) {
     net.json(&["testnet", "down"]);
     for node in 0..nodes {
-        let path = folder(net, node).join("node.toml");
+        let path = net.folder(node).join("node.toml");
         let text =
             fs::read_to_string(&path).unwrap().replace("snapshot_every = 10000", "snapshot_every = 50");
         let text = match node {
@@ -98,7 +98,7 @@ fn run_to(net: &Net, nodes: usize, height: u64, grow: impl FnOnce()) {
     net.until("the nodes", || (0..nodes).all(agrees));
     grow();
     for node in 0..nodes {
-        let has_snapshot = |at| folder(net, node).join(format!("snapshots/{at}.manifest")).exists();
+        let has_snapshot = |at| net.folder(node).join(format!("snapshots/{at}.manifest")).exists();
         net.until("the height", || {
             let status = status(net, node);
             let is_settled = status["ordering"] == "pow" || status["settled_height"] == height;
@@ -120,7 +120,7 @@ pub(super) fn committee() -> Net {
     };
     run_to(&net, 3, 60, || grow(Some("zab"), 60));
     run_to(&net, 4, OLDER, || grow(None, OLDER));
-    for blocks in (1..4).map(|node| folder(&net, node).join("blocks")) {
+    for blocks in (1..4).map(|node| net.folder(node).join("blocks")) {
         fs::rename(&blocks, blocks.with_extension("large")).unwrap();
         let (large, mut small) = (small_log(&blocks.with_extension("large")), small_log(&blocks));
         large.base().unwrap().filter(|base| base.height.0 > 0).inspect(|base| small.restart(*base).unwrap());
@@ -131,7 +131,7 @@ pub(super) fn committee() -> Net {
         remove(&blocks.with_extension("large"));
     }
     run_to(&net, 4, OLDER, || {});
-    (1..4).for_each(|node| copy(&folder(&net, node), &older(&net, node)));
+    (1..4).for_each(|node| copy(&net.folder(node), &older(&net, node)));
     run_to(&net, 4, TIP, || grow(Some("paxos"), TIP));
     net
 }
@@ -142,13 +142,13 @@ pub(super) fn mined() -> Net {
     configure(&net, 3);
     let genesis = testing::genesis();
     for node in 0..3 {
-        ["blocks", "index", "pool.log"].iter().for_each(|name| remove(&folder(&net, node).join(name)));
-        fs::write(folder(&net, node).join("genesis.json"), genesis.to_json()).unwrap();
-        mine(&folder(&net, node), &genesis, OLDER, node > 0);
+        ["blocks", "index", "pool.log"].iter().for_each(|name| remove(&net.folder(node).join(name)));
+        fs::write(net.folder(node).join("genesis.json"), genesis.to_json()).unwrap();
+        mine(&net.folder(node), &genesis, OLDER, node > 0);
     }
     run_to(&net, 3, OLDER, || {});
-    (1..3).for_each(|node| copy(&folder(&net, node), &older(&net, node)));
-    (0..3).for_each(|node| mine(&folder(&net, node), &genesis, TIP, node > 0));
+    (1..3).for_each(|node| copy(&net.folder(node), &older(&net, node)));
+    (0..3).for_each(|node| mine(&net.folder(node), &genesis, TIP, node > 0));
     run_to(&net, 3, TIP, || {});
     net
 }

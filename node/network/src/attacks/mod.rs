@@ -17,8 +17,9 @@ use super::frame::Hello;
 use super::gossip::{Gossip, gossip as honest_gossip};
 use super::kind::{Subject, Topic, wire_name};
 use super::streams::{Names, Opening, StreamEvent, Streams};
+use super::tests::{GENESIS, configuration};
 use super::{Network, NetworkConfig, NetworkEvent, NetworkEvents, NetworkKey, PeerAddress, PeerName, start};
-use alloy_primitives::{B256, Bytes};
+use alloy_primitives::Bytes;
 use libp2p::futures::StreamExt;
 use libp2p::swarm::dial_opts::DialOpts;
 use libp2p::swarm::{ConnectionId, NetworkBehaviour, SwarmEvent};
@@ -31,20 +32,6 @@ use tokio::time::timeout;
 
 /// On an idle machine, everything here takes less than a tenth of this.
 const BOUND: Duration = Duration::from_secs(60);
-const GENESIS: B256 = B256::repeat_byte(0xaa);
-
-fn configuration(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig {
-    NetworkConfig {
-        genesis: GENESIS,
-        key: NetworkKey::from_bytes([seed; 32]),
-        listen: vec![SocketAddr::from(([127, 0, 0, 1], 0))],
-        peers,
-        reserved: Vec::new(),
-        door: Default::default(),
-        limits: NetworkLimits::default(),
-        testnet: true,
-    }
-}
 
 /// A node under attack, and an honest peer that tests whether it still works.
 struct Victim {

@@ -21,14 +21,14 @@ use tokio::time::timeout;
 
 /// Nothing here takes a tenth of this on an idle machine.
 const BOUND: Duration = Duration::from_secs(30);
-const GENESIS: B256 = B256::repeat_byte(0xaa);
+pub(crate) const GENESIS: B256 = B256::repeat_byte(0xaa);
 
 struct Node {
     network: Network,
     events: NetworkEvents,
 }
 
-fn configuration(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig {
+pub(crate) fn configuration(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig {
     NetworkConfig {
         genesis: GENESIS,
         key: NetworkKey::from_bytes([seed; 32]),
