@@ -14,8 +14,8 @@ use synod_ledger::log::{FrameLog, LogOptions, Salt, create};
 use synod_types::committee::{COMMITTEE_ADDRESS, CommitteeChange, SignedChange};
 use synod_types::genesis::{Member, Ordering};
 use synod_types::{
-    Address, B256, Block, BlockHash, Bloom, Bytes, Commitment, Epoch, Gas, Genesis, Header, Height,
-    NativeTransaction, Position, SecretKey, Slot, Transaction, U256, codec,
+    B256, Block, BlockHash, Bytes, Commitment, Epoch, Gas, Genesis, Header, Height, NativeTransaction,
+    Position, SecretKey, Slot, Transaction, U256, codec,
 };
 
 use crate::support;
@@ -127,18 +127,8 @@ fn last_block(genesis: &Genesis, key: &SecretKey, change: CommitteeChange, next_
         format: 1,
         position: Position { epoch: Epoch(0), slot: Slot(END) },
         height: Height(END),
-        millis: 0,
-        transactions_root: B256::ZERO,
-        state_root: B256::ZERO,
-        receipts_root: B256::ZERO,
-        logs_bloom: Bloom::ZERO,
-        gas_used: Gas(0),
-        gas_limit: Gas(0),
-        base_fee: 0,
-        proposer: Address::ZERO,
-        fee_recipient: Address::ZERO,
         next_committee,
-        extra_nonce: 0,
+        ..Commitment::default()
     };
     let header = Header {
         version: 1,

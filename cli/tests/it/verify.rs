@@ -7,7 +7,7 @@ use synod_ledger::state::{Account, leaves};
 use synod_ledger::trie::{Leaf, Trie};
 use synod_types::amount::SYN;
 use synod_types::block::{FORMAT_VERSION, HEADER_VERSION, transactions_root};
-use synod_types::{Address, B256, BlockHash, Bloom, Commitment, Gas, Header, Height, Position, U256, codec};
+use synod_types::{Address, B256, BlockHash, Commitment, Gas, Header, Height, U256, codec};
 
 use crate::support;
 use crate::support::Home;
@@ -54,20 +54,12 @@ fn proof_of(address: Address) -> ProofView {
 fn commitment(state_root: B256) -> Commitment {
     Commitment {
         format: FORMAT_VERSION,
-        position: Position::default(),
         height: Height(5),
-        millis: 0,
         transactions_root: transactions_root(&[]),
         state_root,
-        receipts_root: B256::ZERO,
-        logs_bloom: Bloom::ZERO,
-        gas_used: Gas(0),
         gas_limit: Gas(100),
         base_fee: 1,
-        proposer: Address::ZERO,
-        fee_recipient: Address::ZERO,
-        next_committee: B256::ZERO,
-        extra_nonce: 0,
+        ..Commitment::default()
     }
 }
 

@@ -20,8 +20,8 @@ use synod_types::amount::{GWEI, SYN};
 use synod_types::genesis::{Ordering, ProofOfWork};
 use synod_types::transaction::Chain;
 use synod_types::{
-    Address, B256, BlockHash, Bloom, Bytes, Commitment, Gas, Genesis, Header, Height, Position, Transaction,
-    TransactionId, U256, UnixMillis, VerifiedTransaction, codec,
+    Address, B256, BlockHash, Bytes, Commitment, Gas, Genesis, Header, Height, Transaction, TransactionId,
+    U256, UnixMillis, VerifiedTransaction, codec,
 };
 
 /// The fault in the answer to one submission.
@@ -420,20 +420,11 @@ fn header(height: u64, extra_nonce: u64, time: u32, nonce: u32) -> Header {
 fn commitment(height: u64, extra_nonce: u64) -> Commitment {
     Commitment {
         format: 1,
-        position: Position::default(),
         height: Height(height),
-        millis: 0,
-        transactions_root: B256::ZERO,
-        state_root: B256::ZERO,
-        receipts_root: B256::ZERO,
-        logs_bloom: Bloom::ZERO,
-        gas_used: Gas(0),
         gas_limit: Gas(1),
         base_fee: 1,
-        proposer: Address::ZERO,
-        fee_recipient: Address::ZERO,
-        next_committee: B256::ZERO,
         extra_nonce,
+        ..Commitment::default()
     }
 }
 

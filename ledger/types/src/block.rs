@@ -115,7 +115,7 @@ impl Header {
 }
 
 /// The block's data that the header does not hold itself. The header has their hash.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Commitment {
     /// The format's version, now [`FORMAT_VERSION`].
     pub format: u32,

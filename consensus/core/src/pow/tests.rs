@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use alloy_primitives::{Address, Bloom, Bytes};
+use alloy_primitives::{Address, Bytes};
 use synod_types::block::{FORMAT_VERSION, HEADER_VERSION, transactions_root};
 use synod_types::genesis::ProofOfWork as Parameters;
-use synod_types::{B256, Block, BlockHash, Commitment, Gas, Height, UnixMillis};
+use synod_types::{B256, Block, BlockHash, Commitment, Height, UnixMillis};
 
 use super::*;
 use crate::effects::Effect;
@@ -194,18 +194,10 @@ fn child(config: &Config, below: &[Body], time: u32, tag: u8) -> Body {
         format: FORMAT_VERSION,
         position: chain_position(height + 1),
         height: Height(height + 1),
-        millis: 0,
         transactions_root: transactions_root(&[]),
-        state_root: B256::ZERO,
-        receipts_root: B256::ZERO,
-        logs_bloom: Bloom::ZERO,
-        gas_used: Gas(0),
-        gas_limit: Gas(0),
-        base_fee: 0,
         proposer: Address::repeat_byte(tag),
         fee_recipient: Address::repeat_byte(tag),
-        next_committee: B256::ZERO,
-        extra_nonce: 0,
+        ..Commitment::default()
     };
     let header = Header {
         version: HEADER_VERSION,

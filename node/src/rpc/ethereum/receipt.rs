@@ -204,7 +204,7 @@ fn answer(block: &Block, block_hash: BlockHash, place: Place, style: Style) -> O
 mod tests {
     use super::*;
     use crate::mempool::fixture::{CHAIN, Terms, signed};
-    use synod_types::{Commitment, Gas, Header, Position};
+    use synod_types::{Commitment, Gas, Header};
 
     const STYLE: Style = Style { chain: CHAIN, native_as_type_2: false };
 
@@ -213,20 +213,11 @@ mod tests {
         let transactions = (0..3).map(|nonce| signed(&Terms { nonce, ..Terms::default() })).collect();
         let commitment = Commitment {
             format: 1,
-            position: Position::default(),
             height: Height(5),
-            millis: 0,
-            transactions_root: B256::ZERO,
-            state_root: B256::ZERO,
-            receipts_root: B256::ZERO,
-            logs_bloom: Bloom::ZERO,
             gas_used: Gas(63_003),
             gas_limit: Gas(100_000),
             base_fee: 1,
-            proposer: Address::ZERO,
-            fee_recipient: Address::ZERO,
-            next_committee: B256::ZERO,
-            extra_nonce: 0,
+            ..Commitment::default()
         };
         let parent = BlockHash::default();
         let header =

@@ -297,20 +297,11 @@ impl Backend for Mock {
         let block = self.block(reference, false)?;
         let commitment = Commitment {
             format: 1,
-            position: Position::default(),
             height: block.height,
-            millis: 0,
             transactions_root: block.hash.0,
-            state_root: B256::ZERO,
-            receipts_root: B256::ZERO,
-            logs_bloom: Bloom::ZERO,
-            gas_used: Gas(0),
             gas_limit: Gas(1),
             base_fee: 1,
-            proposer: Address::ZERO,
-            fee_recipient: Address::ZERO,
-            next_committee: B256::ZERO,
-            extra_nonce: 0,
+            ..Commitment::default()
         };
         let parent = block.header.parent;
         let header =

@@ -29,8 +29,8 @@ use synod_types::codec::{decode, encode};
 use synod_types::ethereum::{EthereumKey, EthereumKind, EthereumRequest, EthereumTransaction};
 use synod_types::transaction::{AccessListItem, Chain};
 use synod_types::{
-    Address, B256, Block, BlockHash, Bloom, Bytes, Commitment, Gas, Genesis, Header, Height, Log,
-    NativeTransaction, Payload, Position, Receipt, Transaction, TransactionId, U256, UnixMillis,
+    Address, B256, Block, BlockHash, Bytes, Commitment, Gas, Genesis, Header, Height, Log, NativeTransaction,
+    Payload, Receipt, Transaction, TransactionId, U256, UnixMillis,
 };
 
 const KIB: usize = 1024;
@@ -99,20 +99,17 @@ fn ethereum() -> [EthereumTransaction; 2] {
 fn commitment(transactions: &[Transaction]) -> Commitment {
     Commitment {
         format: 1,
-        position: Position::default(),
         height: Height(3),
         millis: 5,
         transactions_root: transactions_root(transactions),
         state_root: B256::repeat_byte(1),
         receipts_root: B256::repeat_byte(2),
-        logs_bloom: Bloom::ZERO,
         gas_used: Gas(21_000),
         gas_limit: Gas(100_000),
         base_fee: 7,
-        proposer: Address::ZERO,
         fee_recipient: Address::repeat_byte(1),
-        next_committee: B256::ZERO,
         extra_nonce: 8,
+        ..Commitment::default()
     }
 }
 
