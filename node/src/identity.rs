@@ -94,9 +94,6 @@ pub fn check(folder: &Path, testnet: bool) -> Result<(), IdentityError> {
 }
 
 /// Reads the key in `folder`. On a test network a missing one is made from `fresh_seed`.
-///
-/// # Errors
-/// [`IdentityError`].
 pub fn open(
     folder: &Path,
     testnet: bool,

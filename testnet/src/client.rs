@@ -78,34 +78,22 @@ impl Client {
     }
 
     /// `synod_validators`.
-    ///
-    /// # Errors
-    /// [`TestnetError::Rpc`].
     pub async fn validators(&self) -> Result<CommitteeView, TestnetError> {
         self.call(|node| node.validators()).await
     }
 
     /// `synod_fees`.
-    ///
-    /// # Errors
-    /// [`TestnetError::Rpc`].
     pub async fn fees(&self) -> Result<FeesView, TestnetError> {
         self.call(|node| node.fees()).await
     }
 
     /// `synod_account` at the tip.
-    ///
-    /// # Errors
-    /// [`TestnetError::Rpc`].
     pub async fn account(&self, address: &Address) -> Result<AccountView, TestnetError> {
         let address = *address;
         self.call(move |node| node.account(address)).await
     }
 
     /// `synod_account` at a block.
-    ///
-    /// # Errors
-    /// [`TestnetError::Rpc`].
     pub async fn account_at(
         &self,
         address: &Address,
@@ -116,34 +104,22 @@ impl Client {
     }
 
     /// `synod_readIndex`.
-    ///
-    /// # Errors
-    /// [`TestnetError::Rpc`].
     pub async fn read_index(&self) -> Result<ReadIndexView, TestnetError> {
         self.call(|node| node.read_index()).await
     }
 
     /// `synod_submit`.
-    ///
-    /// # Errors
-    /// [`TestnetError::Rpc`].
     pub async fn submit(&self, transaction: &Transaction) -> Result<SubmitView, TestnetError> {
         let raw = transaction.to_bytes();
         self.call(move |node| node.submit(&raw)).await
     }
 
     /// `synod_transaction`.
-    ///
-    /// # Errors
-    /// [`TestnetError::Rpc`].
     pub async fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, TestnetError> {
         self.call(move |node| node.transaction(id)).await
     }
 
     /// `synod_block`, with transaction ids.
-    ///
-    /// # Errors
-    /// [`TestnetError::Rpc`].
     pub async fn block(&self, reference: BlockReference) -> Result<BlockView, TestnetError> {
         self.call(move |node| node.block(reference, false)).await
     }

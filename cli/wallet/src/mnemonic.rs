@@ -74,9 +74,6 @@ impl Words {
 
     /// Reads words in any case, with any spaces or punctuation between them, on any number of lines. Also reads
     /// the numbered table of [`Words::columns`], even with other text copied around it.
-    ///
-    /// # Errors
-    /// [`WordsError`].
     pub fn parse(text: &str) -> Result<Self, WordsError> {
         let seen = Zeroizing::new(plain(text).into_owned());
         let lower = Zeroizing::new(seen.to_lowercase());

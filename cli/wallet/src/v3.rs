@@ -90,9 +90,6 @@ impl Keystore {
     }
 
     /// The key, if any form of `password` is the keystore's: other tools use the exact bytes that they are given.
-    ///
-    /// # Errors
-    /// [`KeystoreError`].
     pub fn open_with(&self, password: &Password) -> Result<EthereumKey, KeystoreError> {
         for form in password.forms() {
             match self.open(form.as_bytes()) {

@@ -43,17 +43,11 @@ pub fn write_public(path: &Path, contents: &[u8], existing: Existing) -> io::Res
 
 /// Replaces a file that only this process writes. The temporary file is `NAME.new`, so the next write removes
 /// what a crash has left.
-///
-/// # Errors
-/// Any failure of the disk.
 pub fn replace(path: &Path, contents: &[u8]) -> io::Result<()> {
     replace_with(path, Durability::Synced, |mut file| file.write_all(contents)).map(drop)
 }
 
 /// The same for a file that `fill` writes piece by piece. Returns the file, still open for writing.
-///
-/// # Errors
-/// Any failure of the disk.
 pub fn replace_with(
     path: &Path,
     durability: Durability,

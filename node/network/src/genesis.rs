@@ -75,9 +75,6 @@ fn answer(path: &Path, offset: u64, height: Height) -> io::Result<Vec<u8>> {
 impl Invitation {
     /// Fetches a genesis file of at most `limit` bytes from the first peer whose file `check` accepts. Also returns the
     /// height that this peer claims.
-    ///
-    /// # Errors
-    /// [`FetchError`].
     pub async fn fetch_genesis<T>(
         &self,
         key: NetworkKey,

@@ -450,9 +450,6 @@ pub fn is_passing(code: ErrorCode) -> bool {
 /// Turns a call's result into a command's result.
 pub trait Settle<T> {
     /// The value, or the failure that ends the command.
-    ///
-    /// # Errors
-    /// The call's error, as a [`Failure`].
     fn settle(self) -> Outcome<T>;
 }
 

@@ -43,9 +43,6 @@ pub(crate) enum Chain {
 
 impl Chain {
     /// Runs the command.
-    ///
-    /// # Errors
-    /// As the command's.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         match self {
             Self::Status(command) => command.run(context),

@@ -43,9 +43,6 @@ pub(crate) enum Contract {
 
 impl Contract {
     /// Runs the command.
-    ///
-    /// # Errors
-    /// As the command's.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         match self {
             Self::Deploy(command) => command.run(context),

@@ -176,9 +176,6 @@ impl Reporter<'_> {
 
 impl Done<'_> {
     /// The error of a transaction that is in a block and failed.
-    ///
-    /// # Errors
-    /// When it failed.
     pub(super) fn verdict(&self) -> Outcome<()> {
         let Some(reason) = &self.reason else { return Ok(()) };
         let message = format!("the transaction is in a block but failed: {reason}; the fee was still paid");

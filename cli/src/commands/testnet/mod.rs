@@ -76,9 +76,6 @@ pub(crate) enum TestnetCommand {
 
 impl TestnetCommand {
     /// Runs the command.
-    ///
-    /// # Errors
-    /// The network's errors.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         let testnet = testnet(context)?;
         match self {

@@ -121,9 +121,6 @@ pub(crate) fn parse_key(text: &str) -> Result<PublicKey, String> {
 
 impl Validator {
     /// Runs the command.
-    ///
-    /// # Errors
-    /// As the command's.
     pub(crate) fn run(mut self, context: &Context) -> Outcome<()> {
         if self.resume(context)? {
             return Ok(());

@@ -54,9 +54,6 @@ pub(crate) enum Wallet {
 
 impl Wallet {
     /// Runs the command.
-    ///
-    /// # Errors
-    /// As the command's.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
         match self {
             Self::New(command) => command.run(context),

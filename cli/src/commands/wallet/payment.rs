@@ -228,9 +228,6 @@ impl<'a> Payment<'a> {
 }
 
 /// The error of a transaction that is in a block and failed.
-///
-/// # Errors
-/// When it failed.
 pub(super) fn verdict(view: &TransactionStatusView) -> Outcome<()> {
     view.receipt.as_ref().map_or(Ok(()), verdict_of)
 }

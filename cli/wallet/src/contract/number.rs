@@ -28,9 +28,6 @@ pub enum NumberError {
 }
 
 /// Reads an unsigned number of `bits` bits.
-///
-/// # Errors
-/// [`NumberError`].
 pub fn unsigned(text: &str, bits: usize) -> Result<U256, NumberError> {
     let (negative, magnitude) = read(text)?;
     let range = || NumberError::Range(format!("a uint{bits} is 0 to 2^{bits} - 1"));
@@ -41,9 +38,6 @@ pub fn unsigned(text: &str, bits: usize) -> Result<U256, NumberError> {
 }
 
 /// Reads a signed number of `bits` bits.
-///
-/// # Errors
-/// [`NumberError`].
 pub fn signed(text: &str, bits: usize) -> Result<I256, NumberError> {
     let (negative, magnitude) = read(text)?;
     let range = || NumberError::Range(format!("an int{bits} is -2^{0} to 2^{0} - 1", bits.saturating_sub(1)));

@@ -115,9 +115,6 @@ pub struct RealFile {
 
 impl RealFile {
     /// Sets the file's length. The part that was never written becomes a hole.
-    ///
-    /// # Errors
-    /// The disk's.
     pub fn end_at(&self, length: u64) -> Result<(), DiskError> {
         self.file.set_len(length).map_err(|error| DiskError::from_io(Operation::Write, &self.name, error))
     }

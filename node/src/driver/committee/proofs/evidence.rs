@@ -89,9 +89,6 @@ impl EvidenceFolder {
     }
 
     /// Stores a contradiction, unless it is known or enough of its member are stored.
-    ///
-    /// # Errors
-    /// The disk failed.
     pub(in crate::driver) fn contradiction(
         &self,
         evidence: &Evidence,
@@ -124,9 +121,6 @@ impl EvidenceFolder {
     }
 
     /// Stores why this member stopped, and returns the file's name.
-    ///
-    /// # Errors
-    /// The disk failed.
     pub(in crate::driver) fn divergence(
         &self,
         position: Position,
@@ -147,9 +141,6 @@ impl EvidenceFolder {
     }
 
     /// All findings, by name. A file that cannot be read is skipped with a warning in the log.
-    ///
-    /// # Errors
-    /// The disk failed.
     pub(in crate::driver) fn all(&self) -> io::Result<Vec<EvidenceView>> {
         let mut names = self.names()?;
         names.sort();
