@@ -14,10 +14,10 @@
 //! Each value has a checksum of its key and content. So a flipped bit, or a value under the wrong key, is an
 //! error and never an answer. After the first error the store must not be used again (STO-5).
 
+mod failure;
 pub(crate) mod memory;
 #[cfg(test)]
 mod tests;
-mod trouble;
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -25,8 +25,8 @@ use std::time::Duration;
 
 use synod_types::hash::sha256;
 
-pub use self::trouble::{Alarm, StoreError};
-pub(crate) use self::trouble::{Trouble, forget_failure, noted_failure};
+pub use self::failure::{Alarm, StoreError};
+pub(crate) use self::failure::{FirstFailure, forget_failure, noted_failure};
 
 /// The longest value, in bytes.
 pub(crate) const VALUE_LIMIT: usize = 24 * 1024;
@@ -54,11 +54,11 @@ pub(crate) trait Pages: Send + Sync {
     /// Passes the written data to the operating system.
     fn flush(&self) -> Result<(), StoreError>;
 
-    fn trouble(&self) -> &Trouble;
+    fn first_failure(&self) -> &FirstFailure;
 
     /// Reports a failure that a reader of the pages has found. Returns the store's first failure.
     fn fail(&self, error: StoreError) -> StoreError {
-        self.trouble().fail(error)
+        self.first_failure().fail(error)
     }
 }
 
@@ -66,7 +66,7 @@ pub(crate) trait Pages: Send + Sync {
 #[derive(Debug)]
 pub(crate) struct SledPages {
     db: sled::Db,
-    trouble: Trouble,
+    first_failure: FirstFailure,
 }
 
 impl SledPages {
@@ -92,7 +92,7 @@ impl SledPages {
             std::thread::sleep(LOCK_PAUSE);
             opened = open()?;
         }
-        Ok(Self { db: opened?, trouble: Trouble::of(folder) })
+        Ok(Self { db: opened?, first_failure: FirstFailure::of(folder) })
     }
 
     /// Calls sled, unless something has failed before.
@@ -100,7 +100,7 @@ impl SledPages {
         &self,
         call: impl FnOnce(&sled::Db) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        self.trouble.run(|| {
+        self.first_failure.run(|| {
             let answer = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| call(&self.db)));
             answer.unwrap_or_else(|_| Err(StoreError::Failed("it panicked".to_owned())))
         })
@@ -145,8 +145,8 @@ impl Pages for SledPages {
         self.run(|db| Ok(db.flush().map(drop)?))
     }
 
-    fn trouble(&self) -> &Trouble {
-        &self.trouble
+    fn first_failure(&self) -> &FirstFailure {
+        &self.first_failure
     }
 }
 
@@ -200,7 +200,7 @@ mod failure_tests {
         let heard = Arc::new(Mutex::new(Vec::new()));
         let told = heard.clone();
         let pages = SledPages::open(folder).unwrap();
-        pages.trouble.arm(Alarm::new(move |error| told.lock().unwrap().push(error.clone())));
+        pages.first_failure.arm(Alarm::new(move |error| told.lock().unwrap().push(error.clone())));
         pages.write(vec![(b"good".to_vec(), Some(b"page".to_vec()))]).unwrap();
         (pages, heard)
     }
@@ -228,7 +228,7 @@ mod failure_tests {
         let failure = pages.page(b"rotten").unwrap_err();
         let heard = Arc::new(Mutex::new(Vec::new()));
         let told = heard.clone();
-        pages.trouble.arm(Alarm::new(move |error| told.lock().unwrap().push(error.clone())));
+        pages.first_failure.arm(Alarm::new(move |error| told.lock().unwrap().push(error.clone())));
         assert_eq!(*heard.lock().unwrap(), [failure]);
     }
 

@@ -12,14 +12,14 @@ use super::files::{Files, On};
 use crate::disk::{Disk, RealDisk, SimDisk};
 use crate::state::stored::{Version, Versions};
 use crate::store::memory::MemoryPages;
-use crate::store::{SledPages, StoreError, Trouble, forget_failure, noted_failure};
+use crate::store::{FirstFailure, SledPages, StoreError, forget_failure, noted_failure};
 
 /// sled's file shrinks only at its end. A start copies the accounts into a new one, if it is so many times as large as
 /// they are, and larger than the second number in bytes. It also copies those of format 1.
 const SWOLLEN: (u64, u64) = (8, if cfg!(test) { 8 << 20 } else { 1 << 30 });
 
 pub(crate) trait Home {
-    fn tables(&self) -> Result<(Arc<dyn Files>, Trouble), StoreError>;
+    fn tables(&self) -> Result<(Arc<dyn Files>, FirstFailure), StoreError>;
 
     fn accounts(&self, genesis: B256, cache_bytes: usize) -> Result<Versions, StoreError>;
 
@@ -49,9 +49,9 @@ impl Home for PathBuf {
         Some(self.clone())
     }
 
-    fn tables(&self) -> Result<(Arc<dyn Files>, Trouble), StoreError> {
+    fn tables(&self) -> Result<(Arc<dyn Files>, FirstFailure), StoreError> {
         noted_failure(self).map_or(Ok(()), Err)?;
-        Ok((Arc::new(On(RealDisk::open(&self.join("past"))?)), Trouble::of(self)))
+        Ok((Arc::new(On(RealDisk::open(&self.join("past"))?)), FirstFailure::of(self)))
     }
 
     fn accounts(&self, genesis: B256, cache_bytes: usize) -> Result<Versions, StoreError> {
@@ -126,8 +126,8 @@ impl Home for SimulatedIndex {
         None
     }
 
-    fn tables(&self) -> Result<(Arc<dyn Files>, Trouble), StoreError> {
-        Ok((Arc::new(On(self.0.folder("past"))), Trouble::default()))
+    fn tables(&self) -> Result<(Arc<dyn Files>, FirstFailure), StoreError> {
+        Ok((Arc::new(On(self.0.folder("past"))), FirstFailure::default()))
     }
 
     fn accounts(&self, genesis: B256, cache_bytes: usize) -> Result<Versions, StoreError> {

@@ -40,7 +40,7 @@ use self::sorted_tables::{Compaction, STEP, SortedTables};
 use crate::recent::Executed;
 use crate::state::item::changed_by;
 use crate::state::stored::{Version, Versions};
-use crate::store::{Alarm, StoreError, Trouble};
+use crate::store::{Alarm, FirstFailure, StoreError};
 
 /// For each new entry, merges may copy this many before the next checkpoint. So they keep up under any load.
 const MERGE_PACE: usize = 8;
@@ -54,7 +54,7 @@ pub(crate) struct Index {
     receipts: SortedTables,
     state: SortedTables,
     /// The first failure of writing the tables.
-    trouble: Trouble,
+    first_failure: FirstFailure,
     folder: Option<PathBuf>,
     /// How many bytes the merge needs that waits for room; 0 if none does.
     wanted_room: AtomicU64,
@@ -76,27 +76,27 @@ pub(crate) enum Broken {
 impl Index {
     /// Opens the index and removes leftovers of a crash. `cache_bytes` are for pages of accounts.
     pub(crate) fn open(home: &dyn Home, genesis: B256, cache_bytes: usize) -> Result<Self, Broken> {
-        let (files, trouble) = home.tables().map_err(Broken::Tables)?;
+        let (files, first_failure) = home.tables().map_err(Broken::Tables)?;
         let set = |name| SortedTables::open(name, Arc::clone(&files), genesis).map_err(Broken::Tables);
         let (receipts, state) = (set("receipts")?, set("state")?);
         let accounts = home.accounts(genesis, cache_bytes).map_err(Broken::Accounts)?;
         let (folder, (wanted_room, backoff, floors, changing)) = (home.folder(), Default::default());
-        Ok(Self { accounts, receipts, state, trouble, folder, wanted_room, backoff, floors, changing })
+        Ok(Self { accounts, receipts, state, first_failure, folder, wanted_room, backoff, floors, changing })
     }
 
     /// Sounds the alarm at the first failure (STO-5).
     pub(crate) fn arm(&self, alarm: &Alarm) {
-        self.trouble.arm(alarm.clone());
-        self.accounts.pages().trouble().arm(alarm.clone());
+        self.first_failure.arm(alarm.clone());
+        self.accounts.pages().first_failure().arm(alarm.clone());
     }
 
     pub(crate) fn failure(&self) -> Option<&StoreError> {
-        self.trouble.failure().or_else(|| self.accounts.pages().trouble().failure())
+        self.first_failure.failure().or_else(|| self.accounts.pages().first_failure().failure())
     }
 
     /// Whether the tables have failed, so that they must be made again, too.
     pub(crate) fn lost_its_tables(&self) -> bool {
-        self.trouble.failure().is_some()
+        self.first_failure.failure().is_some()
     }
 
     /// The accounts at the last checkpoint.
@@ -132,8 +132,8 @@ impl Index {
     pub(crate) fn write(&self, blocks: &[Arc<Executed>]) -> Result<(), StoreError> {
         let Some(last) = blocks.last() else { return Ok(()) };
         let changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
-        let receipts = self.trouble.run(|| add(&self.receipts, blocks, Batch::receipts))?;
-        let state = self.trouble.run(|| add(&self.state, blocks, Batch::state))?;
+        let receipts = self.first_failure.run(|| add(&self.receipts, blocks, Batch::receipts))?;
+        let state = self.first_failure.run(|| add(&self.state, blocks, Batch::state))?;
         let diffs = blocks.iter().filter_map(|block| block.diff.as_deref());
         let mut update = self.accounts.update();
         update.apply(&changed_by(diffs.clone().rev()))?;
@@ -154,7 +154,7 @@ impl Index {
         let (checkpoint, mut has_more) = (self.version().height().0, false);
         let (backoff, mut wanted) = (self.backoff.load(Ordering::Relaxed), 0);
         for (set, floor) in [&self.receipts, &self.state].into_iter().zip(&self.floors) {
-            let step = self.trouble.run(|| {
+            let step = self.first_failure.run(|| {
                 set.cut_below(floor.load(Ordering::Relaxed).min(checkpoint.saturating_sub(1)))?;
                 set.merge_step(&|| if backoff > 0 { 0 } else { self.room() })
             })?;
@@ -184,7 +184,7 @@ impl Index {
 
     /// Ends the index, because its writer has panicked.
     fn fail(&self) -> StoreError {
-        self.trouble.fail(StoreError::Failed("writing a checkpoint panicked".to_owned()))
+        self.first_failure.fail(StoreError::Failed("writing a checkpoint panicked".to_owned()))
     }
 }
 

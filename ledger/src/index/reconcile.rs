@@ -80,7 +80,7 @@ impl Index {
         self.forget_below(Height(0), Height(0));
         let height = height.map(|height| height.0);
         let state_base = self.state.span().map(|(first, _)| first);
-        self.trouble.run(|| {
+        self.first_failure.run(|| {
             self.receipts.cut_above(height)?;
             self.state.cut_above(height.filter(|height| state_base <= Some(*height)))
         })
@@ -113,7 +113,7 @@ impl Index {
         if self.state.span().is_none() {
             let mut batch = Batch::default();
             batch.system(height, system);
-            self.trouble.run(|| self.state.add(height.0, height.0, batch.sorted()))?;
+            self.first_failure.run(|| self.state.add(height.0, height.0, batch.sorted()))?;
         }
         if self.receipts.span().is_none() {
             let mut batch = Batch::default();
@@ -124,7 +124,7 @@ impl Index {
             {
                 batch.movement(account, &Movement::genesis(*account, *balance));
             }
-            self.trouble.run(|| self.receipts.add(height.0, height.0, batch.sorted()))?;
+            self.first_failure.run(|| self.receipts.add(height.0, height.0, batch.sorted()))?;
         }
         update.publish(block.header, block.commitment.clone())
     }

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use synod_types::codec;
 
-use super::{Pages, StoreError, Trouble, VALUE_LIMIT, Write, seal, unseal};
+use super::{FirstFailure, Pages, StoreError, VALUE_LIMIT, Write, seal, unseal};
 use crate::compact::Input;
 use crate::disk::{Disk, DiskError, DiskFile, SimDisk, SimFile};
 
@@ -15,7 +15,7 @@ const FILE: &str = "batches";
 pub(crate) struct MemoryPages {
     file: SimFile,
     content: Mutex<Content>,
-    trouble: Trouble,
+    first_failure: FirstFailure,
 }
 
 #[derive(Default)]
@@ -59,7 +59,7 @@ impl MemoryPages {
         file.read_at(0, &mut bytes)?;
         let mut input = Input(&bytes);
         while content.read(&mut input).is_some() {}
-        Ok(Self { file, content: Mutex::new(content), trouble: Trouble::default() })
+        Ok(Self { file, content: Mutex::new(content), first_failure: FirstFailure::default() })
     }
 
     fn content(&self) -> MutexGuard<'_, Content> {
@@ -69,11 +69,11 @@ impl MemoryPages {
 
 impl Pages for MemoryPages {
     fn page(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        self.trouble.run(|| Ok(self.content().pages.get(key).cloned()))
+        self.first_failure.run(|| Ok(self.content().pages.get(key).cloned()))
     }
 
     fn keys(&self, prefix: &[u8]) -> Result<Vec<Vec<u8>>, StoreError> {
-        self.trouble
+        self.first_failure
             .run(|| Ok(self.content().pages.keys().filter(|key| key.starts_with(prefix)).cloned().collect()))
     }
 
@@ -82,7 +82,7 @@ impl Pages for MemoryPages {
             batch.iter().flat_map(|(_, value)| value).all(|value| value.len() <= VALUE_LIMIT),
             "a large value"
         );
-        self.trouble.run(|| {
+        self.first_failure.run(|| {
             let mut content = self.content();
             let sealed = seal(&content.chain, &codec::encode(&batch));
             self.file.write_at(content.end, &[&(sealed.len() as u32).to_be_bytes()[..], &sealed].concat())?;
@@ -95,7 +95,7 @@ impl Pages for MemoryPages {
         Ok(())
     }
 
-    fn trouble(&self) -> &Trouble {
-        &self.trouble
+    fn first_failure(&self) -> &FirstFailure {
+        &self.first_failure
     }
 }

@@ -43,7 +43,7 @@ struct State {
     leads: bool,
     /// Since when clients were turned away because another member leads. Until something is decided, this
     /// counts as waiting demand, so that a leader that is gone is replaced.
-    knocked: Option<Time>,
+    refused_since: Option<Time>,
     waiting: VecDeque<Call>,
     waiting_bytes: usize,
     offered: BTreeMap<B256, Offer>,
@@ -91,7 +91,7 @@ impl Calls {
 
     /// Reports demand to ordering. The state stays locked meanwhile, so that no older report arrives last.
     fn report(&self, state: &State) {
-        let oldest_since = state.waiting.front().map(|call| call.since).or(state.knocked);
+        let oldest_since = state.waiting.front().map(|call| call.since).or(state.refused_since);
         self.board.write(Demand {
             oldest_since,
             turn_since: oldest_since,
@@ -111,8 +111,8 @@ impl Calls {
     pub(super) fn hand_in(&self, bytes: Bytes) -> Result<oneshot::Receiver<Height>, Refusal> {
         let mut state = self.state();
         if !state.leads {
-            if state.knocked.is_none() {
-                state.knocked = Some(self.clock.now());
+            if state.refused_since.is_none() {
+                state.refused_since = Some(self.clock.now());
                 self.report(&state);
             }
             return Err(
@@ -159,7 +159,7 @@ impl Calls {
     /// A payload is decided and goes into the log.
     pub(super) fn decided(&self, digest: B256, height: Height) {
         let mut state = self.state();
-        if state.knocked.take().is_some() {
+        if state.refused_since.take().is_some() {
             self.report(&state);
         }
         let Some(offer) = state.offered.remove(&digest) else { return };
@@ -197,7 +197,7 @@ impl Calls {
         }
         let mut state = self.state();
         state.leads = self.own.is_some_and(|own| u64::from(own.0) == leader);
-        state.knocked = None;
+        state.refused_since = None;
         if !state.leads {
             state.waiting.clear();
             state.waiting_bytes = 0;
@@ -214,13 +214,13 @@ fn answer(height: Height, replies: Vec<Reply>) {
 }
 
 /// The parts of the node that the RPC uses.
-pub(super) struct Front {
+pub(super) struct RpcParts {
     pub(super) calls: Arc<Calls>,
     pub(super) network: Network,
     pub(super) now: Now,
 }
 
-impl Orders for Front {
+impl Orders for RpcParts {
     fn payload_bytes(&self) -> usize {
         PAYLOAD_BYTES
     }

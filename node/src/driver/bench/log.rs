@@ -44,7 +44,7 @@ const SKIPPED: u32 = u32::MAX;
 const TAG: &[u8] = b"synod/ordered/v1";
 
 /// A task from ordering.
-pub(super) enum Errand {
+pub(super) enum LogTask {
     /// Append a decided payload.
     Append {
         /// Its place in the order.
@@ -59,7 +59,7 @@ pub(super) enum Errand {
 }
 
 /// The thread that appends.
-pub(super) struct Scribe {
+pub(super) struct Appender {
     log: FrameLog<NodeDisk>,
     calls: Arc<Calls>,
     model: FaultModel,
@@ -76,7 +76,7 @@ pub(super) struct Scribe {
     since: Instant,
 }
 
-impl Scribe {
+impl Appender {
     /// Creates a log. There must be none yet.
     pub(super) fn create(
         disk: NodeDisk,
@@ -110,11 +110,11 @@ impl Scribe {
     ///
     /// # Errors
     /// The system has no thread left.
-    pub(super) fn spawn(mut self, errands: Receiver<Errand>, stop: Stop) -> std::io::Result<JoinHandle<()>> {
+    pub(super) fn spawn(mut self, tasks: Receiver<LogTask>, stop: Stop) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("execution".to_owned()).spawn(move || {
             loop {
                 let first = select! {
-                    recv(errands) -> errand => errand.ok(),
+                    recv(tasks) -> task => task.ok(),
                     recv(stop.signal()) -> _ => None,
                     default(self.patience()) => {
                         if let Err(error) = self.commit() {
@@ -124,8 +124,8 @@ impl Scribe {
                     }
                 };
                 let is_last = first.is_none();
-                let group = first.into_iter().chain(errands.try_iter());
-                let done = group.into_iter().try_for_each(|errand| self.carry_out(errand));
+                let group = first.into_iter().chain(tasks.try_iter());
+                let done = group.into_iter().try_for_each(|task| self.carry_out(task));
                 let done = done.and_then(|()| if is_last { self.commit() } else { self.end_group() });
                 if let Err(error) = done {
                     return stop.fail(error.to_string());
@@ -137,9 +137,9 @@ impl Scribe {
         })
     }
 
-    fn carry_out(&mut self, errand: Errand) -> Result<(), LogError> {
-        match errand {
-            Errand::Append { position, body, digest } => {
+    fn carry_out(&mut self, task: LogTask) -> Result<(), LogError> {
+        match task {
+            LogTask::Append { position, body, digest } => {
                 self.calls.decided(digest, Height(position.slot.0));
                 let place = [position.epoch.0.to_be_bytes(), position.slot.0.to_be_bytes()].concat();
                 self.head = sha256(&[TAG, self.head.as_slice(), &place, digest.as_slice()]);
@@ -155,7 +155,7 @@ impl Scribe {
                     self.commit()?;
                 }
             }
-            Errand::Skip { certificate } => self.skip(&certificate)?,
+            LogTask::Skip { certificate } => self.skip(&certificate)?,
         }
         Ok(())
     }
@@ -278,7 +278,7 @@ mod tests {
 
     /// A member that leads, the thread's state, and what it answers to ordering.
     struct Member {
-        scribe: Scribe,
+        appender: Appender,
         answers: Receiver<Input<Agreement>>,
         slot: u64,
         folder: TempDir,
@@ -292,18 +292,18 @@ mod tests {
             let (answer, answers) = crossbeam_channel::bounded(64);
             let own = Some(MemberIndex(0));
             let calls = Arc::new(Calls::new(inputs.demand, Clock::start(), own, own));
-            let scribe = Scribe::create(disk, Salt([1; 16]), calls, model, answer).unwrap();
-            Self { scribe, answers, slot: 0, folder }
+            let appender = Appender::create(disk, Salt([1; 16]), calls, model, answer).unwrap();
+            Self { appender, answers, slot: 0, folder }
         }
 
         /// A client submits a payload of this length, and the next slot decides it.
         fn append(&mut self, length: usize) -> oneshot::Receiver<Height> {
-            let told = self.scribe.calls.hand_in(vec![7; length].into()).unwrap();
-            let payload = self.scribe.calls.assemble(length + 8, usize::MAX).unwrap();
+            let told = self.appender.calls.hand_in(vec![7; length].into()).unwrap();
+            let payload = self.appender.calls.assemble(length + 8, usize::MAX).unwrap();
             self.slot += 1;
             let position = Position { epoch: Epoch(0), slot: Slot(self.slot) };
             let (body, digest) = (payload.bytes().clone(), payload.digest());
-            self.scribe.carry_out(Errand::Append { position, body, digest }).unwrap();
+            self.appender.carry_out(LogTask::Append { position, body, digest }).unwrap();
             told
         }
 
@@ -325,7 +325,7 @@ mod tests {
         let mut member = Member::of(FaultModel::Crash);
         let clients: Vec<_> = (0..3).map(|_| member.append(LONG_PAYLOAD)).collect();
         assert_eq!(member.executed(), [1, 2, 3], "the third filled the frame");
-        member.scribe.end_group().unwrap();
+        member.appender.end_group().unwrap();
         for (mut client, height) in clients.into_iter().zip(1..) {
             assert_eq!(client.try_recv(), Ok(Height(height)));
         }
@@ -334,9 +334,9 @@ mod tests {
     #[test]
     fn a_proposer_that_waits_for_its_block_waits_for_no_timer() {
         let mut member = Member::of(FaultModel::Crash);
-        member.scribe = member.scribe.one_by_one();
+        member.appender = member.appender.one_by_one();
         let mut client = member.append(PAYLOAD_BYTES);
-        member.scribe.end_group().unwrap();
+        member.appender.end_group().unwrap();
         assert_eq!((client.try_recv(), member.executed()), (Ok(Height(1)), vec![1]));
     }
 
@@ -346,10 +346,10 @@ mod tests {
         let mut member = Member::of(FaultModel::Crash);
         let mut client = member.append(PAYLOAD_BYTES);
         let certificate = Four::new(1).certificate(9, BlockHash(B256::repeat_byte(9)));
-        member.scribe.carry_out(Errand::Skip { certificate }).unwrap();
+        member.appender.carry_out(LogTask::Skip { certificate }).unwrap();
         assert_eq!(client.try_recv(), Ok(Height(1)));
         assert_eq!(member.executed(), [1, 9]);
-        assert_eq!(member.scribe.head, B256::repeat_byte(9));
+        assert_eq!(member.appender.head, B256::repeat_byte(9));
     }
 
     /// Where members only crash, clients do not wait for this log's sync, but ordering does.
@@ -360,14 +360,14 @@ mod tests {
             assert_eq!(member.executed(), [0_u64; 0], "slot {slot}");
             let mut client = member.append(PAYLOAD_BYTES);
             // The test does not depend on the machine's speed: the first payload counts as new.
-            member.scribe.since = Instant::now() + LATEST;
-            member.scribe.end_group().unwrap();
+            member.appender.since = Instant::now() + LATEST;
+            member.appender.end_group().unwrap();
             assert_eq!(client.try_recv(), Ok(Height(slot)));
         }
         assert_eq!(member.executed().len(), MOST_SLOTS);
         let mut late = member.append(PAYLOAD_BYTES);
-        member.scribe.since -= LATEST;
-        member.scribe.end_group().unwrap();
+        member.appender.since -= LATEST;
+        member.appender.end_group().unwrap();
         assert_eq!(late.try_recv(), Ok(Height(MOST_SLOTS as u64 + 1)));
         assert_eq!(member.executed(), [MOST_SLOTS as u64 + 1], "it has waited long enough for others");
     }
@@ -377,10 +377,10 @@ mod tests {
     fn among_liars_clients_wait_for_the_certificate() {
         let mut member = Member::of(FaultModel::Byzantine);
         let mut client = member.append(PAYLOAD_BYTES);
-        member.scribe.end_group().unwrap();
+        member.appender.end_group().unwrap();
         assert_eq!(member.executed(), [1]);
         assert_eq!(client.try_recv(), Err(oneshot::error::TryRecvError::Empty));
-        member.scribe.calls.settled(Height(1));
+        member.appender.calls.settled(Height(1));
         assert_eq!(client.try_recv(), Ok(Height(1)));
     }
 
@@ -390,12 +390,12 @@ mod tests {
         let mut member = Member::of(FaultModel::Crash);
         member.append(PAYLOAD_BYTES);
         let certificate = Four::new(1).certificate(4, BlockHash(B256::repeat_byte(4)));
-        member.scribe.carry_out(Errand::Skip { certificate }).unwrap();
+        member.appender.carry_out(LogTask::Skip { certificate }).unwrap();
         member.slot = 4;
         member.append(2 * PAYLOAD_BYTES);
-        member.scribe.commit().unwrap();
-        let Member { scribe, folder, .. } = member;
-        drop(scribe);
+        member.appender.commit().unwrap();
+        let Member { appender, folder, .. } = member;
+        drop(appender);
         let mut lengths = Vec::new();
         ordered_log(folder.path(), |payload| {
             lengths.push(payload.map(<[u8]>::len));

@@ -8,7 +8,7 @@ use synod_consensus_core::committee::{Event, Job, Outcome};
 use synod_consensus_core::{Effect, Input};
 
 use super::calls::Calls;
-use super::log::Errand;
+use super::log::LogTask;
 use crate::driver::committee::proofs::certificates::Certificates;
 use crate::driver::committee::wire::Writer;
 use crate::driver::ordering::Outlet;
@@ -18,7 +18,7 @@ use crate::driver::storage::disk::NodeDisk;
 /// Carries out ordering's effects.
 pub(super) struct BenchOutlet {
     pub(super) writer: Writer,
-    pub(super) errands: Sender<Errand>,
+    pub(super) tasks: Sender<LogTask>,
     /// An assembled payload that found no room in the queue of answers.
     pub(super) assembled: Option<Input<Agreement>>,
     pub(super) answers: Sender<Input<Agreement>>,
@@ -29,21 +29,23 @@ pub(super) struct BenchOutlet {
 
 impl Outlet<Agreement> for BenchOutlet {
     fn carry_out(&mut self, effect: Effect<Agreement>) -> Result<(), Box<Effect<Agreement>>> {
-        let errand = match &effect {
-            Effect::Append { position, body, digest, .. } => {
-                Errand::Append { position: *position, body: body.clone(), digest: digest.unwrap_or_default() }
-            }
+        let task = match &effect {
+            Effect::Append { position, body, digest, .. } => LogTask::Append {
+                position: *position,
+                body: body.clone(),
+                digest: digest.unwrap_or_default(),
+            },
             Effect::Start(Job::Assemble { max_bytes, max_transactions }) => {
                 let (max_bytes, most) = (*max_bytes, *max_transactions);
                 return self.assemble(max_bytes, most).map_err(|_| Box::new(effect));
             }
-            Effect::Start(Job::Fetch { certificate }) => Errand::Skip { certificate: certificate.clone() },
+            Effect::Start(Job::Fetch { certificate }) => LogTask::Skip { certificate: certificate.clone() },
             _ => {
                 self.say(effect);
                 return Ok(());
             }
         };
-        match self.errands.try_send(errand) {
+        match self.tasks.try_send(task) {
             Err(TrySendError::Full(_)) => Err(Box::new(effect)),
             // The thread has ended, so the member is stopping.
             Ok(()) | Err(TrySendError::Disconnected(_)) => Ok(()),

@@ -16,8 +16,8 @@ use synod_types::genesis::Ordering;
 use synod_types::{Epoch, Genesis, Height, SecretKey};
 use tokio::sync::watch;
 
-use super::calls::{Calls, Front, PAYLOAD_BYTES};
-use super::log::{self, Scribe};
+use super::calls::{Calls, PAYLOAD_BYTES, RpcParts};
+use super::log::{self, Appender};
 use super::outlet::BenchOutlet;
 use crate::config::Config;
 use crate::driver::clock::Clock;
@@ -40,7 +40,7 @@ use crate::driver::storage::disk::{NodeDisk, open_disk};
 use crate::network::{GossipId, Network, NetworkEvents, PeerName, Verdict};
 
 /// How many tasks may wait for the thread that appends.
-const ERRANDS: usize = 256;
+const LOG_TASKS: usize = 256;
 
 /// Builds the state of each thread from the handles that they share.
 pub(super) struct Wiring<'a> {
@@ -58,7 +58,7 @@ impl Wiring<'_> {
         committee: Committee,
         validator: Option<&SecretKey>,
         events: NetworkEvents,
-    ) -> Result<(Front, Vec<JoinHandle<()>>), NodeError> {
+    ) -> Result<(RpcParts, Vec<JoinHandle<()>>), NodeError> {
         let keys = validator.cloned().map(OwnKeys::of).unwrap_or_default();
         let Opened { journal, records, signer, .. } =
             OwnSeat::new(self.config.folder.clone(), self.config.storage.sync, keys).enter(&committee)?;
@@ -66,13 +66,13 @@ impl Wiring<'_> {
         let rules = Rules::new(committee, signer, Arc::new(Framed), &self.genesis.limits)?;
 
         let (inputs, inbox) = ordering::queues::<Agreement>();
-        let (errands, waiting) = bounded(ERRANDS);
+        let (tasks, waiting) = bounded(LOG_TASKS);
         let now = Now::new(Current::new(rules.clone(), inputs.network));
         let calls = Arc::new(self.calls(&rules, inputs.demand));
-        let scribe = self.scribe(&rules, Arc::clone(&calls), inputs.answers.clone())?;
+        let appender = self.appender(&rules, Arc::clone(&calls), inputs.answers.clone())?;
         let outlet = BenchOutlet {
             writer: Writer { network: self.network.clone(), now: now.clone() },
-            errands,
+            tasks,
             assembled: None,
             answers: inputs.answers,
             certificates: certificates.clone(),
@@ -83,12 +83,12 @@ impl Wiring<'_> {
         let reader = self.reader(events, now.clone(), certificates.clone());
 
         let threads = vec![
-            scribe.spawn(waiting, self.stop.clone()).map_err(NodeError::System)?,
+            appender.spawn(waiting, self.stop.clone()).map_err(NodeError::System)?,
             ordering.spawn().map_err(NodeError::System)?,
             reader.spawn().map_err(NodeError::System)?,
             certificates.spawn(unwritten, self.stop.clone()).map_err(NodeError::System)?,
         ];
-        Ok((Front { calls, network: self.network.clone(), now }, threads))
+        Ok((RpcParts { calls, network: self.network.clone(), now }, threads))
     }
 
     fn open_certificates(&self) -> Result<(Certificates<NodeDisk>, Receiver<Certificate>), NodeError> {
@@ -103,17 +103,18 @@ impl Wiring<'_> {
         if self.genesis.ordering == Ordering::EPaxos { calls.without_leader() } else { calls }
     }
 
-    fn scribe(
+    fn appender(
         &self,
         rules: &Rules,
         calls: Arc<Calls>,
         answers: Sender<Input<Agreement>>,
-    ) -> Result<Scribe, NodeError> {
+    ) -> Result<Appender, NodeError> {
         let path = self.config.folder.join(log::FOLDER);
         let disk = open_disk(&path, self.config.storage.sync)?;
-        let scribe = Scribe::create(disk, Salt(random()?), calls, rules.committee().record().model, answers)
-            .map_err(|error| NodeError::Folder { path, problem: error.to_string() })?;
-        Ok(if self.genesis.ordering == Ordering::FastPaxos { scribe.one_by_one() } else { scribe })
+        let appender =
+            Appender::create(disk, Salt(random()?), calls, rules.committee().record().model, answers)
+                .map_err(|error| NodeError::Folder { path, problem: error.to_string() })?;
+        Ok(if self.genesis.ordering == Ordering::FastPaxos { appender.one_by_one() } else { appender })
     }
 
     fn ordering(

@@ -62,13 +62,13 @@ impl fmt::Debug for Alarm {
 /// The first failure ends a store. It is written to a file beside the folder, so that the next start does not trust the
 /// folder. Then the alarm is called, and every later call returns the same failure.
 #[derive(Debug, Default)]
-pub(crate) struct Trouble {
+pub(crate) struct FirstFailure {
     note: Option<PathBuf>,
     alarm: OnceLock<Alarm>,
     failure: OnceLock<StoreError>,
 }
 
-impl Trouble {
+impl FirstFailure {
     pub(crate) fn of(folder: &Path) -> Self {
         Self { note: Some(note_of(folder)), ..Self::default() }
     }
