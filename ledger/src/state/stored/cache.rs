@@ -103,12 +103,12 @@ impl Cache {
         }
     }
 
-    /// Adds a chunk if the others are half full of live pages and there is room for it, or else compacts the oldest ones.
+    /// Adds a chunk if live pages fill two thirds of the others and there is room for it, or else compacts the oldest ones.
     fn chunk_with_room(&mut self) -> Option<u32> {
         let size = Some(CHUNK_BYTES.min(self.room_bytes / 4)).filter(|size| *size > 0)?;
         while self.order.back().is_none_or(|last| self.chunks[*last as usize].bytes.len() >= size) {
             let taken = self.chunks.len() * size;
-            if taken + size <= self.room_bytes && taken <= 2 * (self.branch_bytes + self.bucket_bytes) {
+            if taken + size <= self.room_bytes && 2 * taken <= 3 * (self.branch_bytes + self.bucket_bytes) {
                 self.order.push_back(self.chunks.len() as u32);
                 self.chunks
                     .push(Chunk { bytes: Vec::with_capacity(size + OVERHANG_BYTES), pages: Vec::new() });
