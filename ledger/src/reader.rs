@@ -204,6 +204,12 @@ impl<H: BlockHistory> Reader<H> {
         self.index()?.wanted_room()
     }
 
+    /// Whether the start had no room to copy the accounts into the present format.
+    #[doc(hidden)]
+    pub fn has_old_account_format(&self) -> bool {
+        self.index.as_ref().is_some_and(|index| index.version().has_unpacked_pages())
+    }
+
     /// The size of the state at the last checkpoint.
     #[doc(hidden)]
     pub fn state_bytes(&self) -> u64 {

@@ -55,11 +55,15 @@ impl Home for PathBuf {
     }
 
     fn accounts(&self, genesis: B256, cache_bytes: usize) -> Result<Versions, StoreError> {
-        let (folder, copy) = (self.join("accounts"), self.join("accounts.copy"));
+        let [folder, copy, old] = ["accounts", "accounts.copy", "accounts.old"].map(|name| self.join(name));
         let failed = |error: io::Error| StoreError::Failed(error.to_string());
         let open = |folder: &Path| Versions::open(Arc::new(SledPages::open(folder)?), genesis, cache_bytes);
         noted_failure(&folder).map_or(Ok(()), Err)?;
-        remove(&copy).and_then(|()| self.clear_scratch()).map_err(failed)?;
+        // A start may have ended between the two renames below.
+        if old.exists() && copy.exists() && !folder.exists() {
+            std::fs::rename(&copy, &folder).map_err(failed)?;
+        }
+        remove(&copy).and_then(|()| remove(&old)).and_then(|()| self.clear_scratch()).map_err(failed)?;
         let versions = open(&folder)?;
         let size = std::fs::metadata(folder.join("db")).map_or(0, |file| file.len());
         let needs_copy = |version: &Arc<Version>| {
@@ -71,7 +75,10 @@ impl Home for PathBuf {
             copied => copied?,
         }
         drop((version, versions));
-        remove(&folder).and_then(|()| std::fs::rename(&copy, &folder)).map_err(failed)?;
+        std::fs::rename(&folder, &old)
+            .and_then(|()| std::fs::rename(&copy, &folder))
+            .and_then(|()| remove(&old))
+            .map_err(failed)?;
         open(&folder)
     }
 

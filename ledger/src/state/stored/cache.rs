@@ -6,15 +6,14 @@
 use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
 
-use synod_types::B256;
-
 use super::branch::Link;
 
 const CHUNK_BYTES: usize = 256 * 1024;
 /// A chunk's last page may end this far behind it without a new allocation.
 const OVERHANG_BYTES: usize = 16 * 1024;
 
-/// A page's place in the index. Two pages may have the same one, so the cache compares their hashes, too.
+/// A page's place in the index. Two pages may have the same one, so the cache compares their hashes and prefixes,
+/// too. The hash alone is not enough: it is zero for every branch whose leaves were all removed.
 ///
 /// A bucket keeps its key when it moves to another pack. The hash of a branch does not cover where its children are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -33,7 +32,7 @@ impl From<&Link> for Key {
     }
 }
 
-/// Where a page is, behind its hash.
+/// Where a page is, behind its hash and its prefix.
 #[derive(Debug, Clone, Copy)]
 struct Place {
     chunk: u32,
@@ -76,7 +75,8 @@ impl Cache {
     pub(super) fn get(&mut self, link: &Link) -> Option<&[u8]> {
         let place = self.index.get_mut(&link.into())?;
         place.is_used = true;
-        self.chunks[place.chunk as usize].bytes[place.range()].strip_prefix(link.hash.as_slice())
+        let bytes = &self.chunks[place.chunk as usize].bytes[place.range()];
+        bytes.strip_prefix(link.hash.as_slice())?.strip_prefix(link.prefix.bytes())
     }
 
     pub(super) fn put(&mut self, link: &Link, page: &[u8]) {
@@ -86,10 +86,12 @@ impl Cache {
         let Chunk { bytes, pages } = &mut self.chunks[chunk as usize];
         let start = bytes.len() as u32;
         bytes.extend_from_slice(link.hash.as_slice());
+        bytes.extend_from_slice(link.prefix.bytes());
         bytes.extend_from_slice(page);
         pages.push((key, start));
-        self.index.insert(key, Place { chunk, start, end: bytes.len() as u32, is_used: false });
-        *self.bytes_of(key) += size_of::<B256>() + page.len();
+        let place = Place { chunk, start, end: bytes.len() as u32, is_used: false };
+        self.index.insert(key, place);
+        *self.bytes_of(key) += place.range().len();
     }
 
     pub(super) fn forget(&mut self, key: Key) {

@@ -113,6 +113,15 @@ fn sto_7_cleaning_bounds_the_packs_and_loses_nothing() {
                 1 => held.truncate(choices.below(2) as usize),
                 2 => (versions, held) = (open(), Vec::new()),
                 3 => versions.update().apply(&sorted([(Name::Account(addresses[0]), None)])).unwrap(),
+                // Whole branches are emptied, and filled again.
+                4 => {
+                    publish(
+                        &versions,
+                        &mut whole,
+                        addresses[60..].iter().map(|address| (*address, 0)).collect(),
+                    );
+                    publish(&versions, &mut whole, model.clone());
+                }
                 _ => {}
             }
             let (busy, count) = (if round / 30 % 2 == 0 { 89 } else { 3 }, choices.below(20));
@@ -157,6 +166,20 @@ fn the_cache_keeps_what_fits_and_what_is_used_and_never_gives_another_page() {
     assert_eq!(cache.get(&Link { hash: link(7).hash | B256::with_last_byte(1), ..link(7) }), None);
 }
 
+#[test]
+fn emptied_branches_in_one_pack_are_not_taken_for_each_other() {
+    let emptied = |bits| Link {
+        prefix: Prefix::of(&B256::repeat_byte(bits), 8),
+        is_branch: true,
+        pack: 9,
+        hash: B256::ZERO,
+    };
+    let mut cache = Cache::new(40_000);
+    cache.put(&emptied(1), b"links");
+    assert_eq!(cache.get(&emptied(1)), Some(&b"links"[..]));
+    assert_eq!(cache.get(&emptied(2)), None);
+}
+
 /// Writes a version as format 1 had it, with each page under a key of its own.
 fn write_format_1(version: &Version, into: &dyn Pages) {
     let unpacked = |link: Link| Link { pack: link.pack.min(1), ..link };
@@ -193,6 +216,10 @@ fn a_store_of_format_1_works_as_it_is_until_a_start_has_room_to_copy_it() {
     }
     let items = listed(&mixed.newest().unwrap());
     drop(mixed);
+    drop(home.path().to_owned().accounts(B256::ZERO, 0).unwrap());
+    // As if that start had been killed just before its copy was in place.
+    std::fs::rename(home.path().join("accounts"), home.path().join("accounts.copy")).unwrap();
+    std::fs::create_dir(home.path().join("accounts.old")).unwrap();
     let copied = home.path().to_owned().accounts(B256::ZERO, 0).unwrap();
     assert_eq!((items.len(), &items), (90, &listed(&copied.newest().unwrap())));
     assert!(copied.pages().keys(b"p").unwrap().is_empty() && !copied.newest().unwrap().has_unpacked_pages());

@@ -104,6 +104,11 @@ fn open_over(
     if let IndexFound::Rebuilt { reason } = &report.index {
         tracing::warn!(%reason, "the index was unusable, and was made again");
     }
+    if ledger.reader().has_old_account_format() {
+        tracing::warn!(
+            "the disk has no room to copy index/accounts/ into a faster format: make room, and restart the node"
+        );
+    }
     tracing::info!(?report, "the state is rebuilt");
     Ok(ledger)
 }
