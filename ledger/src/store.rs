@@ -211,6 +211,8 @@ mod failure_tests {
         let home = tempfile::tempdir().unwrap();
         let folder = home.path().join("index");
         let (pages, _) = store(&folder);
+        // Otherwise the drop would sync, and a slow disk would outlast the wait.
+        pages.flush().unwrap();
         let dropped = std::thread::spawn(move || {
             std::thread::sleep(5 * LOCK_PAUSE);
             drop(pages);

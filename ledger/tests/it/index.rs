@@ -106,7 +106,7 @@ fn sto_4_a_missing_index_is_rebuilt() {
 fn sto_4_an_older_index_catches_up() {
     let (_folder, index) = folder();
     let blocks = indexed(&index);
-    let (mut ahead, _) = start(log_of(&blocks), &folder().1);
+    let (mut ahead, _) = start(log_of(&blocks), &index.with_file_name("ahead"));
     let more = extend(&mut ahead, 30, 0);
     let all = [blocks, more].concat();
     let (chain, report) = start(log_of(&all), &index);
@@ -127,7 +127,7 @@ fn sto_4_an_index_newer_than_the_log_is_taken_back() {
 fn start_on_another_branch() -> IndexFound {
     let (_folder, index) = folder();
     let blocks = indexed(&index);
-    let (mut other, _) = start(log_of(&blocks[..10]), &folder().1);
+    let (mut other, _) = start(log_of(&blocks[..10]), &index.with_file_name("other"));
     let branch = [blocks[..10].to_vec(), extend(&mut other, 35, 1)].concat();
     let (chain, report) = start(log_of(&branch), &index);
     check(&chain, &branch);

@@ -205,7 +205,11 @@ mod tests {
         let first = RealDisk::open(&path).unwrap();
         assert!(matches!(RealDisk::open(&path), Err(DiskError::Locked { .. })));
         drop(first);
-        RealDisk::open(&path).unwrap();
+        // A process that another test starts shares the lock until it has loaded its program.
+        assert!((0..3_000).any(|_| {
+            std::thread::sleep(std::time::Duration::from_millis(10));
+            RealDisk::open(&path).is_ok()
+        }));
     }
 
     #[test]
