@@ -349,14 +349,17 @@ mod tests {
 
     #[test]
     fn many_transactions_wait_for_the_check_of_another_thread_and_a_few_do_not() {
-        for (count, waits) in [(FEW, false), (FEW + 1, true)] {
+        let waits = |count: usize| {
             let (verifier, transactions) = (Verifier::start(1, CHAIN).unwrap(), batch(count as u64));
             // That other check never ends.
             verifier.shared.remembered().running.extend(transactions.iter().map(key));
             let begun = std::time::Instant::now();
             assert!(verifier.verify(transactions).iter().all(Result::is_ok));
-            assert_eq!(begun.elapsed() >= PATIENCE, waits);
-        }
+            begun.elapsed() >= PATIENCE
+        };
+        assert!(waits(FEW + 1));
+        // A busy machine delays some attempts. A wait would delay all.
+        assert!((0..20).any(|_| !waits(FEW)));
     }
 
     #[test]

@@ -113,7 +113,8 @@ mod tests {
 
     #[test]
     fn asking_takes_nothing() {
-        let rates = rates();
+        let never_refilled = Rate { per_second: 0, burst: 3 };
+        let rates = Rates::new(never_refilled, never_refilled);
         assert!((0..10).all(|_| rates.has(stranger(1))));
         assert!((0..3).all(|_| rates.take(stranger(1))));
         assert!(!rates.has(stranger(1)) && rates.has(stranger(2)));

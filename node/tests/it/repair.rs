@@ -9,19 +9,27 @@ use synod_types::Address;
 
 use crate::support::{RunningNode, dialling, folder_with, follower, genesis, miner};
 
+const SEGMENT: &str = "blocks/0000000000.seg";
 /// The first frame's place in a segment.
 const FRAMES_START: usize = 8192;
+/// The damage is at the first byte from here on that is not zero.
+const DAMAGE: usize = FRAMES_START + 5 * 1024 + 300;
 
 fn height(status: &Value) -> u64 {
     status["head"]["height"].as_u64().unwrap()
 }
 
-/// Flips a bit near the sixth frame's payload.
+/// How many frames begin after [`DAMAGE`].
+fn later_frames(folder: &Path) -> usize {
+    let bytes = std::fs::read(folder.join(SEGMENT)).unwrap();
+    bytes.chunks(512).skip(DAMAGE.div_ceil(512)).filter(|sector| sector.starts_with(b"SYNF")).count()
+}
+
+/// Flips a bit in one of the first ten blocks.
 fn flip_a_byte(folder: &Path) {
-    let segment = folder.join("blocks/0000000000.seg");
+    let segment = folder.join(SEGMENT);
     let mut bytes = std::fs::read(&segment).unwrap();
-    let wanted = FRAMES_START + 5 * 1024 + 300;
-    let at = (wanted..).find(|at| bytes[*at] != 0).unwrap();
+    let at = (DAMAGE..).find(|at| bytes[*at] != 0).unwrap();
     bytes[at] ^= 0x10;
     std::fs::write(&segment, bytes).unwrap();
 }
@@ -36,6 +44,10 @@ async fn a_flipped_byte_in_the_block_log_is_repaired_from_a_peer() {
     let follower = RunningNode::start(&follower_config).await;
     let first_miner = RunningNode::start(&miner_config).await;
     let before = follower.status_until(|status| status["ready"] == true && height(status) >= 14).await;
+    // Many blocks may share a frame, and damage in the last frame counts as a torn tail.
+    while later_frames(folder.path()) < 2 {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
     follower.stop().await;
     first_miner.stop().await;
     flip_a_byte(folder.path());

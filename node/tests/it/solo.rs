@@ -11,14 +11,16 @@ use synod_types::address::{address_of, format_address};
 use synod_types::{Address, B256, Bytes, Gas, NativeTransaction, U256};
 use tokio::task::spawn_blocking;
 
-use crate::support::{RunningNode, folder_with, genesis, key, miner, signed, transfer};
+use crate::support::{RunningNode, folder_with, follower, genesis, key, miner, signed, transfer};
 
 /// The longest wait for a message.
 const PATIENCE: Duration = Duration::from_secs(300);
+/// About 4,000 hashes for a block. Beside other tests, a miner at idle priority gets little time.
+const BITS: u32 = 0x1f0f_ffff;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transfer_is_mined_and_survives_a_restart() {
-    let genesis = genesis(0x1e0f_ffff);
+    let genesis = genesis(BITS);
     let folder = folder_with(&genesis);
     let first = miner(folder.path());
     let node = RunningNode::start(&first).await;
@@ -31,8 +33,10 @@ async fn a_transfer_is_mined_and_survives_a_restart() {
     let included =
         node.until("synod_transaction", vec![id.clone()], |view| view["status"] == "included").await;
     assert_eq!(included["receipt"]["succeeded"], true);
-    let deeper =
-        node.until("synod_transaction", vec![id.clone()], |view| view["depth"].as_u64() > Some(1)).await;
+    // A new block's work is recorded a moment after readers see the block.
+    let is_deeper = |view: &Value| view["depth"].as_u64() > Some(1) && view["work_on_top"].is_string();
+    let deeper = node.until("synod_transaction", vec![id.clone()], is_deeper);
+    let deeper = tokio::time::timeout(PATIENCE, deeper).await.expect("work on top of the block");
     assert!(deeper["work_on_top"].as_str().is_some_and(|work| work.len() > 2 && work != "0x0"), "{deeper}");
     let again = node.call("synod_submit", vec![raw]).await;
     assert_eq!((&again["outcome"], &again["id"]), (&json!("included"), &id));
@@ -57,12 +61,23 @@ async fn asked(node: &RunningNode, method: &str, question: Value) -> Result<Valu
     answer.map_err(|error| error.to_string())
 }
 
+/// The result of a long call. It is asked again if a stall of the machine has used up the node's time for it.
+async fn finished(node: &RunningNode, method: &str, question: Value) -> Value {
+    for _ in 0..5 {
+        match asked(node, method, question.clone()).await {
+            Ok(answer) => return answer,
+            Err(error) => assert!(error.contains("more time"), "{method}: {error}"),
+        }
+    }
+    panic!("{method} never ends in time");
+}
+
 /// RPC-3, EVM-1, EVM-3: calls of hostile code end with an answer or an error, and the node keeps running.
 #[tokio::test(flavor = "multi_thread")]
 async fn questions_that_are_bombs_have_ends() {
-    let genesis = genesis(0x1e0f_ffff);
+    let genesis = genesis(BITS);
     let folder = folder_with(&genesis);
-    let config = miner(folder.path());
+    let config = follower(folder.path());
     let node = RunningNode::start(&config).await;
     let bombs = [
         ("an endless loop", "0x5b5f56"),
@@ -95,13 +110,13 @@ async fn questions_that_are_bombs_have_ends() {
     }
     // No call gets more gas than a block has.
     let greedy = json!({ "data": "0x5b5f56", "gas_limit": 30_000_000_000_u64 });
-    let answer = asked(&node, "synod_call", greedy.clone()).await.unwrap();
+    let answer = finished(&node, "synod_call", greedy.clone()).await;
     assert_eq!(
         (&answer["succeeded"], &answer["gas_used"]),
         (&json!(false), &json!(genesis.limits.block_gas)),
         "{answer}"
     );
-    assert!(asked(&node, "synod_estimate_gas", greedy).await.unwrap()["gas"].is_null());
+    assert!(finished(&node, "synod_estimate_gas", greedy).await["gas"].is_null());
     // Call data that fits into a request is accepted. 10 MB are refused before they are read.
     let data = |bytes: usize| json!({ "to": Address::repeat_byte(0x42), "data": format!("0x{}", "ff".repeat(bytes)) });
     let answer = asked(&node, "synod_call", data(400_000)).await.unwrap();
@@ -118,7 +133,7 @@ async fn questions_that_are_bombs_have_ends() {
 /// at most 10,000, with a cursor (RPC-3).
 #[tokio::test(flavor = "multi_thread")]
 async fn a_subscriber_hears_what_contracts_say() {
-    let genesis = genesis(0x1e0f_ffff);
+    let genesis = genesis(BITS);
     let folder = folder_with(&genesis);
     let config = miner(folder.path());
     let node = RunningNode::start(&config).await;

@@ -382,14 +382,15 @@ mod tests {
     fn rpc_3_a_question_ends_by_gas_memory_and_time() {
         let endless = |bounds: &Bounds<'_>| -> Result<(), CallError> {
             assert_eq!((bounds.gas, bounds.memory_bytes), (7, 64 << 20));
-            assert!(!(bounds.is_time_up)(), "the time is not up at once");
             while !(bounds.is_time_up)() {
                 std::thread::yield_now();
             }
             Err(CallError::Stopped)
         };
         assert!(TIME <= Duration::from_secs(5));
-        let refused = within(7, Duration::from_millis(200), endless).expect_err("it does not end by itself");
+        let (begun, time) = (Instant::now(), Duration::from_millis(200));
+        let refused = within(7, time, endless).expect_err("it does not end by itself");
+        assert!(begun.elapsed() >= time, "the time is not up early");
         assert_eq!(refused.code, ErrorCode::LimitExceeded);
     }
 

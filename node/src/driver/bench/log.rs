@@ -360,7 +360,7 @@ mod tests {
             assert_eq!(member.executed(), [0_u64; 0], "slot {slot}");
             let mut client = member.append(PAYLOAD_BYTES);
             // The test does not depend on the machine's speed: the first payload counts as new.
-            member.appender.since = Instant::now() + LATEST;
+            member.appender.since = Instant::now() + LONG;
             member.appender.end_group().unwrap();
             assert_eq!(client.try_recv(), Ok(Height(slot)));
         }

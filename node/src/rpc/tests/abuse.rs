@@ -28,7 +28,7 @@ async fn rpc_1_a_body_of_ten_megabytes_is_refused_before_it_is_read() {
 
 #[tokio::test]
 async fn rpc_1_a_chunked_body_ends_at_its_limit() {
-    let (_server, _, address) = serve().await;
+    let (_server, _, address) = serve_limited(|limits| limits.drain_timeout = Duration::MAX).await;
     let (mut http, chunk) = (Http::connect(address).await, vec![b' '; 64 * 1024]);
     let head = "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n";
     http.send(head.as_bytes()).await.unwrap();
@@ -47,7 +47,7 @@ async fn rpc_1_a_chunked_body_ends_at_its_limit() {
 /// the refusal, not a reset connection.
 #[tokio::test]
 async fn rpc_1_who_writes_a_refused_body_reads_why() {
-    let (_server, _, address) = serve().await;
+    let (_server, _, address) = serve_limited(|limits| limits.drain_timeout = Duration::MAX).await;
     let body = vec![b' '; 20_000_000];
     for _ in 0..scale() {
         let reply = Http::connect(address).await.post(&body).await.unwrap();
@@ -132,15 +132,12 @@ async fn rpc_1_deep_json_is_refused_over_http_and_websocket() {
 
 #[tokio::test]
 async fn rpc_2_slow_heads_and_bodies_are_given_up() {
-    let (_server, _, address) = serve_limited(|limits| {
-        limits.body_timeout = Duration::from_millis(50);
-        limits.head_timeout = Duration::from_millis(50);
-    })
-    .await;
+    let (_server, _, address) = serve_limited(|limits| limits.body_timeout = Duration::from_millis(50)).await;
     let mut body = Http::connect(address).await;
     let head = "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{";
     body.send(head.as_bytes()).await.unwrap();
     assert_eq!(body.reply().await.unwrap().status, 408);
+    let (_server, _, address) = serve_limited(|limits| limits.head_timeout = Duration::from_millis(50)).await;
     let mut half_a_head = Http::connect(address).await;
     half_a_head.send(b"POST / HTTP/1.1\r\nHo").await.unwrap();
     assert!(half_a_head.reply().await.is_none_or(|reply| reply.status == 408));

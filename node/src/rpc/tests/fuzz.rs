@@ -21,7 +21,8 @@ use synod_hostile::apart::{self, Apart};
 const ATTACKERS: u64 = 4;
 /// Calls that are written before the first answer is read.
 const PIPELINED: usize = 16;
-const STEP: Duration = Duration::from_secs(10);
+/// Less than the server's timeout for heads, which would end the connection anyway.
+const STEP: Duration = Duration::from_secs(25);
 
 /// The server's own process.
 #[test]
