@@ -480,20 +480,22 @@ mod tests {
     fn a_configured_peer_is_dialled_again_with_growing_capped_waits() {
         let address = PeerAddress::new(LARGE, SocketAddr::from(([127, 0, 0, 1], 9)));
         let mut peers = table(std::slice::from_ref(&address));
-        let mut waits = Vec::new();
+        let (mut waits, mut failed_at, mut last_wait) = (Vec::new(), Instant::now(), Duration::ZERO);
         for _ in 0..12 {
             let due = peers.next_due().expect("a dial is due");
             waits.push(due.saturating_duration_since(Instant::now()));
+            last_wait = due.saturating_duration_since(failed_at);
             let endpoints = vec![address.endpoint.clone()];
             let expected = Due { name: LARGE, endpoints, source: Source::Configuration };
             assert_eq!(peers.take_due(due), [expected]);
             assert_eq!(peers.next_due(), None);
+            failed_at = Instant::now();
             peers.dial_failed(&LARGE);
         }
         let cap = Clocks::of(true).redial_cap;
         assert!(waits[1] <= Clocks::of(true).redial_first);
         assert!(waits.iter().all(|wait| *wait <= cap));
-        assert!(waits[11] >= cap / 4, "{waits:?}");
+        assert!(last_wait >= cap / 4, "{last_wait:?}");
     }
 
     #[test]

@@ -95,18 +95,19 @@ async fn p2p_8_a_flood_that_nobody_reads_stops_at_the_sender() {
     let (mut attacker, mut stream) = Attacker::joined(&mut victim, OTHER).await;
     let mut body = vec![0; FRAME];
     let mut written = 0_u32;
-    // When a frame makes no progress for a while, the victim has stopped reading.
+    let waiting = NetworkLimits::default().waiting_bytes;
+    // When a frame beyond the budget makes no progress for a while, the victim has stopped reading.
     loop {
         body[..4].copy_from_slice(&written.to_be_bytes());
         let mut framed = Vec::new();
         frame::append(&mut framed, &body);
-        if attacker.during(frame::write(&mut stream, &framed, Duration::from_millis(500))).await.is_err() {
+        let patience = if written as usize * FRAME >= waiting { Duration::from_millis(500) } else { BOUND };
+        if attacker.during(frame::write(&mut stream, &framed, patience)).await.is_err() {
             break;
         }
         written += 1;
         assert!(written < 1024, "the victim accepted 512 MiB without reading them");
     }
-    let waiting = NetworkLimits::default().waiting_bytes;
     assert!(written as usize * FRAME >= waiting, "the budget of {waiting} bytes was there to be used");
     println!("{} MiB were taken before the sender had to stop", written as usize * FRAME / MIB);
     grew_at_most(before, 192 * MIB);

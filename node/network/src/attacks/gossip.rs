@@ -178,6 +178,7 @@ async fn p2p_2_and_3_invalid_messages_cost_the_peer_its_place() {
     let mut victim = Victim::new().await;
     let mut raw = Raw::joined(&mut victim).await;
     let culprit = PeerName::of(raw.attacker.swarm.local_peer_id()).unwrap();
+    let mut ids = Vec::new();
     for number in 0..3_u8 {
         assert!(raw.rpc(&publish(&topic(Topic::Blocks), &[number; 100])).await);
         let id: GossipId = loop {
@@ -186,6 +187,10 @@ async fn p2p_2_and_3_invalid_messages_cost_the_peer_its_place() {
                 break id;
             }
         };
+        ids.push(id);
+    }
+    // Two verdicts may be enough to drop the peer, so none is given before all messages are here.
+    for id in ids {
         victim.network.report(id, Verdict::Reject);
     }
     raw.attacker.is_dropped().await;

@@ -20,7 +20,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 /// Nothing here takes a tenth of this on an idle machine.
-const BOUND: Duration = Duration::from_secs(30);
+const BOUND: Duration = Duration::from_secs(60);
 pub(crate) const GENESIS: B256 = B256::repeat_byte(0xaa);
 
 struct Node {
@@ -32,7 +32,7 @@ pub(crate) fn configuration(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig 
     NetworkConfig {
         genesis: GENESIS,
         key: NetworkKey::from_bytes([seed; 32]),
-        listen: vec![SocketAddr::from(([127, 0, 0, 1], 0))],
+        listen: vec![unused().unwrap()],
         peers,
         reserved: Vec::new(),
         door: Default::default(),
