@@ -31,7 +31,7 @@ impl Apart {
         let (process, at) = apart::Apart::start("attacks::apart::victim");
         let addresses: Vec<PeerAddress> =
             at.split_whitespace().map(|address| address.parse().unwrap()).collect();
-        let config = configuration(2, addresses[..1].to_vec());
+        let config = with_short_clocks(2, addresses[..1].to_vec());
         let (friend, mut friend_events) = start(config, &mut Registry::default()).await.unwrap();
         connected(&mut friend_events).await;
         let mut apart = Self { process, addresses, friend, friend_events, rounds: 0 };
@@ -126,7 +126,7 @@ fn victim() {
     runtime.block_on(async {
         // Eight addresses, so that a flood of short connections does not run out of ports.
         let listen = (1..=8).map(|last| SocketAddr::from(([127, 0, 0, last], 0))).collect();
-        let config = NetworkConfig { listen, ..configuration(1, Vec::new()) };
+        let config = NetworkConfig { listen, ..with_short_clocks(1, Vec::new()) };
         let (network, mut events) = start(config, &mut Registry::default()).await.unwrap();
         let addresses: Vec<String> = network.addresses().iter().map(ToString::to_string).collect();
         apart::announce(&addresses.join(" "));

@@ -46,7 +46,7 @@ async fn gen_6_bad_hellos_end_the_connection() {
 
 #[tokio::test]
 async fn r14_a_peer_that_says_nothing_is_dropped_in_time() {
-    let mut victim = Victim::new().await;
+    let mut victim = Victim::with_short_clocks().await;
     let mut attacker = Attacker::connect(victim.address(), OTHER).await;
     let _silent = attacker.direct().await;
     attacker.is_dropped().await;

@@ -92,7 +92,7 @@ pub(super) fn topic(topic: Topic) -> String {
 
 #[tokio::test]
 async fn p2p_1_prune_with_an_endless_backoff_does_not_crash() {
-    let mut victim = Victim::new().await;
+    let mut victim = Victim::with_short_clocks().await;
     let mut raw = Raw::joined(&mut victim).await;
     for name in Topic::ALL.map(topic) {
         for backoff in [u64::MAX, u64::MAX / 2, i64::MAX as u64, 1 << 40, 0] {
@@ -107,7 +107,7 @@ async fn p2p_1_prune_with_an_endless_backoff_does_not_crash() {
 #[tokio::test]
 async fn p2p_1_grafts_to_a_hundred_thousand_topics_leave_nothing_behind() {
     let before = take_turn().await;
-    let mut victim = Victim::new().await;
+    let mut victim = Victim::with_short_clocks().await;
     let mut raw = Raw::joined(&mut victim).await;
     let mut next = 0;
     while next < 100_000 {
@@ -126,7 +126,7 @@ async fn p2p_1_grafts_to_a_hundred_thousand_topics_leave_nothing_behind() {
 #[tokio::test]
 async fn p2p_1_a_control_message_with_everything_at_once_is_refused() {
     let before = take_turn().await;
-    let mut victim = Victim::new().await;
+    let mut victim = Victim::with_short_clocks().await;
     let mut raw = Raw::joined(&mut victim).await;
     let grafts: Vec<u8> = (0..100_000).flat_map(|number| graft(&format!("/topic/{number}"))).collect();
     raw.rpc(&grafts).await;
@@ -138,7 +138,7 @@ async fn p2p_1_a_control_message_with_everything_at_once_is_refused() {
 #[tokio::test]
 async fn p2p_1_a_flood_of_subscriptions_is_filtered() {
     let before = take_turn().await;
-    let mut victim = Victim::new().await;
+    let mut victim = Victim::with_short_clocks().await;
     let mut raw = Raw::joined(&mut victim).await;
     let ours = topic(Topic::Blocks);
     for round in 0..300 {
@@ -158,7 +158,7 @@ async fn p2p_1_a_flood_of_subscriptions_is_filtered() {
 #[tokio::test]
 async fn p2p_1_floods_of_ihave_and_iwant_are_bounded() {
     let before = take_turn().await;
-    let mut victim = Victim::new().await;
+    let mut victim = Victim::with_short_clocks().await;
     let mut raw = Raw::joined(&mut victim).await;
     let blocks = topic(Topic::Blocks);
     let mut rng = Rng(0xfeed);
@@ -219,7 +219,7 @@ async fn p2p_2_a_message_beyond_its_topics_cap_never_reaches_the_node() {
 #[tokio::test]
 async fn s_n4_hostile_bytes_as_gossip_do_no_harm() {
     let before = take_turn().await;
-    let mut victim = Victim::new().await;
+    let mut victim = Victim::with_short_clocks().await;
     let mut rng = Rng(0xace);
     let mut raw = Raw::joined(&mut victim).await;
     for _ in 0..200 {

@@ -123,7 +123,7 @@ async fn s_n4_hostile_bytes_at_every_layer_do_no_harm() {
 /// Half-open handshakes fill the places for handshakes. They time out, and the node works as before.
 #[tokio::test]
 async fn p2p_6_half_open_handshakes_are_bounded_and_end() {
-    let mut victim = Victim::new().await;
+    let mut victim = Victim::with_short_clocks().await;
     let mut held = Vec::new();
     for _ in 0..200 {
         held.push(TcpStream::connect(victim.address().endpoint.socket().unwrap()).await.unwrap());

@@ -17,7 +17,7 @@ use super::frame::Hello;
 use super::gossip::{Gossip, gossip as honest_gossip};
 use super::kind::{Subject, Topic, wire_name};
 use super::streams::{Names, Opening, StreamEvent, Streams};
-use super::tests::{GENESIS, configuration};
+use super::tests::{GENESIS, configuration, with_short_clocks};
 use super::{Network, NetworkConfig, NetworkEvent, NetworkEvents, NetworkKey, PeerAddress, PeerName, start};
 use alloy_primitives::Bytes;
 use libp2p::futures::StreamExt;
@@ -48,11 +48,18 @@ impl Victim {
         Self::with(NetworkLimits::default()).await
     }
 
+    async fn with_short_clocks() -> Self {
+        Box::pin(Self::launch(with_short_clocks(1, Vec::new()))).await
+    }
+
     async fn with(limits: NetworkLimits) -> Self {
-        let mut registry = Registry::default();
-        let config = NetworkConfig { limits, ..configuration(1, Vec::new()) };
+        Box::pin(Self::launch(NetworkConfig { limits, ..configuration(1, Vec::new()) })).await
+    }
+
+    async fn launch(config: NetworkConfig) -> Self {
+        let (mut registry, testnet) = (Registry::default(), config.testnet);
         let (network, mut events) = start(config, &mut registry).await.unwrap();
-        let config = configuration(2, network.addresses());
+        let config = NetworkConfig { testnet, ..configuration(2, network.addresses()) };
         let (friend, mut friend_events) = start(config, &mut Registry::default()).await.unwrap();
         connected(&mut events).await;
         connected(&mut friend_events).await;

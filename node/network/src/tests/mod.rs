@@ -28,6 +28,7 @@ struct Node {
     events: NetworkEvents,
 }
 
+/// It has the long timeouts of a public network, so that links outlast a stall of the machine.
 pub(crate) fn configuration(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig {
     NetworkConfig {
         genesis: GENESIS,
@@ -37,8 +38,13 @@ pub(crate) fn configuration(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig 
         reserved: Vec::new(),
         door: Default::default(),
         limits: NetworkLimits::default(),
-        testnet: true,
+        testnet: false,
     }
+}
+
+/// For tests that wait for a timeout or a heartbeat. Both ends of a link need the same clocks.
+pub(crate) fn with_short_clocks(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig {
+    NetworkConfig { testnet: true, ..configuration(seed, peers) }
 }
 
 async fn launch(config: NetworkConfig) -> Node {
@@ -139,7 +145,7 @@ async fn two_nodes_that_dial_each_other_at_once_end_with_one_connection_and_talk
     for here in 0..2 {
         let there = 1 - here;
         let peers = vec![PeerAddress::new(names[there], sockets[there])];
-        let mut config = configuration(here as u8 + 1, peers);
+        let mut config = with_short_clocks(here as u8 + 1, peers);
         config.listen = vec![sockets[here]];
         nodes.push(launch(config).await);
     }
@@ -272,10 +278,10 @@ async fn gen_6_nodes_of_different_chains_part_with_a_clear_line() {
     let lines = Lines(lines);
     let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(move || lines.clone()).finish();
     let _guard = tracing::subscriber::set_default(subscriber);
-    let first = launch(configuration(1, Vec::new())).await;
+    let first = launch(with_short_clocks(1, Vec::new())).await;
     // One chain differs in the protocols' names, the other only in what the hello says.
     for last in [0, 31] {
-        let mut config = configuration(2, first.network.addresses());
+        let mut config = with_short_clocks(2, first.network.addresses());
         config.genesis.0[last] ^= 1;
         let stranger = launch(config).await;
         let parted = async {
@@ -335,10 +341,10 @@ async fn relay(mut inside: TcpStream, target: SocketAddr, mut wire: watch::Recei
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_proxy_between_two_nodes_can_part_them_and_they_heal() {
-    let mut far = launch(configuration(1, Vec::new())).await;
+    let mut far = launch(with_short_clocks(1, Vec::new())).await;
     let (name, socket) = (far.network.name(), far.network.listening()[0]);
     let (address, wire) = proxy(socket).await;
-    let mut near = launch(configuration(2, vec![PeerAddress::new(name, address)])).await;
+    let mut near = launch(with_short_clocks(2, vec![PeerAddress::new(name, address)])).await;
     for parted in [Wire::Cut, Wire::Stalled, Wire::Cut] {
         let outbound_address = near
             .until(|event| match event {
