@@ -33,7 +33,7 @@ pub(crate) fn configuration(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig 
     NetworkConfig {
         genesis: GENESIS,
         key: NetworkKey::from_bytes([seed; 32]),
-        listen: vec![unused().unwrap()],
+        listen: vec![SocketAddr::from(([127, 0, 0, 1], 0))],
         peers,
         reserved: Vec::new(),
         door: Default::default(),
@@ -105,12 +105,17 @@ impl Node {
     }
 }
 
+/// For a node whose port is used again after its end. The system gives this port to no connection meanwhile.
+fn with_own_port(seed: u8, peers: Vec<PeerAddress>) -> NetworkConfig {
+    NetworkConfig { listen: vec![unused().unwrap()], ..configuration(seed, peers) }
+}
+
 /// Nodes of which each dials all that came before it.
 async fn mesh(count: u8) -> Vec<Node> {
     let mut nodes: Vec<Node> = Vec::new();
     for seed in 1..=count {
         let peers = nodes.iter().flat_map(|node| node.network.addresses()).collect();
-        nodes.push(launch(configuration(seed, peers)).await);
+        nodes.push(launch(with_own_port(seed, peers)).await);
     }
     for node in &mut nodes {
         node.connected_to(usize::from(count) - 1).await;
@@ -160,7 +165,7 @@ async fn two_nodes_that_dial_each_other_at_once_end_with_one_connection_and_talk
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn direct_messages_keep_their_order_and_go_on_after_a_restart() {
-    let mut first = launch(configuration(1, Vec::new())).await;
+    let mut first = launch(with_own_port(1, Vec::new())).await;
     let first_name = first.network.name();
     let to_first = first.network.addresses();
     let mut second = launch(configuration(2, to_first.clone())).await;
@@ -524,7 +529,7 @@ async fn a_peer_is_found_by_its_host_name() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_learnt_member_is_dialled_and_dialled_again() {
     let (mut near, far) =
-        (launch(configuration(1, Vec::new())).await, launch(configuration(2, Vec::new())).await);
+        (launch(configuration(1, Vec::new())).await, launch(with_own_port(2, Vec::new())).await);
     let (name, listen) = (far.network.name(), far.network.listening().to_vec());
     let endpoints: Vec<Endpoint> = listen.iter().map(|socket| Endpoint::from(*socket)).collect();
     let member = LearntPeer { name, endpoints, is_near: true };
