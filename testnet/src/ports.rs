@@ -232,15 +232,16 @@ mod tests {
     fn a_port_that_was_taken_gives_way_in_every_file() {
         let root = tempfile::tempdir().expect("a folder");
         let folder = Folder::lock(root.path()).expect("free");
+        let first = synod_node::ports::block().expect("free ports");
         let options = Options {
             ordering: Ordering::Pbft,
             nodes: 4,
             mining_threads: 0,
             seed: Some(7),
-            rpc_port: 36_545,
-            p2p_port: 36_600,
-            web_port: 36_700,
-            getwork_port: 36_800,
+            rpc_port: first,
+            p2p_port: first + 8,
+            web_port: first + 32,
+            getwork_port: first + 40,
             faults: true,
             ..crate::plan::tests::options()
         };
@@ -269,6 +270,10 @@ mod tests {
         let dialled = format!("/tcp/{}/", moved[2].to.port());
         assert!(config(0).p2p.peers.iter().any(|peer| peer.contains(&dialled)), "{dialled}");
         drop(others);
+        // A process that another test is starting holds copies of the listeners for a moment.
+        while from.iter().any(|address| std::net::TcpStream::connect(address).is_ok()) {
+            std::thread::sleep(std::time::Duration::from_millis(10));
+        }
         let again = move_taken(root.path(), &mut endpoints, &mut network, &stopped).expect("free ports");
         assert!(again.is_empty(), "what is free stays: {again:?}");
     }

@@ -33,6 +33,7 @@ impl Guarded {
         guarded.token = made["token"].as_str().unwrap().to_owned();
         guarded.net.json(&["testnet", "stop", "node0"]);
         guarded.net.json(&["testnet", "start", "node0"]);
+        guarded.net.until("a ready node", || guarded.get("", "/ready").starts_with("HTTP/1.1 200"));
         guarded
     }
 

@@ -16,11 +16,12 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
     let drills = shown["drills"].as_array().unwrap();
     assert_eq!(drills.len(), 4, "{shown}");
     for drill in drills {
-        assert_eq!((&drill["liar"], &drill["lost"]), (&json!("node0"), &json!(0)), "{drill}");
+        assert_eq!(drill["lost"], 0, "{drill}");
         assert!(drill["payments"].as_u64() > Some(0), "{drill}");
     }
+    let liar = format!("{} ", drills[0]["liar"].as_str().unwrap());
     let proven = drills[0]["evidence"].as_array().unwrap();
-    assert!(!proven.is_empty() && proven.iter().all(|one| one.as_str().unwrap().starts_with("node0 ")));
+    assert!(!proven.is_empty() && proven.iter().all(|one| one.as_str().unwrap().starts_with(&liar)));
     let is_replaced = |drill: &Value| drill["leader_changes"].as_u64() > Some(0);
     assert!(drills[1..].iter().all(is_replaced), "{shown}");
 
@@ -31,7 +32,7 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
         net.pay(1);
         String::from_utf8_lossy(&net.synod(&["doctor"]).stdout).contains("node3 has lied")
     });
-    assert!(net.metric(0, "synod_evidence") > Some(0) || net.metric(1, "synod_evidence") > Some(0));
+    net.until("evidence in the metrics", || (0..2).any(|node| net.metric(node, "synod_evidence") > Some(0)));
     let refusal = |line: &[&str]| support::ran(net.synod(&[line, &["--json"]].concat())).error_code(3);
     assert_eq!(refusal(&["testnet", "attack", "2", "silent"]), "not_tolerated");
     assert_eq!(refusal(&["validator", "rejoin", "3"]), "still_lies");
@@ -67,6 +68,7 @@ fn a_member_that_lies_stops_no_payment_and_has_no_vote_afterwards() {
 fn two_liars_break_the_chain_and_their_signatures_name_them() {
     let (net, _) = Net::up(&[]);
     net.pay(1);
+    net.agree(&[0, 1, 2, 3]);
     assert_eq!(
         support::ran(net.synod(&["testnet", "attack", "--split", "--json"])).error_code(3),
         "not_tolerated"

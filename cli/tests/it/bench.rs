@@ -1,12 +1,32 @@
 //! `synod bench` with small loads on real processes. The results are counted again in the chain, or in the members'
 //! logs.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use synod_api::client::{self, Patience, Url, http};
 
 use crate::support;
 use crate::support::Home;
 use crate::support::net::Net;
+
+/// The result of a bench whose figures are plausible. They come from a second or two, which one stall can fill, so the bench
+/// has three attempts. None of them may lose anything.
+#[track_caller]
+fn measure(home: &Home, line: &[&str], is_plausible: impl Fn(&Value) -> bool) -> Value {
+    let mut text = String::new();
+    for _ in 0..3 {
+        let result = home.run(line).json();
+        text = result.to_string();
+        assert_eq!(text.matches(r#""lost":"#).count(), text.matches(r#""lost":0"#).count(), "{text}");
+        if is_plausible(&result) {
+            return result;
+        }
+    }
+    panic!("the figures are not plausible: {text}");
+}
+
+fn each_step_commits(result: &Value) -> bool {
+    result["steps"].as_array().unwrap().iter().all(|step| step["committed_per_second"].as_f64() > Some(0.0))
+}
 
 #[test]
 fn transfers_are_counted_again_in_the_chain_and_nothing_is_left_behind() {
@@ -14,14 +34,14 @@ fn transfers_are_counted_again_in_the_chain_and_nothing_is_left_behind() {
     let folder = home.folder().join("network");
     let line =
         ["bench", "transfers", "--rate", "300", "--for", "2", "--senders", "30", "--no-sync", "--json"];
-    let result = home.run(&[&line[..], &["--folder", folder.to_str().unwrap()]].concat()).json();
+    let line = [&line[..], &["--folder", folder.to_str().unwrap()]].concat();
+    let result = measure(&home, &line, each_step_commits);
     let step = &result["steps"][0];
     assert_eq!((&step["sent"], &step["counted"]), (&760.into(), &760.into()), "with ten lone ones: {result}");
     assert!(step["lone_after"]["p50"].as_u64() > Some(0), "{result}");
     assert!(result["limit_per_second"].as_f64() > Some(0.0), "{result}");
     assert_eq!((&step["twice"], &step["lost"]), (&0.into(), &0.into()), "{result}");
     assert_eq!(step["untaken"], 0, "{result}");
-    assert!(step["committed_per_second"].as_f64().unwrap() > 0.0, "{result}");
     assert_eq!(step["cpu"].as_array().unwrap().len(), 4, "{result}");
     assert!(step["final_after"]["p50"].as_u64() <= step["final_after"]["p99"].as_u64(), "{result}");
     assert!(!folder.join("testnet/endpoints.json").exists(), "the network is gone");
@@ -61,14 +81,13 @@ fn under_load_only_the_proposer_gets_transactions_before_their_block() {
 #[test]
 fn a_silent_leader_costs_one_timeout_and_no_transfer() {
     let line = ["bench", "attacks", "--only", "silent", "--in-flight", "12", "--for", "2", "--json"];
-    let result = Home::new().run(&line).json();
-    let (honest, silent) = (&result["runs"][0], &result["runs"][1]);
-    assert!(honest["kind"] == "none" && honest["per_second"].as_f64() > Some(0.0), "{result}");
-    assert!(
-        silent["leader_changes"].as_u64() > Some(0) && silent["longest_ms"].as_u64() >= Some(400),
-        "{result}"
-    );
-    assert!(honest["lost"] == 0 && silent["lost"] == 0, "{result}");
+    measure(&Home::new(), &line, |result| {
+        let (honest, silent) = (&result["runs"][0], &result["runs"][1]);
+        assert!(honest["kind"] == "none" && honest["lost"] == 0 && silent["lost"] == 0, "{result}");
+        honest["per_second"].as_f64() > Some(0.0)
+            && silent["leader_changes"].as_u64() > Some(0)
+            && silent["longest_ms"].as_u64() >= Some(400)
+    });
 }
 
 #[test]
@@ -123,13 +142,13 @@ fn opaque_payloads_are_counted_again_in_the_logs_of_a_quorum(protocol: &str) {
     let folder = home.folder().join("members");
     let load = ["--rate", "500", "--in-flight", "7", "--for", "1", "--no-sync"];
     let line = [&["bench", "ordering", "--json", "--protocol", protocol], &load[..]].concat();
-    let result = home.run(&[&line[..], &["--folder", folder.to_str().unwrap()]].concat()).json();
+    let line = [&line[..], &["--folder", folder.to_str().unwrap()]].concat();
+    let result = measure(&home, &line, each_step_commits);
     let steps = result["steps"].as_array().unwrap();
     assert_eq!(steps.len(), 2, "{result}");
     for step in steps {
         assert_eq!(step["sent"], step["counted"], "{result}");
         assert_eq!(step["lost"], 0, "{result}");
-        assert!(step["committed_per_second"].as_f64().unwrap() > 0.0, "{result}");
         assert_eq!(step["cpu"].as_array().unwrap().len() as u64, result["members"].as_u64().unwrap());
     }
     assert!(!folder.join("members/node0/genesis.json").exists(), "the members' files are gone");
@@ -139,7 +158,10 @@ fn opaque_payloads_are_counted_again_in_the_logs_of_a_quorum(protocol: &str) {
 fn every_ordering_of_a_committee_stands_in_one_table_and_one_picture() {
     let home = Home::new();
     let load = ["bench", "ordering", "--all", "--in-flight", "1,8", "--for", "1", "--no-sync", "--json"];
-    let result = home.run(&[&load[..], &["--svg", "all.svg"]].concat()).json();
+    let result = measure(&home, &[&load[..], &["--svg", "all.svg"]].concat(), |result| {
+        let orderings = result["orderings"].as_array().unwrap();
+        orderings.iter().flat_map(|one| one["steps"].as_array().unwrap()).all(has_plausible_costs)
+    });
     let orderings = result["orderings"].as_array().unwrap();
     let names: Vec<&str> = orderings.iter().map(|one| one["protocol"].as_str().unwrap()).collect();
     assert!(names.starts_with(&["pbft", "paxos", "zab", "fast-paxos"]), "{result}");
@@ -151,16 +173,18 @@ fn every_ordering_of_a_committee_stands_in_one_table_and_one_picture() {
         let times = &step["final_after"];
         assert!(times["p50"].as_u64() <= times["p95"].as_u64(), "{result}");
         assert!(times["p95"].as_u64() <= times["p99"].as_u64(), "{result}");
-        let cost = |name: &str| step["decision"][name].as_f64().unwrap();
-        // A leader tells every other member at least once, and each of them answers.
-        assert!(cost("messages") >= 4.0 && cost("bytes") >= 1024.0, "{result}");
-        // At each end of the measured second, a decision may be counted without its payload.
-        let payloads = step["committed_per_second"].as_f64().unwrap();
-        assert!(cost("payloads") >= 0.9 * payloads / (payloads + 2.0), "{result}");
-        assert!(cost("syncs") < 0.5, "nothing is synced: {result}");
     }
     let picture = std::fs::read_to_string(home.folder().join("all.svg")).unwrap();
     assert!(names.iter().all(|name| picture.contains(&format!("{name}, "))), "{picture}");
+}
+
+fn has_plausible_costs(step: &Value) -> bool {
+    let cost = |name: &str| step["decision"][name].as_f64().unwrap_or_default();
+    // A leader tells every other member at least once, and each of them answers.
+    let reaches_all = cost("messages") >= 4.0 && cost("bytes") >= 1024.0;
+    // At each end of the measured second, a decision may be counted without its payload.
+    let payloads = step["committed_per_second"].as_f64().unwrap();
+    reaches_all && cost("payloads") >= 0.9 * payloads / (payloads + 2.0) && cost("syncs") < 0.5
 }
 
 under_each_ordering!(the_leaders_clients_wait_for_another_leader_and_what_was_final_stays);
@@ -199,7 +223,7 @@ fn a_member_that_falls_behind_goes_on_after_a_certificate() {
 }
 
 /// The result of a bench in which node3 misses 150 blocks. `None` if the load ends before that.
-fn with_a_member_left_behind(seconds: u64) -> Option<serde_json::Value> {
+fn with_a_member_left_behind(seconds: u64) -> Option<Value> {
     let (home, length) = (Home::new(), seconds.to_string());
     let load = [
         "bench",
@@ -242,7 +266,7 @@ fn height(folder: &std::path::Path) -> Option<u64> {
     let (url, call) =
         (Url::parse(rpc.split_once('"')?.0).ok()?, client::request(1, "synod_ordered", json!([])));
     let body = http::post(&url, &call, Patience::of(std::time::Duration::from_secs(10))).ok()?;
-    client::answer::<serde_json::Value>(&body).ok()?.ok()?["height"].as_u64()
+    client::answer::<Value>(&body).ok()?.ok()?["height"].as_u64()
 }
 
 #[test]

@@ -28,15 +28,15 @@ fn a_committee_under_bpcon_survives_its_primary_and_changes_its_members_and_its_
     let said = String::from_utf8_lossy(&said.stdout).into_owned();
     assert!(said.contains("bpcon: ballot ") && said.contains(", primary member "), "{said}");
 
-    let primary = net.number(1, "primary") as usize;
     let ballot = net.number(1, "ballot");
+    let primary = net.number(1, "primary") as usize;
     net.json(&["testnet", "stop", &primary.to_string(), "--kill"]);
     let other = (primary + 1) % 4;
     net.pay(other);
     assert!(net.number(other, "ballot") > ballot);
     // The fifth member votes before the killed one is back, which then comes through an epoch that is over.
     net.json(&["testnet", "join"]);
-    let added = net.json(&["validator", "add", "4", "--rpc", &net.rpc(other)]);
+    let added = net.change(&["validator", "add", "4", "--rpc", &net.rpc(other)]);
     assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(4)), "{added}");
     net.until_fact(4, "votes", "true");
     net.pay(4);
@@ -54,12 +54,11 @@ fn a_committee_under_bpcon_survives_its_primary_and_changes_its_members_and_its_
     assert_eq!(net.json(&["chain", "evidence"]), json!([]), "nobody lied");
     // A folder is read while its node runs.
     let folder = net.0.path().join("testnet/node3").display().to_string();
-    let audited = net.json(&["chain", "audit", "0", "node1", &folder]);
-    assert_eq!(
-        (&audited["agreed"]["height"], &audited["liars"]),
-        (&json!(net.head(0).0), &json!([])),
-        "{audited}"
-    );
+    net.until("all certificates in the audit", || {
+        let audited = net.json(&["chain", "audit", "0", "node1", &folder]);
+        assert_eq!(audited["liars"], json!([]), "{audited}");
+        audited["agreed"]["height"] == net.head(0).0
+    });
     one_members_evidence_reaches_all(&net);
 }
 

@@ -33,8 +33,10 @@ fn a_payment_is_final_at_once_and_its_proof_needs_no_node() {
             && members.as_array().unwrap().iter().all(|member| member["connected"] == true)
     });
     assert_eq!(net.json(&["chain", "evidence"]), json!([]), "nobody lied");
-    let doctor = net.json(&["doctor"]);
-    assert_eq!(doctor["healthy"], true, "{doctor}");
+    net.until("a healthy committee", || {
+        let doctor = support::ran(net.synod(&["doctor", "--json"]));
+        doctor.code == 0 && doctor.json()["healthy"] == true
+    });
 
     let folder = net.0.path();
     let path = |name: &str| folder.join(name).display().to_string();
@@ -175,6 +177,8 @@ fn a_member_whose_block_log_is_damaged_fetches_what_is_lost_and_votes() {
     let net = committee();
     for _ in 0..8 {
         pay(&net, 0, "1");
+        // A member that lags may write several blocks as one frame.
+        net.agree(&[0, 3]);
     }
     net.agree(&[0, 1, 2, 3]);
     net.json(&["testnet", "stop", "3"]);

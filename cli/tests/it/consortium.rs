@@ -44,8 +44,11 @@ fn a_stranger_and_a_denied_node_get_nothing_and_pass_nothing_on() {
     );
 
     let hint = shut_out(&net, 4);
-    let log = std::fs::read_to_string(net.0.path().join("testnet/node4/logs/node.log")).unwrap();
-    assert!(log.contains(&hint), "{log}");
+    let log = net.folder(4).join("logs/node.log");
+    net.until("the hint in the log", || std::fs::read_to_string(&log).unwrap().contains(&hint));
+    // Each member closes its connection when it reaches the new epoch.
+    (0..4).for_each(|member| net.until_fact(member, "epoch", "1"));
+    net.until("no peer", || peers(&net, 4) == 0);
     let height = net.head(4).0;
     let pay = [
         "wallet",

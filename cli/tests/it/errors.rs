@@ -110,10 +110,10 @@ fn what_is_no_node_is_called_so() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     std::thread::spawn(move || {
-        use std::io::{Read, Write};
+        use std::io::Write;
         for stream in listener.incoming() {
             let mut stream = stream.unwrap();
-            let _ = stream.read(&mut [0; 4096]);
+            let _ = support::node::read_request(&mut stream);
             let _ = stream.write_all(b"HTTP/1.0 404 Not Found\r\n\r\n<html>");
         }
     });

@@ -66,16 +66,18 @@ fn doctor_names_each_fault_and_calls_a_healed_network_healthy() {
     assert!(!refused.status.success(), "{refused:?}");
     until_said(&net, &["the disk of node1 is full, so the node waits until there is room"]);
     assert_eq!(["synod_disk_free_bytes", "synod_ready"].map(|name| net.metric(1, name)), [Some(0); 2]);
-    assert_eq!(net.metric(0, "synod_ready"), Some(1));
+    net.until("another node to be ready", || net.metric(0, "synod_ready") == Some(1));
     fault(&net, "heal");
     net.pay(1);
 
     fault(&net, "crash 2");
-    fault(&net, "pause 3 --for 12s");
+    fault(&net, "pause 3");
     until_said(&net, &["node2 is down", "node3 does not answer, but still accepts connections"]);
-    fault(&net, "heal crash");
-    // The pause ends by itself.
+    fault(&net, "heal crash pause");
+    fault(&net, "pause 3 --for 1s");
+    net.until("the pause to end by itself", || {
+        net.json(&["testnet", "fault", "show"])["faults"] == json!([])
+    });
     until_healthy(&net);
     net.pay(3);
-    assert_eq!(net.json(&["testnet", "fault", "show"])["faults"], json!([]));
 }

@@ -2,109 +2,13 @@
 //! are reported before anything is written, and existing files are never replaced.
 
 use std::net::TcpListener;
-use std::process::{Child, Command};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use crate::support;
 use crate::support::Home;
-
-/// A node's process, killed with the test.
-pub(crate) struct Node(pub(crate) Child);
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-impl Node {
-    /// Asks it to end, and gives its exit code.
-    pub(crate) fn end(mut self) -> i32 {
-        let asked = Command::new("kill").args(["-TERM", &self.0.id().to_string()]).status().unwrap();
-        assert!(asked.success());
-        self.0.wait().unwrap().code().unwrap()
-    }
-}
-
-/// Three free ports of this machine, as `127.0.0.1:PORT`.
-fn ports() -> [String; 3] {
-    let first = support::ports();
-    [0, 1, 2].map(|next| format!("127.0.0.1:{}", first + next))
-}
-
-fn init<'a>(folder: &'a str, ports: &'a [String; 3], rest: &[&'a str]) -> Vec<&'a str> {
-    let listen = ["--rpc-listen", &ports[0], "--p2p-listen", &ports[1], "--web-listen", &ports[2]];
-    [&["init", "--json", folder], &listen[..], rest].concat()
-}
-
-pub(crate) fn start(home: &Home, folder: &str) -> Node {
-    let (config, log) = (format!("{folder}/node.toml"), format!("{folder}/logs/node.log"));
-    Node(home.start(&["node", "--config", &config, "--log-file", &log]))
-}
-
-/// Asks until the answer pleases: blocks come by chance, and nothing here depends on how fast.
-pub(crate) fn until(home: &Home, line: &[&str], pleases: impl Fn(&Value) -> bool) -> Value {
-    for _ in 0..1_200 {
-        let ran = home.run(line);
-        if ran.code == 0 && pleases(&ran.json()) {
-            return ran.json();
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    panic!("{line:?} never pleased: {:?}", home.run(line));
-}
-
-#[test]
-fn a_network_is_made_joined_and_paid_on() {
-    let home = Home::new();
-    let alice = home.run(&["wallet", "new", "--json", "alice"]).json()["address"].clone();
-    let [first, second] = [ports(), ports()];
-    let options = ["--alloc", "alice=1000", "--difficulty", "5000", "--spacing", "1"];
-    let mining = ["--mine", "1", "--reward-to", "alice"];
-    let made = home.run(&init("first", &first, &[&options[..], &mining].concat())).json();
-    assert_eq!(made["supply"], "1000000000000000000000");
-    assert!(made["chain_id"].as_u64().unwrap() < 1 << 52);
-    let genesis: Value =
-        serde_json::from_str(&std::fs::read_to_string(home.folder().join("first/genesis.json")).unwrap())
-            .unwrap();
-    assert_eq!(
-        (&genesis["testnet"], &genesis["alloc"][alice.as_str().unwrap()]),
-        (&Value::Bool(false), &made["supply"])
-    );
-    let key = std::fs::read_to_string(home.folder().join("first/node.key")).unwrap();
-    assert!(key.contains("argon2id"), "{key}");
-
-    let checked = home.run(&["node", "--json", "--check", "--config", "first/node.toml"]).json();
-    assert_eq!(checked["genesis_hash"], made["genesis_hash"]);
-    assert_eq!(checked["warnings"], json!([]), "a miner finds its peers");
-
-    let node = start(&home, "first");
-    let rpc = format!("http://{}", first[0]);
-    until(&home, &["chain", "status", "--json", "--rpc", &rpc], |status| {
-        status["head"]["height"].as_u64() >= Some(2)
-    });
-    // Nothing of a test network means anything here.
-    let dev = home.run(&["wallet", "send", "--json", "--rpc", &rpc, "--from", "alice", "--to", "dev0", "1"]);
-    assert_eq!(dev.error_code(2), "dev_account");
-
-    let address = made["nodes"][0]["address"].as_str().unwrap().to_owned();
-    let joined =
-        home.run(&init("second", &second, &["--genesis", "first/genesis.json", "--bootstrap", &address]));
-    assert_eq!(joined.json()["genesis_hash"], made["genesis_hash"]);
-    let other = start(&home, "second");
-    let other_rpc = format!("http://{}", second[0]);
-    let bob = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
-    until(&home, &["chain", "status", "--json", "--rpc", &other_rpc], |status| status["peers"] == 1);
-    let paid =
-        home.run(&["wallet", "send", "--json", "--rpc", &rpc, "--from", "alice", "--to", bob, "12.5"]).json();
-    assert_eq!(paid["status"], "included");
-    let balance = ["wallet", "balance", "--json", "--rpc", &other_rpc, bob];
-    until(&home, &balance, |balance| balance["accounts"][0]["spendable"] == "12500000000000000000");
-    assert_eq!((other.end(), node.end()), (0, 0));
-}
+pub(crate) use crate::support::process::{Node, start, until};
+use crate::support::process::{init, ports};
 
 #[test]
 fn a_nodes_key_opens_with_its_password_alone() {
@@ -287,11 +191,14 @@ fn a_consortium_is_made_orders_goes_on_without_one_and_takes_another_in() {
         ["validator", "add", "fifth", "--key", key, "--from", "alice", "--yes", "--json", "--rpc", &rpc[1]];
     let hint = home.run(&[&add[..], &approve].concat()).error(2)["hint"].clone();
     assert!(hint.as_str().unwrap().contains("--member-password-file"), "{hint}");
-    let added = home.run(&[&add[..], &approve, &["--member-password-file", "password"]].concat()).json();
+    let add = [&add[..], &approve, &["--member-password-file", "password"]].concat();
+    let added = support::once_ready(|| home.run(&add)).json();
     assert_eq!((&added["epoch"], &added["quorum"]), (&Value::from(1), &Value::from(4)), "{added}");
     fact(4, "votes", "true");
     running.push(start(0));
     pay(4);
+    // A process that has only just started does not handle signals yet.
+    fact(0, "votes", "true");
     for node in running {
         assert_eq!(node.end(), 0);
     }

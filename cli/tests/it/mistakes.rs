@@ -51,7 +51,7 @@ fn a_change_after_which_too_few_could_vote_is_refused_and_a_newcomer_counts_once
     assert_eq!(run(&net, &["validator", "submit", &file]).error_code(3), "not_ready");
 
     net.json(&["testnet", "join"]);
-    net.json(&["validator", "add", "4"]);
+    net.change(&["validator", "add", "4"]);
     net.pay(0);
     assert_eq!(run(&net, &["validator", "replace", "1", "--key", STRANGER]).error_code(3), "not_ready");
 }
@@ -63,7 +63,7 @@ fn a_key_is_replaced_while_its_member_runs_and_while_it_is_down() {
     net.json(&["testnet", "stop", "3", "--kill"]);
 
     // Every decision needs the member whose key changes.
-    let changed = net.json(&["validator", "replace", "1"]);
+    let changed = net.change(&["validator", "replace", "1"]);
     assert_eq!(changed["members"], json!(["node0", "node1", "node2", "node3"]));
     net.pay(0);
 
@@ -120,9 +120,9 @@ fn gen_3_a_restored_next_key_gives_no_vote_and_a_former_member_returns_with_its_
     net.until_fact(1, "votes", "true");
 
     net.json(&["validator", "remove", "1"]);
-    net.json(&["validator", "add", "lyon", "--key", next["key"].as_str().unwrap()]);
+    net.change(&["validator", "add", "lyon", "--key", next["key"].as_str().unwrap()]);
     net.until_fact(1, "epoch", "4");
-    assert_eq!(net.fact(1, "votes"), "true");
+    net.until_fact(1, "votes", "true");
 }
 
 #[test]
@@ -191,6 +191,7 @@ fn after_a_fork_doctor_names_the_way_out_and_it_works() {
     net.until("the fork to be named", || doctor(&net).contains("the chain has forked"));
     assert!(!doctor(&net).contains("start it again"));
 
+    net.until("the forked node to exit", || !synod_node::home::is_locked(&net.folder(2)));
     for aside in ["blocks", "certificates", "evidence", "index", "snapshots", "votes"] {
         std::fs::remove_dir_all(net.folder(2).join(aside)).unwrap();
     }

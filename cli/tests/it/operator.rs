@@ -46,8 +46,11 @@ fn doctor_tells_a_committee_that_bears_no_loss_from_one_that_cannot_decide() {
         let (code, text) = said(&net, &["doctor"]);
         code == 1 && text.contains("2 of 4 members take part, but 3 are needed")
     });
-    let status = net.json(&["chain", "status"]);
-    assert_eq!((&status["ready"], &status["concerns"][0]["code"]), (&json!(false), &json!("no_quorum")));
+    net.until("the node's own concern", || {
+        let status = net.json(&["chain", "status"]);
+        status["ready"] == false && status["concerns"][0]["code"] == "no_quorum"
+    });
+
     // Starting a single member does not wait for the others.
     net.json(&["testnet", "start", "2"]);
     net.pay(0);
@@ -124,7 +127,7 @@ fn a_number_never_lets_another_member_go() {
 fn a_payment_never_goes_to_another_homes_network() {
     let ports = port_flags();
     let (own, other) = (Net::new(), Net::new());
-    let line = up(&["--ordering", "pow", "--nodes", "1", "--spacing", "1"], &ports);
+    let line = up(&["--ordering", "pow", "--nodes", "1", "--mine", "0"], &ports);
     own.json(&line);
     own.json(&["testnet", "down"]);
     other.json(&line);

@@ -65,7 +65,7 @@ fn members_that_do_not_reach_each_other_are_named_when_a_change_travels_as_a_fil
     net.json(&["testnet", "start", "4"]);
     let file = net.0.path().join("change.json").display().to_string();
     net.json(&["validator", "add", "4", "--out", &file]);
-    let submitted = net.synod(&["validator", "submit", &file, "--timeout", "6"]);
+    let submitted = net.synod(&["validator", "submit", &file]);
     let told = String::from_utf8_lossy(&submitted.stderr);
     assert!(
         submitted.status.success() && told.contains("node1 and node4 are not connected"),

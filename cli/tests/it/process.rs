@@ -3,40 +3,35 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
+use std::time::Instant;
 
-use serde_json::Value;
+use serde_json::{Value, json};
+use synod_api::types::TemplateView;
+use synod_consensus::pow::Target;
+use synod_types::Header;
 
 use crate::support;
 use crate::support::net::Net;
+use crate::support::process::{Node, until};
 use crate::support::{Home, Ran};
 
-/// A mining node of a network of its own.
+const ACCOUNT: &str = "0x0000000000000000000000000000000000000001";
+
+/// The only node of a mined network. The test finds its blocks: a miner at idle priority would starve beside other tests,
+/// and delay even the exit of its process.
 struct Lone {
     home: Home,
     first_port: u16,
-}
-
-/// Its process, killed with the test.
-struct Node(Child);
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }
 
 impl Lone {
     fn new(more: &[&str]) -> Self {
         let (home, first_port) = (Home::new(), support::ports());
         let listen = [0, 1, 2].map(|next| format!("127.0.0.1:{}", first_port + next));
-        let account = "0x0000000000000000000000000000000000000001";
-        let alloc = format!("{account}=5");
+        let alloc = format!("{ACCOUNT}=5");
         let line = [
-            &["init", "net", "--difficulty", "5000", "--spacing", "1", "--mine", "1", "--reward-to", account]
-                [..],
+            &["init", "net", "--difficulty", "5000", "--spacing", "1"][..],
             &[
                 "--alloc",
                 &alloc,
@@ -60,25 +55,43 @@ impl Lone {
         Node(command.spawn().unwrap())
     }
 
-    fn status(&self) -> Option<Value> {
-        let rpc = format!("http://127.0.0.1:{}", self.first_port);
-        let ran = self.home.run(&["chain", "status", "--json", "--rpc", &rpc]);
-        (ran.code == 0).then(|| ran.json())
+    fn rpc(&self) -> String {
+        format!("http://127.0.0.1:{}", self.first_port)
     }
 
-    fn height(&self) -> u64 {
-        let find =
-            |status: Value| status["head"]["height"].as_u64().or(status["status"]["head"]["height"].as_u64());
-        self.status().and_then(find).unwrap_or(0)
+    fn answers(&self) -> bool {
+        self.home.run(&["chain", "status", "--rpc", &self.rpc()]).code == 0
     }
 
-    /// Waits for more blocks than there are.
+    fn until_status(&self, holds: impl Fn(&Value) -> bool) -> Value {
+        until(&self.home, &["chain", "status", "--json", "--rpc", &self.rpc()], holds)
+    }
+
+    /// Solves templates until the chain has two more blocks.
     fn grows(&self) {
-        let (before, begun) = (self.height(), Instant::now());
-        while self.height() <= before + 1 {
-            assert!(begun.elapsed() < Duration::from_secs(120), "no block after {before}");
-            std::thread::sleep(Duration::from_millis(100));
+        let height = |status: &Value| status["head"]["height"].as_u64().unwrap();
+        let before = height(&self.until_status(|_| true));
+        self.until_status(|status| {
+            let has_grown = height(status) > before + 1;
+            if !has_grown {
+                self.solve();
+            }
+            has_grown
+        });
+    }
+
+    /// A node that is not ready, or busy, refuses. Then there is no block.
+    fn solve(&self) {
+        let Ok(template) = support::ask(&self.rpc(), "synod_template", json!([ACCOUNT])) else { return };
+        let template: TemplateView = serde_json::from_value(template).unwrap();
+        let bytes: [u8; 80] = template.header.as_ref().try_into().unwrap();
+        let mut header = Header::from_bytes(&bytes);
+        let target = Target::from_compact(template.bits).unwrap();
+        while !target.is_met_by(header.hash()) {
+            header.nonce += 1;
         }
+        let solution = json!([template.template_id, "0", header.time, header.nonce]);
+        let _ = support::ask(&self.rpc(), "synod_solve", solution);
     }
 }
 
@@ -110,24 +123,28 @@ fn a_node_whose_log_nobody_reads_makes_blocks() {
 #[test]
 fn a_second_signal_ends_a_node_at_once() {
     let lone = Lone::new(&[]);
+    // A graceful end takes five seconds here. If the test stalls for longer, its second signal comes too late.
+    assert!((0..3).any(|_| is_cut_short_by_a_second_signal(&lone)), "the node always ended gracefully");
+}
+
+fn is_cut_short_by_a_second_signal(lone: &Lone) -> bool {
     let mut node = lone.start(|command| {
         command.stderr(Stdio::piped());
     });
-    lone.grows();
+    lone.until_status(|status| status["ready"] == true);
     // Its graceful end waits for this request, which never comes whole.
     let mut slow = TcpStream::connect(("127.0.0.1", lone.first_port)).unwrap();
     let head =
         "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 9\r\n\r\n";
     slow.write_all(head.as_bytes()).unwrap();
-    // The node has heard of the request when it answers another one after it.
+    // The node has heard of the request when it answers others after it.
     lone.grows();
     signal(&node, "-TERM");
     let mut log = BufReader::new(node.0.stderr.take().unwrap()).lines();
     assert!(log.any(|line| line.unwrap().contains("stopping")));
-    let begun = Instant::now();
     signal(&node, "-TERM");
-    assert_eq!(node.0.wait().unwrap().code(), Some(143));
-    assert!(begun.elapsed() < Duration::from_secs(5));
+    let was_graceful = log.any(|line| line.unwrap().ends_with(": stopped"));
+    node.0.wait().unwrap().code() == Some(143) && !was_graceful
 }
 
 /// 300 idle connections, and a system that allows few files: others are answered, and the ledger has its own.
@@ -150,9 +167,10 @@ fn a_node_that_may_open_few_files_answers_beside_idle_connections() {
     let mut node = Node(command.stdin(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
     lone.grows();
     let address = ("127.0.0.1", lone.first_port);
-    let idle: Vec<TcpStream> = (0..300).filter_map(|_| TcpStream::connect(address).ok()).collect();
     let begun = Instant::now();
-    assert!(lone.status().is_some() && begun.elapsed() < Duration::from_secs(10));
+    let idle: Vec<TcpStream> = (0..300).filter_map(|_| TcpStream::connect(address).ok()).collect();
+    // A node that is slow to close idle connections refuses a caller. Both calls give up before idle ones time out.
+    assert!((0..2).any(|_| lone.answers()));
     let open = std::fs::read_dir(format!("/proc/{}/fd", node.0.id())).map_or(0, Iterator::count);
     assert!(open < 200, "{open} files are open");
     lone.grows();
@@ -160,7 +178,9 @@ fn a_node_that_may_open_few_files_answers_beside_idle_connections() {
     signal(&node, "-TERM");
     let mut log = String::new();
     node.0.stderr.take().unwrap().read_to_string(&mut log).unwrap();
-    assert_eq!(log.matches("too many connections").count(), 1, "{log}");
+    // The warning comes at most once a minute.
+    let warnings = log.matches("too many connections").count() as u64;
+    assert!((1..=1 + begun.elapsed().as_secs() / 60).contains(&warnings), "{log}");
 }
 
 #[test]

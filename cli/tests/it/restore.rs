@@ -24,6 +24,7 @@ fn a_network_goes_back_to_its_snapshot_as_a_whole_or_not_at_all() {
     let (net, started) = Net::up(&[]);
     let given = net.json(&["testnet", "faucet", HARDHAT, "5"]);
     assert_eq!(given["balance"], (1_000_005 * SYN).to_string());
+    net.agree(&[0, 1, 2, 3]);
     let saved = net.json(&["testnet", "snapshot", "funded"]);
     assert_eq!(
         (&saved["height"], &saved["nodes"]),
@@ -42,6 +43,7 @@ fn a_network_goes_back_to_its_snapshot_as_a_whole_or_not_at_all() {
     let deploy = ["contract", "deploy", token, "--args", "Gold", "GLD", "1000", "--from", "dev2", "--yes"];
     net.json(&deploy);
     assert_eq!(net.json(&["testnet", "mine", "3"])["height"], 6);
+    net.agree(&[0, 1, 2, 3]);
 
     // A node that is stopped on purpose stays so when the others start again after a copy.
     net.json(&["testnet", "stop", "3"]);

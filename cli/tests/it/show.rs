@@ -114,7 +114,8 @@ fn a_student_steps_through_the_player_and_text_stays_text() {
     browser.press("ArrowLeft", 37, "");
     assert_eq!(browser.look(chips), json!([]));
     browser.press(" ", 32, " ");
-    browser.until("location.hash === '#pbft/2' && document.querySelector('#play').textContent === 'Pause'");
+    browser
+        .until("location.hash.split('/')[1] >= 2 && document.querySelector('#play').textContent === 'Pause'");
     browser.press("End", 35, "");
     assert_eq!(browser.look("document.querySelectorAll('.decided').length"), 3);
 

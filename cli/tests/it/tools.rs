@@ -55,14 +55,18 @@ fn unlocked_accounts_send_at_once_and_scripts_read_right_after() {
     let data = format!("0x{}665f546001015f555f5260076019f3", "00".repeat(32));
     let deploying = json!({ "from": WELL_KNOWN[2], "to": CREATE2_DEPLOYER, "data": data });
     let counter: Address = serde_json::from_value(result("eth_call", json!([deploying]))).unwrap();
-    result("eth_sendTransaction", json!([deploying]));
+    let send = |parameters: Value| {
+        let sent = Instant::now();
+        let hash = result("eth_sendTransaction", parameters);
+        let has_receipt = || result("eth_getTransactionReceipt", json!([hash]))["status"] == "0x1";
+        // The node waits for the block, but only for four seconds.
+        assert!(has_receipt() || sent.elapsed().as_secs() >= 4, "the node did not wait");
+        net.until("the receipt", has_receipt);
+    };
+    send(json!([deploying]));
     let key = EthereumKey::from_bytes(&[8; 32]).unwrap();
     let list = [Authorization::signed(31_337, counter, 0, &key)];
-    let hash = result(
-        "eth_sendTransaction",
-        json!([{ "from": WELL_KNOWN[2], "to": key.address(), "authorizationList": list }]),
-    );
-    assert_eq!(result("eth_getTransactionReceipt", json!([hash]))["status"], "0x1");
+    send(json!([{ "from": WELL_KNOWN[2], "to": key.address(), "authorizationList": list }]));
     // The wallet finds out that a payment to this account runs code, and needs more than 21,000 gas.
     let paid = net
         .pay_by(1, &["wallet", "send", "--from", "dev1", "--to", &key.address().to_string(), "1", "--yes"]);

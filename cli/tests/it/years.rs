@@ -187,5 +187,6 @@ fn a_damaged_old_segment_is_found_and_fetched_again_and_nothing_is_cut() {
     let head = |url| call(url, "synod_status", json!([]))["head"].clone();
     assert_eq!(head(&damaged), head(&whole));
     net.until("the block", || call(&damaged, "synod_block", json!([1]))["hash"].is_string());
+    net.until("the mended file", || net.synod(&["chain", "check", text(&bad)]).status.success());
     assert_eq!(net.json(&["chain", "check", text(&bad)])["damaged"], json!([]));
 }

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod contracts;
+mod init;
 mod mining;
 #[path = "../support/mod.rs"]
 mod support;

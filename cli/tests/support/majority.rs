@@ -71,7 +71,7 @@ pub fn comes_through_an_epoch_that_is_over(ordering: &str) {
     net.json(&["testnet", "stop", "1", "--kill"]);
     net.pay(0);
     net.json(&["testnet", "join"]);
-    let added = net.json(&["validator", "add", "3", "--rpc", &net.rpc(0)]);
+    let added = net.change(&["validator", "add", "3", "--rpc", &net.rpc(0)]);
     assert_eq!((&added["epoch"], &added["quorum"]), (&json!(1), &json!(3)), "{added}");
     net.until_fact(3, "votes", "true");
     net.pay(3);

@@ -7,6 +7,7 @@ pub mod liar;
 pub mod majority;
 pub mod net;
 pub mod node;
+pub mod process;
 pub mod proxy;
 pub mod socket;
 #[cfg(target_os = "linux")]
@@ -129,6 +130,13 @@ impl Ran {
     pub fn error_code(&self, code: i32) -> String {
         self.error(code)["code"].as_str().unwrap().to_owned()
     }
+}
+
+/// Repeats a change of the committee while too few members are ready for it. The command itself waits only two seconds
+/// for a node that has just started.
+pub fn once_ready(change: impl Fn() -> Ran) -> Ran {
+    let is_decided = |ran: &Ran| ran.code != 3 || !ran.stderr.contains("\"not_ready\"");
+    (0..30).map(|_| change()).find(is_decided).unwrap_or_else(change)
 }
 
 /// The first of 63 free ports. No other test gets them, in this run or in another one beside it.

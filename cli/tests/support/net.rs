@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::{Value, json};
 
-use super::port_flags;
+use super::{once_ready, port_flags, ran};
 
 /// A payment. `--rpc` selects the node.
 pub const PAY: [&str; 8] = ["wallet", "send", "--from", "dev1", "--to", "dev5", "1", "--yes"];
@@ -61,6 +61,14 @@ impl Net {
             (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         assert!(output.status.success(), "{arguments:?}: {stderr}{stdout}{}", logs(self.0.path()));
         serde_json::from_str(&stdout).unwrap_or_else(|error| panic!("{arguments:?}: {error}: {stdout}"))
+    }
+
+    /// The result of a change of the committee that needs a node which may still be connecting.
+    #[track_caller]
+    pub fn change(&self, arguments: &[&str]) -> Value {
+        let ended = once_ready(|| ran(self.synod(&[arguments, &["--json"]].concat())));
+        assert_eq!(ended.code, 0, "{arguments:?}: {ended:?}{}", logs(self.0.path()));
+        ended.json()
     }
 
     pub fn rpc(&self, node: usize) -> String {

@@ -84,11 +84,15 @@ async fn a_held_direction_moves_nothing_and_loses_nothing() {
     let (link, control) = proxied().await;
     let mut stream = TcpStream::connect(link.listen).await.unwrap();
     assert_eq!(round_trip(&mut stream, b"one").await.unwrap(), b"one");
-    let fault = Fault { ends_in_ms: Some(300), ..on_links("cut", Effect::Hold, &[(1, 0)]) };
+    let fault = on_links("cut", Effect::Hold, &[(1, 0)]);
     assert_eq!(give(control, Order::Begin(fault)).await.rules, [(1, 0, Rule::Hold)]);
     // New connections come up only when the time is over.
     let mut late = TcpStream::connect(link.listen).await.unwrap();
     late.write_all(b"?").await.unwrap();
+    // The fault gets its end only now, so that it cannot be over before that connection.
+    let ending = Fault { ends_in_ms: Some(300), ..on_links("ending", Effect::Hold, &[(1, 0)]) };
+    give(control, Order::Begin(ending)).await;
+    give(control, Order::Heal { names: vec!["cut".to_owned()] }).await;
     assert_eq!(round_trip(&mut stream, b"two").await.unwrap(), b"two", "the fault ended by itself");
     assert_eq!(late.read(&mut [0]).await.unwrap_or(0), 0, "it has to dial again");
     assert_eq!(give(control, Order::Show).await.faults, []);

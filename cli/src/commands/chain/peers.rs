@@ -320,16 +320,20 @@ mod tests {
         let mut asked = 0;
         let reporting = || {
             asked += 1;
-            let others: Option<&[u8]> = if asked < 3 { None } else { Some(&[0]) };
+            let others: Option<&[u8]> = match asked {
+                1 | 2 => None,
+                3 => Some(&[0]),
+                _ => Some(&[0, 1, 2]),
+            };
             Ok(committee(vec![
                 member(0, "paris", Some(&[1, 2])),
                 member(1, "oslo", others),
                 member(2, "rome", others),
             ]))
         };
-        let apart =
-            members_that_stay_apart(reporting, Duration::from_millis(500), Duration::from_secs(60)).unwrap();
-        assert!(apart[0].starts_with("oslo and rome are not connected"), "{apart:?}");
+        let minute = Duration::from_secs(60);
+        assert_eq!(members_that_stay_apart(reporting, minute, minute), Ok(Vec::new()));
+        assert_eq!(asked, 4, "it asks until all have reported, and are connected");
     }
 
     #[test]

@@ -182,9 +182,13 @@ mod tests {
             }
         });
         let items = [Item { due: Duration::ZERO, number: 0, hex: b"ab".to_vec().into() }];
-        let begun = Instant::now();
         let mut connection = Connection::open(&url).unwrap();
-        let sent = submit(&mut connection, "m", &items, begun, begun + 4 * PAUSE).unwrap();
+        // On a busy machine the time may be over before the first call.
+        let mut attempts = (1..100_u32).map(|pauses| {
+            let begun = Instant::now();
+            submit(&mut connection, "m", &items, begun, begun + PAUSE * 4 * pauses).unwrap()
+        });
+        let sent = attempts.find(|sent| !sent.calls.is_empty()).unwrap();
         assert!(sent.taken == 0 && sent.put_off >= 1, "{sent:?}");
         drop(connection);
         node.join().unwrap();
