@@ -60,6 +60,8 @@ pub struct Limits {
     /// While instances are in flight, another one begins only if this many bytes wait, so that batches fill
     /// up.
     pub eager_bytes: u64,
+    /// After a payload of this many bytes, a leader lingers for the next one to fill up.
+    pub linger_after_bytes: usize,
     /// Executed slots that are kept for lagging members. Older ones are fetched as blocks.
     pub retained_slots: u64,
     /// Bytes of executed payloads that are kept for lagging members.
@@ -116,6 +118,7 @@ impl Default for Limits {
             least_batch_bytes: 132 * 1024,
             batch_transactions: 4_000,
             eager_bytes: 256 * 1024,
+            linger_after_bytes: 16 * 1024,
             retained_slots: 32,
             retained_bytes: 64 * 1024 * 1024,
             journal_bytes: 64 * 1024 * 1024,

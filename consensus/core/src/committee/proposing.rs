@@ -5,6 +5,9 @@
 //! few times in each round trip. A proposal that is not decided in its slot is given up, and its transactions return
 //! to the pool.
 //!
+//! After a large payload a leader lingers, so that the next one fills up, too. Otherwise the votes for small blocks take
+//! the processors from the transactions. Members that are so busy also seem far apart, which makes blocks smaller still.
+//!
 //! The least time between proposals, and empty blocks on an idle chain, are the proposer's policy. No member checks
 //! them.
 
@@ -14,12 +17,15 @@ use alloy_primitives::B256;
 use synod_types::{Slot, mutant};
 
 use super::common::Common;
-use super::{CommitteeProtocol, Event, Job, MemberIndex, Payload};
+use super::{CommitteeProtocol, Event, Job, Limits, MemberIndex, Payload};
 use crate::effects::{Context, Effect};
 use crate::time::Time;
 
 /// How many small payloads may begin within one round trip, if the members are far apart.
 const SMALL_PAYLOADS: u64 = 6;
+/// A lingering leader's proposals are apart by so many times what the first one took to be decided, up to a limit.
+const LINGER_FACTOR: u64 = 2;
+const LONGEST_LINGER_MS: u64 = 150;
 
 /// The pool's demand, as last reported.
 #[derive(Debug, Clone, Copy, Default)]
@@ -47,6 +53,10 @@ pub(crate) struct Proposing {
     own: BTreeMap<Slot, B256>,
     /// When it last got a payload from the pool.
     proposed_at: Option<Time>,
+    /// When it last got a large one.
+    large_at: Option<Time>,
+    /// The end of the lingering after that payload, once it is decided.
+    lingers_until: Option<Time>,
     /// When the last block became durable, or this member started.
     pub(super) block_at: Time,
     /// When a proposal that waits for its time is due.
@@ -56,7 +66,17 @@ pub(crate) struct Proposing {
 impl Proposing {
     pub(crate) fn starting_at(next: Slot, now: Time) -> Self {
         let (demand, own) = (Demand::default(), BTreeMap::new());
-        Self { demand, next, is_assembling: false, own, proposed_at: None, block_at: now, due: None }
+        Self {
+            demand,
+            next,
+            is_assembling: false,
+            own,
+            proposed_at: None,
+            large_at: None,
+            lingers_until: None,
+            block_at: now,
+            due: None,
+        }
     }
 
     /// Whether the time has come. If not, the member wakes then.
@@ -68,9 +88,13 @@ impl Proposing {
     }
 
     /// Takes the pool's answer to a request.
-    pub(super) fn assembled(&mut self, payload: Option<&Payload>, now: Time) {
+    pub(super) fn assembled(&mut self, payload: Option<&Payload>, limits: &Limits, now: Time) {
         self.is_assembling = false;
         self.proposed_at = payload.map(|_| now).or(self.proposed_at);
+        if payload.is_some_and(|payload| payload.bytes().len() >= limits.linger_after_bytes) {
+            self.large_at = Some(now);
+            self.lingers_until = None;
+        }
         // One request too many costs little. One too few leaves a payload waiting.
         if !self.demand.is_newer || mutant!("demand-newer-word-lost") {
             let given = payload.map_or(u64::MAX, |payload| payload.bytes().len() as u64);
@@ -140,11 +164,30 @@ impl Common {
         }
         let cap_ms = if mutant!("gen-17-any-interval") { u64::MAX } else { limits.shortest_timeout_ms / 2 };
         let interval_ms = limits.block_interval_ms.min(cap_ms);
-        if !is_busy || waiting >= limits.eager_bytes.min(self.in_flight.payload_bytes(limits) as u64) {
+        if !is_busy || self.has_batch() {
             return Some(interval_ms);
         }
         let distance_ms = self.timeout.distance_ms().filter(|_| !mutant!("gen-15-one-small-payload"))?;
         Some(interval_ms.max(distance_ms / SMALL_PAYLOADS))
+    }
+
+    /// Whether a good part of a batch waits.
+    fn has_batch(&self) -> bool {
+        let limits = &self.config.limits;
+        self.proposing.demand.bytes >= limits.eager_bytes.min(self.in_flight.payload_bytes(limits) as u64)
+    }
+
+    /// Whether the leader's next payload may still fill up (GEN-15).
+    fn lingers(&mut self, next: Slot, now: Time) -> bool {
+        let Some(since) = self.proposing.large_at else { return false };
+        let latest = since.plus_ms(LONGEST_LINGER_MS.min(self.config.limits.shortest_timeout_ms / 2));
+        let is_decided = next.0 <= self.delivered.0 + 1;
+        if is_decided {
+            let pause_ms = now.ms_since(since).saturating_mul(LINGER_FACTOR);
+            self.proposing.lingers_until.get_or_insert(since.plus_ms(pause_ms).min(latest));
+        }
+        let until = self.proposing.lingers_until.unwrap_or(latest);
+        !self.has_batch() && !self.proposing.is_due(until, now) && !mutant!("gen-15-no-linger")
     }
 
     /// Requests an empty payload if no block came for the time of a heartbeat (GEN-17).
@@ -178,7 +221,9 @@ impl Common {
     pub(crate) fn ask_pool_as_leader<P: CommitteeProtocol>(&mut self, next: Slot, cx: &mut Context<'_, P>) {
         let open = next.0.saturating_sub(self.executed.0 + 1);
         if open <= self.proposing.own.len() as u64 || mutant!("gen-15-proposes-beside-carried") {
-            self.ask_pool(next, cx);
+            if !self.lingers(next, cx.now()) {
+                self.ask_pool(next, cx);
+            }
             self.keep_time(next, cx);
         }
     }

@@ -170,7 +170,7 @@ pub trait Rules: Sized + Debug {
                 common.diverge(slot, format!("a refusal ({reason})"), "a decision".to_owned(), cx);
             }
             Input::Done(Outcome::Assembled(payload)) => {
-                common.proposing.assembled(payload.as_ref(), cx.now());
+                common.proposing.assembled(payload.as_ref(), &common.config.limits, cx.now());
                 if let Some(payload) = payload {
                     common.in_flight.add(&payload, cx.now());
                     self.propose(payload, cx);

@@ -86,6 +86,38 @@ pub fn carried_slots_come_first() -> bool {
     (early, stage.jobs.len()) == (0, 1)
 }
 
+/// After a large payload, a primary lets the next one fill up for a bounded time. A lone payment and a batch never wait.
+pub fn a_loaded_primary_lingers() -> bool {
+    let linger_ms = |payload_bytes: usize, decision_ms: Option<u64>, waiting_bytes: u64| {
+        let (mut stage, payload) = (Stage::new(0), body(&"x".repeat(payload_bytes)));
+        let members = (1..4).map(MemberIndex).map(far).collect();
+        stage.step(Input::Done(Outcome::Measured(Measurements { sync_ms: 0, members })));
+        stage.offer(&payload);
+        if let Some(decision_ms) = decision_ms {
+            stage.pass_ms(decision_ms);
+            for member in [1, 2, 3] {
+                stage
+                    .hear(member, Message::Commit(stage.vote(member, Phase::Commit, choice(0, 1, &payload))));
+            }
+            stage.execute(1);
+        }
+        stage.jobs.clear();
+        let since = Some(stage.now);
+        stage.step(Input::Demand { oldest_since: since, turn_since: since, bytes: waiting_bytes });
+        (0..200).find(|_| {
+            let has_asked = !stage.jobs.is_empty();
+            stage.pass_ms(1);
+            has_asked
+        })
+    };
+    linger_ms(20_000, Some(30), 200) == Some(30)
+        && linger_ms(20_000, Some(130), 200) == Some(20)
+        && linger_ms(20_000, None, 200) == Some(150)
+        && linger_ms(200, None, 200) == Some(50)
+        && linger_ms(200, Some(30), 200) == Some(0)
+        && linger_ms(20_000, Some(30), 1 << 20) == Some(0)
+}
+
 /// A primary that restarts from a compacted journal proposes for the first free slot of its view, although it had
 /// accepted a later one in an earlier view.
 pub fn a_restart_leaves_no_gap() -> bool {

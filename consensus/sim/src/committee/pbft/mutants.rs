@@ -254,6 +254,12 @@ pub const MUTANTS: &[Mutant] = &[
         strain::small_payloads_overlap::<Pbft>
     ),
     caught_by!(
+        "gen-15-no-linger",
+        "a primary under load proposes small blocks without a pause",
+        "GEN-15",
+        pace::a_loaded_primary_lingers
+    ),
+    caught_by!(
         "gen-15-proposes-beside-carried",
         "a new primary proposes the transactions of carried slots again",
         "GEN-15",
