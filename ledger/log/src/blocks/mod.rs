@@ -5,7 +5,7 @@
 //! changes in [`BlockLog::commit`], after the sync, by the same function that replays (A14). Blocks that a
 //! rewind took off the chain can be read by hash until they are trimmed.
 //!
-//! Each read checks the frame's hash, and compares the block's hash with the requested one. The bytes of a
+//! Each read from the disk checks the frame's hash, and a block's hash is compared with the requested one. The bytes of a
 //! block are opaque here.
 
 mod damaged;
@@ -27,6 +27,8 @@ pub use older::{Head, mend_segment, open_sealed};
 pub use record::{Record, Tip};
 pub use replace::{begin_copy, finish_replacement, forget_replaced, replace_by_copy, replaced_log};
 pub use sealed::ReadOnlyBlocks;
+
+use std::sync::{Mutex, PoisonError};
 
 use synod_types::{BlockHash, Height};
 
@@ -66,6 +68,8 @@ pub struct BlockLog<D: Disk> {
     view: View,
     staged: Staged,
     older: Option<Older<D>>,
+    /// The last block that was read, with its frame's payload. So a run of blocks checks each frame once.
+    last_read: Mutex<Option<(BlockPlace, Vec<u8>)>>,
 }
 
 impl<D: Disk> BlockLog<D> {
@@ -90,7 +94,13 @@ impl<D: Disk> BlockLog<D> {
     /// Creates an empty block log.
     pub fn create(disk: D, options: LogOptions) -> Result<Self, BlockLogError> {
         let frames = create(disk, options, 0)?;
-        Ok(BlockLog { frames, view: View::default(), staged: Staged::default(), older: None })
+        Ok(BlockLog {
+            frames,
+            view: View::default(),
+            staged: Staged::default(),
+            older: None,
+            last_read: Mutex::default(),
+        })
     }
 
     /// Opens a block log. Returns [`LogError::Missing`](super::LogError::Missing) when there is none.
@@ -113,7 +123,13 @@ impl<D: Disk> BlockLog<D> {
             (Opened::Damaged(log), _) => Ok(OpenedBlocks::Damaged(DamagedBlockLog::new(log)?)),
             (Opened::Whole(..), Some(error)) => Err(error),
             (Opened::Whole(frames, report), None) => Ok(OpenedBlocks::Whole(
-                BlockLog { frames, view, staged: Staged::default(), older: None },
+                BlockLog {
+                    frames,
+                    view,
+                    staged: Staged::default(),
+                    older: None,
+                    last_read: Mutex::default(),
+                },
                 report,
             )),
         }
@@ -330,7 +346,13 @@ impl<D: Disk> BlockLog<D> {
     }
 
     fn read(&self, place: BlockPlace) -> Result<StoredBlock, BlockLogError> {
-        stored_block(&self.frames.read(place.frame)?, place.frame, place.at)
+        let mut last_read = self.last_read.lock().unwrap_or_else(PoisonError::into_inner);
+        let payload = match last_read.take() {
+            Some((last, payload)) if last.frame == place.frame && last.at < place.at => payload,
+            _ => self.frames.read(place.frame)?,
+        };
+        let (_, payload) = last_read.insert((place, payload));
+        stored_block(payload, place.frame, place.at)
     }
 }
 

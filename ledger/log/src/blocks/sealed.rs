@@ -3,7 +3,7 @@
 //! Its sealed blocks are found by height. By hash it finds only those in memory, and those that a rewind has lately taken
 //! off the chain.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use synod_types::Height;
 
@@ -54,7 +54,13 @@ impl<D: Disk> BlockLog<D> {
             (Opened::Damaged(log), _) => Ok(OpenedBlocks::Damaged(DamagedBlockLog::new(log)?)),
             (Opened::Whole(..), Some(error)) => Err(error),
             (Opened::Whole(frames, report), None) => Ok(OpenedBlocks::Whole(
-                Self { frames, view, staged: Staged::default(), older: Some(older) },
+                Self {
+                    frames,
+                    view,
+                    staged: Staged::default(),
+                    older: Some(older),
+                    last_read: Mutex::default(),
+                },
                 report,
             )),
         }

@@ -360,3 +360,19 @@ fn s_d5_a_block_that_rots_after_the_boot_is_not_served_and_can_be_put_back() {
     disk.power_cut(PowerCut::LoseUnsynced, &mut Choices::new(0));
     model.check(&open(&disk), 1);
 }
+
+#[test]
+fn a_run_of_blocks_reads_their_frame_once_and_the_next_run_sees_damage() {
+    let (disk, mut model) = (SimDisk::new(0), Model::default());
+    let mut log = open(&disk);
+    for number in 1..=3 {
+        let (block, parent) = model.append(number);
+        log.append(block, parent, &block_bytes(number)).unwrap();
+    }
+    log.commit().unwrap();
+    assert_eq!(log.block_at(Height(1)).unwrap().bytes, block_bytes(1));
+    assert!(disk.flip(&segment_names(&disk)[0], 8192 + 300, 1));
+    assert_eq!(log.block_at(Height(2)).unwrap().bytes, block_bytes(2));
+    assert_eq!(log.block_with(hash(3)).unwrap().unwrap().bytes, block_bytes(3));
+    assert!(matches!(log.block_at(Height(3)), Err(BlockLogError::Log(LogError::Damaged { .. }))));
+}
