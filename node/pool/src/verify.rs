@@ -24,6 +24,8 @@ const QUEUED_JOBS: usize = 64;
 /// How many transactions one thread takes at a time. Large batches are checked faster, small ones are spread
 /// over more threads.
 const CHUNK: usize = 512;
+/// Chunks grow to this size once each thread has one.
+const LARGEST_CHUNK: usize = 2_048;
 /// How many checked transactions are remembered, in two generations.
 const REMEMBERED: usize = 65_536;
 /// How many bytes of them are remembered.
@@ -113,7 +115,9 @@ impl Verifier {
         if unknown.is_empty() {
             return verdicts;
         }
-        let (first, rest) = unknown.split_at(unknown.len().div_ceil(unknown.len().div_ceil(CHUNK)));
+        let chunks =
+            self.threads.len().clamp(unknown.len().div_ceil(LARGEST_CHUNK), unknown.len().div_ceil(CHUNK));
+        let (first, rest) = unknown.split_at(unknown.len().div_ceil(chunks));
         let pending: Vec<_> = rest.chunks(first.len()).map(|chunk| self.hand_over(chunk)).collect();
         let mut randomness =
             ChaCha20Rng::from_rng(&mut *self.seeds.lock().unwrap_or_else(PoisonError::into_inner));

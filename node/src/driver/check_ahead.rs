@@ -8,8 +8,8 @@ use synod_types::{Block, Transaction, VerifiedTransaction};
 use crate::mempool::verify::Verdicts;
 
 /// The transactions in a batch, and the most batches that wait for the ledger.
-const BATCH: usize = 1_024;
-const BATCHES_AHEAD: usize = 8;
+const BATCH: usize = 4_096;
+const BATCHES_AHEAD: usize = 4;
 
 /// Verdicts in the order in which the ledger asks for them. The ledger itself checks a transaction that gets no answer.
 pub(super) struct Checked<I>(RefCell<I>);
