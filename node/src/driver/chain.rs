@@ -159,7 +159,13 @@ impl Chain {
     /// Cumulative work up to a height of the best chain.
     pub(super) fn work_at(&self, height: Height) -> Option<U256> {
         let Some(work) = &self.work else { return Some(U256::ZERO) };
-        work.read().unwrap_or_else(PoisonError::into_inner).get(usize::try_from(height.0).ok()?).copied()
+        let work = work.read().unwrap_or_else(PoisonError::into_inner);
+        let recorded = height.0.min(work.len() as u64 - 1);
+        let below = work[recorded as usize];
+        drop(work);
+        // Readers see new blocks a moment before their work is recorded.
+        let add = |sum: U256, height| Some(sum.saturating_add(work_of(&self.header_at(Height(height))?)));
+        (recorded + 1..=height.0).try_fold(below, add)
     }
 
     /// The block of the best chain at a height, as a cursor.
