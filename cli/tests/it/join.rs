@@ -190,7 +190,10 @@ fn a_closed_network_gives_nothing_until_the_printed_commands_are_run() {
         .1
         .replace("FOLDER", "a --member b");
     founder.run(&format!("{allow} --rpc {rpc} --member-password-file password")).json();
-    founder.run(&format!("validator submit change.json --from alice --yes --rpc {rpc}")).json();
+    support::once_ready(|| {
+        founder.run(&format!("validator submit change.json --from alice --yes --rpc {rpc}"))
+    })
+    .json();
     let status = guest.until_status(|status| status["peers"] == 2);
     assert_eq!(status["reach"]["reachable_peers"], Value::Null);
     assert_eq!(node.end(), 0);

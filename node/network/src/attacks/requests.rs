@@ -116,8 +116,8 @@ async fn p2p_5_direct_questions_beyond_the_allowance_wait_at_their_sender_and_no
     }
     // One token for each question and each answer, less the burst and what was in flight before it was
     // charged.
-    let least = (2 * QUESTIONS - 20 - 2 * 16) / 200;
-    assert!(begun.elapsed() >= Duration::from_secs(least.into()), "{:?}", begun.elapsed());
+    let least = Duration::from_secs(1) * (2 * QUESTIONS - 20 - 2 * 16) / 200;
+    assert!(begun.elapsed() >= least, "{:?}", begun.elapsed());
     assert!(victim.figure("paused_total") > 0);
     assert_eq!(victim.figure("demerits_total{reason=\"eager\"}"), 0);
     victim.still_works().await;
