@@ -1,7 +1,28 @@
-//! For status and doctor: whether others reach a node, and whether its network hangs on one peer. A test network is on one
-//! machine, so it gets neither.
+//! For status, doctor and join: whether others reach a node, whether its network hangs on one peer, and whether its peers send
+//! it blocks. A test network is on one machine, so it gets only the last.
 
 use synod_api::types::{ReachedFrom, StatusView};
+use synod_types::Height;
+
+use crate::client::Node;
+
+/// A node that lags all its peers by more blocks, and fetches none, is left behind.
+const BEHIND: u64 = 100;
+/// The next step for such a node.
+pub(crate) const ASK_FOR_BLOCKS: &str =
+    "they may have pruned them; ask for an invitation from a node that keeps everything";
+
+/// The lowest height that a peer claims.
+pub(crate) fn lowest_peer(node: &Node) -> Option<Height> {
+    node.peers().into_iter().flatten().filter_map(|peer| peer.height).min()
+}
+
+/// The sentence for a node that is left behind.
+pub(crate) fn left_behind(status: &StatusView, lowest_peer: Option<Height>) -> Option<String> {
+    let (height, lowest) = (status.head.height, lowest_peer?);
+    (status.syncing.is_none() && lowest.0.saturating_sub(height.0) > BEHIND)
+        .then(|| format!("at block {height}; the peers are at block {lowest}, but send no blocks"))
+}
 
 /// Whether anybody has reached the node from outside.
 pub(crate) fn sentence(status: &StatusView) -> Option<String> {

@@ -8,6 +8,7 @@ use super::{Healthy, behind_or_not_ready, ill};
 use crate::context::Answering;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
+use crate::reach::{ASK_FOR_BLOCKS, left_behind};
 
 /// A chain without a block for this many times the intended spacing counts as stuck. Mining is random, but only one
 /// gap in 22,000 is that long.
@@ -49,6 +50,14 @@ fn next_block(status: &StatusView, recent_gap: Option<u64>) -> Option<u64> {
     match status.mining.as_ref().and_then(own_seconds) {
         Some(own) if status.peers == 0 => Some(own),
         own => recent_gap.map(|gap| gap.min(own.unwrap_or(gap))),
+    }
+}
+
+/// Checks that a ready node is not left behind. If it is, whatever it mines will be lost.
+pub(super) fn gets_blocks(status: &StatusView, lowest_peer: Option<Height>) -> Outcome<()> {
+    match left_behind(status, lowest_peer).filter(|_| status.ready) {
+        Some(behind) => Err(ill("left_behind", format!("this node is {behind}")).hint(ASK_FOR_BLOCKS)),
+        None => Ok(()),
     }
 }
 
@@ -217,6 +226,11 @@ mod tests {
             current_height: Height(1),
             waiting_for: "headers".to_owned(),
         };
+        assert_eq!(gets_blocks(&status(21), Some(Height(110))).unwrap_err().code(), "left_behind");
+        assert!(gets_blocks(&status(21), Some(Height(109))).is_ok());
+        assert!(
+            gets_blocks(&StatusView { syncing: Some(sync.clone()), ..status(21) }, Some(Height(110))).is_ok()
+        );
         assert_eq!(code(&StatusView { syncing: Some(sync), ..status(1) }).unwrap_err(), "syncing");
         let alone = StatusView { mining: mining(10), configured_peers: 3, ..status(1) };
         assert!(loneliness(&alone).unwrap().contains("3 peers"));

@@ -112,7 +112,8 @@ may the folder history/ of a node that jumped to a snapshot"
             None => {
                 warnings.extend(mined::loneliness(status));
                 let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
-                mined::examine(status, now, spacing, mined::recent_gap(&answering))
+                mined::gets_blocks(status, crate::reach::lowest_peer(&answering.node))
+                    .and_then(|()| mined::examine(status, now, spacing, mined::recent_gap(&answering)))
             }
         };
         match examined {

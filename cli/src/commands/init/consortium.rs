@@ -85,7 +85,7 @@ impl RuleOptions {
         }
         if genesis.fork == ForkName::Cancun {
             let message = format!(
-                "--fork cancun makes a network that earlier releases can join, and they do not know {flags}"
+                "--fork cancun makes a network that releases before 0.3.0 can join, and they do not know {flags}"
             );
             return Err(Failure::usage("needs_osaka", message).hint("leave out one of the two"));
         }

@@ -16,7 +16,7 @@ use crate::failure::{Failure, Outcome};
 #[command(next_help_heading = "A new network's contracts")]
 #[group(id = "machine", multiple = true)]
 pub(super) struct MachineOptions {
-    /// The fork of Ethereum's virtual machine; earlier releases can join only under cancun [default: osaka]
+    /// The fork of Ethereum's virtual machine; releases before 0.3.0 can join only under cancun [default: osaka]
     #[arg(long, value_parser = forks())]
     fork: Option<ForkName>,
     /// The highest gas limit of one transaction; Ethereum has 16777216 [default: a block's gas]
@@ -59,7 +59,7 @@ impl MachineOptions {
         ];
         let Some((rule, _)) = rules.into_iter().find(|(_, given)| *given) else { return Ok(()) };
         let message = format!(
-            "--fork cancun makes a network that earlier releases can join, and they do not know {rule}"
+            "--fork cancun makes a network that releases before 0.3.0 can join, and they do not know {rule}"
         );
         Err(Failure::usage("needs_osaka", message).hint("leave out one of the two"))
     }

@@ -18,12 +18,11 @@ use crate::client::Node;
 use crate::commands::init::{allow_command, nodes::CONFIG_FILE};
 use crate::commands::node::local_url;
 use crate::output::{Output, count, shell_word};
+use crate::reach::{ASK_FOR_BLOCKS, left_behind, lowest_peer};
 use crate::wallet::draft::Wei;
 
 /// How many of the first balances are shown.
 const BALANCES: usize = 3;
-/// A node that lags all its peers by more blocks is not called ready.
-const BEHIND: u64 = 100;
 const POLL: Duration = Duration::from_millis(500);
 /// The pause between two lines about the sync, and before the one about missing peers.
 const LINES: Duration = Duration::from_secs(5);
@@ -140,12 +139,8 @@ impl State {
             )
         } else if let Some(sync) = &status.syncing {
             ("syncing", bar(height.0, sync.target_height.max(joined.height.unwrap_or_default()).0, "block"))
-        } else if let Some(lowest) = lowest.filter(|lowest| lowest.0.saturating_sub(height.0) > BEHIND) {
-            let step = "they may have pruned them; ask for an invitation from a node that keeps everything";
-            (
-                "behind",
-                format!("at block {height}; the peers are at block {lowest}, but send no blocks\n  {step}"),
-            )
+        } else if let Some(behind) = left_behind(status, lowest) {
+            ("behind", format!("{behind}\n  {ASK_FOR_BLOCKS}"))
         } else {
             let mined = status
                 .mining
@@ -176,8 +171,7 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
     let (mut seen, mut told, mut told_at) = ("", "", Instant::now());
     while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
         let Ok(status) = node.status_within(LINES) else { continue };
-        let lowest = node.peers().into_iter().flatten().filter_map(|peer| peer.height).min();
-        let state = State::of(&status, joined, lowest);
+        let state = State::of(&status, joined, lowest_peer(node));
         progress.say(state.message.lines().next().unwrap_or_default());
         // A node seems ready between its first connection and the first headers.
         let is_steady = std::mem::replace(&mut seen, state.event) == state.event;

@@ -35,7 +35,7 @@ pub(super) struct Paid {
     pub(super) longest_wait_ms: u64,
 }
 
-/// Pays for this long, one payment after another from each account, through these nodes in turn.
+/// Pays for this long and at least once, one payment after another from each account, through these nodes in turn.
 ///
 /// # Errors
 /// When a node does not answer, or after Ctrl-C.
@@ -105,7 +105,7 @@ impl Payer {
     fn pay(&self, until: Instant) -> Outcome<Paid> {
         let mut nonce = self.nonce()?;
         let mut paid = Paid::default();
-        while Instant::now() < until && paid.lost == 0 {
+        while (paid.payments == 0 || Instant::now() < until) && paid.lost == 0 {
             let (id, payment) = self.sign(nonce)?;
             match self.wait(id, &payment)? {
                 Some(wait) => {
