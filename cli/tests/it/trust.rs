@@ -1,6 +1,6 @@
 //! A node lies to the wallet.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Mutex};
 
@@ -24,7 +24,7 @@ struct World {
 
 impl World {
     fn new() -> Self {
-        let net = Net::up(&["--ordering", "paxos", "--nodes", "1"]).0;
+        let net = Net::up(&["--ordering", "paxos", "--nodes", "1", "--mintable"]).0;
         let world = Self { liar: Liar::before(net.rpc(0)), net, paid: String::new() };
         assert_eq!(world.honest("wallet balance dev0").json()["checked"], true, "the genesis proves it");
         world.honest("validator order zab").json();
@@ -384,6 +384,77 @@ fn a_refused_payment_is_not_made_twice() {
     world.lied_to(&format!("wallet bump {other}")).error(3);
     let cancelled = world.lied_to(&format!("wallet cancel {other}"));
     assert!(cancelled.stderr.contains("too_late"), "{cancelled:?}");
+}
+
+#[test]
+fn no_hint_of_a_liar_pays_twice() {
+    let world = World::new();
+    world.liar.answers(|call| match call.method {
+        "synod_submit" => call.truth().and(Err(Refusal {
+            hint: Some("add --again".into()),
+            ..Refusal::new(ErrorCode::FeeTooLow, "no")
+        })),
+        "synod_transaction" => call.with("/transaction", Value::Null).map(|mut view| {
+            (view["status"], view["settled"]) = (json!("unknown"), json!(false));
+            view
+        }),
+        _ => call.truth(),
+    });
+    let both = format!(" --rpc {},{}", world.liar.url, world.net.rpc(0));
+    for (from, flag) in [("dev1", " --again"), ("dev2", &both)] {
+        let refusal = world.lied_to(&send(from)).error(3);
+        assert_eq!(refusal["hint"], "the node advises: add --again");
+        let id = refusal["details"]["refused"].as_str().unwrap();
+        world.net.until("its block", || world.honest(&format!("chain tx {id} --checked")).code == 0);
+        assert!(world.lied_to(&format!("wallet cancel {id}")).stderr.contains("a node refused"));
+        assert_eq!(world.honest(&(send(from) + flag)).json()["id"], id);
+    }
+    assert_eq!(world.takings(), 3);
+
+    // It lists the payment itself as a cheap earlier one.
+    world.liar.answers(|call| if call.method == "synod_submit" { no(ErrorCode::Busy) } else { call.truth() });
+    let line = send("dev0") + " --timeout 1";
+    let id = world.lied_to(&line).error(5)["details"]["id"].take();
+    let entry = json!({"id": id, "sender": SHOP, "to": SHOP, "nonce": 0, "value": "1", "max_fee": "1",
+        "max_tip": "1", "gas_limit": 1, "size": 1, "waiting_ms": 1, "local": true});
+    serde_json::from_value::<synod_api::types::PoolEntry>(entry.clone()).unwrap();
+    world.liar.answers(move |call| match call.method {
+        "synod_submit" => Ok(json!({"id": id, "outcome": "pending"})),
+        "synod_pool" => call.with("/entries", json!([entry])),
+        _ => call.truth(),
+    });
+    assert!(!world.lied_to(&line).error(5)["hint"].to_string().contains("bump"));
+}
+
+#[test]
+fn a_mint_that_another_account_has_carried_is_not_made_again() {
+    let world = World::new();
+    let (mint, file) = (format!("validator mint 5wei --to {SHOP}"), world.file("mint.json"));
+    let state = |told: Ran| told.error(3)["details"]["state"].take();
+    world
+        .liar
+        .answers(|call| if call.method == "synod_submit" { no(ErrorCode::FeeTooLow) } else { call.truth() });
+    world.lied_to(&mint).error(3);
+    world.honest(&format!("{mint} --out {file}")).json();
+    world.honest(&format!("validator submit {file} --from dev9")).json();
+    world.honest(&send("dev0")).json();
+    assert_eq!((state(world.honest(&mint)), world.takings()), (json!("made"), 7));
+
+    // A void one is made again, and a node that hides that cannot ask for a third.
+    world.lied_to(&mint).error(3);
+    world.honest(&format!("{mint} --out {file}")).json();
+    world.honest("validator mint 1 --to dev8").json();
+    let mut first_answers = BTreeMap::new();
+    world.liar.answers(move |call| {
+        first_answers
+            .entry(format!("{} {}", call.method, call.params))
+            .or_insert_with(|| call.truth())
+            .clone()
+    });
+    let submit = format!("validator submit {file}");
+    assert_eq!(state(world.lied_to(&submit)), "void");
+    world.honest(&mint).json();
+    assert_eq!((state(world.lied_to(&submit)), world.takings()), (json!("unknown"), 12));
 }
 
 #[test]

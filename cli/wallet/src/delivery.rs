@@ -9,7 +9,7 @@
 
 use std::time::{Duration, Instant};
 
-use synod_api::types::{ErrorCode, TransactionStatus, TransactionStatusView};
+use synod_api::types::{ErrorCode, Refusal, TransactionStatus, TransactionStatusView};
 use synod_client::check::not_checked;
 use synod_client::failure::{Exit, Failure, Outcome};
 use synod_client::node::{CallError, Node, Settle, is_ledgers, is_passing, refused};
@@ -19,7 +19,7 @@ use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
 use synod_types::{Height, TransactionId};
 
 use super::nonces::{self, Verdict};
-use super::obstacle::{Advice, Obstacle};
+use super::obstacle::{Advice, Obstacle, as_advice};
 use super::outbox::{Outbox, Record, Slot};
 use crate::text::shown;
 
@@ -192,6 +192,7 @@ impl Delivery<'_> {
                     }
                     return Err(match self.doubt(record, refusal.code)? {
                         Some(base) => outcome_unknown(record.id, base),
+                        None if self.node.checks_answers() => refused_unproven(record.id, &refusal),
                         None => refused(&refusal),
                     });
                 }
@@ -401,7 +402,7 @@ impl Delivery<'_> {
     }
 
     /// Handles a refusal after a lost answer: the node may have accepted the earlier attempt.
-    fn after_doubt(&self, record: &Record, refusal: &synod_api::types::Refusal) -> Outcome<()> {
+    fn after_doubt(&self, record: &Record, refusal: &Refusal) -> Outcome<()> {
         let known = self.node.transaction(record.id).settle()?;
         // `watch` asks for the proofs.
         if known.status != TransactionStatus::Unknown || self.node.checks_answers() {
@@ -465,8 +466,10 @@ impl Delivery<'_> {
     /// The failure at the time-out. `has_grown` tells whether blocks came during the wait.
     fn no_progress(&self, record: &Record, depth: u64, has_grown: bool) -> Failure {
         let (id, seconds) = (record.id, self.timeout.as_secs());
+        let own = self.outbox.records_of(record.transaction.nonce).unwrap_or_default();
+        let ids = Vec::from_iter(own.iter().map(|one| one.id));
         let Obstacle { code, reason, advice } =
-            Obstacle::ask(self.node, &record.transaction, depth > 0, has_grown);
+            Obstacle::ask(self.node, &record.transaction, &ids, depth > 0, has_grown);
         let state = match depth {
             0 => format!("no progress for {seconds} s"),
             _ => format!("in a block, at depth {depth} for {seconds} s"),
@@ -521,6 +524,15 @@ pub fn outcome_unknown(id: TransactionId, base: Height) -> Failure {
     Failure::new(Exit::Indeterminate, "outcome_unknown", message)
         .hint(format!("ask a node that has all blocks: synod chain tx {id} --rpc URL"))
         .details(serde_json::json!({"id": id.to_string()}))
+}
+
+/// The failure for a refusal that may be a lie.
+fn refused_unproven(id: TransactionId, refusal: &Refusal) -> Failure {
+    let mut details =
+        refusal.details.as_ref().and_then(|details| details.as_object().cloned()).unwrap_or_default();
+    details.insert("refused".to_owned(), id.to_string().into());
+    let hint = refusal.hint.as_deref().map(as_advice);
+    refused(&Refusal { hint, details: Some(details.into()), ..refusal.clone() })
 }
 
 fn stuck(record: &Record, cause: &Failure) -> Failure {

@@ -130,6 +130,9 @@ pub fn verdict(node: &Node, slot: &Slot) -> Outcome<Verdict> {
         let Some(older) = sent(&mut pages, sender)? else { break };
         ids = older;
     }
+    if node.ask_next("does not show which transaction has used a nonce") {
+        return verdict(node, slot);
+    }
     Ok(Verdict::NonceUsed)
 }
 

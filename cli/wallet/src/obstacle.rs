@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use synod_api::types::{AccountView, PoolEntry, StatusView};
 use synod_client::node::Node;
-use synod_types::U256;
 use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
+use synod_types::{TransactionId, U256};
 
 use super::draft::Unsigned;
 use super::fees::Fees;
@@ -35,6 +35,11 @@ pub(crate) enum Advice {
     First(String),
 }
 
+/// Marks a node's hint, so that nobody takes it for the wallet's.
+pub(crate) fn as_advice(hint: &str) -> String {
+    format!("the node advises: {hint}")
+}
+
 /// What the node knows about a sender.
 struct Queue {
     account: AccountView,
@@ -45,15 +50,23 @@ struct Queue {
 }
 
 impl Obstacle {
-    /// Asks the node. `has_grown` tells whether blocks came while the payment waited.
-    pub(crate) fn ask(node: &Node, transaction: &Unsigned, is_included: bool, has_grown: bool) -> Self {
+    /// Asks the node. `ids` are the payment's own. `has_grown` tells whether blocks came while the payment waited.
+    pub(crate) fn ask(
+        node: &Node,
+        transaction: &Unsigned,
+        ids: &[TransactionId],
+        is_included: bool,
+        has_grown: bool,
+    ) -> Self {
         let Ok(status) = node.status_within(PATIENCE) else {
             let reason = format!("the node at {} does not answer", node.url());
             return Self::new("node_unreachable", reason, "start it, or name another one with --rpc");
         };
         let queue = || {
             let sender = transaction.sender;
-            let (account, waiting) = (node.account(sender).ok()?, node.pool(Some(sender)).ok()?.entries);
+            let (account, mut waiting) = (node.account(sender).ok()?, node.pool(Some(sender)).ok()?.entries);
+            // A liar could list it as an earlier payment. Bumping that one and sending this one again would pay twice.
+            waiting.retain(|entry| !ids.contains(&entry.id));
             Some(Queue { account, waiting, base_fee: node.fees().ok()?.next_base_fee })
         };
         // The nonces and balances of a node that lags are out of date.
@@ -76,7 +89,11 @@ impl Obstacle {
     fn of_network(status: &StatusView) -> Option<Self> {
         if let Some(concern) = status.concerns.iter().find(|concern| concern.stops) {
             let start = if concern.code == "no_quorum" { "the committee has no quorum: " } else { "" };
-            return Some(Self::new(&concern.code, format!("{start}{}", concern.sentence), &concern.hint));
+            return Some(Self::new(
+                &concern.code,
+                format!("{start}{}", concern.sentence),
+                as_advice(&concern.hint),
+            ));
         }
         let sync = status.syncing.as_ref()?;
         let reason =
@@ -156,7 +173,7 @@ impl Queue {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use synod_types::amount::{GWEI, SYN};
-    use synod_types::{Address, B256, BlockHash, Bytes, Gas, Height, TransactionId};
+    use synod_types::{Address, B256, BlockHash, Bytes, Gas, Height};
 
     use super::*;
     use crate::draft;

@@ -67,6 +67,11 @@ impl Committees {
 }
 
 impl Node {
+    /// Whether the wallet has proven a later epoch than this one.
+    pub fn has_proven_beyond(&self, epoch: Epoch) -> bool {
+        self.committees().is_ok_and(|proven| proven.records.last().is_some_and(|last| last.epoch > epoch))
+    }
+
     /// The genesis with the trusted hash, from the node or else from a file.
     pub(super) fn proven_genesis(&self) -> Result<&Genesis, Fault> {
         if let Some(genesis) = self.checks.genesis.get() {

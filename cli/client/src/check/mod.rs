@@ -239,7 +239,9 @@ impl Node {
     /// Another home may have restored a test network, which voids what this one has proven.
     fn restore_hint(&self) -> &'static str {
         match self.committees().is_ok_and(|committees| committees.testnet) {
-            true => "; if the network was restored, delete its folders in wallet/proven and wallet/outbox",
+            true => {
+                "; only if another home has restored this test network, delete its folders in wallet/proven and wallet/outbox (otherwise that can pay twice)"
+            }
             false => "",
         }
     }
@@ -291,7 +293,7 @@ impl Node {
     }
 
     /// Turns to the next node of this network that answers, if there is one, and warns of the present one's `problem`.
-    fn ask_next(&self, problem: &str) -> bool {
+    pub fn ask_next(&self, problem: &str) -> bool {
         let mut later = self.candidates.iter().enumerate().skip(self.current.load(Ordering::Relaxed) + 1);
         let fits = |next: &Located| {
             Self::new(next.clone())

@@ -12,12 +12,12 @@ use synod_types::committee::{
     COMMITTEE_ADDRESS, CommitteeChange, EpochRecord, FaultModel, Member, SignedChange, fault_model,
 };
 use synod_types::genesis::Ordering;
-use synod_types::rules::Amendment;
 use synod_types::{Bytes, Epoch, U256};
 
 use super::amend::consequences::Amended;
 use super::change::Standing;
 use super::fate::unless_pending;
+use super::mints::{SentMint, mints};
 use crate::client::Settle;
 use crate::commands::chain::peers::members_that_stay_apart;
 use crate::commands::wallet::intent::{Intent, SendOptions};
@@ -83,13 +83,18 @@ impl CarryOptions {
                 record.purpose.clone().filter(|purpose| Some(&purpose.request) == self.request.as_ref())?;
             let signed = SignedChange::from_bytes(&record.transaction.data).ok()?;
             // A later change may have undone this one. None undoes a mint.
-            let mints = signed.change.amendments().iter().any(|one| matches!(one, Amendment::Mint(..)));
-            (mints || standing.record.epoch.0 <= signed.change.epoch.0.saturating_add(1))
+            (mints(&signed) || standing.record.epoch.0 <= signed.change.epoch.0.saturating_add(1))
                 .then_some((signed, purpose.action))
         };
         let Some(sent) = payment.resume(from, |record| read(record).is_some())? else { return Ok(false) };
         let (signed, what) = sent.slot.records.iter().find_map(read).expect("one of its records was read");
-        self.finish(&payment, &standing, sent, &signed, &what).map(|()| true)
+        self.sent_mint(context, &standing)?
+            .reported(self.finish(&payment, &standing, sent, &signed, &what))
+            .map(|()| true)
+    }
+
+    fn sent_mint(&self, context: &Context, standing: &Standing) -> Outcome<SentMint> {
+        SentMint::of(context, standing, self.request.as_deref().unwrap_or_default())
     }
 
     /// Submits a change that a quorum has approved, and waits until its epoch begins.
@@ -108,7 +113,7 @@ impl CarryOptions {
                 format!("the change has {approvals} of the {needed} approvals that it needs"),
             )
             .hint(
-                "sign for more members with --member FOLDER, or write the change for others to sign with --out FILE",
+                "more members must sign: `synod validator sign FILE --member FOLDER`; the command that makes a change takes --member, too, and writes the file with --out FILE",
             ));
         }
         let signer = self.signer(standing)?;
@@ -129,10 +134,17 @@ impl CarryOptions {
             question: &question,
             options: &self.send,
         };
+        let mint = self.sent_mint(context, standing)?;
+        if mints(signed) {
+            if !self.send.again {
+                mint.demand_no_effect(standing).or_else(|fate| mint.reported(Err(fate)))?;
+            }
+            mint.write(signed)?;
+        }
         let sent = payment
             .make(&intent, || Ok(gas_of(&data)))
-            .map_err(|failure| explained(context, signed, failure))?;
-        self.finish(&payment, standing, sent, signed, what)
+            .map_err(|failure| explained(context, signed, failure));
+        mint.reported(sent.and_then(|sent| self.finish(&payment, standing, sent, signed, what)))
     }
 
     /// The account that pays.

@@ -26,6 +26,8 @@ enum Fate {
     Void { at: Height, repeated: Option<Height> },
     /// Its epoch has ended, and the node no longer has that block.
     Pruned,
+    /// It is void, and the wallet has seen later epochs than the node shows.
+    Stale,
     /// The node is still in this earlier epoch.
     Ahead(Epoch),
     /// It was signed for another network.
@@ -37,9 +39,27 @@ enum Fate {
 /// # Errors
 /// When the node does not answer.
 pub(super) fn unless_pending(standing: &Standing, signed: &SignedChange) -> Outcome<Option<Failure>> {
-    let epoch = signed.change.epoch;
-    let (state, height, message, hint) = match ask(standing, signed)? {
-        Fate::Pending => return Ok(None),
+    Ok(failure(ask(standing, signed)?, signed.change.epoch))
+}
+
+/// The same, but also `None` for a void change that nobody has repeated.
+pub(super) fn unless_without_effect(standing: &Standing, signed: &SignedChange) -> Outcome<Option<Failure>> {
+    Ok(match ask(standing, signed)? {
+        Fate::Void { repeated: None, .. } => None,
+        fate => failure(fate, signed.change.epoch),
+    })
+}
+
+/// Whether a failure says that the change was made.
+pub(super) fn is_made(failure: &Failure) -> bool {
+    // A node's refusal has another code, whatever its details say.
+    matches!(failure.code(), "bad_change" | "transaction_failed")
+        && failure.to_json()["error"]["details"]["state"] == "made"
+}
+
+fn failure(fate: Fate, epoch: Epoch) -> Option<Failure> {
+    let (state, height, message, hint) = match fate {
+        Fate::Pending => return None,
         Fate::Made(at) => (
             "made",
             Some(at),
@@ -68,6 +88,13 @@ pub(super) fn unless_pending(standing: &Standing, signed: &SignedChange) -> Outc
             ),
             "before you make it again, ask a node that has all blocks with --rpc, or look at `synod chain rules`",
         ),
+        Fate::Stale => (
+            "unknown",
+            None,
+            "this change had no effect, but the node is behind, so an equal one may have taken effect since"
+                .to_owned(),
+            "before you make it again, ask another node with --rpc",
+        ),
         Fate::Foreign => (
             "unknown",
             None,
@@ -83,7 +110,7 @@ pub(super) fn unless_pending(standing: &Standing, signed: &SignedChange) -> Outc
         ),
     };
     let failure = Failure::new(Exit::Refused, "bad_change", message).hint(hint);
-    Ok(Some(failure.details(json!({"state": state, "height": height}))))
+    Some(failure.details(json!({"state": state, "height": height})))
 }
 
 /// Whether a change has approvals, and none of them is for this network. The members of its epoch are not known any more,
@@ -124,6 +151,8 @@ fn ask(standing: &Standing, signed: &SignedChange) -> Outcome<Fate> {
         if position.epoch <= change.epoch {
             return Ok(if is_foreign(standing, signed) {
                 Fate::Foreign
+            } else if repeated.is_none() && node.has_proven_beyond(present.epoch) {
+                Fate::Stale
             } else {
                 Fate::Void { at, repeated }
             });

@@ -21,6 +21,7 @@ mod change;
 mod fate;
 mod file;
 mod key;
+mod mints;
 mod order;
 mod ready;
 mod rejoin;

@@ -130,7 +130,7 @@ impl Payment<'_> {
         if let Some(base) = doubt {
             return Err(outcome_unknown(id, base)
                 .at(&format!("the same payment was sent {when}"))
-                .hint("ask a node that has all blocks with --rpc, or make a new payment with --again"));
+                .hint("ask a node that has all blocks with --rpc; --again pays even if this one was made"));
         }
         if slot.reported().is_none() {
             self.outbox.mark(&slot, false)?;
@@ -176,6 +176,8 @@ impl Payment<'_> {
         interrupt::arm();
         let wallet = context.wallet()?;
         let _lock = accounts::lock(&wallet, &session.network, from.address, &session.node, &context.output)?;
+        let refused =
+            Vec::from_iter(self.outbox.refused().slots()?.into_iter().flat_map(|slot| slot.records));
         let open = self.delivery().reconcile()?;
         let account = self.account(from.address, &open)?;
         let nonce = account.pending_nonce.max(open.next_nonce);
@@ -191,12 +193,21 @@ impl Payment<'_> {
             self.outbox.remove(doubtful.flat_map(|one| &one.slot.records))?;
             let proven = session.node.proven_nonce(from.address);
             self.outbox.refused().remove(twins.iter().filter(|twin| twin.transaction.nonce < proven))?;
+            // The user has asked for another one in the belief that the node's refusal was true.
+            let has_run = |record: &Record| {
+                record.transaction.nonce < proven
+                    && refused.iter().any(|one| one.id == record.id)
+                    && intent.is_done_by(record)
+            };
+            if let Some(sent) = self.take_over(open, has_run)? {
+                return Ok(sent);
+            }
         } else if let Some(sent) = self.take_over(open, |record| intent.is_done_by(record))? {
             return Ok(sent);
         } else if let Some(twin) = twins.first() {
             return Err(outcome_unknown(twin.id, Height(0))
                 .at("the same payment was sent before")
-                .hint("try again, ask another node with --rpc, or make a new payment with --again"));
+                .hint("try again, or ask another node with --rpc; --again pays even if this one was made"));
         }
         demand_funds(session, &from, intent.value.saturating_add(fees.most()), &account)?;
         let transaction = draft(nonce);

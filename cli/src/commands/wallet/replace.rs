@@ -152,13 +152,20 @@ impl Replacement {
 
 /// Finds the payment with this id in this wallet's records, else in the node's pool.
 fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<Record> {
+    let mut refused = Vec::new();
     for outbox in Outbox::all(&context.wallet()?, &session.network)? {
         let records = outbox.slots()?.into_iter().flat_map(|slot| slot.records);
         if let Some(record) = records.into_iter().find(|record| record.id == id) {
             return Ok(record);
         }
+        refused.extend(outbox.refused().slots()?.into_iter().flat_map(|slot| slot.records));
     }
     let unknown = || {
+        if let Some(record) = refused.iter().find(|record| record.id == id) {
+            let sender = format_address(&record.transaction.sender);
+            return Failure::failed("unknown_transaction", format!("a node refused this transaction, and this one does not know it: {id}"))
+                .hint(format!("the account's next payment makes it void, also an empty one: synod wallet send --from {sender} --to {sender} 0"));
+        }
         Failure::failed("unknown_transaction", format!("neither this wallet nor the node knows {id}"))
             .hint("`synod wallet history ACCOUNT` lists the waiting payments")
     };

@@ -314,7 +314,7 @@ impl<'a> Sending<'a> {
         let is_included = slot.is_some_and(|slot| slot.taken.is_some());
         let has_grown = self.height > self.terms.session.status.head.height;
         let Obstacle { code, reason, advice } =
-            Obstacle::ask(&self.terms.session.node, &transaction, is_included, has_grown);
+            Obstacle::ask(&self.terms.session.node, &transaction, &[], is_included, has_grown);
         let (reason, step) = match (advice, self.refusal.as_ref().filter(|_| nonce >= self.pending_nonce)) {
             (_, Some(refusal)) if code != "node_unreachable" => (refusal.clone(), "wait a moment".to_owned()),
             (Advice::First(step), _) => (reason, step),
