@@ -9,8 +9,7 @@ use crate::client::Node;
 /// A node that lags all its peers by more blocks, and fetches none, is left behind.
 const BEHIND: u64 = 100;
 /// The next step for such a node.
-pub(crate) const ASK_FOR_BLOCKS: &str =
-    "they may have pruned them; ask for an invitation from a node that keeps everything";
+pub(crate) const ASK_FOR_BLOCKS: &str = "check this machine's clock; if it is right, the peers may have pruned the blocks, so ask for an invitation from a node that keeps everything";
 
 /// The lowest height that a peer claims.
 pub(crate) fn lowest_peer(node: &Node) -> Option<Height> {
@@ -21,7 +20,7 @@ pub(crate) fn lowest_peer(node: &Node) -> Option<Height> {
 pub(crate) fn left_behind(status: &StatusView, lowest_peer: Option<Height>) -> Option<String> {
     let (height, lowest) = (status.head.height, lowest_peer?);
     (status.syncing.is_none() && lowest.0.saturating_sub(height.0) > BEHIND)
-        .then(|| format!("at block {height}; the peers are at block {lowest}, but send no blocks"))
+        .then(|| format!("at block {height}; the peers are at block {lowest}, but no block arrives"))
 }
 
 /// Whether anybody has reached the node from outside.

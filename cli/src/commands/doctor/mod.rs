@@ -193,6 +193,7 @@ fn illness(witnesses: &[Witness], status: &StatusView, now: u64) -> Option<Conce
 fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
     if let Some(sync) = &status.syncing {
         let (current, target) = (sync.current_height, sync.target_height);
+        let wait = "wait; `synod chain status` shows its progress";
         return Err(ill(
             "syncing",
             format!(
@@ -200,7 +201,10 @@ fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
                 sync.waiting_for
             ),
         )
-        .hint("wait; `synod chain status` shows its progress"));
+        .hint(match has_committee(status) {
+            true => wait.to_owned(),
+            false => format!("{wait}. If there is none, {}", crate::reach::ASK_FOR_BLOCKS),
+        }));
     }
     // Problems of its committee are reported separately.
     if !status.ready && !status.concerns.iter().any(|concern| concern.stops) {

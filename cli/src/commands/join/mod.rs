@@ -97,8 +97,10 @@ impl Join {
             .and_then(|()| config.check_with(&genesis))
             .map_err(|error| node::failure(&error.into()))?;
         config.check_addresses().map_err(|error| {
-            Failure::failed("cannot_listen", error.to_string())
-                .hint("choose a port with --p2p-listen, --rpc-listen or --web-listen")
+            Failure::failed("cannot_listen", error.to_string()).hint(format!(
+                "change the port in {}, or for one run with --p2p-listen, --rpc-listen or --web-listen",
+                folder.join(CONFIG_FILE).display()
+            ))
         })?;
         config.warnings(&genesis).iter().for_each(|warning| context.output.warning(warning));
         let mut joined = Joined::new(&config, &genesis, height, name);

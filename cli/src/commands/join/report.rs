@@ -137,6 +137,8 @@ impl State {
                     "no peer answers; check that these run and that their ports are open, or ask for a new invitation:\n  {tried}"
                 ),
             )
+        } else if let Some(clock) = status.concerns.iter().find(|one| one.stops && one.code == "clock") {
+            ("behind", format!("{}\n  {}", clock.sentence, clock.hint))
         } else if let Some(sync) = &status.syncing {
             ("syncing", bar(height.0, sync.target_height.max(joined.height.unwrap_or_default()).0, "block"))
         } else if let Some(behind) = left_behind(status, lowest) {
