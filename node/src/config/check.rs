@@ -125,6 +125,11 @@ impl Config {
                 "{peers} of the {enough} peers that a node should dial are configured: whoever controls \
                  all of them decides what this node sees; add to p2p.peers in node.toml, or with --peer"
             ));
+        } else if !genesis.testnet && !genesis.ordering.has_committee() && peers == 0 && !self.mining.enabled
+        {
+            let warning = "this node does not mine, and has no configured peers: for blocks, add --mine, run `synod mine`, \
+                           or let others join with `synod invite`";
+            warnings.push(warning.to_owned());
         }
         if !genesis.testnet && !self.rpc.listen.ip().is_loopback() {
             let danger = match self.rpc.tokens_file {

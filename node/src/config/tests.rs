@@ -61,6 +61,8 @@ fn p2p_11_few_peers_are_warned_of_on_real_networks_alone() {
     config.p2p.peers.push("c".to_owned());
     assert!(config.warnings(&genesis).is_empty());
     config.p2p.peers.clear();
+    config.p2p.learn = true;
+    assert!(config.warnings(&genesis)[0].contains("does not mine"));
     genesis.testnet = true;
     assert!(config.warnings(&genesis).is_empty());
 }
