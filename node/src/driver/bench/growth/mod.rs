@@ -95,7 +95,8 @@ pub fn write(
     chain.deploy(&SLOTS)?;
     for end in (4_096..=FILLED_SLOTS.min(accounts)).step_by(4_096) {
         let data = U256::from(end).to_be_bytes::<32>().into();
-        chain.add(vec![NativeTransaction { data, ..chain.call(address(0).create(1)) }])?;
+        chain
+            .add(vec![NativeTransaction { data, ..chain.call(synod_vm::create_address(&address(0), 1)) }])?;
         assert_eq!(chain.ledger.head().diff.as_ref().map(|diff| diff.records.len()), Some(4_096));
     }
     let ((slots, _), mut chain) = (chain.settle(config)?, open()?);
@@ -221,7 +222,8 @@ impl Growing {
     /// The time to build a block that calls the first or the second contract, in ms.
     fn reading_block(&mut self, config: &Config, contract: u64) -> f64 {
         drop_cached(&config.folder.join(INDEX));
-        let (proposal, begun) = (self.proposal(vec![self.call(address(0).create(contract))]), Instant::now());
+        let (proposal, begun) =
+            (self.proposal(vec![self.call(synod_vm::create_address(&address(0), contract))]), Instant::now());
         let built = self.ledger.build(proposal, 0);
         assert_eq!(built.block.commitment.gas_used, self.ledger.rules().limits.block_gas);
         begun.elapsed().as_secs_f64() * 1e3
