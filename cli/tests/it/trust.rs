@@ -403,7 +403,7 @@ fn no_hint_of_a_liar_pays_twice() {
     let both = format!(" --rpc {},{}", world.liar.url, world.net.rpc(0));
     for (from, flag) in [("dev1", " --again"), ("dev2", &both)] {
         let refusal = world.lied_to(&send(from)).error(3);
-        assert_eq!(refusal["hint"], "the node advises: add --again");
+        assert_eq!(refusal["hint"], Value::Null);
         let id = refusal["details"]["refused"].as_str().unwrap();
         world.net.until("its block", || world.honest(&format!("chain tx {id} --checked")).code == 0);
         assert!(world.lied_to(&format!("wallet cancel {id}")).stderr.contains("a node refused"));
@@ -453,7 +453,7 @@ fn a_mint_that_another_account_has_carried_is_not_made_again() {
     });
     let submit = format!("validator submit {file}");
     assert_eq!(state(world.lied_to(&submit)), "void");
-    world.honest(&mint).json();
+    assert_eq!(world.honest(&format!("{mint} --wait submitted")).json()["checked"], true);
     assert_eq!((state(world.lied_to(&submit)), world.takings()), (json!("unknown"), 12));
 }
 

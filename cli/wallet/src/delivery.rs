@@ -185,7 +185,7 @@ impl Delivery<'_> {
                             self.outbox.refuse(record)?;
                             let id = record.id;
                             self.output.note(&format_args!(
-                                "until its nonce is used, a refused transaction can still run: {id}"
+                                "until its nonce is used, a refused transaction can still run, so --again could pay twice: {id}"
                             ));
                         }
                         false => self.outbox.remove([record])?,
@@ -531,7 +531,8 @@ fn refused_unproven(id: TransactionId, refusal: &Refusal) -> Failure {
     let mut details =
         refusal.details.as_ref().and_then(|details| details.as_object().cloned()).unwrap_or_default();
     details.insert("refused".to_owned(), id.to_string().into());
-    let hint = refusal.hint.as_deref().map(as_advice);
+    // No honest node advises a second payment.
+    let hint = refusal.hint.as_deref().filter(|hint| !hint.contains("--again")).map(as_advice);
     refused(&Refusal { hint, details: Some(details.into()), ..refusal.clone() })
 }
 

@@ -26,6 +26,7 @@ use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::quoted;
+use crate::wallet::delivery::Wait;
 use crate::wallet::fees::TRANSFER_GAS;
 use crate::wallet::names::{Account, Signer};
 use crate::wallet::outbox::Record;
@@ -70,6 +71,8 @@ impl CarryOptions {
     /// is one. This must come first: a change that has taken effect cannot be built again.
     pub(super) fn resume(&mut self, context: &Context, request: String) -> Outcome<bool> {
         self.request = Some(request);
+        // Only the receipt shows that this change began the next epoch, and not a rival.
+        self.send.waiting.wait = self.send.waiting.wait.max(Wait::Included);
         if self.send.again {
             return Ok(false);
         }
