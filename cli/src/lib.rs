@@ -11,6 +11,7 @@ mod genesis;
 #[cfg(test)]
 mod hint_tests;
 mod output;
+mod ownership;
 mod progress;
 mod reach;
 mod reader;
@@ -20,16 +21,19 @@ mod usage;
 mod wallet;
 
 use std::io::IsTerminal;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 use std::sync::LazyLock;
 
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use synod_client::failure;
+use synod_node::driver::panic_message;
 use synod_wallet::{contract, date, home, suggest, table};
 
 use crate::client::access::Access;
 use crate::client::checks::Checking;
 use crate::context::Context;
+use crate::failure::{Failure, Outcome};
 use crate::output::Output;
 use crate::wallet::terminal::NothingLeft;
 
@@ -131,7 +135,7 @@ pub fn run() -> ExitCode {
     }
     let may_change_names =
         matches!(synod.command, Command::Wallet(_) | Command::Contract(_) | Command::Testnet(_));
-    let outcome = match synod.command {
+    let outcome = reporting_panic(|| match synod.command {
         Command::Wallet(command) => command.run(&context),
         Command::Chain(command) => command.run(&context),
         Command::Contract(command) => command.run(&context),
@@ -148,7 +152,7 @@ pub fn run() -> ExitCode {
         Command::Doctor(command) => command.run(&context),
         Command::Completions(command) => command.run(Synod::command(), &context),
         Command::Manual(command) => command.run(Synod::command(), &context),
-    };
+    });
     if may_change_names {
         commands::testnet::names::publish(&context);
     }
@@ -164,6 +168,15 @@ pub fn run() -> ExitCode {
     }
 }
 
+/// Turns a panic into a failure. The ledger unwinds without printing anything when it cannot read its index.
+fn reporting_panic(command: impl FnOnce() -> Outcome<()>) -> Outcome<()> {
+    catch_unwind(AssertUnwindSafe(command)).unwrap_or_else(|panic| {
+        let message = format!("the command stopped unexpectedly: {}", panic_message(&*panic));
+        Err(Failure::failed("panic", message)
+            .hint("check the disk and its free space; if they are fine, report this as a bug"))
+    })
+}
+
 fn version() -> &'static str {
     static VERSION: LazyLock<String> = LazyLock::new(synod_types::version::full);
     &VERSION
@@ -172,6 +185,12 @@ fn version() -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_silent_panic_becomes_a_failure_with_its_message() {
+        let outcome = reporting_panic(|| std::panic::resume_unwind(Box::new("no space left".to_owned())));
+        assert!(outcome.is_err_and(|failure| failure.to_string().contains("no space left")));
+    }
 
     /// Every help text ends with a line to copy.
     #[test]

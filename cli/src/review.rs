@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use synod_types::amount::format_syn;
 use synod_types::rules::{NodeId, Settings};
-use synod_types::{Genesis, U256};
+use synod_types::{Address, Genesis, U256};
 
+use crate::failure::{Failure, Outcome};
 use crate::output::{shell_word, shown};
 
 /// The gas of the largest change.
@@ -27,12 +28,62 @@ pub(crate) fn cost_of_change(settings: &Settings) -> U256 {
     U256::from(CHANGE_GAS) * U256::from(settings.least_base_fee())
 }
 
+/// The balance that an account needs to send the largest change. The wallet offers twice the base fee.
+fn balance_for_change(settings: &Settings) -> U256 {
+    cost_of_change(settings) * U256::from(2)
+}
+
+/// The accounts of a genesis that have a balance and are not contracts.
+fn funded_signers(genesis: &Genesis) -> impl Iterator<Item = (&Address, &U256)> {
+    genesis.alloc.iter().filter(|(address, _)| {
+        genesis.contracts.get(*address).is_none_or(|contract| contract.code.is_empty())
+    })
+}
+
+/// The kind of transactions that an account's key signs. An address alone does not show it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AccountKind {
+    Native,
+    Ethereum,
+}
+
+/// Checks that a network without Ethereum transactions has a native account that can pay for a change. Returns a warning if
+/// that depends on accounts which are not in `kinds`.
+///
+/// # Errors
+/// Every account with enough money is known to be an Ethereum account.
+pub(crate) fn check_native_payer(
+    genesis: &Genesis,
+    kinds: &BTreeMap<Address, AccountKind>,
+) -> Outcome<Option<String>> {
+    const REMEDY: &str = "fund an account of `synod wallet new NAME` with --alloc NAME=AMOUNT";
+    let needed = balance_for_change(&Settings::of(genesis));
+    if genesis.ethereum_transactions || needed.is_zero() {
+        return Ok(None);
+    }
+    let payers: Vec<Option<AccountKind>> = funded_signers(genesis)
+        .filter(|(_, balance)| **balance >= needed)
+        .map(|(address, _)| kinds.get(address).copied())
+        .collect();
+    // `Review::warnings` reports a network without any payer.
+    if payers.is_empty() || payers.contains(&Some(AccountKind::Native)) {
+        return Ok(None);
+    }
+    if payers.contains(&None) {
+        return Ok(Some(format!(
+            "Ethereum transactions are disabled, and this wallet has no funded native account. If all funded accounts are \
+             Ethereum accounts, nobody can ever pay for a change of the members or the rules; in that case make the network \
+             again, and {REMEDY}"
+        )));
+    }
+    let message = "only Ethereum accounts are funded, and Ethereum transactions are disabled, so nobody could ever pay \
+                   for a change of the members or the rules";
+    Err(Failure::usage("no_payer", message).hint(REMEDY))
+}
+
 impl Review {
     pub(crate) fn of_genesis(genesis: &Genesis) -> Self {
-        let may_sign =
-            |address| genesis.contracts.get(address).is_none_or(|contract| contract.code.is_empty());
-        let balances =
-            genesis.alloc.iter().filter(|(address, _)| may_sign(*address)).map(|(_, balance)| *balance);
+        let balances = funded_signers(genesis).map(|(_, balance)| *balance);
         Self {
             settings: Settings::of(genesis),
             most_money: balances.max().unwrap_or_default(),
@@ -43,8 +94,7 @@ impl Review {
 
     /// The warnings. `for_money` says how this command can make changes affordable.
     pub(crate) fn warnings(&self, for_money: &str) -> Vec<String> {
-        // The wallet offers twice the base fee.
-        let needed = cost_of_change(&self.settings) * U256::from(2);
+        let needed = balance_for_change(&self.settings);
         let poor = (self.most_money < needed).then(|| {
             format!(
                 "no account has the {} SYN that the fee of a change may need, so perhaps nobody can ever mint, or change \
@@ -71,7 +121,6 @@ impl Review {
 
 #[cfg(test)]
 mod tests {
-    use synod_types::Address;
     use synod_types::genesis::Contract;
 
     use super::*;
@@ -88,6 +137,20 @@ mod tests {
         assert!(warns(&genesis), "a contract signs nothing");
         genesis.consortium.free = true;
         assert!(!warns(&genesis));
+    }
+
+    #[test]
+    fn an_account_whose_transactions_are_disabled_pays_for_no_change() {
+        let mut genesis = synod_ledger::testing::genesis();
+        let owner = Address::repeat_byte(1);
+        genesis.alloc = [(owner, U256::from(synod_types::amount::SYN))].into();
+        genesis.ethereum_transactions = false;
+        let ethereum = [(owner, AccountKind::Ethereum)].into();
+        assert!(check_native_payer(&genesis, &ethereum).is_err());
+        assert!(matches!(check_native_payer(&genesis, &BTreeMap::new()), Ok(Some(_))));
+        assert!(matches!(check_native_payer(&genesis, &[(owner, AccountKind::Native)].into()), Ok(None)));
+        genesis.ethereum_transactions = true;
+        assert!(matches!(check_native_payer(&genesis, &ethereum), Ok(None)));
     }
 
     #[test]

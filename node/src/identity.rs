@@ -4,8 +4,9 @@
 //! networks it is a [key file](crate::keyfile) encrypted with a password, made once by `synod init`. There a
 //! plain key is refused. A missing one is not replaced, since peers dial the identity that they were given.
 
-use std::fs::OpenOptions;
+use std::fs::{OpenOptions, Permissions};
 use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use synod_types::address::address_of;
@@ -42,7 +43,7 @@ pub enum IdentityError {
     #[error("{0}: expected 64 hex digits or a key file; restore it, or delete it to get a new identity")]
     Form(PathBuf),
     /// The file can be read by others.
-    #[error("{0}: readable by others; run `chmod 600` on it")]
+    #[error("{0}: readable by others; run `chmod 600` on it, or use a file system with Unix permissions")]
     Mode(PathBuf),
     /// A plain key outside a test network.
     #[error(
@@ -189,6 +190,39 @@ pub fn write_plain(path: &Path, seed: &[u8; 32]) -> Result<(), IdentityError> {
     file.sync_all().map_err(fail)
 }
 
+/// A warning for each key in `folder` that others can read because its mode cannot be changed. Only encrypted keys are
+/// accepted in that state.
+#[doc(hidden)]
+pub fn exposure_warnings(folder: &Path) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for name in [NODE_KEY_FILE, VALIDATOR_KEY_FILE, NEXT_VALIDATOR_KEY_FILE] {
+        let path = folder.join(name);
+        if is_exposed(&path) && !can_be_made_private(&path) {
+            warnings.push(format!(
+                "other users of this machine can read {}, and its mode cannot be changed, so only the password protects \
+                 the key; prefer a file system with Unix permissions",
+                path.display()
+            ));
+        }
+    }
+    warnings
+}
+
+fn is_exposed(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.permissions().mode() & 0o077 != 0)
+}
+
+/// Whether `chmod 600` works on the file. Some file systems report success and change nothing, so the only test is to try.
+/// The mode is put back, so that the operator learns that the key was exposed.
+fn can_be_made_private(path: &Path) -> bool {
+    let Ok(before) = path.metadata() else { return false };
+    if std::fs::set_permissions(path, Permissions::from_mode(0o600)).is_err() || is_exposed(path) {
+        return false;
+    }
+    let _ = std::fs::set_permissions(path, before.permissions());
+    true
+}
+
 fn read(path: &Path) -> Result<Option<Stored>, IdentityError> {
     let fail = |source| IdentityError::File { path: path.to_owned(), source };
     let text = match files::read_text(path, LENGTH_LIMIT) {
@@ -199,15 +233,11 @@ fn read(path: &Path) -> Result<Option<Stored>, IdentityError> {
         Err(FileError::Read { source, .. }) => return Err(fail(source)),
         Err(_) => return Err(IdentityError::Form(path.to_owned())),
     };
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::PermissionsExt;
-        let mode = std::fs::metadata(path).map_err(fail)?.permissions().mode();
-        if mode & 0o077 != 0 {
-            return Err(IdentityError::Mode(path.to_owned()));
-        }
+    let is_sealed = text.trim_start().starts_with('{');
+    if is_exposed(path) && (!is_sealed || can_be_made_private(path)) {
+        return Err(IdentityError::Mode(path.to_owned()));
     }
-    if text.trim_start().starts_with('{') {
+    if is_sealed {
         let file = KeyFile::from_json(&text)
             .map_err(|source| IdentityError::Sealed { path: path.to_owned(), source })?;
         return Ok(Some(Stored::Sealed(Box::new(file))));
@@ -225,7 +255,6 @@ mod tests {
     use crate::keyfile::Freshness;
 
     fn write(folder: &Path, text: &str) {
-        use std::os::unix::fs::PermissionsExt;
         let path = folder.join(NODE_KEY_FILE);
         std::fs::write(&path, text).unwrap();
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).unwrap();
@@ -275,7 +304,6 @@ mod tests {
 
     #[test]
     fn an_exposed_key_is_refused() {
-        use std::os::unix::fs::PermissionsExt;
         let folder = tempfile::tempdir().unwrap();
         open(folder.path(), true, &[1; 32], None).unwrap();
         let path = folder.path().join(NODE_KEY_FILE);

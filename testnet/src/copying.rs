@@ -9,6 +9,8 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
+use synod_files::write::sync_folder;
+
 use crate::error::TestnetError;
 use crate::folder::file_error;
 
@@ -119,7 +121,7 @@ pub(crate) fn sync_folders(folder: &Path) -> io::Result<()> {
             sync_folders(&entry.path())?;
         }
     }
-    File::open(folder)?.sync_all()
+    sync_folder(folder)
 }
 
 /// The sizes of a file, or of all files in a folder.

@@ -15,6 +15,7 @@ use std::fs::{self, File};
 use std::path::{Component, Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use synod_files::write::sync_folder;
 
 use crate::error::TestnetError;
 use crate::folder::{file_error, read_json, remove, write_json};
@@ -156,7 +157,9 @@ impl<'a> Exchange<'a> {
 
 /// Makes a file's content, or a folder's list of files, safe from a power cut.
 pub(crate) fn sync(path: &Path) -> Result<(), TestnetError> {
-    File::open(path).and_then(|file| file.sync_all()).map_err(|source| file_error(path, source))
+    let synced =
+        if path.is_dir() { sync_folder(path) } else { File::open(path).and_then(|file| file.sync_all()) };
+    synced.map_err(|source| file_error(path, source))
 }
 
 /// Whether there is anything at this path, even a link that leads nowhere.

@@ -24,6 +24,7 @@ use super::testnet::kinds;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shell_word, shown};
+use crate::ownership::keeping_owner;
 use crate::wallet::password::{Password, PasswordSource};
 
 /// Run a node
@@ -158,10 +159,12 @@ impl NodeCommand {
             .map_err(|error| failure(&NodeError::from(error).into()))?;
         let password =
             sealed.then(|| self.password.ask(&format!("{}'s node.key", shown(&config.name)))).transpose()?;
-        if genesis.testnet {
-            run::end_with_folder(&config.folder).map_err(|error| failure(&error))?;
-        }
-        run::run(config, password, self.log_file.as_deref()).map_err(|error| failure(&error))
+        keeping_owner(&config.folder.clone(), || {
+            if genesis.testnet {
+                run::end_with_folder(&config.folder).map_err(|error| failure(&error))?;
+            }
+            run::run(config, password, self.log_file.as_deref()).map_err(|error| failure(&error))
+        })
     }
 }
 
@@ -269,7 +272,7 @@ impl Checked {
             rpc: format!("http://{}", config.rpc.listen),
             mining: config.mining.enabled,
             peers: config.p2p.peers.len(),
-            warnings: config.warnings(genesis),
+            warnings: [config.warnings(genesis), identity::exposure_warnings(&config.folder)].concat(),
         }
     }
 }

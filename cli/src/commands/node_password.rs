@@ -6,12 +6,11 @@
 
 use std::fmt;
 use std::fs::File;
-use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
-use synod_files::write::{Existing, write_private};
+use synod_files::write::{Existing, sync_folder, write_private};
 use synod_node::identity::{self, NEXT_VALIDATOR_KEY_FILE, NODE_KEY_FILE, Password, VALIDATOR_KEY_FILE};
 use synod_node::keyfile::{KeyFile, KeyFileError};
 use synod_node::{files, home};
@@ -20,6 +19,7 @@ use synod_types::SecretKey;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
+use crate::ownership::copy_owner;
 use crate::wallet::keystore::seal;
 use crate::wallet::password::PasswordChange;
 
@@ -134,10 +134,7 @@ fn write_beside(path: &Path, key: &SecretKey, password: &Password) -> Outcome<()
     let write = || {
         let old = std::fs::metadata(path)?;
         write_private(&beside, text.as_bytes(), Existing::Replace)?;
-        if std::fs::metadata(&beside)?.uid() != old.uid() {
-            chown(&beside, Some(old.uid()), Some(old.gid()))?;
-        }
-        File::open(&beside)?.sync_all()
+        copy_owner(&File::open(&beside)?, &old)
     };
     write().map_err(|error| Failure::file(&beside, &error).hint("the old password still holds"))
 }
@@ -145,7 +142,7 @@ fn write_beside(path: &Path, key: &SecretKey, password: &Password) -> Outcome<()
 fn move_into_place(path: &Path) -> Outcome<()> {
     let beside = identity::resealed_path(path);
     let moved = std::fs::rename(&beside, beside.with_extension(""));
-    moved.and_then(|()| File::open(beside.with_file_name("."))?.sync_all()).map_err(|error| {
+    moved.and_then(|()| sync_folder(&beside.with_file_name("."))).map_err(|error| {
         Failure::file(path, &error)
             .hint("the new password starts the node; run the same command again to finish")
     })

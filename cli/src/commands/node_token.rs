@@ -3,7 +3,7 @@
 use std::fmt;
 use std::fs::{File, Permissions};
 use std::io::{ErrorKind, Write};
-use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -18,6 +18,7 @@ use synod_node::rpc::tokens::{self, TokensFile};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::shell_word;
+use crate::ownership::copy_owner;
 
 /// The file of a node whose settings name none yet.
 const USUAL_FILE: &str = "tokens.txt";
@@ -185,17 +186,17 @@ fn misconfigured(message: String) -> Failure {
 fn rewrite(path: &Path, text: &str, folder: &Path) -> Outcome<()> {
     let fill = |mut file: &File| {
         let old = path.metadata().ok();
-        file.set_permissions(old.as_ref().map_or(Permissions::from_mode(0o600), |old| old.permissions()))?;
-        let own = file.metadata()?;
-        let like = match old {
-            Some(old) => old,
-            None if own.uid() == 0 => folder.metadata()?,
-            None => own.clone(),
-        };
-        if own.uid() != like.uid() {
-            fchown(file, Some(like.uid()), Some(like.gid()))?;
-        } else if own.gid() != like.gid() && own.mode() & 0o040 != 0 {
-            fchown(file, None, Some(like.gid()))?;
+        match file
+            .set_permissions(old.as_ref().map_or(Permissions::from_mode(0o600), |old| old.permissions()))
+        {
+            // A file system without Unix modes rejects this even for a file that was just created.
+            Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::Unsupported) => {}
+            changed => changed?,
+        }
+        match old {
+            Some(old) => copy_owner(file, &old)?,
+            None if file.metadata()?.uid() == 0 => copy_owner(file, &folder.metadata()?)?,
+            None => {}
         }
         file.write_all(text.as_bytes())
     };

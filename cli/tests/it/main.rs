@@ -34,6 +34,7 @@ mod paxos;
 mod payments;
 mod peers;
 mod process;
+mod recovery;
 mod release;
 mod restore;
 mod show;

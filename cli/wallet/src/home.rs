@@ -92,7 +92,7 @@ pub fn private_folder(path: &Path) -> Outcome<()> {
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
     builder.create(path).map_err(|error| Failure::file(path, &error))?;
     for made in missing.into_iter().filter(|made| made.exists()) {
-        let synced = std::fs::File::open(made.join("..")).and_then(|parent| parent.sync_all());
+        let synced = synod_files::write::sync_folder(&made.join(".."));
         synced.map_err(|error| Failure::file(made, &error))?;
     }
     Ok(())

@@ -57,6 +57,16 @@ pub fn replace_with(
     put_in_place(File::create(&beside)?, &beside, path, Existing::Replace, durability, fill)
 }
 
+/// Makes the names in a directory durable.
+///
+/// Some file systems, such as VirtualBox shares, cannot sync a directory and report `EINVAL`. That is not a failure.
+pub fn sync_folder(folder: &Path) -> io::Result<()> {
+    match File::open(folder)?.sync_all() {
+        Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
+        synced => synced,
+    }
+}
+
 /// Several commands may write the file at once, so each uses a temporary file of its own.
 fn write_shared(path: &Path, contents: &[u8], existing: Existing, mode: u32) -> io::Result<()> {
     let beside = folder_of(path).join(format!(".{}.new", random_name()?));
@@ -88,7 +98,7 @@ fn put_in_place(
     let _ = std::fs::remove_file(beside);
     moved?;
     if is_synced {
-        File::open(folder_of(path))?.sync_all()?;
+        sync_folder(folder_of(path))?;
     }
     Ok(file)
 }
@@ -145,6 +155,13 @@ mod tests {
         assert!(replace_with(&path, Durability::Synced, half).is_err());
         assert_eq!(std::fs::read(&path).unwrap(), b"one");
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_file_system_without_directory_sync_is_not_a_failure() {
+        assert!(File::open("/proc").unwrap().sync_all().is_err());
+        sync_folder(Path::new("/proc")).unwrap();
     }
 
     #[test]

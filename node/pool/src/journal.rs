@@ -171,8 +171,8 @@ impl PoolLog {
 
     fn sync_folder(&self) -> io::Result<()> {
         match self.path.parent().filter(|_| self.sync) {
-            Some(folder) if folder.as_os_str().is_empty() => File::open(".")?.sync_all(),
-            Some(folder) => File::open(folder)?.sync_all(),
+            Some(folder) if folder.as_os_str().is_empty() => synod_files::write::sync_folder(Path::new(".")),
+            Some(folder) => synod_files::write::sync_folder(folder),
             None => Ok(()),
         }
     }

@@ -116,6 +116,11 @@ pub enum NodeError {
 impl NodeError {
     /// Whether a full disk can be the cause.
     pub(crate) fn is_of_a_disk(&self) -> bool {
+        if let Self::Home(HomeError::File { source, .. })
+        | Self::Identity(IdentityError::File { source, .. }) = self
+        {
+            return source.kind() == std::io::ErrorKind::StorageFull;
+        }
         matches!(
             self,
             Self::Certificates(_)
@@ -129,6 +134,14 @@ impl NodeError {
                 | Self::Pool(_)
         )
     }
+}
+
+/// The message of a caught panic.
+pub fn panic_message(panic: &(dyn std::any::Any + Send)) -> &str {
+    if let Some(message) = panic.downcast_ref::<String>() {
+        return message;
+    }
+    panic.downcast_ref::<&str>().copied().unwrap_or("without a message")
 }
 
 pub(super) fn random<const N: usize>() -> Result<[u8; N], NodeError> {

@@ -4,12 +4,12 @@
 //! and make no block. So one thread watches all of them, and stops the node when one ends too early. Panics
 //! that are caught on purpose (those of sled, or of a read for the RPC) end no thread and do not matter here.
 
-use std::any::Any;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use tokio::task::AbortHandle;
 
+use super::error::panic_message;
 use super::stop::Stop;
 
 /// How often the threads are checked.
@@ -93,17 +93,11 @@ impl Gone {
                 Self { sentence, panicked: false }
             }
             Err(panic) => {
-                let sentence = format!("the thread {name:?} panicked: {}", message(&*panic));
+                let sentence = format!("the thread {name:?} panicked: {}", panic_message(&*panic));
                 Self { sentence, panicked: true }
             }
         }
     }
-}
-
-/// A panic's message.
-fn message(panic: &(dyn Any + Send)) -> &str {
-    let text = panic.downcast_ref::<&str>().copied();
-    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("without a message")
 }
 
 #[cfg(test)]

@@ -62,10 +62,12 @@ pub use self::committee::seat::commands::begin_member;
 pub use self::committee::seat::commands::{MemberMemory, begin_seat, member_memory};
 #[doc(hidden)]
 pub use self::committee::seat::commands::{
-    RejoinError, begin_seat_in, has_votes, note_next_key, prepare_rejoin,
+    RejoinError, begin_seat_in, has_votes, journal_fits_genesis, note_next_key, prepare_rejoin,
 };
 pub use self::committee::seat::voided::{has_lied, is_lying, void_votes};
 pub use self::committee::{check_payload, footprint_of, payload_of, payload_room, proposal_of};
+#[doc(hidden)]
+pub use self::error::panic_message;
 pub use self::error::{NodeError, RecordsError};
 pub use self::inspect::{
     BalancesError, CertifiedBalances, Damage, FolderCheck, StoredChain, StoredChainError, certified_balances,

@@ -203,6 +203,11 @@ pub trait Backend: Send + Sync + 'static {
         (lowest_above(status.base_height), status.head.height)
     }
 
+    /// Rejects a method that the node cannot serve at present, as while it waits for disk space.
+    fn check_available(&self, _method: &str) -> Result<(), Refusal> {
+        Ok(())
+    }
+
     /// The height that the network has reached, if this node knows that it lags behind.
     fn lags_behind(&self) -> Option<Height> {
         self.status().syncing.map(|syncing| syncing.target_height)

@@ -128,6 +128,7 @@ impl<'a, B: Backend> Call<'a, B> {
         context: &'a Context<B>,
         extensions: &'a Extensions,
     ) -> Result<Self, Refusal> {
+        context.backend.check_available(method.name)?;
         let arguments = Arguments::of(params, method.parameters)?;
         Ok(Self { arguments, context, caller: extensions.get().ok_or_else(Refusal::internal)? })
     }

@@ -48,6 +48,16 @@ impl fmt::Display for Shown {
             (None, false) => status.reason.clone().unwrap_or_else(|| "starting".to_owned()),
         };
         row!(formatter, "{} on {}, {}", status.name, Network::from(status).title(), ready)?;
+        if !status.serves_chain() {
+            match head.height.0 {
+                0 => row!(formatter, "  head     unknown until the node has opened its chain")?,
+                height => row!(
+                    formatter,
+                    "  head     block {height} on disk; the node serves no blocks at present"
+                )?,
+            }
+            return warnings_and_version(formatter, status);
+        }
         row!(formatter, "  head     block {}, {}", head.height, block_age(head.time, status.ahead_ms()))?;
         row!(formatter, "           {}", head.hash)?;
         if status.ordering == "pow" {
@@ -108,11 +118,15 @@ impl fmt::Display for Shown {
         if let Some(warning) = reach::warning(status) {
             row!(formatter, "  WARNING  {warning}")?;
         }
-        for concern in &status.concerns {
-            row!(formatter, "  WARNING  {}", concern.sentence)?;
-        }
-        write!(formatter, "  version  {}", shown(&status.full_version()))
+        warnings_and_version(formatter, status)
     }
+}
+
+fn warnings_and_version(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Result {
+    for concern in &status.concerns {
+        row!(formatter, "  WARNING  {}", concern.sentence)?;
+    }
+    write!(formatter, "  version  {}", shown(&status.full_version()))
 }
 
 /// The committee's part of the status: the final height, the leader, the votes needed, and what ordering waits for.

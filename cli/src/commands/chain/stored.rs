@@ -15,6 +15,7 @@ use synod_types::Height;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, row, shell_word};
+use crate::ownership::keeping_owner;
 use crate::progress::Progress;
 
 /// Check a node's folder, or an archive
@@ -97,6 +98,8 @@ fn failure(error: &ArchiveError) -> Failure {
         ArchiveError::File { path, source } => Failure::file(path, source),
         ArchiveError::Unreadable { .. } => Failure::new(Exit::Verification, "unreadable_archive", message),
         ArchiveError::Refused { .. } => Failure::new(Exit::Verification, "block_refused", message),
+        ArchiveError::DiskFull(_) => Failure::failed("disk_full", message)
+            .hint("free some space (or inodes: `df -i`), and run the same command again"),
         ArchiveError::Missing(_) => Failure::failed("blocks_missing", message),
         ArchiveError::Damaged(_) => Failure::new(Exit::Verification, "unreadable_folder", message),
         ArchiveError::Incomplete { .. } => Failure::new(Exit::Verification, "incomplete_archive", message),
@@ -268,9 +271,16 @@ impl Import {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let (folder, progress) =
             (node_folder(&self.folder, context)?, context.output.progress("opening the node's chain"));
-        let imported =
-            import_chain(&folder, &self.archives, &tell(&progress)).map_err(|error| failure(&error))?;
+        let imported = keeping_owner(&folder, || {
+            import_chain(&folder, &self.archives, &tell(&progress)).map_err(|error| failure(&error))
+        })?;
         drop(progress);
+        if imported.votes_outdated {
+            context.output.warning(
+                "this data directory is a restored copy: the member has signed blocks that it never had. Its vote journal \
+                 was moved to votes.outdated, so the node follows without a vote until `synod validator rejoin`",
+            );
+        }
         if imported.is_cut {
             context.output.warning("the last archive is incomplete, so its end was left out; exporting into it again completes it");
         }

@@ -8,11 +8,11 @@
 use std::path::{Path, PathBuf};
 
 use synod_files::write::{Existing, write_private};
-use synod_node::driver::{MemberMemory, begin_seat, member_memory};
+use synod_node::driver::{begin_seat, journal_fits_genesis};
 use synod_node::home::GENESIS_FILE;
 use synod_node::identity::{self, NODE_KEY_FILE, VALIDATOR_KEY_FILE};
 use synod_node::network::PeerName;
-use synod_types::{PublicKey, SecretKey};
+use synod_types::{Genesis, PublicKey, SecretKey};
 use zeroize::Zeroizing;
 
 use super::nodes::{CONFIG_FILE, written};
@@ -60,7 +60,7 @@ impl NodeKeys {
     /// complete node already.
     ///
     /// # Errors
-    /// When the keys cannot be opened, or the member has already voted in another network.
+    /// When the keys cannot be opened.
     pub(crate) fn kept(folder: &Path, password: &PasswordSource) -> Outcome<Option<Self>> {
         let is_there = |name: &str| folder.join(name).exists();
         let all_keys = KEY_FILES.into_iter().all(is_there);
@@ -68,15 +68,6 @@ impl NodeKeys {
             return Ok(None);
         }
         let failed = |message: String| Failure::failed("validator_key", message);
-        let memory = member_memory(folder)
-            .map_err(|error| failed(format!("{}: {error}", folder.join(VOTES).display())))?;
-        if memory != MemberMemory::Of(0) {
-            return Err(failed(format!(
-                "{} holds the votes of a member of another network",
-                folder.display()
-            ))
-            .hint("make new keys in another folder with `synod validator key`"));
-        }
         let password = password.ask(&format!("the keys in {}", folder.display()))?;
         let refused = |error: identity::IdentityError| failed(error.to_string());
         let node = identity::open(folder, false, &[0; 32], Some(&password)).map_err(refused)?;
@@ -86,6 +77,21 @@ impl NodeKeys {
             validator: validator.map(|key| key.public()),
             fresh: None,
         }))
+    }
+
+    /// Checks that the vote journal beside kept keys holds no votes of another network.
+    pub(crate) fn check_journal(&self, folder: &Path, genesis: &Genesis) -> Outcome<()> {
+        if self.are_fresh() {
+            return Ok(());
+        }
+        let failed = |problem: &str| {
+            Failure::failed("validator_key", format!("{}: {problem}", folder.join(VOTES).display()))
+        };
+        if journal_fits_genesis(folder, genesis.hash()).map_err(|error| failed(&error.to_string()))? {
+            return Ok(());
+        }
+        Err(failed("this vote journal has been used and does not name this genesis, so it may hold the votes of a member of another network")
+            .hint("make new keys with `synod validator key NEW_FOLDER`, and have the founder use the new key in --member"))
     }
 
     /// Whether the keys still have to be written.

@@ -25,6 +25,7 @@ pub(crate) mod nodes;
 pub(crate) mod state;
 mod table;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -36,7 +37,7 @@ use synod_types::amount::format_syn;
 use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
 use synod_types::rules::{Consortium, is_node_name};
-use synod_types::{ForkName, Genesis};
+use synod_types::{Address, ForkName, Genesis};
 
 use self::committee::CommitteeOptions;
 use self::consortium::RuleOptions;
@@ -50,7 +51,8 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::output::{count, shell_word, shown};
-use crate::review::Review;
+use crate::ownership::keeping_owner;
+use crate::review::{AccountKind, Review, check_native_payer};
 use crate::wallet::draft::Wei;
 use crate::wallet::password::PasswordSource;
 
@@ -147,7 +149,11 @@ impl Init {
     ///
     /// # Errors
     /// When options are wrong or files exist already; then nothing has been written. Or when the disk fails.
-    pub(crate) fn run(mut self, context: &Context) -> Outcome<()> {
+    pub(crate) fn run(self, context: &Context) -> Outcome<()> {
+        keeping_owner(&self.folder.clone(), || self.make(context))
+    }
+
+    fn make(mut self, context: &Context) -> Outcome<()> {
         let created = self.genesis.is_none() && self.invitation.is_none();
         let (state, mut warnings) = (self.state()?, Vec::new());
         let is_own_money = created && state.is_none();
@@ -188,6 +194,7 @@ impl Init {
         if created && ordering.has_committee() {
             let for_money = "make the network again with --alloc ACCOUNT=AMOUNT";
             warnings.extend(Review::of_genesis(&genesis).warnings(for_money));
+            warnings.extend(check_native_payer(&genesis, &account_kinds(context))?);
         }
         let settings = self.settings.resolve(context, false)?;
         let nodes = nodes.configure(settings, &genesis)?;
@@ -254,6 +261,17 @@ impl Committee {
         let may_lie = model == FaultModel::Byzantine;
         Some(Self { members: genesis.members.clone(), quorum, faults, may_lie })
     }
+}
+
+/// The kinds of the accounts in this machine's wallet. Without a readable wallet, no kind is known.
+fn account_kinds(context: &Context) -> BTreeMap<Address, AccountKind> {
+    let keys = context.keystore().and_then(|keystore| keystore.sorted()).map(|sorted| sorted.keys);
+    let mut kinds = BTreeMap::new();
+    for key in keys.unwrap_or_default() {
+        let kind = if key.file.is_ethereum() { AccountKind::Ethereum } else { AccountKind::Native };
+        kinds.insert(key.address(), kind);
+    }
+    kinds
 }
 
 /// Reads the genesis of a network to join.

@@ -175,6 +175,7 @@ impl Nodes {
                     format!("--node {}: another node has the same name or address", node.name),
                 ));
             }
+            keys.check_journal(&node.folder, genesis)?;
             new_name(&node.name)
                 .map_err(|problem| Failure::usage("bad_name", problem).hint("give one with --name"))?;
             let mut config = Config::default();

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 use synod_files::write::{Existing, write_public};
-use synod_node::driver::{CertifiedBalances, certified_balances};
+use synod_node::driver::{BalancesError, CertifiedBalances, certified_balances};
 use synod_testnet::accounts::is_public;
 use synod_types::address::format_address;
 use synod_types::amount::format_syn;
@@ -21,10 +21,11 @@ use crate::commands::settings::recipient;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_word};
+use crate::ownership::keeping_owner;
 use crate::wallet::draft::Wei;
 
 /// The hint for a folder without certified balances.
-pub(super) const FOLDER: &str =
+const FOLDER: &str =
     "give the folder of a stopped member or follower; `synod testnet stop NODE` stops a local one";
 
 /// Write the last final balances to a file, to start a new network with them
@@ -81,8 +82,9 @@ impl Balances {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let folder = stopped_folder(context, &self.folder)?;
         let progress = context.output.progress("reading blocks");
-        let found = certified_balances(&folder)
-            .map_err(|error| Failure::failed("no_balances", error.to_string()).hint(FOLDER))?;
+        let found = keeping_owner(&folder, || {
+            certified_balances(&folder).map_err(|error| unreadable("no_balances", &error))
+        })?;
         drop(progress);
         let heir =
             self.contracts_to.as_deref().map(|account| recipient(context, account, false)).transpose()?;
@@ -156,6 +158,17 @@ fn text(found: &CertifiedBalances, balances: &[(Address, U256)]) -> String {
         writeln!(text, "{public}{}={balance}wei", format_address(address)).expect("strings take everything");
     }
     text
+}
+
+/// The failure for a data directory whose last state cannot be read.
+pub(super) fn unreadable(code: &'static str, error: &BalancesError) -> Failure {
+    let hint = match error {
+        BalancesError::OnlyGenesis => {
+            "use the data directory of the member or follower with the highest final block"
+        }
+        _ => FOLDER,
+    };
+    Failure::failed(code, error.to_string()).hint(hint)
 }
 
 impl fmt::Display for Written {

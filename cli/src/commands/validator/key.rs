@@ -14,6 +14,7 @@ use crate::commands::init::keys::{KEY_FILES, NodeKeys};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::shell_word;
+use crate::ownership::keeping_owner;
 use crate::wallet::password::PasswordSource;
 
 /// Make a member's keys before its network is made
@@ -59,7 +60,7 @@ impl Key {
         let keys = NodeKeys::fresh(true)?;
         let password = self.password.choose("the member's keys", &context.output)?;
         let progress = context.output.progress("sealing keys");
-        keys.write(&self.folder, Some(&password))?;
+        keeping_owner(&self.folder, || keys.write(&self.folder, Some(&password)))?;
         drop(progress);
         let key = keys.validator.ok_or_else(|| Failure::failed("validator_key", "no key was made"))?;
         context.output.result(&MadeKeys {

@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use synod_node::driver::{RejoinError, is_lying, prepare_rejoin};
 use synod_node::identity::NEXT_VALIDATOR_KEY_FILE;
+use synod_node::lean_genesis;
 
 use super::ChangeOptions;
 use super::change::{self, Standing};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{shell_word, shown};
+use crate::ownership::keeping_owner;
 
 /// Readmit a member that lost its votes
 ///
@@ -51,8 +53,18 @@ impl Rejoin {
                 name = shell_word(&member.name)
             )));
         }
-        member.incarnation = prepare_rejoin(&folder, member, standing.record.epoch)
-            .map_err(|error| refusal(error, &member.name, &folder))?;
+        let genesis = standing.session.network.genesis_hash;
+        if lean_genesis::read(&folder).is_ok_and(|own| own.hash() != genesis) {
+            let message =
+                format!("{} belongs to another network than the node that was queried", folder.display());
+            return Err(
+                Failure::new(Exit::Verification, "wrong_network", message).hint("check --folder and --rpc")
+            );
+        }
+        member.incarnation = keeping_owner(&folder, || {
+            prepare_rejoin(&folder, member, standing.record.epoch, genesis)
+                .map_err(|error| refusal(error, &member.name, &folder))
+        })?;
         let what = format!("readmit {} as incarnation {}", shown(&member.name), member.incarnation);
         let change = standing.change(members)?;
         self.options.pursue(context, standing, change, &what)

@@ -19,6 +19,7 @@ use super::{ChangeOptions, parse_key};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{shell_word, shown};
+use crate::ownership::keeping_owner;
 use crate::wallet::keystore::{random_secret, seal};
 use crate::wallet::password::PasswordSource;
 
@@ -69,7 +70,7 @@ impl Replace {
                     )
                     .hint("on the member's machine, `synod validator key FOLDER --next` makes one")
                 })?;
-                local_key(context, &folder)?
+                keeping_owner(&folder, || local_key(context, &folder))?
             }
         };
         if let Some(owner) = members.iter().find(|member| member.key == key) {
@@ -100,7 +101,7 @@ fn local_key(context: &Context, folder: &Path) -> Outcome<PublicKey> {
 
 /// `synod validator key --next`.
 pub(super) fn show_next_key(context: &Context, folder: &Path, password: &PasswordSource) -> Outcome<()> {
-    let key = next_key(folder, password)?;
+    let key = keeping_owner(folder, || next_key(folder, password))?;
     let name =
         Config::read(&folder.join("node.toml")).map_or_else(|_| "NAME".to_owned(), |config| config.name);
     if !has_votes(folder) {

@@ -10,11 +10,12 @@ use synod_node::driver::certified_state;
 use synod_types::amount::format_syn;
 use synod_types::{B256, Height};
 
-use super::balances::{FOLDER, stopped_folder};
+use super::balances::{stopped_folder, unreadable};
 use crate::commands::init::state::StateFile;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_word};
+use crate::ownership::keeping_owner;
 use crate::wallet::draft::Wei;
 
 /// Write the whole last state and its rules to a file, to start a new network with them
@@ -66,8 +67,9 @@ impl State {
         }
         let folder = stopped_folder(context, &self.folder)?;
         let progress = context.output.progress("reading the state");
-        let found = certified_state(&folder)
-            .map_err(|error| Failure::failed("no_state", error.to_string()).hint(FOLDER))?;
+        let found = keeping_owner(&folder, || {
+            certified_state(&folder).map_err(|error| unreadable("no_state", &error))
+        })?;
         let (uncertified_blocks, file) = (found.uncertified, StateFile::new(found));
         write_public(&self.out, file.text()?.as_bytes(), Existing::Keep)
             .map_err(|error| Failure::file(&self.out, &error))?;

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::PathBuf;
 
-use super::real::failed;
+use super::real::{failed, sync_directory};
 use super::{Disk, DiskError, Operation, SimDisk};
 
 /// A folder that contains folders.
@@ -51,7 +51,7 @@ impl Folders for RealFolders {
     }
 
     fn sync(&self) -> Result<(), DiskError> {
-        let synced = File::open(&self.0).and_then(|folder| folder.sync_all());
+        let synced = File::open(&self.0).and_then(|folder| sync_directory(&folder));
         synced.map_err(|error| failed(Operation::Sync, &self.0, error))
     }
 }

@@ -102,7 +102,7 @@ impl Disk for RealDisk {
     }
 
     fn sync_folder(&self) -> Result<(), DiskError> {
-        self.folder.sync_all().map_err(|error| failed(Operation::Sync, &self.path, error))
+        sync_directory(&self.folder).map_err(|error| failed(Operation::Sync, &self.path, error))
     }
 }
 
@@ -171,8 +171,16 @@ fn create_folder(path: &Path) -> Result<(), DiskError> {
         _ => {}
     }
     File::open(parent)
-        .and_then(|folder| folder.sync_all())
+        .and_then(|folder| sync_directory(&folder))
         .map_err(|error| failed(Operation::Sync, parent, error))
+}
+
+/// Syncs an open directory. A file system that cannot do so reports `EINVAL`, which does not mean that a write was lost.
+pub(super) fn sync_directory(directory: &File) -> io::Result<()> {
+    match directory.sync_all() {
+        Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
+        synced => synced,
+    }
 }
 
 fn take_lock(path: &Path) -> Result<File, DiskError> {

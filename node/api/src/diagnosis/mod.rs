@@ -144,7 +144,7 @@ pub fn of_full_disk(name: &str, reason: &str) -> Concern {
     Concern::new("disk_full", true, sentence, FREE_SPACE)
 }
 
-const FREE_SPACE: &str = "free some space, and the node continues by itself (on a test network: `synod testnet \
+const FREE_SPACE: &str = "free some space (or inodes: `df -i`), and the node continues by itself (on a test network: `synod testnet \
                           fault heal disk`)";
 
 /// The problem of a node that gets messages twice or out of order, as a test network can arrange it.

@@ -25,6 +25,8 @@ pub enum NoVote {
     OtherIncarnation,
     /// Its `votes/` is for a later epoch than its blocks have reached.
     Behind,
+    /// The vote journal (`votes/`) was used in a network with another genesis.
+    OtherNetwork,
     /// The node did not say, or gave a reason of a later release.
     #[serde(other)]
     Unknown,
@@ -73,6 +75,7 @@ impl fmt::Display for NoVote {
             Self::OtherKey => "the record of promises (votes/) was made for another key",
             Self::OtherIncarnation => "the record of promises (votes/) was made for another incarnation",
             Self::Behind => "the record of promises (votes/) is of a later epoch than the blocks",
+            Self::OtherNetwork => "the vote journal (votes/) belongs to another network",
             Self::Unknown => "the record of promises (votes/) is missing, or outdated as in a restored copy",
         })
     }

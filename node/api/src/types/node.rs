@@ -109,6 +109,15 @@ pub struct TestTimeView {
 }
 
 impl StatusView {
+    /// The name of the fact behind [`StatusView::serves_chain`].
+    #[doc(hidden)]
+    pub const SERVES_CHAIN: &str = "serves_chain";
+
+    /// False while the node repairs its block log or waits for disk space. The heights are only lower bounds then.
+    pub fn serves_chain(&self) -> bool {
+        self.facts.get(Self::SERVES_CHAIN).is_none_or(|serves| serves != "false")
+    }
+
     /// How far a test network's time was moved forward, in milliseconds.
     pub fn ahead_ms(&self) -> u64 {
         self.test_time.map_or(0, |time| time.ahead_ms)

@@ -26,6 +26,22 @@ use crate::rpc::types::{
     TransactionStatusView,
 };
 
+/// The methods whose responses do not depend on the chain.
+const WITHOUT_CHAIN: [&str; 12] = [
+    "rpc.discover",
+    "synod_status",
+    "synod_genesis",
+    "synod_peers",
+    "eth_accounts",
+    "eth_chainId",
+    "eth_syncing",
+    "net_listening",
+    "net_peerCount",
+    "net_version",
+    "web3_clientVersion",
+    "web3_sha3",
+];
+
 pub(in crate::driver) struct RepairBackend {
     name: String,
     configured_peers: usize,
@@ -76,6 +92,14 @@ impl RepairBackend {
         self
     }
 
+    /// Shows this block as the head in the status, if there is one.
+    pub(in crate::driver) fn with_head(mut self, block: Option<Block>) -> Self {
+        if let Some(block) = block {
+            self.head = views::summary(&block);
+        }
+        self
+    }
+
     fn connected(&self) -> Vec<PeerView> {
         self.network.as_ref().map(|network| PeerTable::default().views(network)).unwrap_or_default()
     }
@@ -91,7 +115,11 @@ impl RepairBackend {
 }
 
 impl Backend for RepairBackend {
-    /// The status shows the chain as its genesis block, because nothing of a damaged log is served.
+    fn check_available(&self, method: &str) -> Result<(), Refusal> {
+        if WITHOUT_CHAIN.contains(&method) { Ok(()) } else { self.not_ready() }
+    }
+
+    /// The head is the genesis block unless the last stored block is known.
     fn status(&self) -> StatusView {
         StatusView {
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -100,7 +128,7 @@ impl Backend for RepairBackend {
             chain_id: self.genesis.chain_id,
             genesis_hash: self.genesis.hash(),
             ordering: self.genesis.ordering.name().to_owned(),
-            facts: std::collections::BTreeMap::new(),
+            facts: [(StatusView::SERVES_CHAIN.to_owned(), false.to_string())].into(),
             waits_for: String::new(),
             testnet: self.genesis.testnet,
             peer_id: self.peer.to_string(),

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_consensus_core::committee::{Certificate, Succession};
+use synod_files::write::sync_folder;
 use synod_ledger::disk::RealDisk;
 use synod_ledger::log::blocks::{ReadOnlyBlocks, Tip};
 use synod_ledger::log::sealed::{SealedSegments, Summary};
@@ -290,7 +291,7 @@ impl Output {
         let file = self.file.into_inner()?;
         file.set_len(self.proven)?;
         file.sync_all()?;
-        File::open(std::path::absolute(&self.path)?.parent().unwrap_or(&self.path))?.sync_all()?;
+        sync_folder(std::path::absolute(&self.path)?.parent().unwrap_or(&self.path))?;
         Ok(self.proven)
     }
 }

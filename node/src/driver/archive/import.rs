@@ -7,12 +7,15 @@
 //! the old ones when they are complete.
 
 use std::num::NonZero;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use synod_consensus_core::committee::Certificate;
+use synod_consensus_core::committee::{Certificate, Committee};
 use synod_ledger::disk::{Folders, RealFolders};
-use synod_ledger::log::blocks::{OpenedBlocks, begin_copy, forget_replaced, replace_by_copy};
+use synod_ledger::log::blocks::{
+    OpenedBlocks, begin_copy, finish_replacement, forget_replaced, replace_by_copy,
+};
 use synod_ledger::{AlreadyVerified, AppendError, Floor, Ledger, Reader};
 use synod_types::{B256, Block, Genesis, Height, Transaction};
 
@@ -21,14 +24,15 @@ use super::{Reached, of_node, refused};
 use crate::config::Config;
 use crate::driver::check_ahead::check_ahead;
 use crate::driver::committee::proofs::certificates::{Certificates, GROUP, open_certificates};
-use crate::driver::error::NodeError;
+use crate::driver::committee::seat::imported::{ChainEnd, LatestSignatures};
+use crate::driver::error::{NodeError, panic_message};
 use crate::driver::stop::Stop;
 use crate::driver::storage::archive_file::{Archive, ArchiveError, Entry};
 use crate::driver::storage::block_log::{BLOCKS, SharedBlocks, open_log};
 use crate::driver::storage::disk::NodeDisk;
-use crate::driver::storage::floor;
 use crate::driver::storage::open::open_own_log;
 use crate::driver::storage::stores::{INDEX, INDEX_COPY, open_ledger, open_stores};
+use crate::driver::storage::{floor, space};
 use crate::home::Home;
 use crate::mempool::verify::Verifier;
 
@@ -56,6 +60,8 @@ pub struct Imported {
     pub is_cut: bool,
     /// Whether the archives have blocks below the node's first one that could not be used, because they lack block 1.
     pub lacks_beginning: bool,
+    /// Whether the archives prove that the directory is a restored copy of a member. Its vote journal was put aside.
+    pub votes_outdated: bool,
 }
 
 /// Imports archives, in any order. They may overlap.
@@ -68,7 +74,32 @@ pub fn import_chain(
     reached: Reached<'_>,
 ) -> Result<Imported, ArchiveError> {
     let home = Home::open(folder).map_err(of_node)?;
-    let (genesis, config) = (home.genesis(), Config::read(&folder.join("node.toml")).map_err(of_node)?);
+    // The ledger unwinds when it cannot read its index, which is also how it meets a full disk.
+    let outcome = catch_unwind(AssertUnwindSafe(|| import_into(&home, paths, reached)));
+    let error = match outcome {
+        Ok(Ok(imported)) => return Ok(imported),
+        Ok(Err(error)) => error,
+        Err(panic) => {
+            of_node(NodeError::Folder { path: folder.to_owned(), problem: panic_message(&*panic).to_owned() })
+        }
+    };
+    let is_disk_full =
+        matches!(&error, ArchiveError::Node(error) if error.is_of_a_disk()) && space::is_full(folder);
+    remove_copies(folder);
+    Err(if is_disk_full { ArchiveError::DiskFull(folder.to_owned()) } else { error })
+}
+
+/// Removes the temporary log and index of a failed import. If that fails too, the node's next start removes them.
+fn remove_copies(folder: &Path) {
+    let folders = RealFolders(folder.to_owned());
+    let _ = finish_replacement(&folders, BLOCKS);
+    let _ = folders.remove_folder(INDEX_COPY);
+}
+
+fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<Imported, ArchiveError> {
+    let folder = home.folder();
+    let genesis = home.genesis();
+    let config = Config::read(&folder.join("node.toml")).map_err(of_node)?;
     let archives = Archives::sorted(paths, genesis.hash())?;
     let log = open_own_log(&config, genesis, &mut |_| {})?;
     let stores = open_stores(&config, genesis, log, &Stop::new())?;
@@ -76,9 +107,14 @@ pub fn import_chain(
         genesis.ordering.has_committee().then(|| open_certificates(folder, config.storage.sync));
     let certificates = certificates.transpose()?.map(|(certificates, _)| certificates);
     let (base, tip) = (stores.ledger.reader().base(), stores.ledger.head().height());
+    let end = chain_end(&stores.ledger.reader(), certificates.as_ref())?;
+    let judge =
+        |signatures: LatestSignatures| end.as_ref().map_or(Ok(false), |end| signatures.judge(folder, end));
     if base == Height(0) || archives.first != Height(1) {
         let mut target = Target::new(stores.ledger, stores.blocks, certificates);
-        let (proven, is_cut) = archives.prove(&target.ledger.reader(), None, reached)?;
+        let Proven { height: proven, is_cut, signatures } =
+            archives.prove(&target.ledger.reader(), None, reached)?;
+        let votes_outdated = judge(signatures)?;
         target.take(&archives, proven, reached)?;
         let lacks_beginning = archives.first <= base;
         return Ok(Imported {
@@ -88,11 +124,14 @@ pub fn import_chain(
             height: proven,
             is_cut,
             lacks_beginning,
+            votes_outdated,
         });
     }
     let (folders, own) = (RealFolders(config.folder.clone()), stores.ledger.reader());
     let mut target = Target::copy(&config, genesis, certificates)?;
-    let (proven, is_cut) = archives.prove(&target.ledger.reader(), Some(&own), reached)?;
+    let Proven { height: proven, is_cut, signatures } =
+        archives.prove(&target.ledger.reader(), Some(&own), reached)?;
+    let votes_outdated = judge(signatures)?;
     if proven < base {
         let problem = format!(
             "the archives end at block {proven}, and this node begins at {}: add an archive with the blocks between",
@@ -121,7 +160,38 @@ pub fn import_chain(
         .map_err(of_node)?;
     forget_replaced(&folders, BLOCKS).map_err(of_node)?;
     let height = proven.max(tip);
-    Ok(Imported { newer: height.0 - tip.0, older: base.0, height, is_cut, ..Imported::default() })
+    Ok(Imported {
+        newer: height.0 - tip.0,
+        older: base.0,
+        height,
+        is_cut,
+        votes_outdated,
+        ..Imported::default()
+    })
+}
+
+/// The end of the node's own chain; `None` under proof of work.
+fn chain_end(
+    reader: &Reader<Blocks>,
+    certificates: Option<&Certificates<NodeDisk>>,
+) -> Result<Option<ChainEnd>, NodeError> {
+    let head = reader.head();
+    let Some(record) = reader.record_after(&head) else { return Ok(None) };
+    let certified = certificates.and_then(Certificates::newest).map(|newest| newest.statement.height);
+    Ok(Some(ChainEnd {
+        committee: Committee::new(reader.rules().genesis, record)?,
+        height: head.height().max(certified.unwrap_or_default()),
+        time: head.time(),
+    }))
+}
+
+/// The result of the first pass over the archives.
+struct Proven {
+    /// The height up to which the blocks are proven.
+    height: Height,
+    /// Whether anything follows that height.
+    is_cut: bool,
+    signatures: LatestSignatures,
 }
 
 /// The files, by their first blocks.
@@ -160,14 +230,13 @@ impl Archives {
         Ok(is_cut)
     }
 
-    /// Returns the height up to which the blocks above `target`'s head are proven, and whether anything follows it. Where
-    /// `target` or `own` has a block, the archives must have the same.
+    /// Proves the blocks above `target`'s head. Where `target` or `own` has a block, the archives must have the same.
     fn prove(
         &self,
         target: &Reader<Blocks>,
         own: Option<&Reader<Blocks>>,
         reached: Reached<'_>,
-    ) -> Result<(Height, bool), ArchiveError> {
+    ) -> Result<Proven, ArchiveError> {
         let mut prover = Prover::above(target)?;
         let is_cut = self.read(|entry| match entry {
             Entry::Certificate(one) if one.statement.height <= prover.proven => Ok(()),
@@ -198,7 +267,11 @@ impl Archives {
             }
         })?;
         prover.check_deferred()?;
-        Ok((prover.proven, is_cut || prover.proven < prover.tip.height))
+        Ok(Proven {
+            height: prover.proven,
+            is_cut: is_cut || prover.proven < prover.tip.height,
+            signatures: prover.signatures,
+        })
     }
 }
 

@@ -15,6 +15,7 @@ use synod_types::{B256, Block, Genesis, Height};
 use super::{of_node, refused};
 use crate::driver::clock::Clock;
 use crate::driver::committee::proofs::epoch_ends::next_record;
+use crate::driver::committee::seat::imported::LatestSignatures;
 use crate::driver::error::NodeError;
 use crate::driver::storage::archive_file::ArchiveError;
 
@@ -27,6 +28,8 @@ pub(super) struct Prover {
     pub(super) tip: Tip,
     /// All blocks up to this height are proven.
     pub(super) proven: Height,
+    /// Who has signed the certificates so far.
+    pub(super) signatures: LatestSignatures,
     by: By,
     /// Certificates whose signatures wait for [`Prover::check_deferred`]. `None` if each is checked at once.
     deferred: Option<Vec<(Committee, Certificate)>>,
@@ -64,6 +67,7 @@ impl Prover {
         Ok(Self {
             tip: Tip { height: head.height(), hash: head.hash },
             proven: head.height(),
+            signatures: LatestSignatures::default(),
             by,
             deferred: Some(Vec::new()),
         })
@@ -93,7 +97,7 @@ impl Prover {
             None if block.header.bits == 0 => By::Certificates(None, None),
             None => By::Work(None, VecDeque::new()),
         };
-        Ok(Self { tip, proven: tip.height, by, deferred: None })
+        Ok(Self { tip, proven: tip.height, signatures: LatestSignatures::default(), by, deferred: None })
     }
 
     pub(super) fn knows_rules(&self) -> bool {
@@ -154,6 +158,9 @@ impl Prover {
         };
         if (statement.height, statement.block_hash) != (height, self.tip.hash) {
             return Err(wrong(&"it names another block"));
+        }
+        if let Some(committee) = committee {
+            self.signatures.record(committee, certificate);
         }
         match (committee, end.take()) {
             (None, _) => {}

@@ -75,7 +75,7 @@ impl EpochStarter {
         let may_lack = begun
             .found
             .map_or(Ok(true), |found| may_lack_signed(&self.folder, tip, found.epoch.is_some()))?;
-        self.seat.begin_inquiry(begun.found, (!may_lack).then(|| begun.replica.protocol().highest_known()));
+        self.seat.begin_inquiry((!may_lack).then(|| begun.replica.protocol().highest_known()));
         Ok(())
     }
 

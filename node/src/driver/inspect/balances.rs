@@ -55,7 +55,7 @@ pub enum BalancesError {
     #[error("this network uses proof of work, so it has no certified blocks")]
     NotCertified,
     /// No block was certified.
-    #[error("no block was certified here: the network's balances are those of its genesis.json")]
+    #[error("no block was certified here: this data directory holds only the state of its genesis.json")]
     OnlyGenesis,
     /// The block log must be repaired first.
     #[error("blocks/: damaged in its middle; start the node once, which cuts it before the damage")]
@@ -79,9 +79,6 @@ fn balances(decided: Decided) -> Result<CertifiedBalances, BalancesError> {
     let Decided { genesis, chain, ordering, signers, uncertified } = decided;
     let head = chain.reader().head();
     let (height, block_hash) = (head.height(), head.hash);
-    if height == Height(0) {
-        return Err(BalancesError::OnlyGenesis);
-    }
     let view = chain.reader().view_at(height).map_err(|_| BalancesError::Unproven(height))?;
     let fork = chain.reader().next_rules().fork_at(height);
     let (mut accounts, mut contracts) = (Vec::new(), Vec::new());
@@ -121,6 +118,10 @@ pub(super) fn read_decided<T>(
     }
     let config = Config::read(&folder.join("node.toml")).map_err(NodeError::from)?;
 
+    // Opening would create an empty log, and hide from the next start that the blocks were lost.
+    if !folder.join(BLOCKS).is_dir() {
+        return Err(BalancesError::OnlyGenesis);
+    }
     let OpenedBlocks::Whole(log, _) = open_log(&config, &genesis, BLOCKS, &mut |_| {})? else {
         return Err(BalancesError::Damaged);
     };
@@ -144,6 +145,9 @@ pub(super) fn read_decided<T>(
         {
             return Err(unproven());
         }
+    }
+    if chain.reader().head().height() == Height(0) {
+        return Err(BalancesError::OnlyGenesis);
     }
     let uncertified = chain.reader().head().height().0.saturating_sub(certified.0);
     read(Decided { genesis, chain, ordering, signers, uncertified })

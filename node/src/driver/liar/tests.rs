@@ -341,7 +341,7 @@ fn gen_3_a_member_that_has_lied_votes_only_after_it_rejoined() {
     drop(running);
     assert!(!is_lying(node));
 
-    prepare_rejoin(node, &first.members[1], first.epoch).unwrap();
+    prepare_rejoin(node, &first.members[1], first.epoch, B256::repeat_byte(1)).unwrap();
     assert!(votes(node, 1) && !votes(&lies, 1), "the committee has readmitted it");
     void_votes(node).unwrap();
     assert!(votes(&lies, 1) && !votes(node, 1));

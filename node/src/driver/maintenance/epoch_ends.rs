@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 
 use synod_consensus_core::committee::{Certificate, Committee, Succession};
+use synod_files::write::sync_folder;
 use synod_types::{Epoch, Height, codec};
 
 use super::peers::Peers;
@@ -78,7 +79,7 @@ impl FinalityProofs {
         );
         if std::fs::read(self.file_of(height)).ok().as_ref() != Some(&bytes) {
             std::fs::create_dir_all(self.folder.join(EPOCHS))?;
-            std::fs::File::open(&self.folder)?.sync_all()?;
+            sync_folder(&self.folder)?;
             synod_files::write::replace(&self.file_of(height), &bytes)?;
         }
         Ok(())

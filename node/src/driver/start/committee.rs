@@ -107,7 +107,7 @@ pub(in crate::driver) fn start(
         ordering.map_err(NodeError::System)?,
         wiring.reader(&side, events, questions).spawn().map_err(NodeError::System)?,
         wiring.serving(asked).spawn().map_err(NodeError::System)?,
-        wiring.fetching(goals, commands.clone(), side.kept.clone()).spawn().map_err(NodeError::System)?,
+        wiring.fetching(goals, commands.clone(), &side).spawn().map_err(NodeError::System)?,
         wiring.certificates.spawn(unwritten, shared.stop.clone()).map_err(NodeError::System)?,
     ];
     threads.extend(twin);
@@ -161,14 +161,8 @@ impl<'a> Wiring<'a> {
     }
 
     fn inquiry(&self, now: &Now) -> Inquiry {
-        let Shared { chain, network, stop, .. } = self.shared;
-        Inquiry {
-            seat: self.seat.clone(),
-            chain: Arc::clone(chain),
-            now: now.clone(),
-            network: network.clone(),
-            stop: stop.clone(),
-        }
+        let Shared { network, stop, .. } = self.shared;
+        Inquiry { seat: self.seat.clone(), now: now.clone(), network: network.clone(), stop: stop.clone() }
     }
 
     fn starter(&self, inquired: Inquired) -> EpochStarter {
@@ -229,6 +223,8 @@ impl<'a> Wiring<'a> {
             demand: Arc::clone(&intake.demand),
             route: Arc::clone(&intake.route),
             kept: kept.clone(),
+            inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(now)),
+            is_silenced: false,
             stop: stop.clone(),
         }
     }
@@ -366,13 +362,14 @@ impl<'a> Wiring<'a> {
         &self,
         goals: Receiver<Certificate>,
         commands: Sender<Command<Task>>,
-        kept: EvidenceFolder,
+        side: &CommitteeSide,
     ) -> Fetching {
         Fetching {
             began_empty: self.began_empty,
             certificates: self.certificates.clone(),
             folder: self.config.folder.clone(),
-            kept,
+            kept: side.kept.clone(),
+            inquiry: self.config.p2p.attack.is_none().then(|| self.inquiry(&side.now)),
             goals,
             chain: Arc::clone(&self.shared.chain),
             network: self.shared.network.clone(),

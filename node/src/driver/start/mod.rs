@@ -181,7 +181,9 @@ impl<'a> Startup<'a> {
         let shares = Shares::now(config.getwork.enabled);
         let web = WebServer::of_node(config, genesis.testnet, shares.web, progress.readiness())?;
         let key = identity::open(&config.folder, genesis.testnet, &random()?, password)?;
-        for warning in config.warnings(&genesis) {
+        for warning in
+            config.warnings(&genesis).into_iter().chain(identity::exposure_warnings(&config.folder))
+        {
             tracing::warn!("{warning}");
         }
         Ok(Self { config, genesis, key, clock, stop, progress, shares, web, home })

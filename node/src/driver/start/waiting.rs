@@ -18,6 +18,7 @@ use crate::driver::maintenance::peers::Peers;
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
 use crate::driver::storage::jobs::{FETCH_OR_IMPORT, Failed};
+use crate::driver::storage::open::last_stored_block;
 use crate::driver::storage::space::is_full;
 use crate::home::Home;
 use crate::identity::{self, Password};
@@ -91,11 +92,40 @@ pub(crate) async fn wait_for_room(
     password: Option<&Password>,
     reason: &str,
 ) -> Result<(), NodeError> {
+    match serve_until_room(config, password, reason).await {
+        // A node that has never run cannot even create its lock file, so it waits without its servers.
+        Err(error) if error.is_of_a_disk() => {
+            tracing::error!(%error, "the disk is full: the node waits for free space");
+            until_room(config, false).await;
+            Ok(())
+        }
+        waited => waited,
+    }
+}
+
+async fn until_room(config: &Config, has_test_faults: bool) {
+    while is_full(&config.folder) {
+        tokio::time::sleep(PAUSE).await;
+        if has_test_faults {
+            faults::refresh(&config.folder);
+        }
+    }
+    tracing::info!("the disk has room again: the node starts");
+}
+
+/// Reports the full disk through the RPC and `/ready` for as long as it lasts.
+async fn serve_until_room(
+    config: &Config,
+    password: Option<&Password>,
+    reason: &str,
+) -> Result<(), NodeError> {
     let home = Home::open(&config.folder)?;
     let genesis = home.genesis();
     // Without this file nobody could find the process and end it. A node that has run left it for this.
-    if !home.has_own_pid() {
-        home.write_pid()?;
+    if !home.has_own_pid()
+        && let Err(error) = home.write_pid()
+    {
+        tracing::warn!(%error, "the process id cannot be written");
     }
     let key: SecretKey = identity::open(&config.folder, genesis.testnet, &random()?, password)?;
     let concern = diagnosis::of_full_disk(&config.name, reason);
@@ -109,15 +139,11 @@ pub(crate) async fn wait_for_room(
     let web = WebServer::of_node(config, genesis.testnet, shares.web, readiness)?;
     let opening = Opening { config, home: &home, genesis, key: &key, web: &web, shares };
     let peer = PeerName::from_bytes(key.public().0);
-    let backend = RepairBackend::new(config, genesis, peer, None, said).concerned_by(concern);
+    let backend = RepairBackend::new(config, genesis, peer, None, said)
+        .concerned_by(concern)
+        .with_head(last_stored_block(&config.folder));
     let rpc = RpcServer::start(opening.rpc(), Arc::new(backend)).await?;
-    while is_full(&config.folder) {
-        tokio::time::sleep(PAUSE).await;
-        if faults::are_possible(config, genesis) {
-            faults::refresh(&config.folder);
-        }
-    }
-    tracing::info!("the disk has room again: the node starts");
+    until_room(config, faults::are_possible(config, genesis)).await;
     rpc.stop().await;
     web.stop().await;
     Ok(())

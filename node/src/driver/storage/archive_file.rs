@@ -10,7 +10,7 @@ use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use synod_consensus_core::committee::Certificate;
-use synod_types::codec::BLOCK_LIMIT;
+use synod_types::codec::{self, BLOCK_LIMIT, DecodeError};
 use synod_types::hash::sha256;
 use synod_types::{B256, Block, Height};
 
@@ -24,6 +24,16 @@ pub(in crate::driver) const CERTIFICATE: u8 = 2;
 pub(in crate::driver) enum Entry {
     Block(Box<Block>),
     Certificate(Certificate),
+}
+
+impl Entry {
+    fn decode(kind: u8, bytes: &[u8]) -> Result<Self, DecodeError> {
+        match kind {
+            BLOCK => Block::from_bytes(bytes).map(|block| Self::Block(Box::new(block))),
+            CERTIFICATE => codec::decode::<_, BLOCK_LIMIT>(bytes).map(Self::Certificate),
+            _ => Err(DecodeError::Malformed(format!("no entry has the kind {kind}"))),
+        }
+    }
 }
 
 pub(in crate::driver) fn beginning(genesis: B256) -> Vec<u8> {
@@ -86,16 +96,12 @@ impl Archive {
         let [kind, length @ ..]: [u8; 5] = head[..].try_into().unwrap_or_default();
         let length = u32::from_be_bytes(length) as usize;
         let rest = self.read(length.min(BLOCK_LIMIT) + 8)?;
-        if head.len() < 5 || (rest.len() < length + 8 && length <= BLOCK_LIMIT) {
+        if head.len() < 5 || is_truncated(kind, length, &rest) {
             self.is_cut = !head.is_empty();
             return Ok(None);
         }
         let bytes = rest.split_at_checked(length).filter(|(bytes, sum)| **sum == sha256(&[bytes])[..8]);
-        let entry = bytes.and_then(|(bytes, _)| match kind {
-            BLOCK => Block::from_bytes(bytes).ok().map(|block| Entry::Block(Box::new(block))),
-            CERTIFICATE => Certificate::from_bytes(bytes).ok().map(Entry::Certificate),
-            _ => None,
-        });
+        let entry = bytes.and_then(|(bytes, _)| Entry::decode(kind, bytes).ok());
         let entry = entry.ok_or_else(|| {
             self.unreadable(format!("it is damaged at byte {}: use another copy", self.offset))
         })?;
@@ -113,6 +119,18 @@ impl Archive {
     fn unreadable(&self, problem: String) -> ArchiveError {
         ArchiveError::Unreadable { path: self.path.clone(), problem }
     }
+}
+
+/// Whether the file ends within an entry, rather than having a corrupt length that points beyond its end. `rest` follows the
+/// entry's kind and length. An encoding delimits itself, so a whole value shows what the length should have been.
+fn is_truncated(kind: u8, length: usize, rest: &[u8]) -> bool {
+    if length > BLOCK_LIMIT || rest.len() >= length + 8 {
+        return false;
+    }
+    if let Some((bytes, partial_checksum)) = rest.split_at_checked(length) {
+        return Entry::decode(kind, bytes).is_ok() && sha256(&[bytes]).starts_with(partial_checksum);
+    }
+    matches!(kind, BLOCK | CERTIFICATE) && matches!(Entry::decode(kind, rest), Err(DecodeError::Malformed(_)))
 }
 
 /// Why an archive is not written or read. Each sentence says what to do.
@@ -151,6 +169,9 @@ pub enum ArchiveError {
     /// The logs in the node's folder cannot be read at all.
     #[error("{0}")]
     Damaged(String),
+    /// The disk of this data directory filled up during an import.
+    #[error("the disk of {0} is full, so the import stopped")]
+    DiskFull(PathBuf),
     /// An export has not reached its last block. What it wrote is proven.
     #[error("the archive is incomplete, and ends at block {last}: {problem}")]
     Incomplete {
@@ -163,4 +184,54 @@ pub enum ArchiveError {
 
 pub(in crate::driver) fn failed(path: &Path) -> impl Fn(std::io::Error) -> ArchiveError {
     move |source| ArchiveError::File { path: path.to_owned(), source }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use synod_consensus_core::committee::{Attested, Signatures};
+
+    use super::*;
+
+    /// An archive with a block and a certificate, and the offsets of the two entries.
+    fn sample() -> (Vec<u8>, [usize; 2]) {
+        let block = synod_ledger::execution::genesis_block(&synod_ledger::testing::genesis());
+        let statement = Attested {
+            position: block.commitment.position,
+            height: block.height(),
+            block_hash: block.hash(),
+        };
+        let certificate = Certificate { statement, signatures: Signatures::from_parts(0, Vec::new()) };
+        let entries = [Entry::Block(Box::new(block)), Entry::Certificate(certificate)];
+        let offsets = [0, 1].map(|count| whole_archive(B256::ZERO, &entries[..count]).len());
+        (whole_archive(B256::ZERO, &entries), offsets)
+    }
+
+    fn is_cut(bytes: &[u8]) -> Result<bool, ArchiveError> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), bytes).unwrap();
+        let mut archive = Archive::open(file.path(), B256::ZERO)?;
+        while archive.next()?.is_some() {}
+        Ok(archive.is_cut)
+    }
+
+    #[test]
+    fn an_archive_that_ends_anywhere_within_an_entry_is_incomplete() {
+        let (bytes, offsets) = sample();
+        for end in offsets[0]..bytes.len() {
+            assert_eq!(is_cut(&bytes[..end]).unwrap(), !offsets.contains(&end), "{end} bytes");
+        }
+    }
+
+    #[test]
+    fn any_flipped_bit_in_a_length_is_damage() {
+        let (bytes, offsets) = sample();
+        for offset in offsets {
+            for bit in 0..32 {
+                let mut corrupt = bytes.clone();
+                corrupt[offset + 1 + bit / 8] ^= 1 << (bit % 8);
+                assert!(is_cut(&corrupt).is_err(), "bit {bit} of the entry at {offset}");
+            }
+        }
+    }
 }

@@ -7,6 +7,7 @@
 //! The tail is kept as `blocks.aside` until a start finds the new log as high as the old one was.
 //! Until then, or after a jump to a snapshot, it may hold blocks that no other node has.
 
+use synod_files::write::sync_folder;
 use synod_ledger::disk::RealFolders;
 use synod_ledger::log::LogOptions;
 use synod_ledger::log::blocks::{
@@ -63,7 +64,7 @@ fn set_aside(config: &Config, damaged: u32) -> std::io::Result<()> {
             std::fs::copy(from, &to).and_then(|_| std::fs::File::open(&to)?.sync_all())?;
         }
     }
-    [&aside, &config.folder].into_iter().try_for_each(|folder| std::fs::File::open(folder)?.sync_all())
+    [&aside, &config.folder].into_iter().try_for_each(|folder| sync_folder(folder))
 }
 
 /// Removes `blocks.aside` if the new log is as high as that one was.

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use synod_files::write::sync_folder;
 use synod_ledger::disk::{Disk, DiskError, DiskFile, Operation, RealDisk, RealFile};
 
 use crate::driver::error::NodeError;
@@ -147,7 +148,7 @@ pub(in crate::driver) fn rename_durably(
     from: &Path,
     to: &Path,
 ) -> Result<(), crate::driver::error::NodeError> {
-    let sync = |path: &Path| std::fs::File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all();
+    let sync = |path: &Path| sync_folder(path.parent().unwrap_or(Path::new(".")));
     let renamed = std::fs::rename(from, to).and_then(|()| sync(to)).and_then(|()| sync(from));
     renamed.map_err(|error| crate::driver::error::NodeError::Folder {
         path: from.to_owned(),

@@ -8,6 +8,7 @@ use std::io::Read;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
+use synod_files::write::sync_folder;
 use synod_ledger::log::blocks::Tip;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::{Header, Height};
@@ -60,7 +61,7 @@ pub(in crate::driver) fn write(folder: &Path, skipped: u64, headers: &[Header]) 
         let file = File::options().write(true).create(true).truncate(false).open(&path)?;
         file.write_all_at(&bytes, skipped * HEADER_LENGTH as u64)?;
         file.sync_all()?;
-        File::open(folder)?.sync_all()
+        sync_folder(folder)
     };
     if headers.is_empty() { Ok(()) } else { write().map_err(failed(&path)) }
 }

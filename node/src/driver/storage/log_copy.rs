@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::Path;
 
+use synod_files::write::sync_folder;
 use synod_ledger::disk::{Folders, RealFolders};
 use synod_ledger::log::blocks::{OpenedBlocks, begin_copy, forget_replaced, replace_by_copy};
 use synod_ledger::{BlockHistory, LoggedHistory};
@@ -70,7 +71,7 @@ pub(in crate::driver) fn share_below(log: &Path, copy: &Path, segment: u32) -> s
     }
     // The marker comes last, because pruning may have removed segments meanwhile.
     ["shelf", "marker"].into_iter().try_for_each(duplicate)?;
-    fs::File::open(copy)?.sync_all()
+    sync_folder(copy)
 }
 
 /// Gives `copy` the chain of `log`. `fetch` supplies the blocks that cannot be read there.

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use synod_files::write::sync_folder;
 use synod_types::Height;
 
 use super::block_log::BLOCKS;
@@ -33,7 +34,7 @@ pub(in crate::driver) fn move_if_planned(folder: &Path) -> Result<(), NodeError>
         rename_durably(&blocks, &kept)?;
         tracing::warn!(kept = %kept.display(), "this node begins a new block log, and keeps its old one aside");
     }
-    fs::remove_file(&plan).and_then(|()| fs::File::open(folder)?.sync_all()).map_err(failed(&plan))
+    fs::remove_file(&plan).and_then(|()| sync_folder(folder)).map_err(failed(&plan))
 }
 
 /// Whether the node has ever moved a log.

@@ -1,9 +1,14 @@
 //! Opens the block log. Only the newest segments are read.
 
-use synod_ledger::disk::{Folders, RealFolders};
+use std::path::Path;
+
+use synod_ledger::disk::{Folders, RealDisk, RealFolders};
 use synod_ledger::indexed_height;
-use synod_ledger::log::blocks::{BlockLog, BlockLogError, OpenedBlocks, finish_replacement};
-use synod_types::{Genesis, Height};
+use synod_ledger::log::blocks::{
+    BlockLog, BlockLogError, OpenedBlocks, ReadOnlyBlocks, finish_replacement, open_sealed,
+};
+use synod_ledger::log::{LogOptions, Salt};
+use synod_types::{Block, Genesis, Height};
 
 use super::block_log::{BLOCKS, open_log};
 use super::cut;
@@ -56,4 +61,14 @@ pub(in crate::driver) fn open_own_log(
             }
         }
     }
+}
+
+/// Reads the last block of the log without writing anything, as on a full disk. `None` if there is no readable block.
+pub(in crate::driver) fn last_stored_block(folder: &Path) -> Option<Block> {
+    let disk = || RealDisk::open_to_read(&folder.join(BLOCKS)).ok();
+    let options = LogOptions::blocks(Salt([0; 16]));
+    let sealed = open_sealed(disk()?, options, false).ok()?;
+    let blocks = ReadOnlyBlocks::open(disk()?, options, sealed).ok()?;
+    let last = Height(blocks.heights().end.0.checked_sub(1)?);
+    Block::from_bytes(&blocks.block_at(last).ok()?.bytes).ok()
 }

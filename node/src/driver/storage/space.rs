@@ -7,13 +7,20 @@ use crate::faults;
 
 /// A node needs this much to continue: two segments of its block log.
 const NEEDED: u64 = 32 * 1024 * 1024;
+/// A node needs this many free inodes to create the files of a start.
+const NEEDED_INODES: u64 = 64;
 
-/// How many bytes are free on the folder's disk; none if the system does not say.
+/// How many bytes the node can use on the directory's disk, or `None` if the system does not say. A disk without free
+/// inodes has no usable space.
 pub(crate) fn free(folder: &Path) -> Option<u64> {
     if faults::is_disk_full() {
         return Some(0);
     }
     let disk = rustix::fs::statvfs(folder).ok()?;
+    // File systems that allocate inodes on demand report a total of 0.
+    if disk.f_files > 0 && disk.f_favail < NEEDED_INODES {
+        return Some(0);
+    }
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 

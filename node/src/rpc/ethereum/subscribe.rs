@@ -107,6 +107,7 @@ fn open<B: Backend>(params: Params<'static>, context: &Context<B>) -> Result<Sub
     let detail: Option<Detail> = arguments.optional()?;
     arguments.end()?;
     let backend = &context.backend;
+    backend.check_available(SUBSCRIBE.name)?;
     let head = backend.tips().borrow().head;
     match (topic, detail) {
         (Topic::NewHeads, None | Some(Detail::Events(_))) => Ok(Subscription::Chain(head, None)),

@@ -31,6 +31,7 @@ use crate::driver::chain::Chain;
 use crate::driver::committee::execution::Task;
 use crate::driver::committee::proofs::certificates::Certificates;
 use crate::driver::committee::proofs::evidence::EvidenceFolder;
+use crate::driver::committee::seat::inquiry::Inquiry;
 use crate::driver::execution::{Command, ExecutionError};
 use crate::driver::peers::PeerTable;
 use crate::driver::stop::Stop;
@@ -63,6 +64,8 @@ pub(in crate::driver) struct Fetching {
     pub(in crate::driver) folder: PathBuf,
     /// Where a divergence is noted.
     pub(in crate::driver) kept: EvidenceFolder,
+    /// Detects a restored copy. A test network's Byzantine member has no inquiry.
+    pub(in crate::driver) inquiry: Option<Inquiry>,
     /// Runs the requests.
     pub(in crate::driver) runtime: Handle,
     /// Ends the node.
@@ -161,6 +164,9 @@ impl Fetching {
         match fetch_snapshot(self, &self.snapshots, self.chain.reader().genesis(), lowest) {
             Ok(Some(manifest)) => {
                 tracing::info!(height = %manifest.height(), "fetched a snapshot: the node restarts from it");
+                if let Some(inquiry) = &self.inquiry {
+                    self.runtime.block_on(inquiry.query_all_peers());
+                }
                 let base = self.chain.blocks().base_height().unwrap_or_default();
                 let planned = if from > base { plan_move(&self.folder, base, from) } else { Ok(()) };
                 let floor = Floor::default().at_least(manifest.height());

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use synod_ledger::disk::DiskError;
 use synod_types::address::address_of;
 use synod_types::committee::Member;
-use synod_types::{Address, Epoch, PublicKey};
+use synod_types::{Address, B256, Epoch, PublicKey};
 
 use super::files::{self, OUTDATED};
-use super::rule::{Facts, MadeFor, Memory, Seat};
+use super::is_mutant;
+use super::rule::{Baseline, Facts, MadeFor, Memory, Seat};
 use super::vote_journal::{Owner, Stored, VOTES};
 use crate::driver::error::NodeError;
 use crate::driver::storage::disk::NodeDisk;
@@ -82,9 +83,24 @@ pub fn member_memory(folder: &Path) -> Result<MemberMemory, NodeError> {
     Ok(owner.map_or(MemberMemory::Missing, |owner| MemberMemory::Of(owner.incarnation)))
 }
 
+/// Whether `synod init` may complete a directory around its existing vote journal. The journal must be unused, as
+/// `synod validator key` makes it, or name this genesis.
+pub fn journal_fits_genesis(folder: &Path, genesis: B256) -> Result<bool, NodeError> {
+    let Ok(notes) = files::read_notes(folder) else { return Ok(false) };
+    let stored = Stored::open_if_whole(&folder.join(VOTES), true)?;
+    let Some(owner) = stored.and_then(|stored| stored.owner()) else { return Ok(false) };
+    let is_unused = owner.incarnation == 0 && (owner.epoch.is_none() || is_mutant("gen-3-init-any-journal"));
+    Ok(is_unused || notes.genesis == Some(genesis))
+}
+
 /// Makes the journal with which `member` votes after `epoch`, and returns its incarnation. A quorum must have confirmed
 /// that `epoch` is the present one.
-pub fn prepare_rejoin(folder: &Path, member: &Member, epoch: Epoch) -> Result<u32, RejoinError> {
+pub fn prepare_rejoin(
+    folder: &Path,
+    member: &Member,
+    epoch: Epoch,
+    genesis: B256,
+) -> Result<u32, RejoinError> {
     let (lost, votes) = (Seat::of(member), folder.join(VOTES));
     let address_in = |name| identity::address_in(&folder.join(name)).map_err(NodeError::from);
     let (present, next) = (address_in(VALIDATOR_KEY_FILE)?, address_in(NEXT_VALIDATOR_KEY_FILE)?);
@@ -102,9 +118,10 @@ pub fn prepare_rejoin(folder: &Path, member: &Member, epoch: Epoch) -> Result<u3
     }
     if let Ok(notes) = files::read_notes(folder)
         && let Some(owner) = Stored::open_if_whole(&votes, true)?.and_then(|stored| stored.owner())
+        && !Memory::new(owner, notes).is_of_other_network(genesis)
     {
         let memory = Memory::new(owner, notes);
-        let facts = Facts { present, next, memory, height: None, shown: BTreeMap::new() };
+        let facts = Facts { present, next, memory, baseline: Baseline::of(owner), shown: BTreeMap::new() };
         if facts.may_sign(lost, epoch.max(memory.earliest())).is_ok() {
             return Err(RejoinError::HasMemory);
         }

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use synod_types::Address;
+use synod_types::{Address, B256};
 
 use super::before_write;
 use super::rule::{MadeFor, Notes};
@@ -26,6 +26,7 @@ pub(super) const OUTDATED: &str = "votes.outdated";
 const DRAFT: &str = "votes.new";
 pub(super) const SEAT_NOTE: &str = "seat.json";
 pub(super) const NEXT_NOTE: &str = "next.json";
+pub(super) const NETWORK_NOTE: &str = "network.json";
 const NOTE_LIMIT: usize = 1024;
 
 /// The notes in a node's `votes/`, or why it has no journal that could count.
@@ -37,7 +38,15 @@ pub(super) fn read_notes(folder: &Path) -> Result<Notes, NoVote> {
     if !votes.is_dir() {
         return Err(if folder.join(OUTDATED).is_dir() { NoVote::Outdated } else { NoVote::Missing });
     }
-    Ok(Notes { made_for: read(&votes.join(SEAT_NOTE))?, next: read(&votes.join(NEXT_NOTE)).unwrap_or(None) })
+    Ok(Notes {
+        made_for: read(&votes.join(SEAT_NOTE))?,
+        next: read(&votes.join(NEXT_NOTE)).unwrap_or(None),
+        genesis: read(&votes.join(NETWORK_NOTE))?,
+    })
+}
+
+pub(super) fn note_genesis(folder: &Path, genesis: B256) -> Result<(), NodeError> {
+    write(&folder.join(VOTES).join(NETWORK_NOTE), &genesis)
 }
 
 pub(super) fn note_seat(folder: &Path, made_for: MadeFor) -> Result<(), NodeError> {

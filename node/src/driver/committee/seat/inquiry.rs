@@ -2,19 +2,19 @@
 //!
 //! A member that was restored from a backup has forgotten promises, and could fork the chain. So from each start on, a node
 //! asks every peer that connects for the certificates that the members have signed last. It signs nothing until enough
-//! other members have answered, or their time is up. Later answers are judged, too.
+//! other members have answered, or their time is up. Later responses are judged, too, and so is every certificate that
+//! the ordering adopts, before the node fetches its blocks.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender};
 use synod_consensus_core::committee::Certificate;
+use synod_types::{Height, Position};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::OwnSeat;
-use crate::driver::chain::Chain;
 use crate::driver::committee::epoch::Now;
 use crate::driver::committee::questions::ask_signed;
 use crate::driver::stop::Stop;
@@ -48,10 +48,10 @@ impl Inquired {
     }
 }
 
-/// The task that asks.
+/// Collects certificates, and stops the node's voting when one proves a restored copy.
+#[derive(Clone)]
 pub(in crate::driver) struct Inquiry {
     pub(in crate::driver) seat: OwnSeat,
-    pub(in crate::driver) chain: Arc<Chain>,
     pub(in crate::driver) now: Now,
     pub(in crate::driver) network: Network,
     pub(in crate::driver) stop: Stop,
@@ -75,11 +75,64 @@ impl Inquiry {
         if !self.stop.is_stopping() {
             self.seat.end_inquiry();
         }
+        self.note_responses(&questions.answered);
         drop(waiting);
         while !self.stop.is_stopping() {
             let busy = self.ask_peers(&mut questions, LATER_TICK).await;
+            self.note_responses(&questions.answered);
             let _ = tokio::time::timeout(busy * REST, self.stop.stopped()).await;
         }
+        self.seat.0.late_members.release();
+    }
+
+    /// Blocks a voting node while a member that has connected late has not responded. Returns whether the node may continue.
+    pub(in crate::driver) fn wait_for_late_members(&self) -> bool {
+        let has_waited = self.seat.0.late_members.wait_for(|| {
+            let current = self.now.current();
+            if current.config.signer().is_some() { current.members.peers() } else { Vec::new() }
+        });
+        !(has_waited && self.stop.is_stopping())
+    }
+
+    fn note_responses(&self, answered: &BTreeSet<PeerName>) {
+        let late_members = &self.seat.0.late_members;
+        let has_quorum_responded = self.patience(answered) < PATIENCE;
+        if has_quorum_responded {
+            return late_members.release();
+        }
+        let members = self.now.current().members.peers();
+        late_members.note_responses(members.into_iter().filter(|peer| answered.contains(peer)));
+    }
+
+    /// Queries every connected peer once more. A node does this before it restarts from a snapshot, because the restart
+    /// raises the height that signatures are compared with.
+    pub(in crate::driver) async fn query_all_peers(&self) {
+        let mut requests = JoinSet::new();
+        for peer in self.network.peers() {
+            let network = self.network.clone();
+            requests.spawn(async move { ask_signed(&network, peer.name).await });
+        }
+        while let Some(response) = requests.join_next().await {
+            if let Ok(Ok(certificates)) = response {
+                self.judge_response(certificates).await;
+            }
+        }
+    }
+
+    /// Records a block that the ordering has decided. A voting member attests it once it is durable.
+    pub(in crate::driver) fn note_decided(&self, position: Position) {
+        let current = self.now.current();
+        if current.config.signer().is_some() {
+            let base = current.committee().record().base;
+            self.seat.will_attest(position.epoch, Height(base.0.saturating_add(position.slot.0)));
+        }
+    }
+
+    /// Judges a certificate that the ordering has verified. Returns whether the node may continue.
+    pub(in crate::driver) fn judge_adopted(&self, certificate: &Certificate) -> bool {
+        let has_own_signature =
+            self.now.current().config.me().is_some_and(|me| certificate.signatures.has(me));
+        !has_own_signature || self.judge(std::slice::from_ref(certificate))
     }
 
     /// How long further answers are worth waiting for. A quorum of the *other* members includes an honest signer of each
@@ -113,7 +166,7 @@ impl Inquiry {
         };
         let began = Instant::now();
         match answer {
-            Ok(certificates) => self.judge(certificates).await,
+            Ok(certificates) => self.judge_response(certificates).await,
             Err(RequestError::Unsupported) => {}
             Err(_) => {
                 asked.remove(&peer);
@@ -125,14 +178,20 @@ impl Inquiry {
         began.elapsed()
     }
 
-    async fn judge(&self, certificates: Vec<Certificate>) {
-        let (seat, genesis) = (self.seat.clone(), self.now.current().committee().genesis());
-        let tip = self.chain.reader().head().height();
-        match tokio::task::spawn_blocking(move || seat.hear(&certificates, genesis, tip)).await {
-            Ok(Ok(false)) => {}
-            Ok(Ok(true)) => self.stop.again(),
-            Ok(Err(error)) => self.stop.fail(error.to_string()),
+    async fn judge_response(&self, certificates: Vec<Certificate>) {
+        let inquiry = self.clone();
+        if let Err(error) = tokio::task::spawn_blocking(move || inquiry.judge(&certificates)).await {
+            self.stop.fail(error.to_string());
+        }
+    }
+
+    /// Restarts the node as a follower if the certificates prove a restored copy. Returns whether the node may continue.
+    fn judge(&self, certificates: &[Certificate]) -> bool {
+        match self.seat.hear(certificates, self.now.current().committee().genesis()) {
+            Ok(false) => return true,
+            Ok(true) => self.stop.again(),
             Err(error) => self.stop.fail(error.to_string()),
         }
+        false
     }
 }

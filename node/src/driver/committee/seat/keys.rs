@@ -5,6 +5,7 @@
 //! before its first vote. The old key stays in the folder under another name, because its account holds the tips.
 //! A key alone gives no vote ([`crate::driver::committee::seat`]).
 
+use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
@@ -33,8 +34,9 @@ struct Inner {
     testnet: bool,
     password: Option<Password>,
     keys: Mutex<Keys>,
-    /// The time and length of the next key's file, as last read. It stays locked while the file is decrypted.
-    read_at: Mutex<Option<(SystemTime, u64)>>,
+    /// The time, length and owner of the next key's file, as last read. The owner changes after `sudo` has written the
+    /// file. The mutex stays locked while the file is decrypted.
+    read_at: Mutex<Option<(SystemTime, u64, u32)>>,
 }
 
 #[derive(Default)]
@@ -95,7 +97,7 @@ impl OwnKeys {
         let Inner { folder, testnet, password, read_at, .. } = &*self.0;
         let mut read_at = read_at.lock().unwrap_or_else(PoisonError::into_inner);
         let written_at = std::fs::metadata(folder.join(NEXT_VALIDATOR_KEY_FILE))
-            .and_then(|file| Ok((file.modified()?, file.len())))
+            .and_then(|file| Ok((file.modified()?, file.len(), file.uid())))
             .ok();
         if std::mem::replace(&mut *read_at, written_at) == written_at {
             return;

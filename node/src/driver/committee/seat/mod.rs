@@ -3,13 +3,17 @@
 //! - `rule`: whether the node may sign. The start, each new epoch, readiness, the commands and the doctor all go by it.
 //! - `keys`: the present and the next one. `vote_journal`: the promises. `voided`: the journal of a member that has lied.
 //! - `files`: the notes in `votes/`. `commands`: what operators' commands do to a folder.
-//! - `inquiry`: asks peers for this member's signatures.
+//! - `inquiry`: asks peers for this member's signatures. `late_members`: waits for members that connect late.
+//! - `attested`: the blocks that this process attests. `imported`: judges the certificates of an archive.
 //! - `model`: a seeded operator who makes backups, restores them, and changes keys, on this code.
 
+mod attested;
 pub(in crate::driver) mod commands;
 mod files;
+pub(in crate::driver) mod imported;
 pub(in crate::driver) mod inquiry;
 pub(in crate::driver) mod keys;
+mod late_members;
 #[cfg(test)]
 mod model;
 mod rule;
@@ -28,8 +32,10 @@ use synod_consensus_core::committee::{Certificate, Committee, Signer};
 use synod_types::address::address_of;
 use synod_types::{Address, B256, Epoch, Height, SecretKey};
 
+use self::attested::AttestedRanges;
 use self::keys::OwnKeys;
-use self::rule::{Facts, MadeFor, Memory, Seat};
+use self::late_members::LateMembers;
+use self::rule::{Baseline, Facts, MadeFor, Memory, Place, Seat};
 use self::vote_journal::{Owner, Stored, VOTES, VoteJournal};
 use crate::driver::error::NodeError;
 use crate::rpc::types::NoVote;
@@ -46,6 +52,8 @@ struct Inner {
     keys: OwnKeys,
     /// It stays locked while an epoch begins.
     state: Mutex<State>,
+    attested: Mutex<AttestedRanges>,
+    late_members: LateMembers,
     no_vote: Mutex<Option<NoVote>>,
 }
 
@@ -55,14 +63,13 @@ struct State {
     memory: Option<Memory>,
     /// The note, if any, of a journal that could not be read then.
     unusable: Option<Option<MadeFor>>,
-    /// The journal's owner before the start wrote to it. It is kept until the inquiry ends: nothing is signed before.
-    at_start: Option<Owner>,
+    /// The baseline of the journal in `memory`. It changes only when another journal takes that one's place.
+    baseline: Baseline,
     /// The present epoch, if the node votes in it.
     seated: Option<Epoch>,
     is_inquiring: bool,
     /// As in [`Facts`].
-    height: Option<Height>,
-    shown: BTreeMap<Address, (Epoch, Height)>,
+    shown: BTreeMap<Address, Place>,
 }
 
 /// The journal with which a node begins an epoch.
@@ -112,35 +119,47 @@ impl OwnSeat {
         })
     }
 
-    /// Begins the inquiry, after the start has entered its epoch. `found` is from [`Opened`], and `height` as in [`Facts`].
-    pub(in crate::driver) fn begin_inquiry(&self, found: Option<Owner>, height: Option<Height>) {
+    /// Begins the inquiry, after the start has entered its epoch. `height` is that of the [`Baseline`].
+    pub(in crate::driver) fn begin_inquiry(&self, height: Option<Height>) {
         let mut state = lock(&self.0.state);
-        (state.at_start, state.height, state.is_inquiring) = (found, height, true);
+        state.baseline.height = height;
+        state.is_inquiring = true;
     }
 
-    /// Enough peers have answered, or their time is up. The node may sign from now on.
+    /// Ends the wait for responses: enough peers have responded, or the timeout has passed. The node may sign from now on.
     pub(super) fn end_inquiry(&self) {
-        let mut state = lock(&self.0.state);
-        (state.at_start, state.is_inquiring) = (None, false);
+        lock(&self.0.state).is_inquiring = false;
     }
 
-    /// Judges a peer's certificates, and puts the journal aside if they prove it outdated. Returns whether the node has
-    /// lost its vote by that, and must start again. `tip` must be read after they arrived.
+    /// Records a block that this process is about to attest.
+    pub(super) fn will_attest(&self, epoch: Epoch, height: Height) {
+        lock(&self.0.attested).record((epoch, height));
+    }
+
+    /// Judges certificates from any source, and puts the journal aside if they prove it outdated. Returns whether the
+    /// node has lost its vote by that, and must start again.
     ///
     /// # Errors
     /// The disk failed.
-    pub(super) fn hear(&self, shown: &[Certificate], genesis: B256, tip: Height) -> Result<bool, NodeError> {
+    pub(super) fn hear(&self, shown: &[Certificate], genesis: B256) -> Result<bool, NodeError> {
+        let mut unexplained: Vec<&Certificate> =
+            shown.iter().filter(|one| !lock(&self.0.attested).contains(place_of(one))).collect();
+        // The ordering thread calls this for each block, and must not read files then.
+        if unexplained.is_empty() {
+            return Ok(false);
+        }
         let Some(facts) = self.facts(&lock(&self.0.state)) else { return Ok(false) };
-        let place = |one: &Certificate| (one.statement.position.epoch, one.statement.height);
-        let matters = |one: &&Certificate| facts.is_beyond(place(one).0, place(one).1, Some(Epoch(0)));
+        unexplained.retain(|one| {
+            let (epoch, height) = place_of(one);
+            facts.is_beyond(epoch, height, Some(Epoch(0)))
+        });
         let latest = |key: &SecretKey| {
-            let own = shown.iter().filter(matters).filter(|one| one.is_signed_by(&key.public(), genesis));
-            Some((address_of(&key.public()), own.map(place).max()?))
+            let own = unexplained.iter().copied().filter(|one| one.is_signed_by(&key.public(), genesis));
+            Some((address_of(&key.public()), own.map(place_of).max()?))
         };
         let own: Vec<_> = self.0.keys.all().iter().filter_map(latest).collect();
 
         let mut state = lock(&self.0.state);
-        state.height = state.height.map(|held| held.max(tip));
         for (key, place) in own {
             state.shown.entry(key).and_modify(|known| *known = place.max(*known)).or_insert(place);
         }
@@ -188,7 +207,7 @@ impl OwnSeat {
     ) -> Result<Result<Opened, NoVote>, NodeError> {
         let Some(signer) = signer else {
             // The journal is read all the same, since the node may be added. A follower bears a damaged one.
-            if let Ok(Ok((_, facts))) = self.read_votes(state)
+            if let Ok(Ok((_, facts))) = self.read_votes(state, committee.genesis())
                 && facts.present.is_some()
             {
                 self.bind(state, &facts)?;
@@ -200,7 +219,7 @@ impl OwnSeat {
         if is_mutant("gen-3-key-creates-memory") && self.0.keys.addresses()[1] == Some(seat.key) {
             files::make(&self.0.folder, MadeFor { seat, first_epoch: epoch })?;
         }
-        let (stored, facts) = match self.read_votes(state)? {
+        let (stored, facts) = match self.read_votes(state, committee.genesis())? {
             Ok(read) => read,
             Err(reason) => return Ok(Err(reason)),
         };
@@ -224,7 +243,6 @@ impl OwnSeat {
         let (journal, records) = if found.epoch == owner.epoch {
             stored.resume(owner)
         } else {
-            state.height = Some(committee.record().base);
             (stored.begin(owner)?, Vec::new())
         };
         if notes.made_for.is_none_or(|made| made.seat != seat) {
@@ -234,8 +252,13 @@ impl OwnSeat {
         Ok(Ok(Opened { journal, records, signer: Some(signer), found: Some(found) }))
     }
 
-    fn read_votes(&self, state: &mut State) -> Result<Result<(Stored, Facts), NoVote>, NodeError> {
-        (state.memory, state.unusable) = (None, None);
+    fn read_votes(
+        &self,
+        state: &mut State,
+        genesis: B256,
+    ) -> Result<Result<(Stored, Facts), NoVote>, NodeError> {
+        let previous = state.memory.take();
+        state.unusable = None;
         let notes = match files::read_notes(&self.0.folder) {
             Ok(notes) => notes,
             Err(reason) => return Ok(Err(reason)),
@@ -245,7 +268,20 @@ impl OwnSeat {
             return Ok(Err(NoVote::Missing));
         };
         let Some(owner) = stored.owner() else { return Ok(Err(NoVote::Missing)) };
-        (state.memory, state.unusable) = (Some(Memory { owner, notes }), None);
+        if Memory::new(owner, notes).is_of_other_network(genesis) {
+            return Ok(Err(NoVote::OtherNetwork));
+        }
+        // The note is durable before the journal begins an epoch of this network.
+        if notes.genesis != Some(genesis) {
+            files::note_genesis(&self.0.folder, genesis)?;
+        }
+        let is_same_journal =
+            previous.is_some_and(|known| known.owner == owner && known.notes.made_for == notes.made_for);
+        if !is_same_journal {
+            state.baseline = Baseline::of(owner);
+        }
+        state.memory = Some(Memory { owner, notes });
+        state.unusable = None;
         Ok(Ok((stored, self.facts_of(state, Memory::new(owner, notes)))))
     }
 
@@ -275,18 +311,25 @@ impl OwnSeat {
     /// The facts at this moment. Commands may have changed the folder, so the notes are read again; the journal is not.
     fn facts(&self, state: &State) -> Option<Facts> {
         let notes = files::read_notes(&self.0.folder).ok()?;
-        let owner = match state.memory {
-            Some(known) if known.notes.made_for == notes.made_for => state.at_start.unwrap_or(known.owner),
-            _ if state.unusable == Some(notes.made_for) => return None,
-            _ => Owner { incarnation: notes.made_for?.seat.incarnation, epoch: None },
-        };
-        Some(self.facts_of(state, Memory::new(owner, notes)))
+        if let Some(known) = state.memory.filter(|known| known.notes.made_for == notes.made_for) {
+            return Some(self.facts_of(state, Memory::new(known.owner, notes)));
+        }
+        if state.unusable == Some(notes.made_for) {
+            return None;
+        }
+        // A command has made a new journal since the epoch began.
+        let owner = Owner { incarnation: notes.made_for?.seat.incarnation, epoch: None };
+        Some(Facts { baseline: Baseline::of(owner), ..self.facts_of(state, Memory::new(owner, notes)) })
     }
 
     fn facts_of(&self, state: &State, memory: Memory) -> Facts {
         let [present, next] = self.0.keys.addresses();
-        Facts { present, next, memory, height: state.height, shown: state.shown.clone() }
+        Facts { present, next, memory, baseline: state.baseline, shown: state.shown.clone() }
     }
+}
+
+fn place_of(certificate: &Certificate) -> Place {
+    (certificate.statement.position.epoch, certificate.statement.height)
 }
 
 fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -3,6 +3,9 @@
 //! A node signs for a seat only with the journal that an operator's command made for that seat before its first vote,
 //! and only while no peer shows a signature that the folder cannot account for. A key never creates memory.
 //!
+//! A signature is compared with the [`Baseline`], which is fixed when the process first reads the journal. Blocks and epochs
+//! that the node fetches afterwards account for nothing, so a late response proves as much as an early one.
+//!
 //! Anyone can replay a signature, so only those count that an intact folder always accounts for:
 //!
 //! - An attestation leaves only after its block is durable here. But blocks may have been cut or removed since, with
@@ -20,7 +23,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use synod_types::address::address_of;
 use synod_types::committee::Member;
-use synod_types::{Address, Epoch, Height};
+use synod_types::{Address, B256, Epoch, Height};
 
 use super::is_mutant;
 use super::vote_journal::Owner;
@@ -54,6 +57,27 @@ pub(super) struct Notes {
     pub(super) made_for: Option<MadeFor>,
     /// A key that was created while this journal existed.
     pub(super) next: Option<Address>,
+    /// The genesis hash of the network in which a node has used the journal. Releases up to 0.4.0 did not write it.
+    pub(super) genesis: Option<B256>,
+}
+
+/// The position of an attestation: its epoch, and the height of its block.
+pub(super) type Place = (Epoch, Height);
+
+/// How far the data directory had come when this process first read its vote journal.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Baseline {
+    /// The epoch that the journal named, or `None` if it had not begun one.
+    pub(super) epoch: Option<Epoch>,
+    /// The highest block that the directory had or had voted on. `None` if it may have lost blocks.
+    pub(super) height: Option<Height>,
+}
+
+impl Baseline {
+    /// The baseline of a journal, when nothing is known about the blocks beside it.
+    pub(super) fn of(owner: Owner) -> Self {
+        Self { epoch: owner.epoch, height: None }
+    }
 }
 
 /// A journal, without its promises.
@@ -76,11 +100,21 @@ impl Memory {
         self.notes.made_for.is_none() && self.owner.epoch.is_none() && self.owner.incarnation > 0
     }
 
-    /// The earliest epoch in which it may be used.
+    /// Whether the journal holds votes that were cast in a network with another genesis.
+    pub(super) fn is_of_other_network(&self, genesis: B256) -> bool {
+        let names_other_genesis = self.notes.genesis.is_some_and(|named| named != genesis);
+        names_other_genesis && self.owner.epoch.is_some() && !is_mutant("gen-3-any-genesis")
+    }
+
+    /// The earliest epoch in which the journal may be used.
     pub(super) fn earliest(&self) -> Epoch {
-        let first =
-            self.notes.made_for.filter(|_| !is_mutant("gen-3-any-epoch")).map(|made| made.first_epoch);
-        self.owner.epoch.max(first).unwrap_or(Epoch(0))
+        self.first_epoch().max(self.owner.epoch.unwrap_or(Epoch(0)))
+    }
+
+    /// The first epoch that the journal was made for.
+    fn first_epoch(&self) -> Epoch {
+        let made_for = self.notes.made_for.filter(|_| !is_mutant("gen-3-any-epoch"));
+        made_for.map_or(Epoch(0), |made| made.first_epoch)
     }
 }
 
@@ -92,10 +126,9 @@ pub(super) struct Facts {
     /// The key in `validator.next.key`.
     pub(super) next: Option<Address>,
     pub(super) memory: Memory,
-    /// The highest block of the journal's epoch that the folder has, or knows of. `None` if it may have lost blocks.
-    pub(super) height: Option<Height>,
-    /// The latest attestation of each key that peers have shown.
-    pub(super) shown: BTreeMap<Address, (Epoch, Height)>,
+    pub(super) baseline: Baseline,
+    /// For each key, the latest attestation that was shown to this process and that this process did not make.
+    pub(super) shown: BTreeMap<Address, Place>,
 }
 
 impl Facts {
@@ -152,10 +185,11 @@ impl Facts {
 
     /// Whether the folder could not account for an attestation of its own at this place.
     pub(super) fn is_beyond(&self, epoch: Epoch, height: Height, seated: Option<Epoch>) -> bool {
-        match self.memory.owner.epoch {
-            Some(named) => epoch > named || (epoch == named && self.height.is_some_and(|held| height > held)),
+        match self.baseline.epoch {
+            Some(named) if epoch == named => self.baseline.height.is_some_and(|held| height > held),
+            Some(named) => epoch > named,
             None if self.memory.is_of_unknown_rejoin() => seated.is_some_and(|seated| epoch >= seated),
-            None => epoch >= self.memory.earliest(),
+            None => epoch >= self.memory.first_epoch(),
         }
     }
 }

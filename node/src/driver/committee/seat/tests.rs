@@ -4,11 +4,13 @@
 use std::fs;
 
 use synod_consensus_core::committee::{Committee, Signer};
-use synod_types::{Epoch, Height, PublicKey};
+use synod_types::{B256, Epoch, Height, PublicKey};
 
-use super::commands::{MemberMemory, RejoinError, begin_member, member_memory, prepare_rejoin};
-use super::files::{NEXT_NOTE, OUTDATED, SEAT_NOTE};
-use super::model::{Machine, attestation, committee, members, others};
+use super::commands::{
+    MemberMemory, RejoinError, begin_member, journal_fits_genesis, member_memory, prepare_rejoin,
+};
+use super::files::{NETWORK_NOTE, NEXT_NOTE, OUTDATED, SEAT_NOTE};
+use super::model::{GENESIS, Machine, attestation, committee, members, others};
 use super::{NoVote, VOTES};
 use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE};
 
@@ -33,7 +35,7 @@ fn signed(machine: &Machine, epoch: u64, height: u64) -> super::Certificate {
 
 fn as_of_release_3(machine: &mut Machine) {
     machine.stop();
-    for note in [SEAT_NOTE, NEXT_NOTE] {
+    for note in [SEAT_NOTE, NEXT_NOTE, NETWORK_NOTE] {
         let _ = fs::remove_file(machine.folder().join(VOTES).join(note));
     }
 }
@@ -118,7 +120,7 @@ fn rejoin_finds_the_key_that_release_3_put_aside() {
     let (folder, hidden) = (machine.folder(), machine.folder().join(OUTDATED).join(NEXT_VALIDATOR_KEY_FILE));
     fs::rename(folder.join(VOTES), folder.join(OUTDATED)).unwrap();
     fs::rename(folder.join(NEXT_VALIDATOR_KEY_FILE), &hidden).unwrap();
-    let refused = prepare_rejoin(folder, &members(Some((next, 0)))[2], Epoch(3));
+    let refused = prepare_rejoin(folder, &members(Some((next, 0)))[2], Epoch(3), GENESIS);
     assert!(matches!(refused, Err(RejoinError::NoKey(Some(found))) if found == hidden));
     assert!(!folder.join(VOTES).exists());
 }
@@ -138,7 +140,7 @@ fn gen_3_a_note_without_its_journal_and_a_damaged_note_give_no_vote_until_a_rejo
         fs::write(&path, note).unwrap();
         machine.start(&with(key, 0, 2), &[]).unwrap();
         assert_eq!((machine.no_vote(), machine.offer(&key)), (Some(NoVote::Missing), None));
-        assert_eq!(machine.rejoin(&members(Some((key, 0)))[2], Epoch(2)).unwrap(), Some(1));
+        assert_eq!(machine.rejoin(&members(Some((key, 0)))[2], &with(key, 0, 2)).unwrap(), Some(1));
         assert_eq!(machine.offer(&key), Some(1));
     }
 }
@@ -164,4 +166,29 @@ fn an_intact_journal_that_returns_while_the_node_runs_is_not_put_aside() {
     machine.hear(&committee, &shown).unwrap();
     machine.start(&committee, &shown).unwrap();
     assert_eq!(machine.remembered(), Some(1));
+}
+
+#[test]
+fn gen_3_a_signature_on_a_fetched_block_still_counts_in_a_later_epoch() {
+    let (mut machine, key) = member();
+    machine.start(&with(key, 0, 2), &[]).unwrap();
+    machine.fetch(Height(12));
+    machine.enter(&with(key, 0, 3)).unwrap();
+    machine.enter(&with(key, 0, 4)).unwrap();
+    machine.hear(&with(key, 0, 4), &[signed(&machine, 2, 11)]).unwrap();
+    assert_eq!(machine.no_vote(), Some(NoVote::Outdated));
+}
+
+#[test]
+fn a_journal_of_release_4_names_its_genesis_after_the_first_start() {
+    let (mut machine, key) = member();
+    machine.stop();
+    fs::remove_file(machine.folder().join(VOTES).join(NETWORK_NOTE)).unwrap();
+    assert!(!journal_fits_genesis(machine.folder(), GENESIS).unwrap());
+
+    machine.start(&with(key, 0, 2), &[]).unwrap();
+    assert_eq!(machine.remembered(), Some(1));
+    machine.stop();
+    assert!(journal_fits_genesis(machine.folder(), GENESIS).unwrap());
+    assert!(!journal_fits_genesis(machine.folder(), B256::ZERO).unwrap());
 }

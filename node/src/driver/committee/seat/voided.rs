@@ -4,10 +4,11 @@
 //! moves to `lies/`. An ordinary start finds no journal, and follows without a vote until the member rejoins
 //! ([`crate::driver::committee::seat`], GEN-3).
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use synod_files::write::sync_folder;
 use synod_ledger::disk::DiskError;
 
 use super::vote_journal::VOTES;
@@ -40,7 +41,7 @@ fn move_votes(node: &Path, lies: &Path) -> io::Result<()> {
     }
     fs::rename(&votes, &moved)?;
     // The move must survive a power cut before the first lie does.
-    [lies, node].into_iter().try_for_each(|folder| File::open(folder)?.sync_all())
+    [lies, node].into_iter().try_for_each(sync_folder)
 }
 
 /// Whether the member in this folder has lied, and has not rejoined since.

@@ -12,6 +12,7 @@ use crate::driver::chain::Chain;
 use crate::driver::committee::execution::Task;
 use crate::driver::committee::proofs::certificates::Certificates;
 use crate::driver::committee::proofs::evidence::EvidenceFolder;
+use crate::driver::committee::seat::inquiry::Inquiry;
 use crate::driver::execution::Command;
 use crate::driver::intake::{DemandReport, Route, SharedPool};
 use crate::driver::ordering::Outlet;
@@ -32,12 +33,20 @@ pub(in crate::driver) struct CommitteeOutlet {
     pub(in crate::driver) route: Arc<Route>,
     /// Where evidence of members' faults is stored.
     pub(in crate::driver) kept: EvidenceFolder,
+    /// Detects a restored copy. A test network's Byzantine member has no inquiry.
+    pub(in crate::driver) inquiry: Option<Inquiry>,
+    /// Whether a certificate has proven a restored copy. The node is restarting then, and sends nothing more.
+    pub(in crate::driver) is_silenced: bool,
     /// Ends the node.
     pub(in crate::driver) stop: Stop,
 }
 
 impl Outlet<Agreement> for CommitteeOutlet {
     fn carry_out(&mut self, effect: Effect<Agreement>) -> Result<(), Box<Effect<Agreement>>> {
+        self.show_to_inquiry(&effect);
+        if self.is_silenced {
+            return Ok(());
+        }
         match effect {
             Effect::Send { to, message } => self.writer.send(to, message),
             Effect::Broadcast(message) => self.writer.broadcast(message),
@@ -70,6 +79,19 @@ impl Outlet<Agreement> for CommitteeOutlet {
 }
 
 impl CommitteeOutlet {
+    /// Lets the inquiry see a decision before its block is attested, and a certificate before it is stored.
+    fn show_to_inquiry(&mut self, effect: &Effect<Agreement>) {
+        let Some(inquiry) = &self.inquiry else { return };
+        self.is_silenced |= !inquiry.wait_for_late_members();
+        match effect {
+            Effect::Append { position, .. } => inquiry.note_decided(*position),
+            Effect::Tell(Event::Certified(certificate)) => {
+                self.is_silenced |= !inquiry.judge_adopted(certificate);
+            }
+            _ => {}
+        }
+    }
+
     /// Queues a task. If the queue is full, the effect is returned.
     fn ask(
         &self,

@@ -9,11 +9,15 @@ use synod_consensus_core::committee::{
     Attestation, Attested, Certificate, Committee, Member, Signatures, Signer,
 };
 use synod_consensus_core::{Frame, Journal, pbft};
-use synod_types::{BlockHash, Epoch, Height, Position, PublicKey, SecretKey, Slot};
+use synod_types::{B256, BlockHash, Epoch, Height, Position, PublicKey, SecretKey, Slot, UnixMillis};
 use tempfile::TempDir;
 
-use super::{GENESIS, may_write};
-use crate::driver::committee::seat::commands::{RejoinError, begin_seat, note_next_key, prepare_rejoin};
+use super::may_write;
+use crate::driver::committee::seat::commands::{
+    RejoinError, begin_seat, journal_fits_genesis, note_next_key, prepare_rejoin,
+};
+use crate::driver::committee::seat::files::NETWORK_NOTE;
+use crate::driver::committee::seat::imported::{ChainEnd, LatestSignatures};
 use crate::driver::committee::seat::keys::OwnKeys;
 use crate::driver::committee::seat::vote_journal::VOTES;
 use crate::driver::committee::seat::{Offer, Opened, OwnSeat};
@@ -48,6 +52,17 @@ pub(super) enum Restore {
     Keys,
     /// The keys replace those of a folder that `synod init` has just made.
     KeysIntoNewFolder,
+}
+
+/// How a member's keys and journal get into the data directory of a new network.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum CarryOver {
+    /// `synod init` completes the directory around them.
+    Init,
+    /// The same with a journal of release 0.4.0, which names no genesis.
+    InitFromRelease4,
+    /// The operator copies them into a complete directory.
+    ByHand,
 }
 
 /// One member's signature for a block.
@@ -146,13 +161,56 @@ impl Machine {
     /// Takes the block at `height`. A node that votes makes a promise, and attests the block.
     pub(crate) fn vote(&mut self, committee: &Committee, height: Height) -> Option<Certificate> {
         self.reached.1 = height;
-        let Opened { journal, records, signer, .. } = &mut self.node.as_mut()?.opened;
+        let Node { seat, opened: Opened { journal, records, signer, .. } } = self.node.as_mut()?;
         let attestation = attestation(committee, signer.as_ref()?, height);
+        seat.will_attest(committee.epoch(), height);
         records.push(Record::Pbft(pbft::Record::Stable(attestation.clone())));
         let (number, restates) = (journal.durable_through().next(), height.0.is_multiple_of(3));
         let written = records[if restates { 0 } else { records.len() - 1 }..].to_vec();
         journal.write(&Frame { number, records: written, restates }).unwrap();
         Some(attestation)
+    }
+
+    /// The node fetches the blocks of its epoch up to `height`, and attests none of them.
+    pub(crate) fn fetch(&mut self, height: Height) {
+        self.reached.1 = height;
+    }
+
+    /// `synod chain import` of an archive with these certificates, which ends at `tip` in the last of the `epochs`.
+    pub(crate) fn import(
+        &mut self,
+        epochs: &[Committee],
+        archive: &[Certificate],
+        tip: Height,
+    ) -> Result<(), NodeError> {
+        self.stop();
+        let committee_of = |epoch: Epoch| &epochs[epoch.0 as usize];
+        let mut signatures = LatestSignatures::default();
+        for certificate in archive {
+            signatures.record(committee_of(certificate.statement.position.epoch), certificate);
+        }
+        let (epoch, height) = self.reached;
+        signatures.judge(
+            self.folder(),
+            &ChainEnd { committee: committee_of(epoch).clone(), height, time: UnixMillis(0) },
+        )?;
+        self.reached = (epochs.last().unwrap().epoch(), tip);
+        Ok(())
+    }
+
+    /// The operator takes the keys and `votes/` to a network that `synod init --state` has made.
+    pub(super) fn carry_over(&mut self, genesis: B256, how: CarryOver) -> Result<(), NodeError> {
+        self.stop();
+        self.reached = (Epoch(0), Height(0));
+        if how == CarryOver::InitFromRelease4 {
+            let _ = fs::remove_file(self.folder().join(VOTES).join(NETWORK_NOTE));
+        }
+        if how != CarryOver::ByHand && !journal_fits_genesis(self.folder(), genesis)? {
+            // The hint of `init` is to make new keys.
+            self.folder = empty_folder();
+            self.init();
+        }
+        Ok(())
     }
 
     /// `synod validator key --next`.
@@ -169,8 +227,8 @@ impl Machine {
     }
 
     /// `synod validator rejoin`. `None` if the command refuses.
-    pub(crate) fn rejoin(&self, member: &Member, epoch: Epoch) -> Result<Option<u32>, NodeError> {
-        match prepare_rejoin(self.folder(), member, epoch) {
+    pub(crate) fn rejoin(&self, member: &Member, committee: &Committee) -> Result<Option<u32>, NodeError> {
+        match prepare_rejoin(self.folder(), member, committee.epoch(), committee.genesis()) {
             Err(RejoinError::Folder(error)) => Err(error),
             prepared => Ok(prepared.ok()),
         }
@@ -180,14 +238,14 @@ impl Machine {
         self.stop();
         let seat = OwnSeat::new(self.folder().to_owned(), false, self.keys());
         let opened = seat.enter(committee)?;
-        seat.begin_inquiry(opened.found, opened.found.map(|_| self.reached.1));
+        seat.begin_inquiry(opened.found.map(|_| self.reached.1));
         self.node = Some(Node { seat: seat.clone(), opened });
         self.hear(committee, shown).map(|()| seat.end_inquiry())
     }
 
     pub(crate) fn hear(&mut self, committee: &Committee, shown: &[Certificate]) -> Result<(), NodeError> {
         let node = self.node.take().unwrap();
-        let starts_again = node.seat.hear(shown, GENESIS, self.reached.1)?;
+        let starts_again = node.seat.hear(shown, committee.genesis())?;
         self.node = Some(node);
         if starts_again { self.start(committee, shown) } else { Ok(()) }
     }

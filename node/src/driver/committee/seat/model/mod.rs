@@ -1,15 +1,16 @@
 //! A seeded operator of one member, on the node's real code for keys, journals and changes, without threads or network.
 //!
-//! The operator makes backups, restores them, loses the journal, changes keys, leaves and returns. Any step may be killed
-//! between two writes. Peers replay every attestation that the member ever signed. The model checks that:
+//! The operator makes backups, restores them, loses the journal, changes keys, leaves and returns, imports archives, and
+//! moves to a new network. Steps may be killed between two writes. Peers replay every attestation that the member ever signed,
+//! sometimes only after the member has caught up. The model checks that:
 //!
 //! 1. a node that signs in an epoch remembers every promise that the member has made in it;
 //! 2. a node that was ready for a change votes after it;
 //! 3. no replay and no kill silences a member whose journal is intact;
 //! 4. the doctor's advice brings the vote back.
 //!
-//! The exceptions of `docs/recovery.md` are left out: every promise is attested, `votes/` is never restored alone, and peers
-//! are away only while the journal is no restored one.
+//! The exceptions of `docs/recovery.md` are left out: every promise is attested, `votes/` is never restored alone, and a
+//! restored node keeps running until its peers have responded.
 #![allow(clippy::unwrap_used)]
 
 mod machine;
@@ -22,7 +23,7 @@ use synod_consensus_core::committee::{Certificate, Committee, EpochRecord, Fault
 use synod_types::committee::{CommitteeChange, SignedChange};
 use synod_types::{B256, Epoch, Height, PublicKey, SecretKey};
 
-use self::machine::{Backup, Restore};
+use self::machine::{Backup, CarryOver, Restore};
 pub(super) use self::machine::{Machine, attestation};
 use crate::driver::error::NodeError;
 use crate::rpc::types::Remedy;
@@ -45,6 +46,11 @@ pub(super) fn may_write() -> Result<(), NodeError> {
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Step {
     Start,
+    /// The node starts alone, catches up and votes. Only then do its peers respond.
+    StartBeforePeers,
+    Import,
+    /// `synod init --state` makes a new network with this member's key.
+    NewNetwork(CarryOver),
     Stop,
     /// The node follows to the tip, and votes in each epoch on its way.
     Vote,
@@ -74,6 +80,13 @@ const TASKS: &[&[Step]] = {
         &[BackUp],
         &[Restore(self::Restore::All), Start, Vote],
         &[Restore(self::Restore::All)],
+        &[StartBeforePeers],
+        &[BackUp, Start, Vote, Restore(self::Restore::All), StartBeforePeers],
+        &[Import, Start],
+        &[Restore(self::Restore::All), Import, Start],
+        &[NewNetwork(CarryOver::Init), Start],
+        &[NewNetwork(CarryOver::InitFromRelease4), Start],
+        &[NewNetwork(CarryOver::ByHand), Start],
         &[Restore(self::Restore::WithoutVotes), Start],
         &[Restore(self::Restore::Keys)],
         &[Restore(self::Restore::KeysIntoNewFolder), Start],
@@ -163,6 +176,10 @@ impl World {
         self.epochs.last().unwrap().record()
     }
 
+    fn genesis(&self) -> B256 {
+        self.epochs[0].genesis()
+    }
+
     fn ours(&self) -> Option<Member> {
         self.record().members.get(2).cloned()
     }
@@ -171,6 +188,9 @@ impl World {
         let ours = self.ours();
         match step {
             Step::Start => return self.start(),
+            Step::StartBeforePeers => return self.start_before_peers(),
+            Step::Import => self.machine.import(&self.epochs, &self.attestations, self.tip)?,
+            Step::NewNetwork(how) => return self.move_to_new_network(how),
             Step::Stop => self.machine.stop(),
             Step::Vote => return self.follow(),
             Step::BackUp => self.backups.push(self.machine.back_up()),
@@ -192,7 +212,7 @@ impl World {
             }
             Step::Rejoin => {
                 let Some(ours) = ours else { return Ok(()) };
-                let Some(incarnation) = self.machine.rejoin(&ours, self.record().epoch)? else {
+                let Some(incarnation) = self.machine.rejoin(&ours, self.epochs.last().unwrap())? else {
                     return Ok(());
                 };
                 self.file = Some(self.change(Some((ours.key, incarnation))));
@@ -219,16 +239,16 @@ impl World {
 
     fn submit(&mut self, change: CommitteeChange) {
         let mut signed = SignedChange::new(change);
-        assert!(others().iter().all(|key| signed.approve(self.record(), GENESIS, key)));
+        assert!(others().iter().all(|key| signed.approve(self.record(), self.genesis(), key)));
         // A change that was written in an earlier epoch is void.
-        let Ok(next) = signed.apply(self.record(), GENESIS, Height(self.tip.0 + 1)) else { return };
+        let Ok(next) = signed.apply(self.record(), self.genesis(), Height(self.tip.0 + 1)) else { return };
         let is_ready = self.machine.reached().0 == self.record().epoch
             && next
                 .members
                 .get(2)
                 .is_some_and(|ours| self.machine.offer(&ours.key) == Some(ours.incarnation));
         (self.tip, self.owed) = (next.base, is_ready.then_some(next.epoch));
-        self.epochs.push(Committee::new(GENESIS, next).unwrap());
+        self.epochs.push(Committee::new(self.genesis(), next).unwrap());
     }
 
     fn start(&mut self) -> Result<(), Failed> {
@@ -236,6 +256,37 @@ impl World {
         let shown = if are_away { &[][..] } else { &self.attestations };
         self.machine.start(&self.epochs[self.machine.reached().0.0 as usize], shown)?;
         self.check()
+    }
+
+    fn start_before_peers(&mut self) -> Result<(), Failed> {
+        WRITES_LEFT.set(u64::MAX);
+        self.machine.start(&self.epochs[self.machine.reached().0.0 as usize], &[])?;
+        while let Some(next) = self.epochs.get(self.machine.reached().0.0 as usize + 1) {
+            self.machine.enter(next)?;
+        }
+        self.machine.fetch(self.tip);
+        self.vote();
+        if self.is_restored {
+            self.owed = None;
+        }
+        self.hear_replay()
+    }
+
+    fn move_to_new_network(&mut self, how: CarryOver) -> Result<(), Failed> {
+        WRITES_LEFT.set(u64::MAX);
+        let genesis = B256::repeat_byte(self.genesis()[0] + 1);
+        self.machine.carry_over(genesis, how)?;
+        let first = committee(0, members(Some((self.machine.key().unwrap(), 0))));
+        self.epochs = vec![Committee::new(genesis, first.record().clone()).unwrap()];
+        self.tip = Height(0);
+        self.backups.clear();
+        self.promises.clear();
+        self.attestations.clear();
+        self.next_key = None;
+        self.file = None;
+        self.is_restored = false;
+        self.owed = None;
+        Ok(())
     }
 
     fn follow(&mut self) -> Result<(), Failed> {
@@ -246,6 +297,11 @@ impl World {
             self.machine.enter(next)?;
             self.check()?;
         }
+        self.vote();
+        self.hear_replay()
+    }
+
+    fn vote(&mut self) {
         self.tip.0 += 1;
         let committee = self.epochs.last().unwrap();
         if let Some(attestation) = self.machine.vote(committee, self.tip) {
@@ -253,8 +309,11 @@ impl World {
             self.attestations.push(attestation);
             self.owed = Some(committee.epoch());
         }
-        // A peer connects, and replays them all.
-        self.machine.hear(committee, &self.attestations)?;
+    }
+
+    /// A peer connects, and replays every attestation.
+    fn hear_replay(&mut self) -> Result<(), Failed> {
+        self.machine.hear(self.epochs.last().unwrap(), &self.attestations)?;
         self.check()
     }
 
@@ -325,7 +384,16 @@ fn gen_3_no_operator_makes_a_member_vote_without_its_memory() {
 
 #[test]
 fn gen_3_the_model_kills_each_mutant() {
-    for mutant in ["gen-3-key-creates-memory", "gen-3-any-key", "gen-3-any-epoch", "gen-3-no-inquiry"] {
+    for mutant in [
+        "gen-3-key-creates-memory",
+        "gen-3-any-key",
+        "gen-3-any-epoch",
+        "gen-3-no-inquiry",
+        "gen-3-fetched-blocks-count",
+        "gen-3-import-unjudged",
+        "gen-3-any-genesis",
+        "gen-3-init-any-journal",
+    ] {
         let is_found = synod_types::mutant::with(mutant, || (0..200).any(|seed| run(seed).is_err()));
         assert!(is_found, "{mutant} survives");
     }

@@ -1,0 +1,59 @@
+//! The blocks that this process attests, as ranges.
+//!
+//! A member attests the blocks that its ordering decides, and skips those that it fetches. Each block is recorded before its
+//! attestation is signed, so no certificate can show a signature of this process outside these ranges.
+
+use std::ops::RangeInclusive;
+
+use super::is_mutant;
+use super::rule::Place;
+
+/// The maximum number of ranges. Each catch-up and each epoch begins a new one.
+const RANGE_LIMIT: usize = 1_024;
+
+/// Disjoint ranges of blocks, in ascending order.
+#[derive(Debug, Default)]
+pub(super) struct AttestedRanges(Vec<RangeInclusive<Place>>);
+
+impl AttestedRanges {
+    /// Records a block. Blocks must be recorded in ascending order, and the last one may be repeated.
+    pub(super) fn record(&mut self, place: Place) {
+        let is_full = self.0.len() >= RANGE_LIMIT;
+        match self.0.last_mut() {
+            // Closing a gap can only hide evidence. The oldest gaps stay, because a restored copy shows there.
+            Some(last) if is_full || continues(*last.end(), place) => *last = *last.start()..=place,
+            _ => self.0.push(place..=place),
+        }
+    }
+
+    /// Whether this process may have attested the block.
+    pub(super) fn contains(&self, place: Place) -> bool {
+        let index = self.0.partition_point(|range| *range.end() < place);
+        self.0
+            .get(index)
+            .is_some_and(|range| range.contains(&place) || is_mutant("gen-3-fetched-blocks-count"))
+    }
+}
+
+fn continues((last_epoch, last_height): Place, (epoch, height): Place) -> bool {
+    epoch == last_epoch && height.0 <= last_height.0.saturating_add(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_types::{Epoch, Height};
+
+    use super::*;
+
+    #[test]
+    fn a_full_list_keeps_every_attested_block_and_its_oldest_gaps() {
+        let mut ranges = AttestedRanges::default();
+        let places: Vec<Place> = (1..3_000).map(|number| (Epoch(number / 700), Height(2 * number))).collect();
+        for place in &places {
+            ranges.record(*place);
+        }
+        assert_eq!(ranges.0.len(), RANGE_LIMIT);
+        assert!(places.iter().all(|place| ranges.contains(*place)));
+        assert!(!ranges.contains((Epoch(0), Height(3))));
+    }
+}

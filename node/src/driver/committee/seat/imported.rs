@@ -1,0 +1,100 @@
+//! Judges the certificates of an archive before its blocks are imported (GEN-3).
+//!
+//! After an import, the data directory has the blocks that a restored copy lacked, and no peer could expose the copy any
+//! more. So the import applies the rule of a starting node first, with the same exemptions.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use synod_consensus_core::agreement::{Agreement, Config};
+use synod_consensus_core::committee::{Certificate, Committee, History, Payload, Validity};
+use synod_consensus_core::{Durable, Replica};
+use synod_types::address::address_of;
+use synod_types::genesis::Limits;
+use synod_types::{Height, PublicKey, UnixMillis};
+
+use super::rule::{Baseline, Facts, Memory, Place};
+use super::vote_journal::{Owner, Stored, VOTES};
+use super::{files, is_mutant, place_of};
+use crate::driver::clock::Clock;
+use crate::driver::error::NodeError;
+use crate::driver::storage::lost_blocks::may_lack_signed;
+use crate::identity::{self, NEXT_VALIDATOR_KEY_FILE, VALIDATOR_KEY_FILE};
+
+/// The latest block that each member has signed in an archive.
+#[derive(Debug, Default)]
+pub(in crate::driver) struct LatestSignatures(BTreeMap<PublicKey, Place>);
+
+/// The end of a data directory's chain before an import.
+pub(in crate::driver) struct ChainEnd {
+    /// The committee of the next block.
+    pub(in crate::driver) committee: Committee,
+    /// The highest block that the directory has, or has a certificate for.
+    pub(in crate::driver) height: Height,
+    /// The time of the last block.
+    pub(in crate::driver) time: UnixMillis,
+}
+
+impl LatestSignatures {
+    /// Records the signers of the next higher certificate. The caller verifies it before calling [`Self::judge`].
+    pub(in crate::driver) fn record(&mut self, committee: &Committee, certificate: &Certificate) {
+        for (index, member) in committee.indexes().zip(&committee.record().members) {
+            if certificate.signatures.has(index) {
+                self.0.insert(member.key, place_of(certificate));
+            }
+        }
+    }
+
+    /// Puts the directory's vote journal aside if the signatures prove it outdated, and returns whether they do.
+    ///
+    /// # Errors
+    /// The disk failed, or a validator key cannot be read.
+    pub(in crate::driver) fn judge(&self, folder: &Path, end: &ChainEnd) -> Result<bool, NodeError> {
+        let Ok(notes) = files::read_notes(folder) else { return Ok(false) };
+        let Some(stored) = Stored::open_if_whole(&folder.join(VOTES), true)? else { return Ok(false) };
+        let Some(owner) = stored.owner() else { return Ok(false) };
+        let memory = Memory::new(owner, notes);
+        if memory.is_of_other_network(end.committee.genesis()) {
+            return Ok(false);
+        }
+        let mut baseline = Baseline::of(owner);
+        if owner.epoch == Some(end.committee.epoch()) && !may_lack_signed(folder, end.time, true)? {
+            baseline.height = Some(end.height.max(highest_voted(stored, owner, &end.committee)?));
+        }
+        let facts = Facts {
+            present: identity::address_in(&folder.join(VALIDATOR_KEY_FILE))?,
+            next: identity::address_in(&folder.join(NEXT_VALIDATOR_KEY_FILE))?,
+            memory,
+            baseline,
+            shown: self.0.iter().map(|(key, place)| (address_of(key), *place)).collect(),
+        };
+        if !facts.is_outdated(None) || is_mutant("gen-3-import-unjudged") {
+            return Ok(false);
+        }
+        files::put_aside(folder)?;
+        Ok(true)
+    }
+}
+
+/// The highest block that a journal of the committee's epoch knows of. Only the protocol can read its records, so they are
+/// replayed into a replica that has no key and never runs.
+fn highest_voted(stored: Stored, owner: Owner, committee: &Committee) -> Result<Height, NodeError> {
+    let (journal, records) = stored.resume(owner);
+    let config = Config::new(committee.clone(), None, Arc::new(AlreadyChecked), &Limits::default())?;
+    let clock = Clock::start();
+    let durable = Durable::proven_by(&journal);
+    let replica: Replica<Agreement> =
+        Replica::recover(config, records, History::default(), &durable, 0, clock.now(), clock.wall());
+    Ok(replica.protocol().highest_known())
+}
+
+/// The validity of a journal's payloads, which were checked before they were written.
+#[derive(Debug)]
+struct AlreadyChecked;
+
+impl Validity for AlreadyChecked {
+    fn check(&self, _: &Payload) -> Result<(), String> {
+        Ok(())
+    }
+}

@@ -1,0 +1,87 @@
+//! Holds the ordering back when a member connects after the inquiry at startup has timed out.
+//!
+//! Such a member can help a restored node to decide the missing blocks again within milliseconds. The node would sign them a
+//! second time, and its old signatures would prove nothing any more. So the member's certificates are judged first. All
+//! waits share one budget, which bounds the delay that a Byzantine member can cause by not responding.
+
+use std::collections::BTreeSet;
+use std::sync::{Condvar, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use super::lock;
+use crate::network::PeerName;
+
+/// How long the ordering may be held back in the life of a process.
+const WAIT_BUDGET: Duration = Duration::from_secs(5);
+/// The maximum number of peers that are remembered. A member can change its peer id at will.
+const PEER_LIMIT: usize = 1_024;
+
+/// The members whose responses have been judged.
+#[derive(Default)]
+pub(super) struct LateMembers {
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    responded: BTreeSet<PeerName>,
+    waited: Duration,
+    is_released: bool,
+}
+
+impl LateMembers {
+    /// Records members whose responses have been judged.
+    pub(super) fn note_responses(&self, members: impl Iterator<Item = PeerName>) {
+        let mut state = lock(&self.state);
+        if state.responded.len() < PEER_LIMIT {
+            state.responded.extend(members);
+        }
+        self.changed.notify_all();
+    }
+
+    /// Ends all waits for good, because enough members have responded or the node is stopping.
+    pub(super) fn release(&self) {
+        lock(&self.state).is_released = true;
+        self.changed.notify_all();
+    }
+
+    /// Blocks until every member that `connected` lists has responded. Returns whether it had to wait.
+    pub(super) fn wait_for(&self, connected: impl Fn() -> Vec<PeerName>) -> bool {
+        let is_pending = |state: &mut State| {
+            !state.is_released && connected().iter().any(|peer| !state.responded.contains(peer))
+        };
+        let mut state = lock(&self.state);
+        if !is_pending(&mut state) {
+            return false;
+        }
+        let began = Instant::now();
+        let timeout = WAIT_BUDGET.saturating_sub(state.waited);
+        let (mut state, outcome) = self
+            .changed
+            .wait_timeout_while(state, timeout, is_pending)
+            .unwrap_or_else(PoisonError::into_inner);
+        state.waited += began.elapsed();
+        state.is_released |= outcome.timed_out();
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_types::SecretKey;
+
+    use super::*;
+
+    #[test]
+    fn only_a_member_that_has_not_responded_holds_the_ordering_and_only_within_the_budget() {
+        let [honest, silent] =
+            [1, 2].map(|seed| PeerName::from_bytes(SecretKey::from_seed(&[seed; 32]).public().0));
+        let members = LateMembers::default();
+        lock(&members.state).waited = WAIT_BUDGET - Duration::from_millis(1);
+        members.note_responses([honest].into_iter());
+        assert!(!members.wait_for(|| vec![honest]));
+        assert!(members.wait_for(|| vec![honest, silent]));
+        assert!(!members.wait_for(|| vec![honest, silent]));
+    }
+}
