@@ -83,8 +83,10 @@ pub struct CodeCache {
 }
 
 impl CodeCache {
-    /// The most code in one generation, in bytes.
+    /// The most memory of one generation, in bytes.
     const GENERATION_BYTES: usize = 16 << 20;
+    /// The memory of an entry beside its buffers: the map's slot, the [`Code`], and the headers of four allocations.
+    const ENTRY_OVERHEAD_BYTES: usize = 288;
 
     /// The code with this hash, from the cache or from `load`.
     pub fn code(&mut self, hash: &B256, load: impl FnOnce() -> Bytes) -> Arc<Code> {
@@ -104,10 +106,12 @@ impl CodeCache {
     }
 
     fn insert(&mut self, hash: B256, code: Arc<Code>) {
-        self.young_bytes += code.bytes.len();
+        let entry_bytes =
+            code.padded.len() + size_of_val(&*code.jump_destinations) + Self::ENTRY_OVERHEAD_BYTES;
+        self.young_bytes += entry_bytes;
         if self.young_bytes > Self::GENERATION_BYTES {
             self.old = std::mem::take(&mut self.young);
-            self.young_bytes = code.bytes.len();
+            self.young_bytes = entry_bytes;
         }
         self.young.insert(hash, code);
     }
@@ -139,6 +143,18 @@ mod tests {
         long[64] = 0x5b;
         long[199] = 0x5b;
         assert_eq!(destinations(&long), [63, 64, 199]);
+    }
+
+    #[test]
+    fn tiny_contracts_count_with_their_overhead() {
+        let mut cache = CodeCache::default();
+        for number in 0..200_000u64 {
+            cache.code(&U256::from(number).into(), || Bytes::from_static(&[0; 4]));
+        }
+        let measured_entry_bytes = 240;
+        assert!(
+            (cache.young.len() + cache.old.len()) * measured_entry_bytes <= 2 * CodeCache::GENERATION_BYTES
+        );
     }
 
     /// The cache holds at most two generations and keeps code that is in use.
