@@ -5,6 +5,7 @@
 
 use crate::halt::Halt;
 use alloy_primitives::U256;
+use synod_types::transaction::Body;
 
 /// Added at the first access to an account in a transaction: 2,600 in all (EIP-2929).
 pub const COLD_ACCOUNT: u64 = 2_500;
@@ -139,6 +140,17 @@ fn dirty_sstore_refund(original: &U256, current: &U256, new: &U256) -> i64 {
         refund += (paid - WARM) as i64;
     }
     refund
+}
+
+/// The price of a unit of gas (EIP-1559): the base fee plus the tip, but at most the max fee.
+pub fn effective_price(base_fee: U256, max_tip: U256, max_fee: U256) -> U256 {
+    base_fee.saturating_add(max_tip).min(max_fee)
+}
+
+/// The [`effective_price`] of a signed transaction.
+pub fn price_of(transaction: &Body<'_>, base_fee: u128) -> u128 {
+    effective_price(U256::from(base_fee), U256::from(transaction.max_tip), U256::from(transaction.max_fee))
+        .to()
 }
 
 #[cfg(test)]

@@ -38,6 +38,7 @@ pub mod bench;
 pub mod code;
 pub mod fork;
 pub mod gas;
+pub mod inclusion;
 pub mod opcode;
 pub mod precompile;
 #[cfg(feature = "state-tests")]

@@ -24,7 +24,7 @@ use super::{Payment, Rules};
 use crate::state::{DiffBuilder, StateRead};
 
 /// The gas of a change, in addition to that of its transaction. It pays for 64 signatures and the record.
-pub const CHANGE_GAS: u64 = 500_000;
+pub const CHANGE_GAS: u64 = synod_vm::inclusion::CHANGE_GAS;
 /// The slot with the record's hash.
 pub(crate) const RECORD_SLOT: B256 = B256::ZERO;
 
@@ -37,10 +37,9 @@ pub(super) struct Next {
     pub(super) constitution: Constitution,
 }
 
-/// Whether the transaction is a change of the committee, on a chain that has one. One with authorizations is not: only
-/// the VM applies those.
+/// Whether the transaction is a change of the committee, on a chain that has one.
 pub(super) fn is_change(rules: &Rules, body: &Body<'_>) -> bool {
-    rules.committee.is_some() && body.to == Some(COMMITTEE_ADDRESS) && body.authorizations.is_empty()
+    rules.committee.is_some() && synod_vm::inclusion::is_change(body)
 }
 
 /// The record of the epoch of the next block on `state`. `None` under proof of work.

@@ -42,7 +42,7 @@ mod seal;
 mod tests;
 mod trace;
 
-pub use charge::{INIT_CODE_LIMIT, LeftOut, intrinsic_gas};
+pub use charge::{INIT_CODE_LIMIT, intrinsic_gas};
 pub use contract::{Ancestors, BLOCK_HASHES, RECEIPT_OUTPUT_LIMIT};
 pub use draft::Draft;
 pub use genesis::{Beginning, genesis_block, genesis_entries};
@@ -54,6 +54,7 @@ use synod_types::{
     Address, BlockHash, Gas, Height, Position, Receipt, U256, UnixMillis, VerifiedTransaction,
 };
 use synod_vm::Vm;
+pub use synod_vm::inclusion::LeftOut;
 pub(crate) use trace::trace_each;
 pub use trace::{Traced, trace};
 

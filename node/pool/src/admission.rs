@@ -1,8 +1,7 @@
-//! Admits transactions. The checks have a fixed order: known or not, permission, cheap limits, nonce, funds, replacement,
-//! room.
+//! Admits transactions. The checks have a fixed order: known or not, permission, the ledger's validation, funds,
+//! replacement, capacity.
 
-use synod_types::{Gas, TransactionId, U256, UnixMillis, VerifiedTransaction};
-use synod_vm::fork::Fork;
+use synod_types::{TransactionId, U256, UnixMillis, VerifiedTransaction};
 
 use super::queue::{Entry, cost};
 use super::{AccountState, AccountView, Arrival, Insertion, Origin, Pool, Rejection};
@@ -26,8 +25,7 @@ impl Pool {
             return Ok(known);
         }
         view.permits(&transaction)?;
-        let account = view.account(&transaction.sender());
-        self.admit(transaction, Arrival { origin, now }, account, true)
+        self.admit(transaction, Arrival { origin, now }, view, true)
     }
 
     fn recognise(&mut self, id: TransactionId, origin: Origin) -> Option<Insertion> {
@@ -47,12 +45,12 @@ impl Pool {
         &mut self,
         transaction: VerifiedTransaction,
         arrival: Arrival,
-        account: AccountState,
+        view: &impl AccountView,
         funded: bool,
     ) -> Result<Insertion, Rejection> {
         let (sender, id) = (transaction.sender(), transaction.id());
-        self.check_bounds(&transaction)?;
-        self.check_nonce(transaction.body().nonce, account)?;
+        let account = view.account(&sender);
+        self.validate(&transaction, account, view)?;
         let cost = self.check_funds(&transaction, account, funded)?;
         let existing = self.check_replacement(&transaction)?;
         let replaced_until = existing
@@ -96,51 +94,6 @@ impl Pool {
         }
     }
 
-    /// Checks everything that does not depend on the account.
-    pub(super) fn check_bounds(&self, transaction: &VerifiedTransaction) -> Result<(), Rejection> {
-        let body = transaction.body();
-        let bytes = transaction.transaction().encoded_length();
-        let limit = self.limits.transaction_bytes.min(self.rules.block_bytes);
-        if bytes > limit {
-            return Err(Rejection::TooLarge { bytes, limit });
-        }
-        if body.gas_limit > self.rules.block_gas {
-            return Err(Rejection::GasTooHigh { limit: body.gas_limit, block: self.rules.block_gas });
-        }
-        if let Some(cap) = self.rules.transaction_gas.filter(|&cap| body.gas_limit > cap) {
-            return Err(Rejection::GasAboveCap { limit: body.gas_limit, cap });
-        }
-        let fork = Fork::named(self.rules.forks.at(self.next_height()));
-        if body.to.is_none() && body.data.len() > fork.init_code_limit_bytes {
-            return Err(Rejection::TooLarge { bytes: body.data.len(), limit: fork.init_code_limit_bytes });
-        }
-        let needed = (self.rules.intrinsic_gas)(&body).max(Gas(fork.data_floor(body.data)));
-        if body.gas_limit < needed {
-            return Err(Rejection::GasTooLow { limit: body.gas_limit, needed });
-        }
-        if body.max_fee < self.rules.fee_floor {
-            return Err(Rejection::FeeTooLow { max_fee: body.max_fee, floor: self.rules.fee_floor });
-        }
-        match body.valid_until {
-            Some(valid_until) if valid_until < self.next_height() => {
-                Err(Rejection::Expired { valid_until, next: self.next_height() })
-            }
-            _ => Ok(()),
-        }
-    }
-
-    fn check_nonce(&self, nonce: u64, account: AccountState) -> Result<(), Rejection> {
-        let expected = account.nonce;
-        if nonce < expected {
-            return Err(Rejection::NonceTooLow { nonce, expected });
-        }
-        if nonce - expected >= self.limits.nonces_per_sender {
-            let highest = expected.saturating_add(self.limits.nonces_per_sender - 1);
-            return Err(Rejection::NonceTooHigh { nonce, expected, highest });
-        }
-        Ok(())
-    }
-
     fn check_funds(
         &self,
         transaction: &VerifiedTransaction,
@@ -173,6 +126,10 @@ impl Pool {
             body.max_fee < fee_needed || body.max_tip < tip_needed || held.max_fee == u128::MAX;
         if pays_too_little && !self.rules.free {
             return Err(Rejection::ReplacementUnderpriced { existing, fee_needed, tip_needed });
+        }
+        let is_urged = self.turns.is_urged(&transaction.sender());
+        if is_urged && self.is_held_sooner(transaction, &entry.transaction) {
+            return Err(Rejection::BeingProposed { existing });
         }
         Ok(Some(existing))
     }

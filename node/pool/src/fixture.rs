@@ -111,6 +111,8 @@ pub fn rules() -> ChainRules {
         transaction_gas: None,
         forks: Default::default(),
         free: false,
+        has_committee: true,
+        takes_ethereum: true,
         intrinsic_gas: |_| Gas(21_000),
     }
 }

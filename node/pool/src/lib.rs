@@ -8,6 +8,8 @@
 //!   If not all fit, every second block weights the turns by declared gas (`select`).
 //! - An account that delegates (EIP-7702) has one transaction in a block at a time. Its code can spend its money, so
 //!   nothing says that it can pay for a second one.
+//! - Admission uses the ledger's own checks (`validation`), and a proposer holds back what its payloads in flight would
+//!   invalidate (`hold_back`). So senders cannot have transactions ordered for free.
 //! - Fees decide which transactions stay when the pool is full. The cheapest last transaction of a queue
 //!   leaves first, and those that could not be in the next block leave before all others.
 //! - On a network without fees, prices decide nothing. The sender with the most waiting bytes loses a transaction when
@@ -27,6 +29,7 @@ mod eviction;
 mod fees;
 #[doc(hidden)]
 pub mod fixture;
+mod hold_back;
 pub mod journal;
 mod limits;
 mod listing;
@@ -39,6 +42,7 @@ mod replaced;
 mod reset;
 mod select;
 mod turns;
+mod validation;
 pub mod verify;
 mod waiting;
 mod window;
@@ -50,11 +54,11 @@ use std::collections::hash_map::Entry as Place;
 use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
-use synod_types::{Address, Height, TransactionId, U256, UnixMillis, VerifiedTransaction};
+use synod_types::{Address, Bytes, Height, TransactionId, U256, UnixMillis, VerifiedTransaction};
 
 pub use limits::{BlockRoom, ChainRules, PoolLimits};
 pub use listing::Listed;
-pub use offers::Offers;
+pub use offers::{Offers, Selection};
 pub use pickup::{Due, Waits};
 pub use rejection::Rejection;
 pub use reset::{Changed, NewTip, ResetReport};
@@ -83,6 +87,11 @@ pub struct AccountState {
 pub trait AccountView {
     /// The account. One that does not exist has nonce and balance 0.
     fn account(&self, address: &Address) -> AccountState;
+
+    /// The code of an account that has some. If a view does not provide it, the account is assumed to delegate.
+    fn code(&self, _address: &Address) -> Option<Bytes> {
+        None
+    }
 
     /// Checks whether the chain's present rules let the sender send this transaction.
     ///
@@ -159,6 +168,9 @@ pub struct Pool {
     /// The senders whose transactions moved into the common window, until these were sent to peers again.
     moved_up: BTreeMap<Address, window::MovedUp>,
     turns: Turns,
+    throttled: hold_back::Throttled,
+    /// When the tip last moved.
+    tip_moved_at: UnixMillis,
     /// Transactions that another member has proposed, and that have not arrived here yet.
     offered_early: std::collections::BTreeSet<TransactionId>,
     /// The time of the last insertion or tip.
@@ -189,6 +201,8 @@ impl Pool {
             replaced: Replaced::default(),
             moved_up: BTreeMap::new(),
             turns: Turns::default(),
+            throttled: hold_back::Throttled::default(),
+            tip_moved_at: UnixMillis(0),
             offered_early: std::collections::BTreeSet::new(),
             now: UnixMillis(0),
             next_ticket: 1,
@@ -226,7 +240,7 @@ impl Pool {
         }
         let turn = self.ticket();
         self.line.insert(turn, sender);
-        self.queues.entry(sender).insert_entry(Queue::new(account, turn)).into_mut().insert(entry);
+        self.queues.entry(sender).insert_entry(Queue::new(sender, account, turn)).into_mut().insert(entry);
     }
 
     /// Removes an entry from its queue and from all indexes except `tails`. [`Self::settle`] must follow.

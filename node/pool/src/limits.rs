@@ -40,6 +40,10 @@ pub struct ChainRules {
     pub fee_floor: u128,
     /// Whether the network has no fees.
     pub free: bool,
+    /// Whether a committee orders the chain, so that a transaction to its address costs the gas of a change.
+    pub has_committee: bool,
+    /// Whether Ethereum transactions are enabled.
+    pub takes_ethereum: bool,
     /// The gas that a transaction costs before any code runs.
     pub intrinsic_gas: fn(&Body<'_>) -> Gas,
 }
@@ -47,10 +51,13 @@ pub struct ChainRules {
 impl ChainRules {
     /// The rules of a genesis. The ledger computes the intrinsic gas.
     pub fn of(genesis: &Genesis, intrinsic_gas: fn(&Body<'_>) -> Gas) -> Self {
-        Self::under(&Settings::of(genesis), intrinsic_gas)
+        Self {
+            has_committee: genesis.ordering.has_committee(),
+            ..Self::under(&Settings::of(genesis), intrinsic_gas)
+        }
     }
 
-    /// The rules under these settings.
+    /// The rules under the settings that a committee has chosen.
     pub fn under(settings: &Settings, intrinsic_gas: fn(&Body<'_>) -> Gas) -> Self {
         Self {
             block_gas: settings.limits.block_gas,
@@ -59,6 +66,8 @@ impl ChainRules {
             block_bytes: settings.limits.block_bytes as usize,
             fee_floor: settings.least_base_fee(),
             free: settings.free,
+            has_committee: true,
+            takes_ethereum: settings.ethereum_transactions,
             intrinsic_gas,
         }
     }

@@ -3,43 +3,116 @@
 //! Their transactions stay in the pool until a block contains them. Until then no other payload may take
 //! them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
-use synod_types::{B256, TransactionId};
+use synod_types::{Address, B256, TransactionId, U256, VerifiedTransaction};
+
+/// The transactions of a new payload, with the nonces that their authorizations use (EIP-7702).
+#[derive(Debug, Default)]
+pub struct Selection {
+    transactions: Vec<VerifiedTransaction>,
+    authorized: BTreeSet<(Address, u64)>,
+}
+
+impl Selection {
+    /// Drops each transaction whose nonce an earlier authorization uses, and its sender's later ones. This recovers
+    /// signatures, so call it without a lock on the mempool.
+    pub fn new(mut transactions: Vec<VerifiedTransaction>, chain_id: u64) -> Self {
+        let mut authorized = BTreeSet::new();
+        let mut dropped_senders = BTreeSet::new();
+        transactions.retain(|transaction| {
+            let sender = transaction.sender();
+            let body = transaction.body();
+            if authorized.contains(&(sender, body.nonce)) || dropped_senders.contains(&sender) {
+                dropped_senders.insert(sender);
+                return false;
+            }
+            for authorization in body.authorizations {
+                // Anybody can replay an authorization of another chain, so that must not delay its signer.
+                let is_for_chain =
+                    authorization.chain_id.is_zero() || authorization.chain_id == U256::from(chain_id);
+                if is_for_chain && let Some(authority) = authorization.authority() {
+                    authorized.insert((authority, authorization.nonce));
+                }
+            }
+            true
+        });
+        Self { transactions, authorized }
+    }
+
+    /// The transactions, in the order in which they run.
+    pub fn transactions(&self) -> &[VerifiedTransaction] {
+        &self.transactions
+    }
+
+    /// Takes the transactions out.
+    pub fn into_transactions(self) -> Vec<VerifiedTransaction> {
+        self.transactions
+    }
+}
 
 /// The payloads, by digest.
 #[derive(Debug, Default)]
 pub struct Offers {
     offers: BTreeMap<B256, Vec<TransactionId>>,
-    /// The size of each transaction in the pool, in bytes.
-    taken: HashMap<TransactionId, usize>,
-    /// The sum of these sizes. It is needed whenever transactions arrive.
+    taken: HashMap<TransactionId, InFlight>,
+    /// How many transactions each sender has in flight, including those that have left the mempool.
+    senders: HashMap<Address, usize>,
+    /// The accounts and nonces of the authorizations, for each payload that has some.
+    authorized: BTreeMap<B256, BTreeSet<(Address, u64)>>,
+    /// The sum of the transactions' sizes. It is needed whenever transactions arrive.
     bytes: usize,
     /// How many payloads have begun so far.
     pub(super) begun: u64,
 }
 
+/// A transaction in flight.
+#[derive(Debug)]
+struct InFlight {
+    bytes: usize,
+    sender: Option<Address>,
+}
+
 impl Offers {
-    /// A payload of these transactions is in flight. With each comes its size in the pool.
+    /// Records a payload in flight. The mempool then holds back the transactions that this payload would invalidate.
+    pub fn propose(&mut self, digest: B256, selection: &Selection) {
+        let in_flight = selection.transactions.iter().map(|transaction| {
+            let bytes = transaction.transaction().encoded_length();
+            (transaction.id(), InFlight { bytes, sender: Some(transaction.sender()) })
+        });
+        self.insert(digest, in_flight);
+        if !selection.authorized.is_empty() {
+            self.authorized.insert(digest, selection.authorized.clone());
+        }
+    }
+
+    /// Records a payload by its transactions' ids and sizes alone. Prefer [`Self::propose`], which also tracks senders
+    /// and authorizations.
     pub fn begin(&mut self, digest: B256, transactions: impl IntoIterator<Item = (TransactionId, usize)>) {
-        let take = |(id, bytes)| {
-            self.bytes += bytes;
-            self.bytes -= self.taken.insert(id, bytes).unwrap_or(0);
-            id
-        };
-        let ids = transactions.into_iter().map(take).collect();
-        self.offers.insert(digest, ids);
-        self.begun += 1;
+        self.insert(
+            digest,
+            transactions.into_iter().map(|(id, bytes)| (id, InFlight { bytes, sender: None })),
+        );
     }
 
     /// A block contains this transaction, and the pool no longer does.
     pub fn included(&mut self, id: TransactionId) {
-        self.bytes -= self.taken.remove(&id).unwrap_or(0);
+        let Some(in_flight) = self.taken.remove(&id) else { return };
+        self.bytes -= in_flight.bytes;
+        if let Some(sender) = in_flight.sender
+            && let Some(count) = self.senders.get_mut(&sender)
+        {
+            *count -= 1;
+            if *count == 0 {
+                self.senders.remove(&sender);
+            }
+        }
     }
 
     /// A payload is in a block, or never will be.
     pub fn end(&mut self, digest: B256) {
+        self.authorized.remove(&digest);
         for id in self.offers.remove(&digest).unwrap_or_default() {
             self.included(id);
         }
@@ -53,6 +126,40 @@ impl Offers {
     /// How many bytes of the pool are in flight.
     pub fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    pub(super) fn has_payload(&self, digest: B256) -> bool {
+        self.offers.contains_key(&digest)
+    }
+
+    pub(super) fn payload_count(&self) -> u64 {
+        self.offers.len() as u64
+    }
+
+    /// How many transactions of this sender are in flight.
+    pub(super) fn count_of(&self, sender: &Address) -> usize {
+        self.senders.get(sender).copied().unwrap_or(0)
+    }
+
+    /// Whether an authorization in flight uses this nonce of the account.
+    pub(super) fn authorizes(&self, account: Address, nonce: u64) -> bool {
+        self.authorized.values().any(|authorized| authorized.contains(&(account, nonce)))
+    }
+
+    fn insert(&mut self, digest: B256, transactions: impl Iterator<Item = (TransactionId, InFlight)>) {
+        let mut ids = Vec::with_capacity(transactions.size_hint().0);
+        for (id, in_flight) in transactions {
+            // A transaction that is offered twice counts once.
+            self.included(id);
+            self.bytes += in_flight.bytes;
+            if let Some(sender) = in_flight.sender {
+                *self.senders.entry(sender).or_default() += 1;
+            }
+            self.taken.insert(id, in_flight);
+            ids.push(id);
+        }
+        self.offers.insert(digest, ids);
+        self.begun += 1;
     }
 }
 

@@ -51,7 +51,7 @@ impl Waits {
     }
 
     /// Whether the wait is over. If the clock was set back, it counts as over.
-    pub(super) fn is_over(self, entry: &Entry, now: UnixMillis) -> bool {
+    fn is_over(self, entry: &Entry, now: UnixMillis) -> bool {
         now < entry.waits_since() || now >= self.ends_at(entry)
     }
 }
@@ -79,14 +79,13 @@ impl Pool {
     pub fn due(&self, offers: &Offers, waits: Waits, now: UnixMillis, most: usize) -> Due {
         let mut due = Due::default();
         for queue in self.in_line() {
-            let entries = queue.executable().filter(|entry| !offers.has(entry.id));
+            let entries = self.proposable(queue, offers);
             let payable = entries.take_while(|entry| {
-                let is_over = waits.is_over(entry, now);
-                if !is_over {
-                    let ends_at = waits.ends_at(entry);
+                if let Some(ends_at) = self.pickup_at(entry, waits, now) {
                     due.next_at = Some(due.next_at.map_or(ends_at, |known| known.min(ends_at)));
+                    return false;
                 }
-                is_over && entry.max_fee >= self.base_fee.now()
+                entry.max_fee >= self.base_fee.now()
             });
             due.bytes += payable.map(|entry| entry.bytes).sum::<usize>();
             if due.bytes >= most {
@@ -94,6 +93,25 @@ impl Pool {
             }
         }
         due
+    }
+
+    /// When this node may propose the entry, if it may not do so now.
+    pub(super) fn pickup_at(&self, entry: &Entry, waits: Waits, now: UnixMillis) -> Option<UnixMillis> {
+        if !waits.is_over(entry, now) {
+            return Some(waits.ends_at(entry));
+        }
+        if waits.pickup == Pickup::AtOnce || !self.is_near_deadline(entry.last_height) {
+            return None;
+        }
+        // Other members have an unknown number of payloads in flight. So a throttled sender's transaction with a near
+        // deadline waits for a pause between blocks.
+        let queue = self.queues.get(&entry.transaction.sender())?;
+        let (pause_ms, _) = Pickup::Soon.wait_ms(waits.round_trip_ms, false);
+        let quiet_at = UnixMillis(self.tip_moved_at.0.saturating_add(pause_ms));
+        if self.throttled.contains(queue) && (self.tip_moved_at..quiet_at).contains(&now) {
+            return Some(quiet_at);
+        }
+        None
     }
 }
 

@@ -16,6 +16,8 @@ pub(super) struct Entry {
     pub(super) id: TransactionId,
     pub(super) nonce: u64,
     pub(super) max_fee: u128,
+    /// The last height at which it is valid.
+    pub(super) last_height: u64,
     /// The length of its canonical encoding.
     pub(super) bytes: usize,
     /// The most that it can cost: gas limit times fee, plus the value.
@@ -34,6 +36,7 @@ impl Entry {
             id: transaction.id(),
             nonce: transaction.body().nonce,
             max_fee: transaction.body().max_fee,
+            last_height: last_height(&transaction),
             bytes: transaction.transaction().encoded_length(),
             transaction,
             cost,
@@ -62,14 +65,19 @@ impl Entry {
 
 /// The most that a transaction can cost. `None` beyond 2^256.
 pub(super) fn cost(transaction: &VerifiedTransaction, is_free: bool) -> Option<U256> {
-    let body = transaction.body();
-    let fee = U256::from(if is_free { 0 } else { body.max_fee }).checked_mul(U256::from(body.gas_limit.0))?;
-    fee.checked_add(body.value)
+    let cost = synod_vm::inclusion::highest_cost(&transaction.body(), is_free);
+    U256::checked_from_limbs_slice(cost.as_limbs())
+}
+
+/// The last height at which a transaction is valid.
+pub(super) fn last_height(transaction: &VerifiedTransaction) -> u64 {
+    transaction.body().valid_until.map_or(u64::MAX, |height| height.0)
 }
 
 /// A sender's queue.
 #[derive(Debug)]
 pub(super) struct Queue {
+    pub(super) sender: Address,
     /// The account at the tip.
     pub(super) account: AccountState,
     /// The sender's place in the line of senders.
@@ -88,8 +96,9 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    pub(super) fn new(account: AccountState, turn: u64) -> Self {
+    pub(super) fn new(sender: Address, account: AccountState, turn: u64) -> Self {
         Self {
+            sender,
             account,
             turn,
             entries: Vec::with_capacity(1),

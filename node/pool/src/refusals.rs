@@ -80,7 +80,17 @@ fn explain(rejection: &Rejection) -> (ErrorCode, &'static str, serde_json::Value
         Rejection::MayNotSend(sender) | Rejection::MayNotDeploy(sender) => {
             (ErrorCode::NotPermitted, "the committee can list it", json!({ "sender": sender.to_string() }))
         }
-        Rejection::Kind(_) => {
+        Rejection::SenderIsContract(sender) => (
+            ErrorCode::NotPermitted,
+            "send from an account without code",
+            json!({ "sender": sender.to_string() }),
+        ),
+        Rejection::BeingProposed { existing } => (
+            ErrorCode::Busy,
+            "sign the replacement without valid_until",
+            json!({ "existing": existing.to_string() }),
+        ),
+        Rejection::Kind(_) | Rejection::AgainstRules(_) => {
             (ErrorCode::NotPermitted, "`synod chain rules` shows what the network takes", json!({}))
         }
         Rejection::ShareUsed => (ErrorCode::PoolFull, "try again later", json!({ "cheapest": "0" })),

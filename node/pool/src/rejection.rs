@@ -2,6 +2,7 @@
 
 use synod_types::transaction::TransactionError;
 use synod_types::{Address, Gas, Height, TransactionId, U256};
+use synod_vm::inclusion::LeftOut;
 
 /// Why the pool refuses a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -130,6 +131,20 @@ pub enum Rejection {
     #[error("without fees, a sender may replace one waiting transaction a second: wait")]
     ReplacedTooOften {
         /// The waiting transaction.
+        existing: TransactionId,
+    },
+    /// The sender is a contract (EIP-3607).
+    #[error("the sender {0} is a contract, and contracts cannot sign transactions")]
+    SenderIsContract(Address),
+    /// The network's present rules exclude the transaction from every block.
+    #[error("no block can include this transaction: {0}")]
+    AgainstRules(LeftOut),
+    /// The leader is about to propose another transaction with this nonce, and this one might expire first.
+    #[error(
+        "{existing} has this nonce and is about to be proposed; a replacement that expires soon cannot displace it"
+    )]
+    BeingProposed {
+        /// The pending transaction.
         existing: TransactionId,
     },
 }

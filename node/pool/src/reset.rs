@@ -56,7 +56,8 @@ impl Pool {
     /// Moves the pool to a new tip. The result depends only on the tip and on what the pool held.
     pub fn reset<V: AccountView>(&mut self, new: NewTip<'_, V>) -> ResetReport {
         let mut report = ResetReport::default();
-        self.served(new.included, new.now);
+        self.served(new.included, new.tip.height, new.now);
+        self.tip_moved_at = new.now;
         (self.height, self.now) = (new.tip.height, new.now);
         self.ask(new.tip.base_fee, new.now);
         let included: HashSet<TransactionId> = new.included.iter().map(|(_, id)| *id).collect();
@@ -90,9 +91,11 @@ impl Pool {
         self.queues.values_mut().for_each(|queue| queue.reprice(rules.free));
         let mut left = Vec::new();
         for sender in self.sorted_senders() {
-            let refused = self.queues[&sender].entries().iter().filter_map(|entry| {
-                let verdict =
-                    view.permits(&entry.transaction).and_then(|()| self.check_bounds(&entry.transaction));
+            let queue = &self.queues[&sender];
+            let refused = queue.entries().iter().filter_map(|entry| {
+                let verdict = view
+                    .permits(&entry.transaction)
+                    .and_then(|()| self.validate(&entry.transaction, queue.account, view));
                 Some((entry.nonce, verdict.err()?))
             });
             for (nonce, rejection) in refused.collect::<Vec<_>>() {
@@ -148,12 +151,12 @@ impl Pool {
         // stays.
         reverted.sort_by_key(|transaction| transaction.body().nonce);
         for transaction in reverted {
-            let (id, sender) = (transaction.id(), transaction.sender());
+            let id = transaction.id();
             if included.contains(&id) || self.ids.contains_key(&id) {
                 continue;
             }
             let arrival = Arrival { origin: Origin::Network, now };
-            match self.admit(transaction, arrival, view.account(&sender), false) {
+            match self.admit(transaction, arrival, view, false) {
                 Ok(Insertion::Added { replaced, evicted }) => {
                     report.returned.push(id);
                     report.dropped.extend(replaced.into_iter().chain(evicted));

@@ -65,7 +65,7 @@ impl Pool {
         });
         let may_enter = |entry: &Entry| {
             entry.max_fee >= base_fee
-                && waits.is_over(entry, now)
+                && self.pickup_at(entry, waits, now).is_none()
                 && (entry.transaction.body().gas_limit <= HEAVY_GAS
                     || *takes_heavy
                     || exempt.contains(&entry.id))
@@ -90,9 +90,7 @@ impl Pool {
         may_enter: impl Fn(&Entry) -> bool,
     ) -> Vec<VerifiedTransaction> {
         let senders = || {
-            self.in_line().map(|queue| {
-                queue.executable().filter(|entry| !offers.has(entry.id)).take_while(|entry| may_enter(entry))
-            })
+            self.in_line().map(|queue| self.proposable(queue, offers).take_while(|entry| may_enter(entry)))
         };
         let is_weighted = number % 2 == 1 || is_mutant("pbft-19-no-ageing");
         let (mut selected, is_everything) = by_age(senders().collect(), room);

@@ -5,11 +5,14 @@
 //!
 //! Pools differ, and a user can make them differ on purpose. So a member that has waited *urges* the leader with its
 //! first sender's transaction. The leader's pool takes that one whatever it holds, and serves it first.
+//!
+//! A leader holds back a transaction that would expire in flight. So an expiry ends a sender's turn like a block that
+//! serves it, and an urged transaction is never displaced by a rival that the leader might have to hold back.
 
-use synod_types::{Address, TransactionId, UnixMillis, VerifiedTransaction};
+use synod_types::{Address, Height, TransactionId, UnixMillis, VerifiedTransaction};
 
 use super::fees::BaseFee;
-use super::queue::{Entry, Queue};
+use super::queue::{Entry, Queue, last_height};
 use super::{AccountView, Origin, Pool, Rejection};
 
 /// A queue's first transaction, if the account's nonce and balance let it run.
@@ -93,8 +96,13 @@ impl Pool {
     }
 
     /// Notes the senders that new blocks have served. It is called before their transactions leave.
-    pub(super) fn served(&mut self, included: &[(Address, TransactionId)], now: UnixMillis) {
-        let is_served = |watched: &Address| included.iter().any(|(sender, _)| sender == watched);
+    pub(super) fn served(&mut self, included: &[(Address, TransactionId)], tip: Height, now: UnixMillis) {
+        let has_expired = |watched: &Address| {
+            let first = self.queues.get(watched).and_then(|queue| queue.entries().first());
+            first.is_some_and(|entry| entry.last_height <= tip.0) && !is_mutant("expiry-keeps-turn")
+        };
+        let is_served =
+            |watched: &Address| has_expired(watched) || included.iter().any(|(sender, _)| sender == watched);
         let was_urging = self.turns.urging.take_if(|sender| is_served(sender)).is_some();
         let is_first = self.first_in_line().is_some_and(|(_, first, _)| is_served(first));
         if was_urging || is_first || is_mutant("pbft-18-any-block-serves") {
@@ -119,7 +127,7 @@ impl Pool {
         let is_runnable = transaction.body().nonce == view.account(&sender).nonce
             && transaction.body().max_fee >= self.base_fee.now()
             && !is_mutant("gen-16-rival-stays");
-        while !self.may_serve(&sender) {
+        while !self.may_serve(transaction) {
             let obstacle = match self.insert(transaction.clone(), Origin::Network, now, view) {
                 Ok(_) => break,
                 Err(
@@ -141,9 +149,18 @@ impl Pool {
         Ok(())
     }
 
-    fn may_serve(&self, sender: &Address) -> bool {
-        let head = self.queues.get(sender).and_then(|queue| queue.head);
-        head.is_some_and(|head| head.max_fee >= self.base_fee.now())
+    /// Whether the sender's first pending transaction can be proposed in place of the urged one.
+    fn may_serve(&self, urged: &VerifiedTransaction) -> bool {
+        let first = self.queues.get(&urged.sender()).and_then(|queue| queue.executable().next());
+        first.is_some_and(|first| {
+            first.max_fee >= self.base_fee.now() && !self.is_held_sooner(&first.transaction, urged)
+        })
+    }
+
+    /// Whether the deadline of `rival` may make a leader hold it back while it could still propose `urged`.
+    pub(super) fn is_held_sooner(&self, rival: &VerifiedTransaction, urged: &VerifiedTransaction) -> bool {
+        let deadline = last_height(rival);
+        deadline < last_height(urged) && self.is_near_deadline(deadline) && !is_mutant("held-rival-stays")
     }
 
     fn cheapest_id(&self) -> Option<TransactionId> {

@@ -12,4 +12,5 @@ mod repair;
 mod solo;
 mod support;
 mod tools;
+mod unpaid_bytes;
 mod waiting;

@@ -34,7 +34,7 @@ use synod_ledger::verify::verify;
 use synod_node::driver::{
     RecordJournal as _, check_payload, footprint_of, payload_of, payload_room, proposal_of,
 };
-use synod_node::mempool::{BlockRoom, Offers, Origin};
+use synod_node::mempool::{BlockRoom, Offers, Origin, Selection};
 use synod_types::committee::FaultModel;
 use synod_types::genesis::{Limits, Member, Ordering as Ordered};
 use synod_types::{
@@ -317,10 +317,9 @@ impl<R: Kept> Node for MemberNode<R> {
         });
         self.below.known = known;
         let extended = self.below.ledger().extend(proposal?).map_err(|error| error.to_string())?;
-        for (transaction, reason) in &extended.left_out {
-            if !reason.may_pass_later() {
-                self.below.pool.remove(transaction.id());
-            }
+        if let Ok(payload) = Payload::new(body.clone()) {
+            let next_nonce = |sender: &Address| extended.executed.view.account(sender).nonce;
+            self.below.pool.left_out(&self.offers, payload.digest(), &extended.left_out, next_nonce);
         }
         if extended.left_out.iter().any(|(_, reason)| *reason == LeftOut::MayNotSend) {
             self.below.happened.push("unlisted sender left out");
@@ -481,9 +480,9 @@ impl<R: Kept> Node for MemberNode<R> {
             return None;
         }
         let recipient = Address::repeat_byte(self.seed as u8 + 1);
-        let payload = payload_of(wanted.wall, recipient, recipient, &selected)?;
-        let sized = |id| Some((id, self.below.pool.find(id)?.bytes));
-        self.offers.begin(payload.digest(), selected.iter().filter_map(|one| sized(one.id())));
+        let selection = Selection::new(selected, ledger.rules().chain_id);
+        let payload = payload_of(wanted.wall, recipient, recipient, selection.transactions())?;
+        self.offers.propose(payload.digest(), &selection);
         Some(payload)
     }
 

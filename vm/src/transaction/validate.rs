@@ -91,7 +91,7 @@ fn price(transaction: &Transaction, block: &Block, rules: Rules) -> Result<U256,
     if max_fee < base_fee {
         return Err(Refusal::FeeBelowBaseFee { max_fee, base_fee });
     }
-    Ok(max_fee.min(base_fee.saturating_add(tip)))
+    Ok(crate::gas::effective_price(base_fee, tip, max_fee))
 }
 
 /// The sender must have gas limit × max fee + blob gas × max blob fee + value. Nobody has more than 256 bits

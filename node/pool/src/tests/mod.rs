@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod hold_back;
 mod hostile;
 mod model;
 mod properties;

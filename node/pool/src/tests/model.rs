@@ -90,8 +90,8 @@ impl Model {
         });
         let reasons = [
             (bytes(transaction) > self.limits.transaction_bytes, "too_large"),
-            (body.max_fee < FLOOR, "fee_too_low"),
             (body.valid_until.is_some_and(|until| until.0 <= self.tip.height.0), "expired"),
+            (body.max_fee < FLOOR, "fee_too_low"),
             (body.nonce < account.nonce, "nonce_too_low"),
             (body.nonce >= account.nonce + self.limits.nonces_per_sender, "nonce_too_high"),
             (funded && too_poor, "insufficient_funds"),

@@ -24,7 +24,7 @@ use super::seat::keys::OwnKeys;
 use crate::driver::check_ahead::check_ahead;
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
 use crate::driver::intake::Proposer;
-use crate::mempool::BlockRoom;
+use crate::mempool::{BlockRoom, Selection};
 
 /// A task that a committee's ordering gives to the ledger.
 pub(in crate::driver) enum Task {
@@ -92,6 +92,10 @@ impl Worker for Executor {
             Task::Heartbeat => {
                 let (proposer, fee_recipient) = self.addresses();
                 let payload = payload_of(context.clock.wall(), proposer, fee_recipient, &[]);
+                if let Some(payload) = &payload {
+                    // An empty block takes a height too, which brings deadlines closer.
+                    context.intake.pool.offered(payload.digest(), &Selection::default());
+                }
                 context.answer(Input::Done(Outcome::Assembled(payload)));
                 context.intake.demand.report();
                 Ok(())
@@ -177,15 +181,13 @@ impl Executor {
         let extended = context.ledger.extend(payload)?;
         for (transaction, reason) in &extended.left_out {
             tracing::debug!(id = %transaction.id(), %reason, "transaction left out of a block");
-            if !reason.may_pass_later() {
-                context.intake.pool.lock().remove(transaction.id());
-            }
         }
         let has_one = context.intake.demand.has_one_proposer();
         context.intake.route.set(self.proposer_of(&extended.executed).filter(|_| has_one));
         self.extended(&extended.executed, context);
         context.appended(&extended.executed, Some(position));
         if let Some(digest) = digest {
+            context.intake.pool.left_out(digest, &extended.left_out, &extended.executed.view);
             context.decided(digest);
         }
         Ok(())
@@ -243,9 +245,11 @@ impl Executor {
             return None;
         }
         let (proposer, fee_recipient) = self.addresses();
-        let payload = payload_of(time, proposer, fee_recipient, &selected)?;
-        context.intake.pool.offered(payload.digest(), &selected);
-        self.checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions: selected });
+        let selection = Selection::new(selected, context.ledger.rules().chain_id);
+        let payload = payload_of(time, proposer, fee_recipient, selection.transactions())?;
+        context.intake.pool.offered(payload.digest(), &selection);
+        let transactions = selection.into_transactions();
+        self.checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions });
         Some(payload)
     }
 

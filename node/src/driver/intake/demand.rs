@@ -186,8 +186,8 @@ mod tests {
 
     use super::*;
     use crate::driver::ordering::queues;
-    use crate::mempool::PoolLimits;
     use crate::mempool::fixture::{Accounts, ROOM, Terms, verified};
+    use crate::mempool::{PoolLimits, Selection};
 
     #[test]
     fn gen_15_a_payment_is_reported_at_once_while_the_one_before_is_in_flight() {
@@ -205,7 +205,10 @@ mod tests {
                 matches!(inbox.take_demand(), Some(Input::Demand { bytes: 1.., .. })),
                 "payment {sender}"
             );
-            pool.offered(payment.id().0, &demand.select_beyond_offers(ROOM, 0));
+            pool.offered(
+                payment.id().0,
+                &Selection::new(demand.select_beyond_offers(ROOM, 0), genesis.chain_id),
+            );
             demand.report();
         }
     }

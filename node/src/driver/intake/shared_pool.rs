@@ -10,14 +10,14 @@ use synod_ledger::execution::committee::record_in_force;
 use synod_ledger::execution::{LeftOut, Rules, fees, intrinsic_gas, permission};
 use synod_ledger::state::{Account, StateRead, View};
 use synod_types::transaction::TransactionError;
-use synod_types::{Address, B256, Epoch, Genesis, Height, TransactionId, VerifiedTransaction};
+use synod_types::{Address, B256, Bytes, Epoch, Genesis, Height, TransactionId, VerifiedTransaction};
 use tokio::sync::{Notify, broadcast};
 
 use crate::driver::clock::Clock;
 use crate::mempool::verify::{Busy, Verdicts};
 use crate::mempool::{
     AccountState, AccountView, ChainRules, Changed, Insertion, NewTip, Offers, Origin, Pool, PoolLimits,
-    Rejection, ResetReport, Tip,
+    Rejection, ResetReport, Selection, Tip,
 };
 
 /// How many ids of new transactions are kept for listeners. A listener that is further behind misses the oldest.
@@ -54,6 +54,11 @@ impl Head {
     fn new(first: &Rules, view: &View, height: Height) -> Self {
         let (rules, epoch) = (Arc::new(first.in_force(view).into_owned()), epoch_after(first, view));
         Self { view: view.clone(), height, rules, epoch }
+    }
+
+    fn chain_rules(&self) -> ChainRules {
+        let has_committee = self.rules.committee.is_some();
+        ChainRules { has_committee, ..ChainRules::under(&self.rules.settings(), intrinsic_gas) }
     }
 }
 
@@ -97,11 +102,7 @@ impl SharedPool {
         let head = Head::new(&rules, &head.view, head.height());
         let tip = Tip { height: head.height, base_fee: base_fee(&head.rules, &head.view, &clock) };
         Self {
-            pool: Mutex::new(Pool::new(
-                limits,
-                ChainRules::under(&head.rules.settings(), intrinsic_gas),
-                tip,
-            )),
+            pool: Mutex::new(Pool::new(limits, head.chain_rules(), tip)),
             head: Mutex::new(head),
             offers: Mutex::default(),
             rules,
@@ -190,7 +191,7 @@ impl SharedPool {
             now: self.clock.wall(),
         });
         if is_new_epoch {
-            let rules = ChainRules::under(&head.rules.settings(), intrinsic_gas);
+            let rules = head.chain_rules();
             let left = pool.amend(rules, &TipAccounts(&head, &read));
             if let Some((id, reason)) = left.first() {
                 tracing::info!(transactions = left.len(), first = %id, %reason, "new rules removed waiting transactions");
@@ -231,12 +232,23 @@ impl SharedPool {
     }
 
     /// Marks the transactions of a proposed payload as in flight.
-    pub(in crate::driver) fn offered(&self, digest: B256, transactions: &[VerifiedTransaction]) {
-        let pool = self.lock();
-        let sized = |one: &VerifiedTransaction| {
-            pool.has(one.id()).then(|| (one.id(), one.transaction().encoded_length()))
-        };
-        self.offers().begin(digest, transactions.iter().filter_map(sized));
+    pub(in crate::driver) fn offered(&self, digest: B256, selection: &Selection) {
+        self.offers().propose(digest, selection);
+    }
+
+    /// Handles the transactions that a block left out of a payload. `view` is the state after that block.
+    pub(in crate::driver) fn left_out(
+        &self,
+        digest: B256,
+        left_out: &[(VerifiedTransaction, LeftOut)],
+        view: &View,
+    ) {
+        if left_out.is_empty() {
+            return;
+        }
+        let read = ReadAhead::of(view.clone(), left_out.iter().map(|(transaction, _)| transaction.sender()));
+        let mut pool = self.lock();
+        pool.left_out(&self.offers(), digest, left_out, |sender| read.accounts[sender].nonce);
     }
 
     /// A payload is in a block, or never will be. Its remaining transactions can be proposed again.
@@ -329,12 +341,17 @@ impl AccountView for TipAccounts<'_> {
         AccountState { nonce: account.nonce, balance: account.balance, has_code: account.has_code() }
     }
 
+    fn code(&self, address: &Address) -> Option<Bytes> {
+        let tip = &self.0.view;
+        tip.code(tip.account(address).code_hash.as_ref()?)
+    }
+
     fn permits(&self, transaction: &VerifiedTransaction) -> Result<(), Rejection> {
         let Head { rules, view, .. } = self.0;
         rules.chain().takes(transaction).map_err(Rejection::Kind)?;
-        permission::check(rules, view, transaction).map_err(|reason| match reason {
-            LeftOut::MayNotDeploy => Rejection::MayNotDeploy(transaction.sender()),
-            _ => Rejection::MayNotSend(transaction.sender()),
+        permission::check(rules, view, transaction).map_err(|reason| {
+            let sender = transaction.sender();
+            Rejection::of(reason, sender, self.account(&sender).nonce)
         })
     }
 }

@@ -122,7 +122,11 @@ fn block_result(simulated: &SimulatedBlock, full: bool) -> BlockResult {
             one.execution.logs.iter().zip(&mut log_indexes).map(log).collect(),
         ));
         if full {
-            let price = block.base_fee.saturating_add(one.call.max_tip_per_gas).min(one.call.max_fee_per_gas);
+            let price = synod_vm::gas::effective_price(
+                block.base_fee,
+                one.call.max_tip_per_gas,
+                one.call.max_fee_per_gas,
+            );
             let place =
                 Place { block: Some(block_hash), height, seconds, index, price: price.saturating_to() };
             whole.push(TransactionAnswer::simulated(&one.call, one.hash, place, block.chain_id));

@@ -104,8 +104,7 @@ impl TransactionAnswer {
     /// A transaction of a block. `hash` is the block's, unless it is the next one.
     pub(super) fn in_block(block: &Block, hash: Option<BlockHash>, index: u32, style: Style) -> Option<Self> {
         let transaction = block.transactions.get(index as usize)?;
-        let (body, base_fee) = (transaction.body(), block.commitment.base_fee);
-        let price = base_fee.saturating_add(body.max_tip).min(body.max_fee);
+        let price = synod_vm::gas::price_of(&transaction.body(), block.commitment.base_fee);
         let place =
             Place { block: hash, height: block.height(), seconds: block.time().seconds(), index, price };
         Some(Self::new(transaction, transaction.id(style.chain.genesis), Some(place), style))

@@ -1,0 +1,107 @@
+//! Holds back transactions that are valid at the tip, but that the payloads in flight would invalidate.
+//!
+//! A committee orders a payload before it executes it, and a transaction that is then left out pays nothing. So a
+//! proposer skips a transaction, and its sender's later ones, in these cases:
+//!
+//! - Its `valid_until` is below the height that follows the payloads in flight.
+//! - An authorization in flight (EIP-7702) uses its nonce.
+//! - The sender's transactions in flight are no longer the front of its queue, because one of them was replaced,
+//!   evicted or left out.
+//! - The sender is *throttled*, and has a transaction in flight. A sender is throttled when it causes a transaction in
+//!   this node's own payload to be left out, until its nonce advances.
+//!
+//! Each hold ends when the payloads that are in flight now have been executed. By then the transaction can be proposed,
+//! or it has left every member's mempool. So a hold does not make an honest leader look like a censor; see `turns`.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use synod_types::{Address, B256, VerifiedTransaction};
+use synod_vm::inclusion::LeftOut;
+
+use super::queue::{Entry, Queue};
+use super::turns::is_mutant;
+use super::validation::is_caused_by_sender;
+use super::{Offers, Pool};
+
+/// How many throttled senders are remembered. Beyond that, the oldest is forgotten.
+const MAX_THROTTLED: usize = 65_536;
+/// A deadline within this many blocks of the tip may pass while payloads are in flight.
+const NEAR_DEADLINE_BLOCKS: u64 = 64;
+
+/// The throttled senders. An entry outlives its sender's queue, which is often empty after a transaction was left out.
+#[derive(Debug, Default)]
+pub(super) struct Throttled {
+    /// The nonce that was left out, by sender.
+    nonces: BTreeMap<Address, u64>,
+    oldest_first: VecDeque<Address>,
+}
+
+impl Throttled {
+    fn insert(&mut self, sender: Address, nonce: u64) {
+        if self.nonces.insert(sender, nonce).is_none() {
+            self.oldest_first.push_back(sender);
+        }
+        if self.oldest_first.len() > MAX_THROTTLED
+            && let Some(oldest) = self.oldest_first.pop_front()
+        {
+            self.nonces.remove(&oldest);
+        }
+    }
+
+    pub(super) fn contains(&self, queue: &Queue) -> bool {
+        self.nonces.get(&queue.sender).is_some_and(|left_out| queue.account.nonce <= *left_out)
+    }
+}
+
+impl Pool {
+    /// Handles the transactions that a block left out of the payload with this digest. `next_nonce` reads the state
+    /// after that block. Call it before [`Offers::end`].
+    pub fn left_out(
+        &mut self,
+        offers: &Offers,
+        digest: B256,
+        left_out: &[(VerifiedTransaction, LeftOut)],
+        next_nonce: impl Fn(&Address) -> u64,
+    ) {
+        // A Byzantine proposer can have any transaction left out, so other members' payloads throttle nobody.
+        let is_own = offers.has_payload(digest) || is_mutant("throttle-for-any-payload");
+        for (transaction, reason) in left_out {
+            let sender = transaction.sender();
+            let nonce = transaction.body().nonce;
+            if is_own && is_caused_by_sender(reason) && nonce == next_nonce(&sender) {
+                self.throttled.insert(sender, nonce);
+            }
+            if !reason.may_pass_later() {
+                self.remove(transaction.id());
+            }
+        }
+    }
+
+    /// The sender's transactions that may follow the payloads in flight, by nonce.
+    pub(super) fn proposable<'a>(
+        &self,
+        queue: &'a Queue,
+        offers: &'a Offers,
+    ) -> impl Iterator<Item = &'a Entry> + use<'a> {
+        let in_flight = offers.count_of(&queue.sender);
+        let front_in_flight = queue.executable().take(in_flight).filter(|entry| offers.has(entry.id)).count();
+        let limit = if front_in_flight < in_flight && !is_mutant("hold-no-broken-queue") {
+            0
+        } else if self.throttled.contains(queue) && !is_mutant("hold-no-throttle") {
+            1
+        } else {
+            usize::MAX
+        };
+        let height = self.next_height().0.saturating_add(offers.payload_count());
+        let stays_valid = move |entry: &&Entry| {
+            let expires = entry.last_height < height && !is_mutant("hold-no-deadline");
+            !expires && !offers.authorizes(queue.sender, entry.nonce)
+        };
+        queue.executable().take(limit).filter(|entry| !offers.has(entry.id)).take_while(stays_valid)
+    }
+
+    /// Whether a transaction that is valid up to this height may expire while payloads are in flight.
+    pub(super) fn is_near_deadline(&self, last_height: u64) -> bool {
+        last_height < self.height.0.saturating_add(NEAR_DEADLINE_BLOCKS)
+    }
+}
