@@ -2,14 +2,14 @@
 //!
 //! Calls are nested up to 1,025 deep. So the JSON is written call by call, without recursion.
 
-use alloy_primitives::{Address, Bytes, U64, U256};
+use alloy_primitives::{Address, B256, Bytes, U64, U256};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use synod_vm::tracer::{CallKind, CallRecord, CallTracer};
 use synod_vm::{Execution, Status};
 
 use super::calls::error_of;
-use crate::rpc::types::{ErrorCode, LogView, Refusal, revert_reason};
+use crate::rpc::types::{ErrorCode, Refusal, revert_reason};
 
 /// The most calls of one trace, and the most bytes of their data. Its JSON must fit into an answer.
 pub(super) const CALLS: usize = 10_000;
@@ -47,10 +47,18 @@ struct CallObject {
     logs: Vec<CallLog>,
 }
 
+/// An event as geth writes it, with its address in lower case.
+#[derive(Debug, Serialize)]
+struct LogObject {
+    address: Address,
+    topics: Vec<B256>,
+    data: Bytes,
+}
+
 #[derive(Debug, Serialize)]
 struct CallLog {
     #[serde(flatten)]
-    log: LogView,
+    log: LogObject,
     /// Its `logIndex` in the block.
     index: U64,
     /// How many calls its own call made before it.
@@ -196,8 +204,8 @@ fn name(kind: CallKind) -> &'static str {
     }
 }
 
-fn log(log: &alloy_primitives::Log) -> LogView {
-    LogView { address: log.address, topics: log.data.topics().to_vec(), data: log.data.data.clone() }
+fn log(log: &alloy_primitives::Log) -> LogObject {
+    LogObject { address: log.address, topics: log.data.topics().to_vec(), data: log.data.data.clone() }
 }
 
 fn is_empty(bytes: &Bytes) -> bool {
@@ -246,6 +254,7 @@ mod tests {
         assert_eq!((&calls[0]["error"], &calls[0]["output"]), (&"execution reverted".into(), &"0x00".into()));
         assert_eq!((calls[0]["from"].as_str(), calls[0].get("logs")), (all["to"].as_str(), None));
         assert_eq!((all["logs"].as_array().unwrap().len(), &calls[2]["value"]), (1, &"0x9".into()));
+        assert_eq!(all["logs"][0]["address"], "0x00000000000000000000000000000000000000c0");
         assert_eq!(all["gas"], format!("{GAS:#x}"));
         assert_eq!((&all["logs"][0]["position"], &all["logs"][0]["index"]), (&"0x2".into(), &"0x5".into()));
         let top =
