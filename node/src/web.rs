@@ -19,7 +19,6 @@ mod vitals;
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -42,6 +41,7 @@ use crate::config::Config;
 use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::stream::{GuardedStream, Outbox};
 use crate::rpc::tokens::{self, Pass, Tokens};
+use crate::serving::budget::Budget;
 use crate::serving::listen::Listener;
 use crate::serving::slots::{Slot, Slots};
 
@@ -284,7 +284,7 @@ async fn accept(
     slots: Arc<Slots>,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let unread = Arc::new(AtomicUsize::new(0));
+    let unread = Budget::new(UNREAD_OF_ALL);
     loop {
         let (socket, address) = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -296,8 +296,8 @@ async fn accept(
     }
 }
 
-fn visitor(address: IpAddr, slot: Slot, unread: &Arc<AtomicUsize>) -> Arc<Visitor> {
-    let outbox = Arc::new(Outbox::new(Arc::clone(unread), UNREAD, UNREAD_OF_ALL));
+fn visitor(address: IpAddr, slot: Slot, unread: &Budget) -> Arc<Visitor> {
+    let outbox = Arc::new(Outbox::new(unread, &address.into(), UNREAD));
     slot.count_unsent(outbox.own());
     Arc::new(Visitor { address, slot: Arc::new(slot), outbox })
 }

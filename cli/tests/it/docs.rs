@@ -228,6 +228,7 @@ fn limits() -> String {
             ),
             "",
         ),
+        ("explorer tabs", format!("{}, in addition to those WebSockets", limits.explorer_tabs()), ""),
         ("requests in progress", format!("{} in all", bytes(limits.bodies_bytes)), ""),
         (
             "unread answers",

@@ -56,6 +56,21 @@ fn only_the_page_itself_reads_through_the_web_port_and_it_gets_few_methods() {
 }
 
 #[test]
+fn a_tab_beyond_the_limit_names_the_limit_and_connects_when_another_closes() {
+    let (net, _) = Net::up(&[]);
+    let url = web(&net, 0);
+    let host = url.strip_prefix("http://").unwrap();
+    let tabs: Vec<_> = (0..16).map(|_| Socket::of_page(&url, host, &url).unwrap()).collect();
+    let rejected = Socket::of_page(&url, host, &url).err().unwrap();
+    assert!(rejected.starts_with("HTTP/1.1 429"), "{rejected}");
+    if let Some(mut browser) = Browser::open(&url) {
+        browser.until_text("explorer tabs: the node serves at most 16");
+        drop(tabs);
+        browser.until_text("No blocks yet");
+    }
+}
+
+#[test]
 fn a_reader_follows_the_chain_pays_and_checks_a_proof() {
     let (net, _) = Net::up(&[]);
     let Some(mut browser) = Browser::open(&web(&net, 0)) else {

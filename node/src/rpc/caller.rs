@@ -29,6 +29,8 @@ pub(super) struct Caller {
     /// `None` over HTTP.
     pub(super) socket: Option<Arc<Socket>>,
     pub(super) is_in_batch: bool,
+    /// Whether the call needs capacity for a response of any size before it runs.
+    pub(super) expects_large: bool,
 }
 
 /// Kinds of work that do not wait behind each other.
@@ -82,6 +84,9 @@ impl Caller {
 
     /// Whether there is room for another answer.
     pub(super) fn has_room(&self) -> bool {
+        if !self.expects_large && self.outbox.has_room_for_small() {
+            return true;
+        }
         if self.is_in_batch { self.outbox.has_room_for_batch() } else { self.outbox.has_room() }
     }
 
@@ -94,9 +99,9 @@ impl Caller {
             if patience.is_none_or(|patience| begun.elapsed() >= patience) {
                 return Err(Refusal::new(
                     ErrorCode::Busy,
-                    "the node holds too many answers that were not read yet",
+                    "unread responses have used up this caller's share of the node's memory",
                 )
-                .hint("read earlier answers, then call again"));
+                .hint("read earlier responses, then call again"));
             }
             tokio::time::sleep(PAUSE).await;
         }

@@ -20,7 +20,7 @@ use tokio::sync::SemaphorePermit;
 use super::caller::Caller;
 use super::ethereum::no_method;
 use super::large;
-use super::limits::{CONTAINERS, FEW_CONTAINERS, FEW_VALUES, RpcLimits, VALUES};
+use super::limits::{CONTAINERS, FEW_CONTAINERS, FEW_VALUES, RpcLimits, SMALL_RESPONSE_BYTES, VALUES};
 use super::message::{self, Entry, Message, Request};
 use super::rate::Rates;
 use super::requests::too_fast;
@@ -33,6 +33,8 @@ use super::types::{ErrorCode, Refusal};
 const TOGETHER: usize = 1_024;
 /// The bytes that a batch's answer keeps free for each remaining call, which is enough for a refusal.
 const REFUSAL_BYTES: usize = 256;
+/// The methods that change state and may have a large response. Such a response is never dropped.
+const UNREPEATABLE: [&str; 2] = ["eth_getFilterChanges", "eth_sendRawTransactionSync"];
 
 /// The methods that a kind of connection may call, and its limits.
 #[derive(Debug, Clone)]
@@ -146,6 +148,28 @@ impl Calls {
         let callback =
             self.methods.method(&method).filter(|_| is_offered).ok_or_else(|| no_method(&method))?;
         let _permit = self.admit(params.unwrap_or_default(), caller).await?;
+        // A response's size is known only afterwards. So the call runs if a small response fits. A large one that exceeds
+        // the caller's share is dropped, and the call is repeated when there is capacity.
+        if !UNREPEATABLE.contains(&method.as_str()) {
+            let response = self.run(callback, id.clone(), params, caller).await?;
+            if response.as_ref().is_none_or(|response| is_small(response, &id))
+                || caller.outbox.is_below_share()
+            {
+                return Ok(response);
+            }
+        }
+        let caller = Arc::new(Caller { expects_large: true, ..Caller::clone(caller) });
+        self.run(callback, id, params, &caller).await
+    }
+
+    /// Runs a method once there is capacity for its response.
+    async fn run(
+        &self,
+        callback: &MethodCallback,
+        id: Id<'static>,
+        params: Option<&str>,
+        caller: &Arc<Caller>,
+    ) -> Result<Option<String>, Refusal> {
         caller.room().await?;
         let (params, most, mut extensions) = (Params::new(params), self.response_bytes, Extensions::new());
         extensions.insert(Arc::clone(caller));
@@ -229,6 +253,12 @@ impl Batch {
         self.text.push(if self.text.is_empty() { '[' } else { ',' });
         self.text.push_str(&answer);
     }
+}
+
+/// Whether a response is small. The request's id does not count, because an error would repeat it too.
+fn is_small(response: &str, id: &Id<'static>) -> bool {
+    let excess = response.len().saturating_sub(SMALL_RESPONSE_BYTES);
+    excess == 0 || excess <= message::error(id.clone(), cut_short("")).len()
 }
 
 fn cut_short(reason: &str) -> Refusal {

@@ -7,7 +7,6 @@ use jsonrpsee::server::StopHandle;
 use jsonrpsee::types::{Extensions, Params};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
-use tokio::sync::Semaphore;
 
 use super::arguments::Arguments;
 use super::backend::Backend;
@@ -17,6 +16,7 @@ use super::limits::RpcLimits;
 use super::methods::Method;
 use super::readers::Readers;
 use super::types::{ErrorCode, Refusal};
+use crate::serving::budget::Budget;
 use crate::serving::client::Client;
 
 /// The state that all methods share.
@@ -28,7 +28,7 @@ pub(super) struct Context<B> {
     /// For short queries, so that they never wait behind long ones.
     quick_readers: Readers,
     executors: Readers,
-    pub(super) long_polls: Semaphore,
+    pub(super) long_polls: Budget,
     pub(super) followers: Arc<Followers>,
     /// `None` unless the node signs for them.
     pub(super) test_accounts: Option<TestAccounts>,
@@ -46,7 +46,7 @@ impl<B: Backend> Context<B> {
             readers: Readers::new(limits.readers, limits.waiting_reads),
             quick_readers: Readers::new(limits.readers, limits.waiting_reads),
             executors: Readers::new(limits.executors, limits.waiting_executions),
-            long_polls: Semaphore::new(limits.long_polls),
+            long_polls: Budget::new(limits.long_polls),
             followers: Arc::new(Followers::new(limits)),
             genesis: Arc::default(),
             stop,

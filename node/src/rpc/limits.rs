@@ -11,6 +11,8 @@ const MIB: u32 = 1024 * 1024;
 pub const THREAD_WAIT: Duration = Duration::from_secs(30);
 /// No call takes more memory, with the default limits of blocks. A test holds every method to it.
 pub const CALL_MEMORY: usize = 160 * MIB as usize;
+/// A response of at most this size is sent to a connection that reads, whatever other connections leave unread.
+pub const SMALL_RESPONSE_BYTES: usize = 64 * 1024;
 /// The further threads of each kind, for callers that have none of that kind.
 pub const SPARE_THREADS: usize = 4;
 /// The most objects and lists in the parameters of a call, and the most values in them.
@@ -126,6 +128,11 @@ pub struct RpcLimits {
 }
 
 impl RpcLimits {
+    /// How many tabs of the explorer may be open: a quarter of the RPC's WebSockets, in addition to those.
+    pub fn explorer_tabs(&self) -> usize {
+        (self.websockets as usize / 4).max(1)
+    }
+
     /// The same limits with fewer connections, for a system that allows no more. WebSockets and waiting miners get a
     /// quarter of them at most, so that enough are left for short calls.
     #[must_use]

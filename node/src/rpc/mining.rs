@@ -12,9 +12,15 @@ const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(35);
 pub(super) async fn template<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let reward_to = call.arguments.address()?;
     let wait_for_change_of: Option<String> = call.arguments.optional()?;
+    let client = call.client();
     let context = call.context()?;
     check_template_id(wait_for_change_of.as_deref().unwrap_or_default())?;
-    let _place = context.long_polls.try_acquire().map_err(|_| too_many_miners())?;
+    let _place = match wait_for_change_of {
+        Some(_) => Some(
+            context.long_polls.take_one(client).ok_or_else(|| too_many_miners(context.long_polls.limit()))?,
+        ),
+        None => None,
+    };
     let asking = context.backend.template(reward_to, wait_for_change_of);
     let answer = tokio::select! {
         answer = tokio::time::timeout(LONG_POLL_TIMEOUT, asking) => answer,
@@ -40,9 +46,12 @@ fn check_template_id(id: &str) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn too_many_miners() -> Refusal {
-    Refusal::new(ErrorCode::Busy, "too many miners are waiting for templates")
-        .hint("ask without wait_for_change_of a little later, or another node")
+fn too_many_miners(limit: usize) -> Refusal {
+    let message = format!(
+        "too many miners are waiting for templates: at most {limit} may, and a remote caller gets at most half"
+    );
+    Refusal::new(ErrorCode::Busy, message)
+        .hint("request work without wait_for_change_of, or use another node")
 }
 
 fn stopping() -> Refusal {

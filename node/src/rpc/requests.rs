@@ -12,7 +12,7 @@ use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use jsonrpsee::server::http::{content_type_is_json, response};
 use jsonrpsee::server::{HttpBody, HttpRequest, HttpResponse};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::Semaphore;
 
 use super::large;
 use super::limits::RpcConfig;
@@ -20,6 +20,8 @@ use super::rate::Rates;
 use super::shape::Shape;
 use super::tokens::{self, Pass};
 use super::types::{ErrorCode, Refusal};
+use crate::serving::budget::{Budget, Claim};
+use crate::serving::client::Client;
 use crate::serving::slots::Slot;
 
 /// The bytes of each body that do not count towards the bound on all bodies. So large batches cannot keep a short call out.
@@ -31,15 +33,15 @@ pub(super) struct RequestChecks {
     config: RpcConfig,
     pub(super) rates: Arc<Rates>,
     /// Bytes of bodies being received.
-    bodies: Semaphore,
+    bodies: Budget,
     /// Slots for refused bodies that are still being read.
     drains: Arc<Semaphore>,
 }
 
 /// The outcome of the checks.
-pub(super) enum Checked<'a> {
-    /// The body, with a call or a batch. The permit counts its bytes.
-    Calls(Pass, Bytes, SemaphorePermit<'a>),
+pub(super) enum Checked {
+    /// The body, with a call or a batch. The claim counts its bytes.
+    Calls(Pass, Bytes, Claim),
     /// A request for a WebSocket.
     Upgrade(Pass, Box<HttpRequest>),
     /// The request has its answer already.
@@ -50,18 +52,13 @@ impl RequestChecks {
     pub(super) fn new(config: RpcConfig) -> Self {
         let limits = &config.limits;
         let rates = Arc::new(Rates::new(limits.rate, limits.loopback_rate));
-        let bodies = Semaphore::new(limits.bodies_bytes);
+        let bodies = Budget::new(limits.bodies_bytes);
         let drains = Arc::new(Semaphore::new(limits.drains));
         Self { config, rates, bodies, drains }
     }
 
     /// Checks a request and receives its body.
-    pub(super) async fn check<B>(
-        &self,
-        request: Request<B>,
-        address: IpAddr,
-        connection: &Slot,
-    ) -> Checked<'_>
+    pub(super) async fn check<B>(&self, request: Request<B>, address: IpAddr, connection: &Slot) -> Checked
     where
         B: Body<Data = Bytes> + Send + Unpin + 'static,
         B::Error: Into<jsonrpsee::core::BoxError> + Send,
@@ -90,7 +87,7 @@ impl RequestChecks {
         }
         let is_json = content_type_is_json(&request);
         let (parts, mut body) = request.into_parts();
-        let receiving = self.receive(&parts.headers, &mut body);
+        let receiving = self.receive(&pass.client, &parts.headers, &mut body);
         let received = tokio::time::timeout(self.config.limits.body_timeout, receiving).await;
         match received {
             Ok(Ok((body, slot))) if is_json => Checked::Calls(pass, body, slot),
@@ -189,9 +186,10 @@ impl RequestChecks {
 
     async fn receive<B>(
         &self,
+        client: &Client,
         headers: &HeaderMap,
         body: &mut B,
-    ) -> Result<(Bytes, SemaphorePermit<'_>), Box<HttpResponse>>
+    ) -> Result<(Bytes, Claim), Box<HttpResponse>>
     where
         B: Body<Data = Bytes> + Unpin,
     {
@@ -200,7 +198,7 @@ impl RequestChecks {
         if told_length(headers).is_some_and(|told| told > limit as u64) {
             return Err(too_large(limit));
         }
-        let mut slot = self.bodies.try_acquire_many(0).map_err(|_| busy())?;
+        let mut slot = self.bodies.claim(client);
         let mut received = Vec::new();
         while let Some(frame) = body.frame().await {
             let Ok(frame) = frame else { return Err(malformed("the request's body broke off")) };
@@ -208,9 +206,10 @@ impl RequestChecks {
             if received.len() + data.len() > limit {
                 return Err(too_large(limit));
             }
-            let more = (received.len() + data.len()).saturating_sub(UNCOUNTED) - slot.num_permits();
-            let more = u32::try_from(more).unwrap_or(u32::MAX);
-            slot.merge(self.bodies.try_acquire_many(more).map_err(|_| busy())?);
+            let more = (received.len() + data.len()).saturating_sub(UNCOUNTED) - slot.amount();
+            if !slot.try_grow(more) {
+                return Err(busy());
+            }
             received.extend_from_slice(&data);
         }
         let received = Bytes::from(received);

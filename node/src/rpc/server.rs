@@ -13,7 +13,6 @@ use std::convert::Infallible;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 
 use hyper::body::Incoming;
 use hyper::{Request, StatusCode, header};
@@ -22,7 +21,7 @@ use jsonrpsee::core::RegisterMethodError;
 use jsonrpsee::server::http::response;
 use jsonrpsee::server::{HttpResponse, Methods, RpcModule, StopHandle, stop_channel};
 use tokio::net::TcpStream;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::backend::Backend;
@@ -30,11 +29,13 @@ use super::caller::Caller;
 use super::calls::Calls;
 use super::limits::{COMPLEX_CALLS, RpcConfig, RpcLimits};
 use super::ordered::Orders;
-use super::requests::{Checked, RequestChecks};
+use super::requests::{Checked, RequestChecks, refuse};
 use super::shares::Shares;
 use super::stream::{GuardedStream, Outbox};
 use super::tokens::Pass;
+use super::types::{ErrorCode, Refusal};
 use super::{methods, ordered};
+use crate::serving::budget::Budget;
 use crate::serving::listen::Listener;
 use crate::serving::slots::{Slot, Slots};
 pub(crate) use page::{PageCalls, Visitor};
@@ -152,9 +153,9 @@ struct Shared {
     http_calls: Arc<Calls>,
     websocket_calls: Arc<Calls>,
     /// Connections that became WebSockets.
-    websockets: Arc<Semaphore>,
+    websockets: Budget,
     slots: Arc<Slots>,
-    output: Arc<AtomicUsize>,
+    output: Budget,
     stop: StopHandle,
     _running: watch::Sender<()>,
 }
@@ -175,9 +176,9 @@ impl Shared {
         Self {
             http_calls: Arc::new(calls(limits.response_bytes)),
             websocket_calls: Arc::new(calls(limits.message_response_bytes)),
-            websockets: Arc::new(Semaphore::new(limits.websockets as usize)),
+            websockets: Budget::new(limits.websockets as usize),
             slots: Slots::new("rpc", limits.connections, limits.connections_of_one),
-            output: Arc::new(AtomicUsize::new(0)),
+            output: Budget::new(limits.output_bytes),
             requests,
             limits,
             stop,
@@ -206,7 +207,14 @@ struct Connection {
 
 impl Connection {
     fn caller(&self, pass: Pass) -> Caller {
-        Caller { pass, outbox: Arc::clone(&self.outbox), socket: None, is_in_batch: false }
+        self.outbox.assign(&pass.client);
+        Caller {
+            pass,
+            outbox: Arc::clone(&self.outbox),
+            socket: None,
+            is_in_batch: false,
+            expects_large: false,
+        }
     }
 }
 
@@ -229,7 +237,7 @@ async fn serve(socket: TcpStream, address: IpAddr, slot: Slot, shared: Arc<Share
     if socket.set_nodelay(true).is_err() {
         return;
     }
-    let outbox = Arc::new(Outbox::new(Arc::clone(&shared.output), limits.output_of_one, limits.output_bytes));
+    let outbox = Arc::new(Outbox::new(&shared.output, &address.into(), limits.output_of_one));
     slot.count_unsent(outbox.own());
     let stream = GuardedStream::new(socket, Arc::clone(&outbox), limits.stall_timeout);
     let connection =
@@ -279,15 +287,15 @@ async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> Ht
                 Arc::clone(&shared.http_calls).answer(body, Arc::new(connection.caller(pass)), Ok(())).await;
             response::ok_response(answer.unwrap_or_else(|| "null".to_owned()))
         }
-        Checked::Upgrade(pass, request) => match Arc::clone(&shared.websockets).try_acquire_owned() {
-            Ok(permit) => socket::open(
+        Checked::Upgrade(pass, request) => match shared.websockets.take_one(&pass.client) {
+            Some(permit) => socket::open(
                 *request,
                 pass,
                 Arc::clone(connection),
                 Arc::clone(&shared.websocket_calls),
                 permit,
             ),
-            Err(_) => response::too_many_requests(),
+            None => too_many_websockets(shared.websockets.limit()),
         },
         Checked::Answer(response) => response,
     };
@@ -296,4 +304,14 @@ async fn respond(request: Request<Incoming>, connection: &Arc<Connection>) -> Ht
         shared.requests.cors_headers(origin, &mut response);
     }
     response
+}
+
+fn too_many_websockets(limit: usize) -> HttpResponse {
+    let message = format!(
+        "too many WebSockets: the node serves at most {limit}, and a remote caller gets at most half"
+    );
+    let refusal = Refusal::new(ErrorCode::Busy, message)
+        .hint("close a WebSocket, or call over HTTP")
+        .details(serde_json::json!({ "limit": limit }));
+    refuse(StatusCode::TOO_MANY_REQUESTS, &refusal)
 }

@@ -2,44 +2,64 @@
 //!
 //! Three rules hold for each socket, under HTTP and WebSocket alike:
 //!
-//! - Bytes that were answered and not yet written to the socket are counted, for the connection and for all together.
-//!   Beyond the bounds no further call is answered ([`Outbox`]).
+//! - Bytes that were answered and not yet written to the socket are counted, for the connection, its caller and all
+//!   together ([`Outbox`]). Beyond the shared bounds, a connection gets only small responses.
 //! - While the socket accepts no bytes, nothing is read from it.
 //! - A socket that accepts no bytes for a while is closed.
 
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
-/// Counts the bytes of answers that a client has not read yet.
+use super::limits::SMALL_RESPONSE_BYTES;
+use crate::serving::budget::{Budget, Claim};
+use crate::serving::client::Client;
+
+/// Counts the bytes of responses that a connection's client has not read yet.
 #[derive(Debug)]
 pub(crate) struct Outbox {
+    claim: Mutex<Claim>,
+    /// A copy of the claim's amount that can be read without the lock.
     own: Arc<AtomicUsize>,
-    all: Arc<AtomicUsize>,
     own_limit: usize,
     all_limit: usize,
 }
 
 impl Outbox {
-    pub(crate) fn new(all: Arc<AtomicUsize>, own_limit: usize, all_limit: usize) -> Self {
-        Self { own: Arc::default(), all, own_limit, all_limit }
+    pub(crate) fn new(all: &Budget, client: &Client, own_limit: usize) -> Self {
+        Self { claim: Mutex::new(all.claim(client)), own: Arc::default(), own_limit, all_limit: all.limit() }
     }
 
-    /// Whether there is room for another answer.
+    /// Counts the connection's bytes for this caller, once its token is known.
+    pub(super) fn assign(&self, client: &Client) {
+        self.claim().transfer(client);
+    }
+
+    /// Whether there is capacity for a response of any size.
     pub(super) fn has_room(&self) -> bool {
-        self.own.load(Ordering::Relaxed) < self.own_limit && self.all.load(Ordering::Relaxed) < self.all_limit
+        self.own.load(Ordering::Relaxed) < self.own_limit && self.is_below_share()
     }
 
-    /// Whether there is room for another answer in a batch, which bounds its own bytes. Batches leave a quarter of the
-    /// room to single calls.
+    /// Whether the caller's connections together hold less than its share.
+    pub(super) fn is_below_share(&self) -> bool {
+        self.claim().is_below_share(self.all_limit)
+    }
+
+    /// Whether there is capacity for another response in a batch, which bounds its own bytes. Batches leave a quarter of
+    /// the capacity to single calls.
     pub(super) fn has_room_for_batch(&self) -> bool {
-        self.all.load(Ordering::Relaxed) < self.all_limit - self.all_limit / 4
+        self.claim().is_below_share(self.all_limit - self.all_limit / 4)
+    }
+
+    /// Whether there is capacity for a small response. No other connection can use that capacity up.
+    pub(super) fn has_room_for_small(&self) -> bool {
+        self.own.load(Ordering::Relaxed) < SMALL_RESPONSE_BYTES.min(self.own_limit)
     }
 
     /// The bytes of this connection.
@@ -47,23 +67,25 @@ impl Outbox {
         Arc::clone(&self.own)
     }
 
-    /// Counts an answer that is on its way to the socket.
+    /// Counts a response that is on its way to the socket.
     pub(super) fn queued(&self, bytes: usize) {
-        self.own.fetch_add(bytes, Ordering::Relaxed);
-        self.all.fetch_add(bytes, Ordering::Relaxed);
+        self.update(|unread| unread + bytes);
     }
 
     /// Counts the bytes that the socket accepted. They include heads and frames, so they may be more than was queued.
     pub(super) fn written(&self, bytes: usize) {
-        let take = |count: usize| Some(count.saturating_sub(bytes));
-        let before = self.own.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).unwrap_or(0);
-        self.all.fetch_sub(before.min(bytes), Ordering::Relaxed);
+        self.update(|unread| unread.saturating_sub(bytes));
     }
-}
 
-impl Drop for Outbox {
-    fn drop(&mut self) {
-        self.all.fetch_sub(self.own.load(Ordering::Relaxed), Ordering::Relaxed);
+    fn update(&self, change: impl FnOnce(usize) -> usize) {
+        let mut claim = self.claim();
+        let unread = change(claim.amount());
+        claim.resize(unread);
+        self.own.store(unread, Ordering::Relaxed);
+    }
+
+    fn claim(&self) -> MutexGuard<'_, Claim> {
+        self.claim.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -162,33 +184,33 @@ mod tests {
     use super::*;
     use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
-    fn outbox(all: &Arc<AtomicUsize>) -> Arc<Outbox> {
-        Arc::new(Outbox::new(Arc::clone(all), 100, 150))
+    fn outbox(all: &Budget) -> Arc<Outbox> {
+        Arc::new(Outbox::new(all, &Client::Named("first".into()), 100))
     }
 
     #[test]
-    fn answers_are_counted_until_they_are_taken_or_the_connection_is_gone() {
-        let all = Arc::new(AtomicUsize::new(0));
-        let (one, other) = (outbox(&all), outbox(&all));
+    fn responses_count_for_their_connection_and_caller_until_they_are_read() {
+        let all = Budget::new(320);
+        let [one, other, foreign] = [(); 3].map(|()| outbox(&all));
+        foreign.assign(&Client::Named("second".into()));
         one.queued(99);
         assert!(one.has_room());
         one.queued(1);
-        assert!(!one.has_room() && other.has_room());
-        other.queued(12);
-        assert!(one.has_room_for_batch());
-        other.queued(1);
-        assert!(!one.has_room_for_batch() && other.has_room(), "batches leave room for single calls");
-        other.queued(37);
-        assert!(!other.has_room(), "all together are bounded too");
+        assert!(!one.has_room() && other.has_room() && one.has_room_for_batch());
+        other.queued(20);
+        assert!(!one.has_room_for_batch() && other.has_room(), "batches leave capacity for single calls");
+        other.queued(40);
+        assert!(!other.has_room() && foreign.has_room(), "a caller gets half");
         one.written(500);
-        assert_eq!(all.load(Ordering::Relaxed), 50);
-        drop(other);
-        assert_eq!(all.load(Ordering::Relaxed), 0);
+        assert!(other.has_room());
+        one.queued(100);
+        drop(one);
+        assert!(other.has_room());
     }
 
     #[tokio::test]
     async fn rpc_2_who_takes_nothing_is_not_heard_and_then_closed() {
-        let all = Arc::new(AtomicUsize::new(0));
+        let all = Budget::new(150);
         let (mut client, server) = duplex(16);
         let stream = GuardedStream::new(server, outbox(&all), Duration::from_millis(20));
         let (mut reading, mut writing) = tokio::io::split(stream);
@@ -202,7 +224,7 @@ mod tests {
 
     #[tokio::test]
     async fn who_takes_what_is_sent_is_heard_again() {
-        let all = Arc::new(AtomicUsize::new(0));
+        let all = Budget::new(150);
         let (mut client, server) = duplex(16);
         let stream = GuardedStream::new(server, outbox(&all), Duration::from_secs(3600));
         let (mut reading, mut writing) = tokio::io::split(stream);

@@ -19,6 +19,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::backend::{Backend, Boundary};
 use super::caller::{Caller, Lane, PAUSE};
 use super::context::Context;
+use super::limits::SMALL_RESPONSE_BYTES;
 use super::types::{Cursor, ErrorCode, Refusal};
 
 /// The client of one subscription.
@@ -114,17 +115,16 @@ impl<B: Backend> Subscriber<B> {
 
     /// Waits for room in the connection and sends, unless the subscriber has left.
     pub(super) async fn send<T: Serialize>(&self, message: &T) {
-        while !self.sink.is_closed() && !self.caller.outbox.has_room() {
+        let Ok(message) = to_raw_value(message) else { return };
+        let outbox = &self.caller.outbox;
+        let bytes = message.get().len();
+        let fits = || (bytes <= SMALL_RESPONSE_BYTES && outbox.has_room_for_small()) || outbox.has_room();
+        while !self.sink.is_closed() && !fits() {
             tokio::time::sleep(PAUSE).await;
         }
-        if !self.sink.is_closed()
-            && let Ok(message) = to_raw_value(message)
-        {
-            let bytes = message.get().len();
-            self.caller.outbox.queued(bytes);
-            if self.sink.send(message).await.is_err() {
-                self.caller.outbox.written(bytes);
-            }
+        outbox.queued(bytes);
+        if self.sink.send(message).await.is_err() {
+            outbox.written(bytes);
         }
     }
 }

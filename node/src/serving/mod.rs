@@ -4,6 +4,7 @@
 //! [`authorization`] reads a request's credentials, and [`client`] says whom it counts for.
 
 pub(crate) mod authorization;
+pub(crate) mod budget;
 pub(crate) mod client;
 pub(crate) mod descriptors;
 pub(crate) mod listen;

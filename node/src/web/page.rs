@@ -273,6 +273,10 @@ async fn calls(
 ) -> Response {
     let headers = request.headers();
     if !headers.contains_key(header::ORIGIN) || !headers.contains_key(header::UPGRADE) {
+        // A browser hides why a WebSocket was rejected, so the explorer repeats the request without an upgrade.
+        if let Some(error) = page.calls.get().and_then(|calls| calls.tab_limit_error(&pass)) {
+            return error.map(axum::body::Body::new);
+        }
         return (StatusCode::FORBIDDEN, "only the node's page calls here: programs use the RPC port\n")
             .into_response();
     }

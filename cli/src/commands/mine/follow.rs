@@ -4,7 +4,7 @@
 use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
 
-use synod_api::types::{BlockReference, BlockView, TemplateView};
+use synod_api::types::{BlockReference, BlockView, ErrorCode, TemplateView};
 use synod_node::miner::Report;
 use synod_types::{Address, B256, Height, U256};
 
@@ -95,7 +95,15 @@ impl Follower<'_> {
         if current.is_none() {
             self.check(index)?;
         }
-        self.nodes[index].template(self.reward_to, current)
+        let node = &self.nodes[index];
+        match node.template(self.reward_to, current) {
+            // Too many miners are waiting at this node, so this one polls.
+            Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Busy && current.is_some() => {
+                node.pause(RETRY)?;
+                node.template(self.reward_to, None)
+            }
+            result => result,
+        }
     }
 
     /// Checks that the node answers and belongs to the network.

@@ -6,13 +6,16 @@
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 
+use hyper::StatusCode;
 use jsonrpsee::server::{HttpRequest, HttpResponse};
-use tokio::sync::Semaphore;
 
 use super::{Connection, Shared, socket};
 use crate::rpc::calls::Calls;
+use crate::rpc::requests::{refuse, too_fast};
 use crate::rpc::stream::Outbox;
 use crate::rpc::tokens::Pass;
+use crate::rpc::types::{ErrorCode, Refusal};
+use crate::serving::budget::Budget;
 use crate::serving::slots::Slot;
 
 /// The page's methods. None of them changes anything.
@@ -58,8 +61,8 @@ pub(crate) struct PageCalls {
     shared: Weak<Shared>,
     reading: Arc<Calls>,
     sending: Arc<Calls>,
-    /// A quarter of the RPC's WebSockets, on top of them.
-    websockets: Arc<Semaphore>,
+    /// Each open tab has one WebSocket.
+    websockets: Budget,
 }
 
 impl PageCalls {
@@ -69,7 +72,7 @@ impl PageCalls {
             shared: Arc::downgrade(shared),
             reading: calls(READING.to_vec()),
             sending: calls([&READING[..], &[SUBMIT]].concat()),
-            websockets: Arc::new(Semaphore::new((shared.limits.websockets / 4).max(1) as usize)),
+            websockets: Budget::new(shared.limits.explorer_tabs()),
         }
     }
 
@@ -82,10 +85,9 @@ impl PageCalls {
         may_send: bool,
     ) -> Option<HttpResponse> {
         let shared = self.shared.upgrade()?;
-        let too_many = jsonrpsee::server::http::response::too_many_requests;
-        let Ok(permit) = Arc::clone(&self.websockets).try_acquire_owned() else { return Some(too_many()) };
+        let Some(permit) = self.websockets.take_one(&pass.client) else { return Some(self.too_many_tabs()) };
         if !shared.requests.rates.wait(&pass.client).await {
-            return Some(too_many());
+            return Some(refuse(StatusCode::TOO_MANY_REQUESTS, &too_fast()));
         }
         let connection = Arc::new(Connection {
             shared,
@@ -95,5 +97,21 @@ impl PageCalls {
         });
         let calls = if may_send { &self.sending } else { &self.reading };
         Some(socket::open(request, pass, connection, Arc::clone(calls), permit))
+    }
+
+    /// The error that another tab of this visitor would get now, if any.
+    pub(crate) fn tab_limit_error(&self, pass: &Pass) -> Option<HttpResponse> {
+        self.websockets.take_one(&pass.client).is_none().then(|| self.too_many_tabs())
+    }
+
+    fn too_many_tabs(&self) -> HttpResponse {
+        let limit = self.websockets.limit();
+        let message = format!(
+            "too many explorer tabs: the node serves at most {limit}, and a remote visitor gets at most half"
+        );
+        let refusal = Refusal::new(ErrorCode::Busy, message)
+            .hint("close another tab")
+            .details(serde_json::json!({ "limit": limit }));
+        refuse(StatusCode::TOO_MANY_REQUESTS, &refusal)
     }
 }

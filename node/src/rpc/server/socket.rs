@@ -18,7 +18,7 @@ use serde_json::value::RawValue;
 use soketto::connection::Error;
 use soketto::{Incoming, Receiver, Sender};
 use tokio::io::BufStream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio_util::compat::{Compat, TokioAsyncReadCompatExt};
 
@@ -29,6 +29,7 @@ use crate::rpc::requests::refuse;
 use crate::rpc::tokens::Pass;
 use crate::rpc::types::{ErrorCode, Refusal};
 use crate::rpc::{message, shape};
+use crate::serving::budget::Claim;
 
 /// How many answers, and how many messages of subscriptions, may wait for the writer.
 const QUEUE: usize = 8;
@@ -43,7 +44,7 @@ pub(super) fn open(
     pass: Pass,
     connection: Arc<Connection>,
     calls: Arc<Calls>,
-    permit: OwnedSemaphorePermit,
+    permit: Claim,
 ) -> HttpResponse {
     let mut handshake = soketto::handshake::http::Server::new();
     let Ok(response) = handshake.receive_request(&request) else {

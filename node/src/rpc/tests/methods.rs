@@ -193,7 +193,7 @@ async fn a_miner_waits_for_another_template_without_holding_others_up() {
         read::<TemplateView>(template)
     });
     // The only place is taken when another miner is refused.
-    while other.call("synod_template", json!([WHO])).await.get("error").is_none() {}
+    while other.call("synod_template", json!([WHO, "outdated"])).await.get("error").is_none() {}
     mock.extend(0, 1, 0, &[]);
     assert_eq!(waiting.await.unwrap().height.0, 1);
 }
@@ -207,7 +207,7 @@ async fn a_stopping_server_ends_long_polls_and_subscriptions() {
     let template: TemplateView = read(miner.result("synod_template", json!([WHO])).await);
     let waiting =
         tokio::spawn(async move { miner.call("synod_template", json!([WHO, template.template_id])).await });
-    while other.call("synod_template", json!([WHO])).await.get("error").is_none() {}
+    while other.call("synod_template", json!([WHO, "outdated"])).await.get("error").is_none() {}
     server.stop().await;
     assert_eq!(refusal(&waiting.await.unwrap()).code, ErrorCode::Unavailable);
     assert!(socket.receive().await.is_none());

@@ -10,6 +10,7 @@ mod following;
 mod fuzz;
 mod methods;
 mod mock;
+mod shares;
 mod slots;
 mod tokens;
 

@@ -107,7 +107,7 @@ export class Node extends EventTarget {
     try {
       const answer = await fetchOwn("/ready");
       const [reason] = (await answer.text()).split("\n");
-      this.reason = answer.ok ? null : reason;
+      this.reason = (await tabLimitError()) ?? (answer.ok ? null : reason);
     } catch {
       this.reason = null;
     }
@@ -158,6 +158,14 @@ export class Node extends EventTarget {
       setTimeout(follower.lost, REFUSED_MS);
     }
   }
+}
+
+/** The node's error if too many tabs are open. A browser does not tell why a WebSocket was rejected. */
+async function tabLimitError() {
+  const response = await fetchOwn("/page/rpc");
+  if (response.status !== 429) return null;
+  const { error } = await response.json();
+  return `${error.message}; ${error.data.hint}`;
 }
 
 /** Whether the same call may succeed in a moment. */

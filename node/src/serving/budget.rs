@@ -1,0 +1,140 @@
+//! A limit that callers share, such as a number of bytes or of WebSockets.
+//!
+//! A caller may take more only while it holds less than what is still free. So the first caller gets at most half, the
+//! second half of the rest, and some capacity remains for a caller that holds nothing.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::client::Client;
+
+/// A shared limit. Clones count together.
+#[derive(Debug, Clone)]
+pub(crate) struct Budget {
+    limit: usize,
+    usage: Arc<Mutex<Usage>>,
+}
+
+#[derive(Debug, Default)]
+struct Usage {
+    total: usize,
+    /// Only callers that hold something have an entry.
+    by_client: BTreeMap<Client, usize>,
+}
+
+/// A caller's part of a [`Budget`]. Dropping the claim returns it.
+#[derive(Debug)]
+pub(crate) struct Claim {
+    budget: Budget,
+    client: Client,
+    amount: usize,
+}
+
+impl Budget {
+    pub(crate) fn new(limit: usize) -> Self {
+        Self { limit, usage: Arc::default() }
+    }
+
+    pub(crate) fn limit(&self) -> usize {
+        self.limit
+    }
+
+    /// An empty claim.
+    pub(crate) fn claim(&self, client: &Client) -> Claim {
+        Claim { budget: self.clone(), client: client.clone(), amount: 0 }
+    }
+
+    /// Takes one unit, if the caller's share allows it.
+    pub(crate) fn take_one(&self, client: &Client) -> Option<Claim> {
+        let mut claim = self.claim(client);
+        claim.try_grow(1).then_some(claim)
+    }
+
+    fn usage(&self) -> MutexGuard<'_, Usage> {
+        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Claim {
+    pub(crate) fn amount(&self) -> usize {
+        self.amount
+    }
+
+    /// Takes more, if it fits into the limit and the caller's share. The local caller stands for all programs on the
+    /// node's machine, so it may take the whole limit.
+    pub(crate) fn try_grow(&mut self, more: usize) -> bool {
+        if more == 0 {
+            return true;
+        }
+        let mut usage = self.budget.usage();
+        let fits = usage.total.saturating_add(more) <= self.budget.limit;
+        let has_share = self.client.is_local() || usage.is_below_share(&self.client, self.budget.limit);
+        if !fits || !has_share {
+            return false;
+        }
+        usage.replace(&self.client, 0, more);
+        self.amount += more;
+        true
+    }
+
+    /// Whether the caller holds less than its share of `limit`.
+    pub(crate) fn is_below_share(&self, limit: usize) -> bool {
+        self.budget.usage().is_below_share(&self.client, limit)
+    }
+
+    /// Sets the amount without a check, for memory that is already in use.
+    pub(crate) fn resize(&mut self, amount: usize) {
+        if amount != self.amount {
+            self.budget.usage().replace(&self.client, self.amount, amount);
+            self.amount = amount;
+        }
+    }
+
+    /// Counts the claim for another caller.
+    pub(crate) fn transfer(&mut self, client: &Client) {
+        let amount = self.amount;
+        self.resize(0);
+        self.client = client.clone();
+        self.resize(amount);
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        self.resize(0);
+    }
+}
+
+impl Usage {
+    fn is_below_share(&self, client: &Client, limit: usize) -> bool {
+        let held = self.by_client.get(client).copied().unwrap_or(0);
+        held < limit.saturating_sub(self.total)
+    }
+
+    fn replace(&mut self, client: &Client, before: usize, after: usize) {
+        self.total = self.total - before + after;
+        let held = self.by_client.entry(client.clone()).or_default();
+        *held = *held - before + after;
+        if *held == 0 {
+            self.by_client.remove(client);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_greedy_caller_leaves_half_of_what_it_found() {
+        let budget = Budget::new(64);
+        let claims = ["a", "b", "c"].map(|name| {
+            let client = Client::Named(name.into());
+            std::iter::from_fn(|| budget.take_one(&client)).collect::<Vec<_>>()
+        });
+        assert_eq!(claims.each_ref().map(Vec::len), [32, 16, 8]);
+        drop(claims);
+        assert_eq!(budget.usage().total, 0);
+        assert!(budget.usage().by_client.is_empty());
+    }
+}
