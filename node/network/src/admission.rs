@@ -59,7 +59,7 @@ impl Driver {
             DialError::WrongPeerId { obtained, address } if wanted.is_some() => tracing::warn!(
                 "{address} answered as {obtained}, not as {peer}; correct the /p2p/ part of its address, or the address"
             ),
-            error => tracing::debug!(%peer, %error, "dial failed"),
+            error => tracing::debug!(%peer, cause = dial_problem(error), "dial failed"),
         }
         self.peers.dial_failed(&peer);
     }
@@ -198,40 +198,60 @@ impl Driver {
         self.looking_up.spawn(async move { (name, lookup.sockets(&endpoints, source, patience).await) });
     }
 
-    /// Dials a peer from the address book once, unless it is connected, configured or a member.
+    /// Dials an address from the address book once, unless its peer is connected or a member.
     pub(super) fn dial_learnt(&mut self, name: PeerName, socket: SocketAddr, lease: Lease) {
-        if self.peers.find(&name).is_none()
-            && let Some(id) = self.dial(name, &[socket])
-        {
-            self.leases.insert(id, (name, lease));
+        if self.peers.is_member(&name) {
+            return;
+        }
+        match self.start_dial(name, &[socket], PeerCondition::Disconnected) {
+            Ok(id) => {
+                self.leases.insert(id, (name, lease));
+            }
+            Err(error) => tracing::debug!(peer = %name, cause = dial_problem(&error), "dial failed"),
         }
     }
 
     /// Closes the connections that have lost their outbound slot, unless the peer has become a member.
     fn close_unleased(&mut self) {
         for (id, (name, lease)) in &self.leases {
-            if lease.is_closed() && self.links.find(name).is_some_and(|link| !link.is_trusted()) {
+            if lease.is_closed() && !self.peers.is_member(name) {
                 self.swarm.close_connection(*id);
             }
         }
     }
 
-    pub(super) fn dial(&mut self, peer: PeerName, sockets: &[SocketAddr]) -> Option<ConnectionId> {
+    /// Dials a member or a configured peer.
+    pub(super) fn dial(&mut self, peer: PeerName, sockets: &[SocketAddr]) {
+        // Anybody can tell a dead address for this key. A dial to such an address must not block the configured ones.
+        let has_learnt_dial = self.leases.values().any(|(name, _)| *name == peer);
+        let condition = if has_learnt_dial {
+            PeerCondition::Disconnected
+        } else {
+            PeerCondition::DisconnectedAndNotDialing
+        };
+        if let Err(error) = self.start_dial(peer, sockets, condition) {
+            self.on_dial_error(&peer.peer_id(), &error);
+        }
+    }
+
+    fn start_dial(
+        &mut self,
+        peer: PeerName,
+        sockets: &[SocketAddr],
+        condition: PeerCondition,
+    ) -> Result<ConnectionId, DialError> {
         self.has_private_peer |= sockets.iter().any(is_private);
         let addresses = sockets.iter().copied().map(name::multiaddr).collect();
         let dial = DialOpts::peer_id(peer.peer_id())
-            .condition(PeerCondition::DisconnectedAndNotDialing)
+            .condition(condition)
             .addresses(addresses)
             // A dial from the listening port could collide with the remains of an earlier connection between
             // the same two ports.
             .allocate_new_port()
             .build();
         let id = dial.connection_id();
-        self.swarm
-            .dial(dial)
-            .inspect_err(|error| self.on_dial_error(&peer.peer_id(), error))
-            .ok()
-            .map(|()| id)
+        self.swarm.dial(dial)?;
+        Ok(id)
     }
 
     /// Runs once a second. Scores recover, peers with too low a score are dropped, connections without a
@@ -316,16 +336,23 @@ impl Driver {
 }
 
 /// Why a dial failed, in a few words.
-fn dial_problem(error: &DialError) -> String {
+pub(super) fn dial_problem(error: &DialError) -> String {
     match error {
         DialError::WrongPeerId { .. } => "another node answers there".to_owned(),
         DialError::NoAddresses => "its host name was not found".to_owned(),
         DialError::Transport(errors) if !errors.is_empty() => {
-            let first: &dyn std::error::Error = &errors[0].1;
-            std::iter::successors(Some(first), |error| (*error).source()).last().unwrap_or(first).to_string()
+            let mut causes: Vec<_> = errors.iter().map(|(_, error)| root_cause(error)).collect();
+            causes.sort();
+            causes.dedup();
+            causes.join("; ")
         }
-        error => error.to_string(),
+        error => root_cause(error),
     }
+}
+
+/// The innermost error. libp2p's wrappers do not print their cause.
+fn root_cause(error: &dyn std::error::Error) -> String {
+    std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error).to_string()
 }
 
 fn is_private(socket: &SocketAddr) -> bool {

@@ -87,7 +87,7 @@ pub struct NetworkLimits {
     pub requests_per_second: u32,
     /// How long a request may take from end to end.
     pub request_timeout: Duration,
-    /// New connections are refused when the process uses more than this share of the memory of its machine or
+    /// Untrusted peers are rejected when the process uses more than this share of the memory of its machine or
     /// container.
     pub memory_share: f64,
 }

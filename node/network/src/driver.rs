@@ -4,6 +4,7 @@
 //! It never waits for the node. Events for the node go through a bounded channel. The sessions' own
 //! tasks may wait for room there; gossip is delivered only when there is room.
 
+use super::admission::dial_problem;
 use super::config::{Clocks, LearntPeer, NetworkLimits};
 use super::event::{Budget, EventSender};
 use super::handshake::AdmissionPolicy;
@@ -237,8 +238,11 @@ impl Driver {
                 }
             }
             SwarmEvent::OutgoingConnectionError { peer_id: Some(peer_id), connection_id, error } => {
-                self.leases.remove(&connection_id);
-                self.on_dial_error(&peer_id, &error);
+                match self.leases.remove(&connection_id) {
+                    // A learnt address has its own backoff, and says nothing about the peer's configured ones.
+                    Some((peer, _)) => tracing::debug!(%peer, cause = dial_problem(&error), "dial failed"),
+                    None => self.on_dial_error(&peer_id, &error),
+                }
             }
             SwarmEvent::IncomingConnectionError { error, send_back_addr, .. } => {
                 tracing::debug!(address = %send_back_addr, %error, "an incoming connection failed or was refused");

@@ -6,6 +6,9 @@
 //! an attacker could evade bans with new names; the limits on its subnet still slow it down. Strangers are
 //! counted after the handshake, so that they cannot keep out a reserved peer of their subnet. Handshakes in
 //! progress have their own limit, which is also the only one for a private address. Loopback has none.
+//!
+//! Untrusted peers also share a number of inbound slots, and are rejected while memory is short (P2P-7). Reserved peers,
+//! which are members and configured peers, are exempt from both limits and use no slot.
 
 use libp2p::PeerId;
 use libp2p::core::transport::PortUse;
@@ -16,11 +19,14 @@ use libp2p::swarm::{
 };
 use std::collections::{HashMap, HashSet};
 use std::convert::Infallible;
+use std::mem::{Discriminant, discriminant};
 use std::net::IpAddr;
 use std::task::{Context, Poll};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::bucket::Bucket;
+use super::config::NetworkLimits;
+use super::memory::MemoryGuard;
 use super::name;
 use super::scope::Scope;
 
@@ -35,6 +41,8 @@ const BANS: usize = 4096;
 const PACE: (u32, u32) = (32, 2);
 /// How many subnets have a rate of their own. Beyond that, all new ones share one.
 const PACED: usize = 4096;
+/// The least time between two warnings about the same limit.
+const WARNING_PAUSE: Duration = Duration::from_secs(60);
 
 /// Why a connection is refused.
 #[derive(Debug, thiserror::Error)]
@@ -43,8 +51,14 @@ pub(super) enum Refusal {
     Banned,
     #[error("the peer already holds {PER_PEER} connections")]
     PerPeer,
-    #[error("too many connections from its subnet")]
+    #[error("too many connections from its subnet; raise p2p.max_per_subnet if many nodes share one router")]
     PerSubnet,
+    #[error("all {0} inbound slots for untrusted peers are taken")]
+    InboundFull(usize),
+    #[error(
+        "this node uses more than {limit_mib} MiB of memory, so it connects only to members and configured peers"
+    )]
+    Memory { limit_mib: usize },
     #[error("connections from its subnet come too fast")]
     TooFast,
 }
@@ -62,6 +76,11 @@ enum Subnet {
 pub(super) struct Gate {
     reserved: HashSet<PeerId>,
     per_subnet: usize,
+    inbound_slots: usize,
+    memory: MemoryGuard,
+    /// The peer of each established inbound connection.
+    inbound_peers: HashMap<ConnectionId, PeerId>,
+    warned_at: HashMap<Discriminant<Refusal>, Instant>,
     banned: HashMap<PeerId, Instant>,
     /// Inbound connections that are in the handshake.
     pending: HashMap<ConnectionId, Subnet>,
@@ -72,10 +91,14 @@ pub(super) struct Gate {
 }
 
 impl Gate {
-    pub(super) fn new(reserved: HashSet<PeerId>, per_subnet: usize) -> Self {
+    pub(super) fn new(reserved: HashSet<PeerId>, limits: &NetworkLimits) -> Self {
         Self {
             reserved,
-            per_subnet,
+            per_subnet: limits.per_subnet,
+            inbound_slots: limits.inbound as usize,
+            memory: MemoryGuard::at_share(limits.memory_share),
+            inbound_peers: HashMap::new(),
+            warned_at: HashMap::new(),
             banned: HashMap::new(),
             pending: HashMap::new(),
             inbound: HashMap::new(),
@@ -108,6 +131,9 @@ impl Gate {
         if self.banned.get(&peer).is_some_and(|end| *end > Instant::now()) {
             return Err(ConnectionDenied::new(Refusal::Banned));
         }
+        if !self.reserved.contains(&peer) && self.memory.is_exceeded() {
+            return Err(self.reject(peer, Refusal::Memory { limit_mib: self.memory.limit_bytes() >> 20 }));
+        }
         let held = self.established.entry(peer).or_default();
         if held.len() >= PER_PEER {
             return Err(ConnectionDenied::new(Refusal::PerPeer));
@@ -136,10 +162,30 @@ impl Gate {
             |subnet: &Subnet| !matches!(subnet, Subnet::Private(_)) && !self.reserved.contains(&peer);
         let Some(subnet) = self.pending.remove(&connection).filter(counts) else { return Ok(()) };
         if self.inbound.values().filter(|other| **other == subnet).count() >= self.per_subnet {
-            return Err(ConnectionDenied::new(Refusal::PerSubnet));
+            return Err(self.reject(peer, Refusal::PerSubnet));
         }
         self.inbound.insert(connection, subnet);
         Ok(())
+    }
+
+    fn take_inbound_slot(&mut self, connection: ConnectionId, peer: PeerId) -> Result<(), ConnectionDenied> {
+        // Counted each time, because a connected peer may turn out to be a member.
+        let untrusted = self.inbound_peers.values().filter(|other| !self.reserved.contains(other)).count();
+        if untrusted >= self.inbound_slots && !self.reserved.contains(&peer) {
+            return Err(self.reject(peer, Refusal::InboundFull(self.inbound_slots)));
+        }
+        self.inbound_peers.insert(connection, peer);
+        Ok(())
+    }
+
+    /// Rejects a connection because of a limit that the operator should know about.
+    fn reject(&mut self, peer: PeerId, refusal: Refusal) -> ConnectionDenied {
+        let kind = discriminant(&refusal);
+        if self.warned_at.get(&kind).is_none_or(|at| at.elapsed() >= WARNING_PAUSE) {
+            self.warned_at.insert(kind, Instant::now());
+            tracing::warn!(%peer, "rejected a peer: {refusal}");
+        }
+        ConnectionDenied::new(refusal)
     }
 
     /// Whether the subnet may open another connection now.
@@ -157,6 +203,7 @@ impl Gate {
     fn forget(&mut self, peer: Option<PeerId>, connection: ConnectionId) {
         self.pending.remove(&connection);
         self.inbound.remove(&connection);
+        self.inbound_peers.remove(&connection);
         let Some(peer) = peer else { return };
         if let Some(held) = self.established.get_mut(&peer) {
             held.remove(&connection);
@@ -188,6 +235,7 @@ impl NetworkBehaviour for Gate {
         _: &Multiaddr,
     ) -> Result<THandler<Self>, ConnectionDenied> {
         self.count(connection, peer)?;
+        self.take_inbound_slot(connection, peer)?;
         self.admit(peer, connection)?;
         Ok(dummy::ConnectionHandler)
     }
@@ -240,7 +288,10 @@ fn subnet(address: &Multiaddr) -> Option<Subnet> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use std::time::Duration;
+
+    fn per_subnet(per_subnet: usize) -> NetworkLimits {
+        NetworkLimits { per_subnet, ..NetworkLimits::default() }
+    }
 
     fn address(ip: &str) -> Multiaddr {
         name::multiaddr(format!("{ip}:1").parse().unwrap())
@@ -258,7 +309,7 @@ mod tests {
 
     #[test]
     fn p2p_6_a_subnet_takes_its_share_and_local_addresses_are_exempt() {
-        let mut gate = Gate::new(HashSet::new(), 2);
+        let mut gate = Gate::new(HashSet::new(), &per_subnet(2));
         assert!(inbound(&mut gate, 1, "8.8.8.1").is_ok());
         assert!(inbound(&mut gate, 2, "8.8.8.2").is_ok());
         let denied = inbound(&mut gate, 3, "8.8.8.3").unwrap_err();
@@ -274,7 +325,7 @@ mod tests {
 
     #[test]
     fn p2p_6_a_subnet_that_dials_without_end_is_slowed_and_the_table_of_paces_is_bounded() {
-        let (mut gate, now) = (Gate::new(HashSet::new(), 2), Instant::now());
+        let (mut gate, now) = (Gate::new(HashSet::new(), &per_subnet(2)), Instant::now());
         let here = Subnet::V4([8, 8, 8]);
         let taken = (0..1000).filter(|_| gate.keeps_pace(here, now)).count();
         assert_eq!(taken, PACE.0 as usize);
@@ -291,7 +342,7 @@ mod tests {
     #[test]
     fn p2p_6_a_reserved_peer_does_not_use_up_its_subnet() {
         let reserved = PeerId::random();
-        let mut gate = Gate::new(HashSet::from([reserved]), 1);
+        let mut gate = Gate::new(HashSet::from([reserved]), &per_subnet(1));
         connect(&mut gate, 1, "8.8.8.1", reserved).unwrap();
         assert!(inbound(&mut gate, 2, "8.8.8.1").is_ok());
         assert!(inbound(&mut gate, 3, "8.8.8.1").is_err());
@@ -299,9 +350,32 @@ mod tests {
     }
 
     #[test]
+    fn p2p_6_a_reserved_peer_neither_needs_nor_uses_an_inbound_slot() {
+        let reserved = PeerId::random();
+        let mut gate = Gate::new(HashSet::from([reserved]), &NetworkLimits { inbound: 1, ..per_subnet(8) });
+        connect(&mut gate, 1, "127.0.0.1", reserved).unwrap();
+        inbound(&mut gate, 2, "127.0.0.1").unwrap();
+        assert!(inbound(&mut gate, 3, "127.0.0.1").is_err());
+        connect(&mut gate, 4, "127.0.0.1", reserved).unwrap();
+        gate.forget(None, ConnectionId::new_unchecked(2));
+        inbound(&mut gate, 5, "127.0.0.1").unwrap();
+    }
+
+    #[test]
+    fn p2p_7_short_memory_rejects_only_untrusted_peers_and_the_error_says_why() {
+        let reserved = PeerId::random();
+        let mut gate = Gate::new(HashSet::from([reserved]), &per_subnet(8));
+        gate.memory = MemoryGuard::at_bytes(1);
+        connect(&mut gate, 1, "127.0.0.1", reserved).unwrap();
+        let cause = inbound(&mut gate, 2, "127.0.0.1").unwrap_err();
+        let problem = crate::admission::dial_problem(&libp2p::swarm::DialError::Denied { cause });
+        assert!(problem.contains("MiB of memory"), "{problem}");
+    }
+
+    #[test]
     fn p2p_6_one_address_cannot_take_all_handshakes() {
         for ip in ["8.8.8.1", "192.168.1.7"] {
-            let mut gate = Gate::new(HashSet::new(), 2);
+            let mut gate = Gate::new(HashSet::new(), &per_subnet(2));
             let begun =
                 (0..20).filter(|id| gate.admit_from(ConnectionId::new_unchecked(*id), &address(ip)).is_ok());
             assert_eq!(begun.count(), HANDSHAKES);
@@ -310,7 +384,7 @@ mod tests {
 
     #[test]
     fn p2p_6_two_connections_a_peer_and_none_for_the_banned() {
-        let mut gate = Gate::new(HashSet::new(), 2);
+        let mut gate = Gate::new(HashSet::new(), &per_subnet(2));
         let peer = PeerId::random();
         let id = ConnectionId::new_unchecked;
         assert!(gate.admit(peer, id(1)).is_ok());
@@ -326,7 +400,7 @@ mod tests {
 
     #[test]
     fn the_list_of_bans_is_bounded() {
-        let mut gate = Gate::new(HashSet::new(), 2);
+        let mut gate = Gate::new(HashSet::new(), &per_subnet(2));
         let start = Instant::now();
         for number in 0..BANS + 10 {
             gate.ban(PeerId::random(), start + Duration::from_secs(1000 + number as u64));

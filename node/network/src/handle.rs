@@ -33,6 +33,8 @@ pub struct Network(pub(super) Arc<Shared>);
 pub(super) struct Shared {
     pub(super) name: PeerName,
     pub(super) listening: Vec<SocketAddr>,
+    pub(super) configured: Vec<PeerAddress>,
+    pub(super) mapped_address: watch::Sender<Option<SocketAddr>>,
     pub(super) links: Arc<Links>,
     pub(super) commands: mpsc::Sender<Command>,
     pub(super) genesis: B256,

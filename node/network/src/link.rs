@@ -272,6 +272,11 @@ impl Links {
         };
         lock(&self.0).values().filter(|link| link.is_trusted() || link.is_up()).map(info).collect()
     }
+
+    /// The members and the configured peers, connected or not.
+    pub(super) fn trusted(&self) -> std::collections::BTreeSet<PeerName> {
+        lock(&self.0).values().filter(|link| link.is_trusted()).map(|link| link.name).collect()
+    }
 }
 
 /// No code that holds these locks can fail half-way, so the value is intact even if a lock is poisoned.

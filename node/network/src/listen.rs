@@ -37,6 +37,31 @@ pub fn bind_alone(address: SocketAddr) -> io::Result<TcpListener> {
     socket(address, true)
 }
 
+/// Whether this machine lacks the address's family, as when IPv6 is switched off.
+pub fn is_family_missing(address: SocketAddr) -> bool {
+    match if_addrs::get_if_addrs() {
+        Ok(interfaces) => interfaces.iter().all(|interface| interface.ip().is_ipv4() != address.is_ipv4()),
+        Err(_) => Socket::new(Domain::for_address(address), Type::STREAM, None).is_err(),
+    }
+}
+
+/// The peer listeners whose address family this machine has.
+///
+/// # Errors
+/// The first address, if none of them can be used.
+pub fn of_present_families(addresses: &[SocketAddr]) -> Result<Vec<SocketAddr>, SocketAddr> {
+    let usable: Vec<_> = addresses.iter().copied().filter(|address| !is_family_missing(*address)).collect();
+    match addresses.first() {
+        Some(first) if usable.is_empty() => Err(*first),
+        _ => Ok(usable),
+    }
+}
+
+/// `IPv4` or `IPv6`.
+pub fn family_name(address: SocketAddr) -> &'static str {
+    if address.is_ipv4() { "IPv4" } else { "IPv6" }
+}
+
 fn socket(address: SocketAddr, only_v6: bool) -> io::Result<TcpListener> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     if address.is_ipv6() {

@@ -1,25 +1,45 @@
-//! How much memory this process may use before new connections are refused (P2P-7).
+//! How much memory this process may use before untrusted peers are rejected (P2P-7).
 //!
 //! A container often has less memory than its machine, and the system kills a process that uses more. The
 //! limit is in the control groups of the process: in its own and in all that contain it, of version 2 or 1.
 //! Inside a container, the root of the mounted tree is often the container's own group, while the process
 //! sees the path that the machine uses.
 
+use libp2p::Multiaddr;
 use libp2p::memory_connection_limits::Behaviour;
+use libp2p::swarm::{ConnectionId, NetworkBehaviour};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Refuses new connections once the process uses this share of its memory.
-pub(super) fn guard(share: f64) -> Behaviour {
-    let machine = Behaviour::with_max_percentage(share);
-    match container_limit(Path::new("/")) {
-        Some(limit) => {
-            // `share` is at most 1, so the result is a valid number of bytes.
-            let limit = (limit as f64 * share) as usize;
-            Behaviour::with_max_bytes(limit.min(machine.max_allowed_bytes()))
-        }
-        None => machine,
+/// Compares the memory of the process with its limit.
+pub(super) struct MemoryGuard(Behaviour);
+
+impl MemoryGuard {
+    /// A guard at this share of the memory of the machine or container.
+    pub(super) fn at_share(share: f64) -> Self {
+        let machine_bytes = Behaviour::with_max_percentage(1.0).max_allowed_bytes() as u64;
+        Self::at_bytes(allowed_bytes(share, machine_bytes, container_limit(Path::new("/"))))
     }
+
+    pub(super) fn at_bytes(limit: usize) -> Self {
+        Self(Behaviour::with_max_bytes(limit))
+    }
+
+    pub(super) fn limit_bytes(&self) -> usize {
+        self.0.max_allowed_bytes()
+    }
+
+    pub(super) fn is_exceeded(&mut self) -> bool {
+        // libp2p offers its measurement only through its connection hooks, which ignore their arguments.
+        let nowhere = Multiaddr::empty();
+        self.0.handle_pending_inbound_connection(ConnectionId::new_unchecked(0), &nowhere, &nowhere).is_err()
+    }
+}
+
+/// The share of the lowest known limit. A machine whose `/proc/meminfo` cannot be read reports 0 bytes, which is no limit.
+fn allowed_bytes(share: f64, machine_bytes: u64, container_bytes: Option<u64>) -> usize {
+    let known = container_bytes.into_iter().chain([machine_bytes]).filter(|bytes| *bytes > 0);
+    known.min().map_or(usize::MAX, |bytes| (bytes as f64 * share) as usize)
 }
 
 /// The lowest limit of this process's control groups, in bytes. The system's files are read below `root`.
@@ -87,7 +107,13 @@ mod tests {
 
     #[test]
     fn p2p_7_the_guard_allows_no_more_than_the_machine_has() {
-        let half = guard(0.5).max_allowed_bytes();
-        assert!(half > 0 && half <= Behaviour::with_max_percentage(0.5).max_allowed_bytes());
+        assert_eq!(allowed_bytes(0.5, 1_000, Some(4_000)), 500);
+        assert_eq!(allowed_bytes(0.5, 1_000, Some(400)), 200);
+    }
+
+    #[test]
+    fn p2p_7_unknown_memory_is_no_limit() {
+        assert_eq!(allowed_bytes(0.5, 0, None), usize::MAX);
+        assert_eq!(allowed_bytes(0.5, 0, Some(400)), 200);
     }
 }

@@ -207,6 +207,15 @@ impl Peers {
         self.rows.get_mut(name)
     }
 
+    /// Whether the peer is a committee member. A member is dialled only at configured and signed addresses.
+    pub(super) fn is_member(&self, name: &PeerName) -> bool {
+        let dialling = self.rows.get(name).and_then(|peer| peer.dialling.as_ref());
+        self.reserved.contains(name)
+            || dialling.is_some_and(|dialling| {
+                dialling.source != Source::Configuration || dialling.announced.is_some()
+            })
+    }
+
     /// Every row.
     pub(super) fn all(&mut self) -> impl Iterator<Item = (&PeerName, &mut Peer)> {
         self.rows.iter_mut()

@@ -1,6 +1,7 @@
 //! The rules for addresses: how far one reaches, and between which peers it may travel.
 
 use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
 
 /// From where an address can be reached, the narrowest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -45,21 +46,61 @@ impl Scope {
     }
 }
 
-/// The addresses of this machine at which a listener can be reached. Bridges for containers are left out.
+/// The addresses of this machine at which a listener can be reached, those of real interfaces before those of bridges.
+/// Interfaces that are down, and bridges for containers, are left out.
 pub fn interface_addresses(listen: SocketAddr) -> Vec<SocketAddr> {
-    if !listen.ip().is_unspecified() {
-        return vec![listen];
-    }
-    let is_bridge =
-        |name: &str| ["docker", "br-", "virbr", "podman"].iter().any(|kind| name.starts_with(kind));
     let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
-    let ips = interfaces.iter().filter(|one| !is_bridge(&one.name)).map(if_addrs::Interface::ip);
-    ips.filter(|ip| ip.is_ipv4() == listen.is_ipv4()).map(|ip| SocketAddr::new(ip, listen.port())).collect()
+    let interfaces =
+        interfaces.iter().map(|one| Interface { name: &one.name, ip: one.ip(), is_up: one.is_oper_up() });
+    addresses_among(interfaces.collect(), listen)
+}
+
+/// One address of a network interface.
+#[derive(Clone, Copy)]
+struct Interface<'a> {
+    name: &'a str,
+    ip: IpAddr,
+    is_up: bool,
+}
+
+impl Interface<'_> {
+    fn is_for_containers(&self) -> bool {
+        ["docker", "br-", "virbr", "podman"].iter().any(|prefix| self.name.starts_with(prefix))
+    }
+
+    fn is_bridge(&self) -> bool {
+        let prefixes = ["br", "lxcbr", "lxdbr", "incusbr", "cni", "vmbr", "vmnet", "vboxnet"];
+        prefixes.iter().any(|prefix| self.name.starts_with(prefix))
+            || Path::new("/sys/class/net").join(self.name).join("bridge").exists()
+    }
+}
+
+fn addresses_among(mut interfaces: Vec<Interface<'_>>, listen: SocketAddr) -> Vec<SocketAddr> {
+    if !listen.ip().is_unspecified() {
+        interfaces.retain(|interface| interface.ip == listen.ip());
+        let is_down = !interfaces.is_empty() && interfaces.iter().all(|interface| !interface.is_up);
+        return if is_down { Vec::new() } else { vec![listen] };
+    }
+    interfaces.retain(|one| one.is_up && one.ip.is_ipv4() == listen.is_ipv4() && !one.is_for_containers());
+    interfaces.sort_by_cached_key(Interface::is_bridge);
+    interfaces.iter().map(|interface| SocketAddr::new(interface.ip, listen.port())).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn interfaces_that_are_down_are_left_out_and_bridges_come_last() {
+        let socket = |last: u8| SocketAddr::from(([10, 0, 0, last], 7));
+        let interfaces = [("lxdbr0", 1, true), ("eno1", 2, false), ("docker0", 3, true), ("wlan0", 4, true)]
+            .map(|(name, last, is_up)| Interface { name, ip: socket(last).ip(), is_up });
+        let addresses = |listen: &str| addresses_among(interfaces.to_vec(), listen.parse().unwrap());
+        assert_eq!(addresses("0.0.0.0:7"), [socket(4), socket(1)]);
+        assert_eq!(addresses("10.0.0.3:7"), [socket(3)]);
+        assert_eq!(addresses("10.0.0.2:7"), []);
+        assert_eq!(addresses("[::]:7"), []);
+    }
 
     #[test]
     fn p2p_11_an_address_travels_only_within_its_scope() {

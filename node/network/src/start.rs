@@ -11,7 +11,7 @@ use super::metrics::Metrics;
 use super::name;
 use super::peers::Peers;
 use super::swarm::{self, Stack, StackEvent};
-use crate::listen::bind_alone;
+use crate::listen::{bind_alone, family_name, of_present_families};
 use libp2p::Swarm;
 use libp2p::core::transport::ListenerId;
 use libp2p::futures::StreamExt;
@@ -98,6 +98,8 @@ pub(super) async fn start_with(
     let shared = Shared {
         name: local,
         listening,
+        configured: config.peers,
+        mapped_address: watch::Sender::new(None),
         links,
         commands: sender,
         genesis: config.genesis,
@@ -134,7 +136,14 @@ type Listening = (Vec<SocketAddr>, Vec<SwarmEvent<StackEvent>>);
 async fn listen(swarm: &mut Swarm<Stack>, sockets: &[SocketAddr]) -> Result<Listening, NetworkError> {
     let mut waiting: HashMap<ListenerId, SocketAddr> = HashMap::new();
     let refuse = |address: &SocketAddr, reason: String| NetworkError::Listen { address: *address, reason };
+    let usable = of_present_families(sockets)
+        .map_err(|first| refuse(&first, format!("this machine has no {}", family_name(first))))?;
     for address in sockets {
+        // libp2p would wait for ever for an interface of a missing family.
+        if !usable.contains(address) {
+            tracing::warn!(%address, "this machine has no {}, so the node does not listen here", family_name(*address));
+            continue;
+        }
         // libp2p lets several sockets share a port, and the system would then spread our peers over them. So
         // this checks that nobody else listens there. libp2p listens for IPv6 only, so IPv4 can use the same
         // port.
@@ -159,5 +168,6 @@ async fn listen(swarm: &mut Swarm<Stack>, sockets: &[SocketAddr]) -> Result<List
             other => early.push(other),
         }
     }
+    listening.sort_by_key(|socket| sockets.iter().position(|configured| configured.ip() == socket.ip()));
     Ok((listening, early))
 }

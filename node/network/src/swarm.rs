@@ -8,25 +8,23 @@
 use super::config::{Clocks, NetworkConfig};
 use super::gate::Gate;
 use super::gossip;
-use super::memory;
 use super::multiplexer::Multiplexer;
 use super::streams::{Names, Streams};
 use super::throttle::Throttle;
 use libp2p::connection_limits::{self, ConnectionLimits};
 use libp2p::swarm::NetworkBehaviour;
-use libp2p::{Swarm, SwarmBuilder, memory_connection_limits, noise, tcp};
+use libp2p::{Swarm, SwarmBuilder, noise, tcp};
 use prometheus_client::registry::Registry;
 use std::collections::HashSet;
 
 /// How many streams of one connection may still be negotiating their protocol.
 const NEGOTIATING: usize = 16;
 
-/// Everything that handles connections. The first four behaviours may refuse one.
+/// Everything that handles connections. The first three behaviours may refuse one.
 #[derive(NetworkBehaviour)]
 #[behaviour(prelude = "libp2p::swarm::derive_prelude")]
 pub(super) struct Stack {
     pub(super) limits: connection_limits::Behaviour,
-    pub(super) memory: memory_connection_limits::Behaviour,
     pub(super) gate: Gate,
     pub(super) gossip: Throttle,
     pub(super) streams: Streams,
@@ -55,17 +53,14 @@ fn stack(config: &NetworkConfig, registry: &mut Registry) -> Result<Stack, Strin
     let counts = ConnectionLimits::default()
         .with_max_pending_incoming(Some(limits.pending))
         .with_max_pending_outgoing(Some(limits.pending))
-        .with_max_established_incoming(Some(limits.inbound))
-        .with_max_established_outgoing(Some(limits.outbound))
-        .with_max_established(Some(limits.inbound.saturating_add(limits.outbound)));
+        .with_max_established_outgoing(Some(limits.outbound));
     let mut counts = connection_limits::Behaviour::new(counts);
     for peer in &trusted {
         counts.bypass_peer_id(peer);
     }
     Ok(Stack {
         limits: counts,
-        memory: memory::guard(limits.memory_share),
-        gate: Gate::new(trusted.clone(), limits.per_subnet),
+        gate: Gate::new(trusted.clone(), limits),
         gossip: Throttle::new(gossip::gossip(&config.genesis, config.testnet, registry)?, trusted),
         streams: Streams::new(Names::of(&config.genesis)),
     })

@@ -82,7 +82,15 @@ impl Config {
     /// [`ConfigError::Value`] with the first address that cannot be bound now.
     pub fn check_addresses(&self) -> Result<(), ConfigError> {
         let mut taken: Vec<(&str, TcpListener)> = Vec::new();
+        let peer_listeners = listen::of_present_families(&self.p2p.listen).map_err(|first| {
+            let problem =
+                format!("cannot listen on {first}: this machine has no {}", listen::family_name(first));
+            ConfigError::Value { key: "p2p.listen", problem }
+        })?;
         for (key, address) in self.listeners() {
+            if key == "p2p.listen" && !peer_listeners.contains(&address) {
+                continue;
+            }
             // Peers have separate listeners for IPv4 and IPv6.
             let bound = if key == "p2p.listen" { listen::bind_alone(address) } else { listen::bind(address) };
             let listener = bound.map_err(|error| {

@@ -1,7 +1,9 @@
-//! The address book, and the choice of outbound peers (P2P-11). Time and the seed are inputs.
+//! The address book: the addresses that peers have told, and this node's experience with each (P2P-11).
 //!
-//! As in Bitcoin Core, an address is filed under the group of the peer that told it: its *source*. Each source has one small
-//! bucket and a quarter of the outbound slots, so it gains nothing by offering more addresses.
+//! As in Bitcoin Core, an address is filed under the group of the peer that told it: its *source*. Each source has one
+//! small bucket, so it gains nothing by offering more addresses. Unlike Bitcoin Core, the book assumes a network of a few
+//! nodes, where any address may be the last one that works. So addresses are retried often, and are evicted only to make
+//! room or after a week of failures. Time and the seed are inputs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -13,23 +15,24 @@ use serde::{Deserialize, Serialize};
 use synod_types::codec;
 use synod_types::hash::sha256;
 
+use super::is_mutant;
 use crate::{PeerAddress, PeerName, Scope};
 
-/// How many outbound peers a node wants.
-pub(super) const OUTBOUND: usize = 8;
-/// How many of them may come from one source.
-const OUTBOUND_PER_SOURCE: usize = OUTBOUND / 4;
-/// How many of them are dialled first after a restart.
+/// How many outbound peers are dialled first after a restart.
 const ANCHORS: usize = 2;
 /// The most sources.
 pub(super) const BUCKETS: usize = 64;
 /// The most addresses from one source, and in one answer.
 pub(super) const BUCKET: usize = 32;
-/// An address that was never reached is forgotten after this many failures.
-const ATTEMPTS: u32 = 3;
+/// When a bucket is full, addresses with this many failures in a row are evicted first.
+const FAILING: u32 = 3;
+/// An address is forgotten when it has failed for this long while the node was online.
+pub(super) const EXPIRY: Duration = Duration::from_secs(7 * 24 * 3600);
 /// Each failure adds this much to the pause before the next attempt.
 const BACKOFF: Duration = Duration::from_secs(2);
-const LONGEST_BACKOFF: Duration = Duration::from_secs(600);
+const LONGEST_BACKOFF: Duration = Duration::from_secs(20);
+/// The longest pause for a peer that accepts connections, but takes no part in the exchange.
+const LONGEST_REFUSAL_BACKOFF: Duration = Duration::from_secs(600);
 
 /// A peer at a socket. Host names are resolved before they get here.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -60,12 +63,15 @@ impl Address {
     }
 }
 
-/// An outbound connection or dial.
+/// An address that may be dialled now.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Slot {
+pub(super) struct Candidate {
     pub(super) address: Address,
-    /// `None` for a configured peer or a member.
-    pub(super) source: Option<Group>,
+    pub(super) source: Group,
+    /// Whether the last attempt failed.
+    pub(super) has_failed: bool,
+    /// When its backoff ended.
+    pub(super) due_since: Duration,
 }
 
 /// This node's own experience with an address, the least valuable first.
@@ -85,6 +91,24 @@ struct Entry {
     failures: u32,
     #[serde(skip)]
     retry_at: Duration,
+    /// Since when every attempt has failed although this node was online.
+    #[serde(skip)]
+    failing_since: Option<Duration>,
+    #[serde(skip)]
+    refusal_backoff: Duration,
+}
+
+impl Entry {
+    fn new(address: Address) -> Self {
+        Self {
+            address,
+            state: State::Unverified,
+            failures: 0,
+            retry_at: Duration::ZERO,
+            failing_since: None,
+            refusal_backoff: Duration::ZERO,
+        }
+    }
 }
 
 /// The addresses of peers that a node has learnt.
@@ -127,7 +151,7 @@ impl AddressBook {
     }
 
     /// A new random order: the rank of each value in it.
-    fn shuffle<T: Hash>(&mut self) -> impl Fn(&T) -> u64 + use<T> {
+    pub(super) fn shuffle<T: Hash>(&mut self) -> impl Fn(&T) -> u64 + use<T> {
         self.seed = self.seed.wrapping_add(1);
         let seed = self.seed;
         move |value| {
@@ -152,10 +176,11 @@ impl AddressBook {
         }
         if bucket.len() >= BUCKET {
             let replaceable = (0..bucket.len()).filter(|at| bucket[*at].state != State::Reached);
-            let Some(worst) = replaceable.min_by_key(|at| bucket[*at].state) else { return false };
+            let value = |at: &usize| (bucket[*at].failures < FAILING, bucket[*at].state);
+            let Some(worst) = replaceable.min_by_key(value) else { return false };
             bucket.remove(worst);
         }
-        bucket.push(Entry { address, state: State::Unverified, failures: 0, retry_at: Duration::ZERO });
+        bucket.push(Entry::new(address));
         true
     }
 
@@ -172,75 +197,93 @@ impl AddressBook {
 
     /// Records that the peer has proved its key at this address.
     pub(super) fn reached(&mut self, address: Address) {
-        for entry in self.buckets.values_mut().flatten().filter(|entry| entry.address == address) {
-            (entry.state, entry.failures, entry.retry_at) = (State::Reached, 0, Duration::ZERO);
+        for entry in self.entries_of(address) {
+            *entry = Entry { state: State::Reached, ..Entry::new(address) };
         }
     }
 
-    /// Records that a dial has failed, or a connection has ended.
-    pub(super) fn failed(&mut self, address: Address, now: Duration) {
-        for bucket in self.buckets.values_mut() {
-            for entry in bucket.iter_mut().filter(|entry| entry.address == address) {
-                entry.state = entry.state.min(State::Lost);
-                entry.failures = entry.failures.saturating_add(1);
-                entry.retry_at = now + (BACKOFF * entry.failures).min(LONGEST_BACKOFF);
+    /// Records that a dial has failed, or a connection has ended. A failure while this node is offline says nothing
+    /// about the address, so it restarts the time until [`EXPIRY`].
+    pub(super) fn failed(&mut self, address: Address, now: Duration, is_online: bool) {
+        let longest = if is_mutant("peers-long-backoff") { LONGEST_REFUSAL_BACKOFF } else { LONGEST_BACKOFF };
+        let mut has_expired = false;
+        for entry in self.entries_of(address) {
+            entry.state = entry.state.min(State::Lost);
+            entry.failures = entry.failures.saturating_add(1);
+            entry.retry_at = now + (BACKOFF * entry.failures).min(longest);
+            entry.failing_since = if is_online { entry.failing_since.or(Some(now)) } else { None };
+            has_expired |= entry.failing_since.is_some_and(|since| now >= since + EXPIRY);
+            has_expired |= entry.state == State::Unverified
+                && entry.failures >= FAILING
+                && is_mutant("peers-forget-early");
+        }
+        if has_expired {
+            for bucket in self.buckets.values_mut() {
+                bucket.retain(|entry| entry.address != address);
             }
-            bucket.retain(|entry| entry.state != State::Unverified || entry.failures < ATTEMPTS);
         }
     }
 
-    /// Stops passing a peer on, because it takes no part in the exchange.
-    pub(super) fn withdraw(&mut self, name: PeerName) {
+    /// Keeps a peer from being dialled until then.
+    pub(super) fn postpone(&mut self, name: PeerName, until: Duration) {
+        for entry in self.buckets.values_mut().flatten().filter(|entry| entry.address.name == name) {
+            entry.retry_at = entry.retry_at.max(until);
+        }
+    }
+
+    /// Stops passing a peer on, and dials it ever more rarely, because it takes no part in the exchange.
+    pub(super) fn withdraw(&mut self, name: PeerName, now: Duration) {
         for entry in self.buckets.values_mut().flatten().filter(|entry| entry.address.name == name) {
             entry.state = State::Unverified;
+            entry.refusal_backoff = (2 * entry.refusal_backoff).clamp(BACKOFF, LONGEST_REFUSAL_BACKOFF);
+            entry.retry_at = now + entry.refusal_backoff;
         }
     }
 
-    /// Makes the first of these connected peers the anchors. Earlier anchors stay while there are too few.
-    pub(super) fn set_anchors(&mut self, mut connected: Vec<Address>) {
-        self.anchors.retain(|anchor| !connected.contains(anchor));
-        connected.append(&mut self.anchors);
-        connected.truncate(ANCHORS);
-        self.anchors = connected;
+    /// Makes the first of the `regular` peers the anchors. Earlier anchors stay while there are too few, unless they
+    /// are now `provisional`.
+    pub(super) fn set_anchors(&mut self, mut regular: Vec<Address>, provisional: &[Address]) {
+        self.anchors.retain(|anchor| !regular.contains(anchor) && !provisional.contains(anchor));
+        regular.append(&mut self.anchors);
+        regular.truncate(ANCHORS);
+        self.anchors = regular;
     }
 
-    /// Random addresses that this node has reached, and that a peer of this scope may hear.
-    pub(super) fn sample(&mut self, scope: Scope) -> Vec<Address> {
-        let mut all: Vec<_> =
-            self.verified().into_iter().filter(|address| scope.may_share(address.socket)).collect();
+    pub(super) fn is_anchor(&self, address: &Address) -> bool {
+        self.anchors.contains(address)
+    }
+
+    /// Random addresses that this node has reached, that a peer of this scope may hear, and whose owner is wanted.
+    pub(super) fn sample(&mut self, scope: Scope, is_wanted: impl Fn(&PeerName) -> bool) -> Vec<Address> {
+        let mut all: Vec<_> = self.verified().into_iter().collect();
+        all.retain(|address| scope.may_share(address.socket) && is_wanted(&address.name));
         all.sort_by_cached_key(self.shuffle());
         all.truncate(BUCKET);
         all
     }
 
-    /// The next peer to dial beside `outbound`: an anchor, or else a random address of a random source.
-    pub(super) fn choose(
-        &mut self,
-        outbound: &[Slot],
-        excluded: &BTreeSet<PeerName>,
-        now: Duration,
-    ) -> Option<Slot> {
-        if outbound.len() >= OUTBOUND {
-            return None;
-        }
-        let (source_rank, address_rank) = (self.shuffle::<Group>(), self.shuffle::<Address>());
-        let has_quota = |source: &Group| {
-            outbound.iter().filter(|slot| slot.source == Some(*source)).count() < OUTBOUND_PER_SOURCE
-        };
-        let is_free = |address: &Address| {
-            !excluded.contains(&address.name)
-                && outbound
-                    .iter()
-                    .all(|slot| slot.address.name != address.name && slot.address.group() != address.group())
-        };
-        self.buckets
+    /// The sources that have told this address.
+    pub(super) fn sources_of(&self, address: Address) -> impl Iterator<Item = Group> {
+        let telling = self
+            .buckets
             .iter()
-            .filter(|(source, _)| has_quota(source))
-            .flat_map(|(source, bucket)| bucket.iter().map(move |entry| (source, entry)))
-            .filter(|(_, entry)| entry.retry_at <= now && is_free(&entry.address))
-            .max_by_key(|(source, entry)| {
-                (self.anchors.contains(&entry.address), source_rank(source), address_rank(&entry.address))
+            .filter(move |(_, bucket)| bucket.iter().any(|entry| entry.address == address));
+        telling.map(|(source, _)| *source)
+    }
+
+    /// The addresses whose backoff has ended, once for each source.
+    pub(super) fn candidates(&self, now: Duration) -> impl Iterator<Item = Candidate> {
+        self.buckets.iter().flat_map(move |(source, bucket)| {
+            bucket.iter().filter(move |entry| entry.retry_at <= now).map(|entry| Candidate {
+                address: entry.address,
+                source: *source,
+                has_failed: entry.failures > 0,
+                due_since: entry.retry_at,
             })
-            .map(|(source, entry)| Slot { address: entry.address, source: Some(*source) })
+        })
+    }
+
+    fn entries_of(&mut self, address: Address) -> impl Iterator<Item = &mut Entry> {
+        self.buckets.values_mut().flatten().filter(move |entry| entry.address == address)
     }
 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use alloy_primitives::B256;
 
-use super::book::{Address, AddressBook, BUCKET, BUCKETS, OUTBOUND, Slot};
+use super::book::{Address, AddressBook, BUCKET, BUCKETS, EXPIRY};
+use super::selector::{Action, Connection, Event, OUTBOUND, Selector, TICK};
 use crate::{PeerName, Scope};
 
 /// The groups below this one are honest.
@@ -27,23 +28,43 @@ fn honest_book() -> AddressBook {
     book
 }
 
-fn fill(book: &mut AddressBook, outbound: &mut Vec<Slot>, now: Duration) {
-    while let Some(slot) = book.choose(outbound, &BTreeSet::new(), now) {
-        book.reached(slot.address);
-        outbound.push(slot);
+fn selector(book: AddressBook) -> Selector {
+    Selector::new(PeerName::from_bytes([0xff; 32]), &[], book)
+}
+
+/// Runs the selector for 30 seconds from `start`. Every dial succeeds.
+fn fill(selector: &mut Selector, outbound: &mut Vec<Address>, start: Duration) {
+    for tick in 0.. {
+        if tick >= 60 && outbound.len() <= OUTBOUND {
+            return;
+        }
+        assert!(tick < 120, "surplus connections are closed");
+        let connections = outbound.iter().map(|&address| Connection { address, is_outbound: true }).collect();
+        for action in
+            selector.handle(Event::Tick { connections, reserved: BTreeSet::new() }, start + TICK * tick)
+        {
+            match action {
+                Action::Dial(address) => outbound.push(address),
+                Action::Evict(evicted) => outbound.retain(|address| *address != evicted),
+                Action::Probe(_) | Action::RequestAddresses(_) => {}
+            }
+        }
     }
 }
 
 /// The most slots that the attacker gets, if it keeps every one while honest connections end again and again.
 fn most_captured(book: &AddressBook) -> usize {
-    let is_honest = |slot: &mut Slot| slot.address.socket < peer(HOSTILE, 0).socket;
+    let is_honest = |address: &mut Address| address.socket < peer(HOSTILE, 0).socket;
     let run = |seed: u64| {
-        let (mut book, mut outbound) = (book.clone(), Vec::new());
-        book.seed = seed << 32;
-        for now in (0..10).map(|minute| Duration::from_secs(60 * minute)) {
-            fill(&mut book, &mut outbound, now);
+        let mut selector = selector(book.clone());
+        let mut outbound = Vec::new();
+        selector.book.seed = seed << 32;
+        for start in (0..10).map(|round| Duration::from_secs(120 * round)) {
+            fill(&mut selector, &mut outbound, start);
             assert_eq!(outbound.len(), OUTBOUND, "seed {seed}");
-            outbound.extract_if(.., is_honest).for_each(|slot| book.failed(slot.address, now));
+            for address in outbound.extract_if(.., is_honest) {
+                selector.handle(Event::Closed(address), start + Duration::from_secs(60));
+            }
         }
         outbound.len()
     };
@@ -72,9 +93,12 @@ fn p2p_11_an_address_group_gets_one_slot_whoever_tells_of_it() {
 
 #[test]
 fn a_full_book_is_bounded_and_keeps_its_anchors_over_a_restart() {
-    let (mut book, mut before, mut after) = (honest_book(), Vec::new(), Vec::new());
-    fill(&mut book, &mut before, Duration::ZERO);
-    book.set_anchors(before.iter().map(|slot| slot.address).collect());
+    let mut book = honest_book();
+    let before: Vec<_> = (0..OUTBOUND as u32).map(|group| peer(group, 0)).collect();
+    for address in &before {
+        book.reached(*address);
+    }
+    book.set_anchors(before.clone(), &[]);
     for number in 0..10_000 {
         book.add(peer(HOSTILE + number, 0), peer(HOSTILE + number / 50, 0));
     }
@@ -82,8 +106,9 @@ fn a_full_book_is_bounded_and_keeps_its_anchors_over_a_restart() {
     assert_eq!(book.verified().len(), OUTBOUND);
 
     let mut bytes = book.to_bytes(B256::ZERO);
-    fill(&mut AddressBook::from_bytes(&bytes, B256::ZERO).unwrap(), &mut after, Duration::ZERO);
-    let first_two = |slots: &[Slot]| BTreeSet::from([slots[0].address, slots[1].address]);
+    let mut after = Vec::new();
+    fill(&mut selector(AddressBook::from_bytes(&bytes, B256::ZERO).unwrap()), &mut after, Duration::ZERO);
+    let first_two = |slots: &[Address]| BTreeSet::from([slots[0], slots[1]]);
     assert_eq!(first_two(&after), first_two(&before));
     assert!(AddressBook::from_bytes(&bytes, B256::repeat_byte(1)).is_none());
     *bytes.last_mut().unwrap() ^= 1;
@@ -94,9 +119,36 @@ fn a_full_book_is_bounded_and_keeps_its_anchors_over_a_restart() {
 fn only_reached_addresses_are_passed_on_and_private_ones_stay_private() {
     let (mut book, private) = (honest_book(), Address { socket: ([10, 0, 0, 5], 1).into(), ..peer(99, 0) });
     assert!(!book.add(private, peer(0, 0)) && book.add(private, private));
-    assert_eq!(book.sample(Scope::Private), []);
+    assert_eq!(book.sample(Scope::Private, |_| true), []);
     book.reached(private);
-    assert_eq!((book.sample(Scope::Private), book.sample(Scope::Public)), (vec![private], vec![]));
-    book.failed(private, Duration::ZERO);
-    assert_eq!(book.sample(Scope::Private), []);
+    assert_eq!(
+        (book.sample(Scope::Private, |_| true), book.sample(Scope::Public, |_| true)),
+        (vec![private], vec![])
+    );
+    book.failed(private, Duration::ZERO, true);
+    assert_eq!(book.sample(Scope::Private, |_| true), []);
+}
+
+#[test]
+fn an_address_expires_after_days_of_failures_but_never_while_the_node_is_offline() {
+    let in_the_house = Address { socket: ([10, 0, 0, 5], 1).into(), ..peer(99, 0) };
+    for (connected, is_kept) in [(None, true), (Some(in_the_house), true), (Some(peer(1, 0)), false)] {
+        let mut selector = selector(honest_book());
+        let connections =
+            connected.into_iter().map(|address| Connection { address, is_outbound: false }).collect();
+        selector.handle(Event::Tick { connections, reserved: BTreeSet::new() }, Duration::ZERO);
+        for step in 0..=100 {
+            assert!(selector.book.sources_of(peer(9, 0)).next().is_some());
+            selector.handle(Event::Closed(peer(9, 0)), EXPIRY / 100 * step);
+        }
+        assert_eq!(selector.book.sources_of(peer(9, 0)).next().is_some(), is_kept, "{connected:?}");
+    }
+}
+
+#[test]
+fn a_member_is_never_dialled_at_a_learnt_address() {
+    let mut selector = selector(honest_book());
+    let reserved = (1..HOSTILE).map(|group| peer(group, 0).name).collect();
+    let actions = selector.handle(Event::Tick { connections: Vec::new(), reserved }, Duration::ZERO);
+    assert_eq!(actions, [Action::Dial(peer(0, 0))]);
 }

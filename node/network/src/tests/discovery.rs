@@ -37,6 +37,35 @@ async fn peers_of_one_node_meet_as_strangers_and_one_that_does_not_learn_is_left
 }
 
 #[tokio::test]
+async fn a_configured_peer_is_found_at_a_learnt_address() {
+    let (founder, _) = node(1, Vec::new(), true).await;
+    let (friend, _) = node(2, founder.network.addresses(), true).await;
+    // The founder's old address accepts connections and stays silent.
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut configured = friend.network.addresses();
+    configured.push(PeerAddress::new(founder.network.name(), silent.local_addr().unwrap()));
+    let mut behind_nat = launch(NetworkConfig { listen: Vec::new(), ..configuration(3, configured) }).await;
+    behind_nat.network.allow_discovery(true);
+    tokio::spawn(behind_nat.network.clone().discover(
+        AddressBook::default(),
+        Vec::new(),
+        watch::Sender::default(),
+    ));
+    behind_nat.connected_to(2).await;
+}
+
+#[tokio::test]
+async fn a_peer_with_two_working_addresses_gets_one_connection() {
+    let listen = vec!["127.0.0.1:0".parse().unwrap(); 2];
+    let reserved = vec![configuration(2, Vec::new()).key.name()];
+    let mut founder = launch(NetworkConfig { listen, reserved, ..configuration(1, Vec::new()) }).await;
+    let mut friend = launch(configuration(2, founder.network.addresses())).await;
+    friend.connected_to(1).await;
+    founder.connected_to(1).await;
+    assert_eq!(founder.network.links()[0].health.replaced, 0);
+}
+
+#[tokio::test]
 async fn a_long_genesis_arrives_whole_and_a_wrong_or_endless_one_is_refused() {
     let (file, network) =
         (tempfile::NamedTempFile::new().unwrap(), launch(configuration(1, Vec::new())).await);

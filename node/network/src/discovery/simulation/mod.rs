@@ -1,0 +1,177 @@
+//! Networks of 3 to 30 peer selectors under seeded faults, and one scenario for each rule.
+//!
+//! `SYNOD_PEER_SEEDS` sets the number of random networks, and `SYNOD_PEER_SEED` replays one.
+
+#![allow(clippy::unwrap_used)]
+
+mod world;
+
+use rand_chacha::ChaCha8Rng;
+use rand_core::{Rng, SeedableRng};
+use synod_types::mutant;
+
+use self::world::{Uplink, World};
+use super::selector::OUTBOUND;
+
+const FOUNDER: usize = 0;
+
+#[test]
+fn p2p_11_random_networks_reconnect_within_a_minute() {
+    let number = |variable| std::env::var(variable).ok().map(|text| text.parse::<u64>().unwrap());
+    let seeds = match number("SYNOD_PEER_SEED") {
+        Some(seed) => seed..seed + 1,
+        None => 0..number("SYNOD_PEER_SEEDS").unwrap_or(7),
+    };
+    for seed in seeds {
+        if let Err(problem) = random_network(seed) {
+            panic!(
+                "{problem}\nreplay: SYNOD_PEER_SEED={seed} cargo test -p synod-network --lib random_networks"
+            );
+        }
+    }
+}
+
+#[test]
+fn p2p_11_the_inviter_is_found_at_its_new_address() {
+    holds_except_under(&["peers-configured-only"], || {
+        let mut world = network_of([Uplink::open(0), Uplink::open(1), Uplink::behind_nat(2)]);
+        world.hosts[FOUNDER].uplink.lease += 1;
+        world.run(60);
+        world.hosts[1].is_asleep = true;
+        world.reconnects().is_ok()
+    });
+}
+
+#[test]
+fn p2p_11_nodes_in_one_subnet_do_not_depend_on_the_founder() {
+    holds_except_under(&["peers-strict-quotas"], || {
+        let mut world = network_of([Uplink::open(0); 5]);
+        world.hosts[FOUNDER].is_asleep = true;
+        let networks = world.networks();
+        networks[1..].iter().all(|network| *network == networks[1])
+    });
+}
+
+#[test]
+fn p2p_11_an_address_that_was_never_reached_survives_hours_offline() {
+    holds_except_under(&["peers-forget-early", "peers-long-backoff"], || {
+        let mut world = network_of([Uplink::open(0), Uplink::open(1)]);
+        world.hosts[1].is_asleep = true;
+        let laptop = world.join(Uplink::behind_nat(2), Some(FOUNDER));
+        world.run(5);
+        world.hosts[laptop].uplink.is_online = false;
+        world.hosts[FOUNDER].is_asleep = true;
+        world.run(7_200);
+        world.hosts[1].is_asleep = false;
+        world.hosts[laptop].uplink.is_online = true;
+        world.reconnects().is_ok()
+    });
+}
+
+#[test]
+fn p2p_11_two_halves_with_full_slots_merge() {
+    holds_except_under(&["peers-no-visits"], || {
+        // Only the host behind NAT has both families, and either half can fill its slots.
+        let both_families = Uplink { has_ipv6: true, ..Uplink::open(0) };
+        let mut world = network_of([both_families].into_iter().chain((1..11).map(Uplink::open)));
+        let bridge = world.join(Uplink { is_behind_nat: true, group: 11, ..both_families }, Some(FOUNDER));
+        world.run(10);
+        for group in 12..22 {
+            world.join(Uplink { has_ipv4: false, group, ..both_families }, Some(FOUNDER));
+        }
+        world.run(20);
+        world.hosts[FOUNDER].is_asleep = true;
+        for host in &mut world.hosts[bridge + 1..] {
+            host.uplink.side = 1;
+        }
+        world.run(45);
+        for host in &mut world.hosts {
+            host.uplink.side = 0;
+        }
+        world.reconnects().is_ok()
+    });
+}
+
+#[test]
+fn p2p_11_an_attacker_who_fills_the_slots_during_an_outage_loses_them_afterwards() {
+    holds_except_under(&["peers-provisional-stays", "peers-provisional-anchor"], || {
+        let mut world = network_of((0..10).map(Uplink::open).chain([Uplink::behind_nat(10)]));
+        let victim = 10;
+        for _ in 0..10 {
+            let attacker = world.join(Uplink::open(99), Some(FOUNDER));
+            world.hosts[attacker].is_attacker = true;
+        }
+        world.run(20);
+        world.hosts[FOUNDER].is_asleep = true;
+        world.hosts[victim].uplink.side = 1;
+        world.run(45);
+        let captured = world.captured_slots(victim);
+        assert!(captured.len() >= OUTBOUND, "{captured:?}");
+        let anchors =
+            captured.iter().filter(|address| world.hosts[victim].selector.book.is_anchor(address)).count();
+
+        world.hosts[victim].uplink.side = 0;
+        // The attacker keeps the one slot of its group, and may be having a visit.
+        anchors <= 1 && world.reconnects().is_ok() && world.captured_slots(victim).len() <= 2
+    });
+}
+
+fn holds_except_under(mutants: &[&str], scenario: impl Fn() -> bool) {
+    assert!(scenario());
+    for id in mutants {
+        assert!(!mutant::with(id, &scenario), "the mutant {id} survives");
+    }
+}
+
+/// A network whose first host has invited all others.
+fn network_of(uplinks: impl IntoIterator<Item = Uplink>) -> World {
+    let mut world = World::new(0);
+    for uplink in uplinks {
+        let inviter = if world.hosts.is_empty() { None } else { Some(FOUNDER) };
+        world.join(uplink, inviter);
+    }
+    world.run(10);
+    world
+}
+
+fn random_network(seed: u64) -> Result<(), String> {
+    let mut random = ChaCha8Rng::seed_from_u64(seed);
+    let mut below = |bound: usize| random.next_u32() as usize % bound;
+    let size = [3, 4, 5, 7, 10, 16, 30][seed as usize % 7];
+    let groups = [1, 3, 200][below(3)];
+    let nat_percent = [0, 40, 80][below(3)];
+
+    let mut world = World::new(seed);
+    world.join(Uplink { has_ipv6: true, ..Uplink::open(0) }, None);
+    for index in 1..size {
+        let (has_ipv4, has_ipv6) = [(true, false), (true, false), (true, true), (false, true)][below(4)];
+        let is_behind_nat = below(100) < nat_percent;
+        let inviter = Some(below(index)).filter(|inviter| !world.hosts[*inviter].uplink.is_behind_nat);
+        let uplink = Uplink { has_ipv4, has_ipv6, is_behind_nat, ..Uplink::open(below(groups) as u8) };
+        world.join(uplink, inviter.or(Some(FOUNDER)));
+    }
+    world.run(15);
+
+    for _ in 0..2 {
+        for _ in 0..6 {
+            let index = below(size);
+            match below(7) {
+                0 | 1 => world.hosts[index].uplink.lease += 1,
+                2 => world.hosts[index].is_asleep = true,
+                3 => world.hosts[index].uplink.is_online = false,
+                4 => world.restart(index),
+                5 => world.hosts[FOUNDER].is_asleep = true,
+                _ => world.hosts.iter_mut().for_each(|host| host.uplink.side = below(2) as u8),
+            }
+            world.run(below(20) as u64);
+        }
+        // The faults end, but a founder who has left does not return.
+        for (index, host) in world.hosts.iter_mut().enumerate() {
+            host.is_asleep &= index == FOUNDER;
+            host.uplink.is_online = true;
+            host.uplink.side = 0;
+        }
+        world.reconnects()?;
+    }
+    Ok(())
+}

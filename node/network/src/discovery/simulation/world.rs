@@ -1,0 +1,318 @@
+//! A simulated internet of hosts that each run a [`Selector`].
+//!
+//! The timings are the slowest of a real node: a failed dial takes its whole timeout, and a broken connection stays
+//! until it has been silent for long enough.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use alloy_primitives::B256;
+
+use crate::config::Clocks;
+use crate::discovery::book::{Address, AddressBook};
+use crate::discovery::selector::{Action, Addresses, Connection, Event, Selector, TICK};
+use crate::{PeerAddress, PeerName, Scope};
+
+const CLOCKS: Clocks = Clocks::of(false);
+
+/// How a host is attached to the internet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Uplink {
+    pub(super) group: u8,
+    /// Changing this number gives the host new addresses.
+    pub(super) lease: u8,
+    pub(super) has_ipv4: bool,
+    pub(super) has_ipv6: bool,
+    /// Behind NAT, a host accepts no connections.
+    pub(super) is_behind_nat: bool,
+    pub(super) is_online: bool,
+    /// Only hosts on the same side of a partition reach each other.
+    pub(super) side: u8,
+}
+
+pub(super) struct Host {
+    pub(super) uplink: Uplink,
+    /// A sleeping host does not run, and its clock stands still.
+    pub(super) is_asleep: bool,
+    /// An attacker dials only its inviter, tells only of other attackers, and is on both sides of a partition.
+    pub(super) is_attacker: bool,
+    pub(super) selector: Selector,
+    clock: Duration,
+    inviter: Vec<Address>,
+    redial_at: Duration,
+    /// Every address that the host has heard, recorded apart from its address book.
+    heard: BTreeSet<Address>,
+    /// Events, with the time on the host's clock at which they happen.
+    pending: Vec<(Duration, Event)>,
+}
+
+#[derive(Clone, Copy)]
+struct Link {
+    from: Address,
+    to: Address,
+    is_learnt: bool,
+    silent_for: Duration,
+}
+
+pub(super) struct World {
+    pub(super) hosts: Vec<Host>,
+    /// The links, by the dialling and the listening host.
+    links: BTreeMap<(usize, usize), Link>,
+    seed: u64,
+}
+
+impl Uplink {
+    /// An IPv4 uplink with an open port.
+    pub(super) fn open(group: u8) -> Self {
+        Self {
+            group,
+            lease: 0,
+            has_ipv4: true,
+            has_ipv6: false,
+            is_behind_nat: false,
+            is_online: true,
+            side: 0,
+        }
+    }
+
+    pub(super) fn behind_nat(group: u8) -> Self {
+        Self { is_behind_nat: true, ..Self::open(group) }
+    }
+}
+
+impl World {
+    pub(super) fn new(seed: u64) -> Self {
+        Self { hosts: Vec::new(), links: BTreeMap::new(), seed }
+    }
+
+    /// Starts a host, with the present addresses of its inviter as its configured peer.
+    pub(super) fn join(&mut self, uplink: Uplink, inviter: Option<usize>) -> usize {
+        let index = self.hosts.len();
+        let inviter = inviter.map(|inviter| self.addresses(inviter)).unwrap_or_default();
+        self.hosts.push(Host {
+            uplink,
+            is_asleep: false,
+            is_attacker: false,
+            selector: self.selector(index, &inviter, AddressBook::default()),
+            clock: Duration::ZERO,
+            heard: inviter.iter().copied().collect(),
+            inviter,
+            redial_at: Duration::ZERO,
+            pending: Vec::new(),
+        });
+        index
+    }
+
+    /// Restarts a host, which keeps only its stored address book.
+    pub(super) fn restart(&mut self, index: usize) {
+        self.close_links(|(from, to), _| from == index || to == index);
+        let stored = self.hosts[index].selector.book.to_bytes(B256::ZERO);
+        let book = AddressBook::from_bytes(&stored, B256::ZERO).unwrap();
+        let selector = self.selector(index, &self.hosts[index].inviter, book);
+        let host = &mut self.hosts[index];
+        host.selector = selector;
+        host.clock = Duration::ZERO;
+        host.redial_at = Duration::ZERO;
+        host.pending.clear();
+    }
+
+    pub(super) fn run(&mut self, seconds: u64) {
+        for _ in 0..Duration::from_secs(seconds).as_millis() / TICK.as_millis() {
+            for (ends, link) in self.links.clone() {
+                let silent_for = if self.carries(&link) { Duration::ZERO } else { link.silent_for + TICK };
+                self.links.insert(ends, Link { silent_for, ..link });
+            }
+            self.close_links(|_, link| link.silent_for >= CLOCKS.dead);
+            for index in 0..self.hosts.len() {
+                if !self.hosts[index].is_asleep {
+                    self.step(index);
+                }
+            }
+        }
+    }
+
+    /// The invariant: after a minute, any two hosts that could connect by an address heard so far are in one network.
+    pub(super) fn reconnects(&mut self) -> Result<(), String> {
+        let mut possible = Vec::new();
+        for (index, host) in self.hosts.iter().enumerate().filter(|(_, host)| !host.is_attacker) {
+            let usable = host.heard.iter().filter(|address| self.route(index, **address).is_some());
+            possible.extend(usable.map(|address| (index, index_of(*address))));
+        }
+        possible.retain(|(_, to)| !self.hosts[*to].is_attacker);
+        self.run(60);
+        let networks = self.networks();
+        match possible.into_iter().find(|(from, to)| networks[*from] != networks[*to]) {
+            Some((from, to)) => {
+                Err(format!("host {from} could reach host {to}, but the networks are {networks:?}"))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// A label for each host, equal for hosts that working links connect. Attackers relay nothing.
+    pub(super) fn networks(&self) -> Vec<usize> {
+        let mut labels: Vec<_> = (0..self.hosts.len()).collect();
+        for (&(from, to), link) in &self.links {
+            if self.carries(link) && !self.hosts[from].is_attacker && !self.hosts[to].is_attacker {
+                let kept = labels[from];
+                let merged = labels[to];
+                for label in labels.iter_mut().filter(|label| **label == merged) {
+                    *label = kept;
+                }
+            }
+        }
+        labels
+    }
+
+    /// The attackers that a host has dialled and is connected to.
+    pub(super) fn captured_slots(&self, index: usize) -> Vec<Address> {
+        let captured =
+            self.links.iter().filter(|((from, to), _)| *from == index && self.hosts[*to].is_attacker);
+        captured.map(|(_, link)| link.to).collect()
+    }
+
+    fn selector(&self, index: usize, inviter: &[Address], mut book: AddressBook) -> Selector {
+        book.seed = (self.seed << 40) + ((index as u64) << 32);
+        let configured: Vec<_> =
+            inviter.iter().map(|address| PeerAddress::new(address.name, address.socket)).collect();
+        Selector::new(name_of(index), &configured, book)
+    }
+
+    fn address(&self, index: usize, is_ipv4: bool) -> Option<Address> {
+        let Uplink { group, lease, has_ipv4, has_ipv6, .. } = self.hosts[index].uplink;
+        let socket: SocketAddr = match is_ipv4 {
+            true if has_ipv4 => ([20, group, index as u8, lease], 30300).into(),
+            false if has_ipv6 => {
+                ([0x3fff, group.into(), index as u16, 0, 0, 0, 0, lease.into()], 30300).into()
+            }
+            _ => return None,
+        };
+        Some(Address { name: name_of(index), socket })
+    }
+
+    fn addresses(&self, index: usize) -> Vec<Address> {
+        [true, false].into_iter().filter_map(|is_ipv4| self.address(index, is_ipv4)).collect()
+    }
+
+    /// The address from which a host reaches `to`, if it does.
+    fn route(&self, from: usize, to: Address) -> Option<Address> {
+        let dialler = &self.hosts[from];
+        let listener = &self.hosts[index_of(to)];
+        let is_up = |host: &Host| host.uplink.is_online && !host.is_asleep;
+        let is_same_side =
+            dialler.uplink.side == listener.uplink.side || dialler.is_attacker || listener.is_attacker;
+        let is_listening =
+            !listener.uplink.is_behind_nat && self.address(index_of(to), to.socket.is_ipv4()) == Some(to);
+        if !is_up(dialler) || !is_up(listener) || !is_same_side || !is_listening {
+            return None;
+        }
+        self.address(from, to.socket.is_ipv4())
+    }
+
+    fn carries(&self, link: &Link) -> bool {
+        self.route(index_of(link.from), link.to) == Some(link.from)
+    }
+
+    fn link_between(&self, one: usize, other: usize) -> Option<&Link> {
+        self.links.get(&(one, other)).or_else(|| self.links.get(&(other, one)))
+    }
+
+    fn connect(&mut self, index: usize, to: Address, is_learnt: bool) -> bool {
+        let Some(from) = self.route(index, to) else { return false };
+        if self.link_between(index, index_of(to)).is_some() {
+            return false;
+        }
+        self.links.insert((index, index_of(to)), Link { from, to, is_learnt, silent_for: Duration::ZERO });
+        true
+    }
+
+    fn close_links(&mut self, is_closed: impl Fn((usize, usize), &Link) -> bool) {
+        for ((from, _), link) in self.links.extract_if(.., |ends, link| is_closed(*ends, link)) {
+            if link.is_learnt {
+                self.hosts[from].pending.push((Duration::ZERO, Event::Closed(link.to)));
+            }
+        }
+    }
+
+    fn step(&mut self, index: usize) {
+        self.hosts[index].clock += TICK;
+        let now = self.hosts[index].clock;
+        if now >= self.hosts[index].redial_at {
+            self.hosts[index].redial_at = now + CLOCKS.connect + CLOCKS.redial_cap;
+            for address in self.hosts[index].inviter.clone() {
+                self.connect(index, address, false);
+            }
+        }
+        if self.hosts[index].is_attacker {
+            return;
+        }
+        let mut connections = Vec::new();
+        for (&(from, to), link) in &self.links {
+            if from == index {
+                connections.push(Connection { address: link.to, is_outbound: true });
+            } else if to == index {
+                connections.push(Connection { address: link.from, is_outbound: false });
+            }
+        }
+        let host = &mut self.hosts[index];
+        let mut events: Vec<_> =
+            host.pending.extract_if(.., |(at, _)| *at <= now).map(|(_, event)| event).collect();
+        events.push(Event::Tick {
+            connections,
+            reserved: host.inviter.iter().map(|address| address.name).collect(),
+        });
+        for event in events {
+            if let Event::Responded(from, addresses) = &event {
+                let own = addresses.own.iter().map(|&socket| Address { socket, ..from.address });
+                self.hosts[index].heard.extend(own.chain(addresses.others.iter().copied()));
+            }
+            for action in self.hosts[index].selector.handle(event, now) {
+                if let Some((delay, event)) = self.carry_out(index, action) {
+                    self.hosts[index].pending.push((now + delay, event));
+                }
+            }
+        }
+    }
+
+    /// Returns the event that the action leads to, and its delay.
+    fn carry_out(&mut self, index: usize, action: Action) -> Option<(Duration, Event)> {
+        match action {
+            Action::Dial(address) if self.connect(index, address, true) => None,
+            Action::Dial(address) => Some((CLOCKS.connect, Event::Closed(address))),
+            Action::Evict(address) => {
+                self.links.remove(&(index, index_of(address)));
+                None
+            }
+            Action::Probe(address) => {
+                let is_reached = self.route(index, address).is_some();
+                Some((if is_reached { TICK } else { CLOCKS.connect }, Event::Probed { address, is_reached }))
+            }
+            Action::RequestAddresses(connection) => {
+                let peer = index_of(connection.address);
+                if !self.link_between(index, peer).is_some_and(|link| self.carries(link)) {
+                    return Some((CLOCKS.connect, Event::RequestFailed(connection.address.name)));
+                }
+                Some((TICK, Event::Responded(connection, self.response_of(peer))))
+            }
+        }
+    }
+
+    fn response_of(&mut self, index: usize) -> Addresses {
+        let others = if self.hosts[index].is_attacker {
+            let attackers = (0..self.hosts.len()).filter(|other| self.hosts[*other].is_attacker);
+            attackers.flat_map(|attacker| self.addresses(attacker)).collect()
+        } else {
+            self.hosts[index].selector.addresses_for(Scope::Public)
+        };
+        Addresses { own: self.addresses(index).iter().map(|address| address.socket).collect(), others }
+    }
+}
+
+fn name_of(index: usize) -> PeerName {
+    PeerName::from_bytes([index as u8; 32])
+}
+
+fn index_of(address: Address) -> usize {
+    address.name.as_bytes()[0].into()
+}
