@@ -2,14 +2,14 @@
 
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
-use std::net::ToSocketAddrs;
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
 use synod_api::types::StatusView;
 use synod_node::config::Config;
-use synod_node::network::{Endpoint, Invitation, PeerAddress, PeerName, Scope, interface_addresses};
+use synod_node::network::{Endpoint, Invitation, PeerAddress, PeerName, Scope, interface_addresses, listen};
 use synod_node::{discovery, home};
 use synod_types::{B256, Genesis};
 
@@ -19,7 +19,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::password::PasswordSource;
 
-/// How many of the node's own addresses are picked. The rest of an invitation is for other peers.
+/// How many of the node's own addresses are picked, beside one for IPv6. The rest of an invitation is for other peers.
 const OWN_ADDRESSES: usize = 2;
 
 /// Print an invitation to a node's network
@@ -90,6 +90,7 @@ impl Invite {
             return Err(Failure::failed("no_address", "this node has no address that others can use")
                 .hint("set p2p.listen in its node.toml, or give --address HOST:PORT"));
         };
+        warn_of_missing_families(context, &own, &config.p2p.listen);
         let mut peers: Vec<_> = own.into_iter().map(|endpoint| PeerAddress { name, endpoint }).collect();
         for other in
             others.into_iter().filter(|other| config.p2p.learn && other.endpoint.scope() >= Some(scope))
@@ -168,13 +169,52 @@ impl Invite {
         if !self.address.is_empty() {
             return Ok(self.address.clone());
         }
-        let mut own: Vec<Endpoint> =
-            config.p2p.announce.iter().filter_map(|text| text.parse().ok()).collect();
+        let own: Vec<Endpoint> = config.p2p.announce.iter().filter_map(|text| text.parse().ok()).collect();
         if own.is_empty() {
-            own.extend(config.p2p.listen.iter().copied().flat_map(interface_addresses).map(Endpoint::from));
+            let local = config.p2p.listen.iter().copied().flat_map(interface_addresses).collect();
+            return Ok(pick_addresses(local).into_iter().map(Endpoint::from).collect());
         }
         let widest = own.iter().filter_map(Endpoint::scope).max();
         Ok(own.into_iter().filter(|one| one.scope() == widest).take(OWN_ADDRESSES).collect())
+    }
+}
+
+/// Picks the addresses with the widest scope. Many guests have no IPv6, so private IPv4 addresses stay beside a public IPv6 one.
+fn pick_addresses(local: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    let scope = |socket: &SocketAddr| Scope::of(socket.ip());
+    let Some(widest) = local.iter().filter_map(scope).max() else { return Vec::new() };
+    let (mut picked, ipv6): (Vec<_>, Vec<_>) = local.into_iter().partition(SocketAddr::is_ipv4);
+    let widest_ipv4 = picked.iter().filter_map(scope).max();
+    let required = widest_ipv4.max(Some(widest.min(Scope::Private)));
+    picked.retain(|socket| scope(socket) == required);
+    picked.truncate(OWN_ADDRESSES);
+    picked.extend(ipv6.into_iter().find(|socket| scope(socket) == Some(widest)));
+    picked
+}
+
+/// Warns of an address whose family has no listener, and notes if only guests with IPv6 can use the public address.
+fn warn_of_missing_families(context: &Context, own: &[Endpoint], listeners: &[SocketAddr]) {
+    for socket in own.iter().filter_map(Endpoint::socket) {
+        let family = listen::family_name(socket);
+        let wildcard = if socket.is_ipv4() { "0.0.0.0" } else { "[::]" };
+        let port = listeners.first().unwrap_or(&socket).port();
+        if listen::is_family_missing(socket) {
+            context.output.warning(format_args!(
+                "{socket} will not work: this machine has no {family}, whatever p2p.listen says"
+            ));
+        } else if listeners.iter().all(|listener| listener.is_ipv4() != socket.is_ipv4()) {
+            context.output.warning(format_args!(
+                "{socket} will not work: the node does not listen for {family}; add \"{wildcard}:{port}\" to p2p.listen and restart it"
+            ));
+        }
+    }
+    let public: Vec<_> = own.iter().filter(|endpoint| endpoint.scope() == Some(Scope::Public)).collect();
+    if !public.is_empty()
+        && public.iter().all(|endpoint| endpoint.socket().is_some_and(|socket| socket.is_ipv6()))
+    {
+        context
+            .output
+            .note("Guests on the internet need IPv6 to reach this node: it names no public IPv4 address.");
     }
 }
 
@@ -198,5 +238,23 @@ fn members(node: &Node) -> Vec<PeerAddress> {
 impl fmt::Display for Invited {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.invitation)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invitation_names_the_best_addresses_of_both_families() {
+        let sockets = |text: &str| text.split(' ').map(|socket| socket.parse().unwrap()).collect::<Vec<_>>();
+        for (local, expected) in [
+            ("127.0.0.1:1 10.0.0.5:1 [::1]:1 [2001:db8::1]:1 [2001:db8::2]:1", "10.0.0.5:1 [2001:db8::1]:1"),
+            ("10.0.0.5:1 203.0.113.5:1 [fd00::1]:1", "203.0.113.5:1"),
+            ("127.0.0.1:1 [fe80::1]:1 [fd00::1]:1", "[fd00::1]:1"),
+            ("127.0.0.1:1", "127.0.0.1:1"),
+        ] {
+            assert_eq!(pick_addresses(sockets(local)), sockets(expected));
+        }
     }
 }

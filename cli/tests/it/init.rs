@@ -86,7 +86,8 @@ fn nodes_may_have_host_names() {
     ];
     home.run(&[&["init", "--json", "net", "--ordering", "paxos"][..], &nodes].concat()).json();
     let rome = std::fs::read_to_string(home.folder().join("net/rome/node.toml")).unwrap();
-    for part in ["/dns/paris.example/tcp/30300/p2p/", "\"rome:30300\"", "\"0.0.0.0:30300\""] {
+    for part in ["/dns/paris.example/tcp/30300/p2p/", "\"rome:30300\"", "\"0.0.0.0:30300\"", "\"[::]:30300\""]
+    {
         assert!(rome.contains(part), "{part}: {rome}");
     }
     let oslo = std::fs::read_to_string(home.folder().join("net/oslo/node.toml")).unwrap();

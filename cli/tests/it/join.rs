@@ -127,6 +127,29 @@ fn thirty_nodes_outlive_their_founder() {
 }
 
 #[test]
+fn a_newer_invitation_is_saved() {
+    let founder = Person::new();
+    let guest = Person::new();
+    let (_node, invitation) = founder.found();
+    drop(guest.join(&format!("{invitation} mine"), "joined"));
+    let moved = synod_node::ports::unused().unwrap();
+    let newer = founder.run(&format!("invite --config ours/node.toml --address {moved}")).json();
+    drop(guest.join(&format!("{} mine", newer["invitation"].as_str().unwrap()), "joined"));
+    let saved =
+        synod_node::config::Config::read(&guest.home.folder().join("mine/node.toml")).unwrap().p2p.peers;
+    assert_eq!(saved.len(), 2, "{saved:?}");
+    assert_eq!(saved[0], newer["peers"][0]);
+}
+
+#[test]
+fn invite_warns_of_an_address_whose_family_has_no_listener() {
+    let founder = Person::new();
+    founder.run(&format!("init ours --difficulty 2 {}", founder.listen)).json();
+    let invited = founder.home.run(&words("invite --config ours/node.toml --address [::1]:30300"));
+    assert!(invited.stderr.contains("[::1]:30300 will not work"), "{}", invited.stderr);
+}
+
+#[test]
 fn the_hints_of_join_lead_to_a_node_that_can_invite() {
     let (founder, guest) = (Person::new(), Person::new());
     let (_first, invitation) = founder.found();

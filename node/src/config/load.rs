@@ -10,7 +10,7 @@ use crate::files::{self, FileError};
 use crate::getwork::Password;
 
 /// The most bytes of a `node.toml`; one with every setting and 256 peers has 40,000.
-const FILE_LIMIT: usize = 1024 * 1024;
+pub(super) const FILE_LIMIT: usize = 1024 * 1024;
 /// The longest parse error that is shown whole. It quotes the line, and a wrong file may be one long line.
 const LONGEST_QUOTE: usize = 2_000;
 
@@ -90,13 +90,7 @@ impl Config {
     pub fn with_tokens_file(path: &Path, tokens_file: &str) -> Result<String, ConfigError> {
         let text = files::read_text(path, FILE_LIMIT)?;
         let setting = format!("tokens_file = {}", toml::Value::from(tokens_file));
-        let mut lines: Vec<&str> = text.lines().collect();
-        match lines.iter().position(|line| line.split('#').next().is_some_and(|line| line.trim() == "[rpc]"))
-        {
-            Some(section) => lines.insert(section + 1, &setting),
-            None => lines.extend(["", "[rpc]", &setting]),
-        }
-        let text = lines.join("\n") + "\n";
+        let text = with_setting(&text, "[rpc]", &setting);
         match toml::from_str::<Self>(&files::toml(&text)) {
             Ok(config) if config.rpc.tokens_file.is_some() => Ok(text),
             _ => Err(ConfigError::Parse {
@@ -195,4 +189,14 @@ fn explain(error: &toml::de::Error, text: &str) -> String {
 fn visible(text: &str) -> String {
     let shown = |one: char| if one.is_control() && !matches!(one, '\n' | '\t') { '\u{FFFD}' } else { one };
     text.chars().map(shown).collect()
+}
+
+/// The text with a setting added below the section's `header`. A missing section is appended.
+pub(super) fn with_setting(text: &str, header: &str, setting: &str) -> String {
+    let mut lines: Vec<&str> = text.lines().collect();
+    match lines.iter().position(|line| line.split('#').next().is_some_and(|line| line.trim() == header)) {
+        Some(section) => lines.insert(section + 1, setting),
+        None => lines.extend(["", header, setting]),
+    }
+    lines.join("\n") + "\n"
 }

@@ -14,6 +14,7 @@ mod limits;
 mod load;
 mod normal;
 mod p2p;
+mod saved_peers;
 mod settings;
 mod span;
 mod storage;
@@ -32,6 +33,8 @@ pub use self::keys::{KEYS, Key};
 pub use self::limits::PoolConfig;
 pub use self::load::ConfigError;
 pub use self::p2p::P2pConfig;
+#[doc(hidden)]
+pub use self::saved_peers::save_peers;
 pub use self::settings::Settings;
 pub use self::span::Span;
 pub use self::storage::{Keep, Size, StorageConfig};

@@ -8,6 +8,9 @@ use super::{ConfigError, loopback};
 use crate::attack::Attack;
 use crate::network::{AddressError, Endpoint, NetworkLimits};
 
+/// The most entries of `p2p.peers`.
+const MAX_PEERS: usize = 256;
+
 /// `[p2p]`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -71,11 +74,24 @@ impl Default for P2pConfig {
 }
 
 impl P2pConfig {
+    /// Puts the peers that are not configured yet at the front of the list, as far as they fit. Returns whether any was added.
+    #[doc(hidden)]
+    pub fn add_peers(&mut self, peers: &[String]) -> bool {
+        let mut added = 0;
+        for peer in peers {
+            if !self.peers.contains(peer) && self.peers.len() < MAX_PEERS {
+                self.peers.insert(added, peer.clone());
+                added += 1;
+            }
+        }
+        added > 0
+    }
+
     /// Checks what can be checked without the genesis.
     pub(super) fn check(&self) -> Result<(), ConfigError> {
         let lists = [
             (self.listen.len() <= 8, "p2p.listen", "at most 8 addresses"),
-            (self.peers.len() <= 256, "p2p.peers", "at most 256 peers"),
+            (self.peers.len() <= MAX_PEERS, "p2p.peers", "at most 256 peers"),
             (self.announce.len() <= 4, "p2p.announce", "at most 4 addresses"),
             ((1..=1024).contains(&self.max_per_subnet), "p2p.max_per_subnet", "must be from 1 to 1024"),
         ];

@@ -1,6 +1,6 @@
 //! Makes the new nodes' folders, with keys and configurations.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
@@ -108,14 +108,14 @@ impl Nodes {
             planned.push(Planned {
                 name: name.to_string(),
                 folder: root.join(name.as_ref()),
-                listen: vec![listen_for(address)],
+                listen: listen_for(address),
                 neighbours: u16::try_from(beside.count()).unwrap_or(u16::MAX),
                 address: Some(address.clone()),
             });
         }
         if planned.is_empty() {
             let listen = match settings.p2p_listen.as_slice() {
-                [] => vec![address.as_ref().map_or((Ipv4Addr::UNSPECIFIED, PEER_PORT).into(), listen_for)],
+                [] => address.as_ref().map_or_else(|| all_interfaces(PEER_PORT), listen_for),
                 given => given.to_vec(),
             };
             let stem = root.file_name().and_then(|name| name.to_str()).unwrap_or("synod");
@@ -310,13 +310,16 @@ impl Configured {
 
 /// The address to listen on so that others reach `address`. A machine behind NAT does not own its public address, so
 /// the node listens on all interfaces.
-fn listen_for(address: &Endpoint) -> SocketAddr {
-    let everywhere = match address.socket().map(|socket| socket.ip()) {
-        Some(ip) if ip.is_loopback() => ip,
-        Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
-        Some(IpAddr::V4(_)) | None => Ipv4Addr::UNSPECIFIED.into(),
-    };
-    SocketAddr::new(everywhere, address.port())
+fn listen_for(address: &Endpoint) -> Vec<SocketAddr> {
+    match address.socket() {
+        Some(socket) if socket.ip().is_loopback() => vec![socket],
+        _ => all_interfaces(address.port()),
+    }
+}
+
+/// The listeners for a port on all interfaces, for IPv4 and IPv6.
+pub(crate) fn all_interfaces(port: u16) -> Vec<SocketAddr> {
+    vec![(Ipv4Addr::UNSPECIFIED, port).into(), (Ipv6Addr::UNSPECIFIED, port).into()]
 }
 
 /// Whether two nodes share a machine, and so need different ports.

@@ -5,19 +5,19 @@
 mod report;
 pub(crate) mod wallet;
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::sync_channel;
 
 use clap::Args;
-use synod_node::config::Config;
+use synod_node::config::{Config, save_peers};
 use synod_node::driver::NodeError;
 use synod_node::home::{self, GENESIS_FILE, HomeError};
-use synod_node::network::{Endpoint, Invitation};
+use synod_node::network::{Endpoint, Invitation, listen};
 use synod_types::Genesis;
 
 use self::report::Joined;
-use super::init::nodes::{CONFIG_FILE, Nodes, PEER_PORT};
+use super::init::nodes::{CONFIG_FILE, Nodes, PEER_PORT, all_interfaces};
 use super::init::{self, invited};
 use super::node::{self, local_url};
 use super::settings::{SettingsOptions, reward_variable};
@@ -32,7 +32,7 @@ const PORTS: u16 = 200;
 /// Join a network by invitation, and run a node
 ///
 /// Fetches the genesis from a peer, checks it against the invitation, makes the node's folder, and runs the node until
-/// Ctrl-C. Run again, it continues in that folder; flags and the peers of a newer invitation then count for that run.
+/// Ctrl-C. Run again, it continues in that folder; it saves the peers of a newer invitation, and flags apply to that run.
 /// With --json, it prints one object per line.
 #[derive(Debug, Args)]
 #[command(
@@ -87,10 +87,13 @@ impl Join {
         config.apply(settings);
         // A newer invitation may name this node itself.
         let name = node::peer_name(&config, &password)?;
-        for peer in self.invitation.peers.iter().filter(|peer| peer.name != name).map(ToString::to_string) {
-            if !config.p2p.peers.contains(&peer) {
-                config.p2p.peers.push(peer);
-            }
+        let others = self.invitation.peers.iter().filter(|peer| peer.name != name);
+        let invited_peers: Vec<_> = others.map(ToString::to_string).collect();
+        config.p2p.add_peers(&invited_peers);
+        if let Err(error) = save_peers(&folder.join(CONFIG_FILE), &invited_peers) {
+            context
+                .output
+                .warning(format_args!("the invitation was not saved, and applies only to this run: {error}"));
         }
         config
             .check()
@@ -133,7 +136,7 @@ impl Join {
         }
         options.peers.extend(self.invitation.peers.clone());
         if options.p2p_listen.is_empty() && self.address.is_none() {
-            options.p2p_listen.push(free_from((Ipv4Addr::UNSPECIFIED, PEER_PORT).into()));
+            options.p2p_listen = all_interfaces(free_from((Ipv4Addr::UNSPECIFIED, PEER_PORT).into()).port());
         }
         let nodes = Nodes::plan(folder, &[], &options, self.address.clone());
         let mut settings = options.resolve(context, false)?;
@@ -164,5 +167,12 @@ impl Join {
 fn free_from(usual: SocketAddr) -> SocketAddr {
     let mut addresses = (0..PORTS).map(|step| SocketAddr::new(usual.ip(), usual.port() + step));
     let lock = |port| UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).map(std::mem::forget).is_ok();
-    addresses.find(|address| lock(address.port()) && TcpListener::bind(address).is_ok()).unwrap_or(usual)
+    let is_free = |address: &SocketAddr| {
+        let listeners =
+            if address.ip().is_unspecified() { all_interfaces(address.port()) } else { vec![*address] };
+        listeners
+            .into_iter()
+            .all(|listener| listen::bind_alone(listener).is_ok() || listen::is_family_missing(listener))
+    };
+    addresses.find(|address| lock(address.port()) && is_free(address)).unwrap_or(usual)
 }
