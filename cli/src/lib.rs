@@ -10,6 +10,7 @@ mod duration;
 mod genesis;
 #[cfg(test)]
 mod hint_tests;
+mod notices;
 mod output;
 mod ownership;
 mod progress;
@@ -125,7 +126,8 @@ pub fn run() -> ExitCode {
         Err(exit) => return exit,
     };
     let mut rpc = synod.options.rpc;
-    if rpc.iter().all(String::is_empty) && synod.command.asks_joined_node() {
+    let prefers_joined_node = rpc.iter().all(String::is_empty) && synod.command.asks_joined_node();
+    if prefers_joined_node {
         rpc.extend(commands::join::wallet::running_node());
     }
     let context =
@@ -158,7 +160,10 @@ pub fn run() -> ExitCode {
     }
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
+        Err(mut failure) => {
+            if prefers_joined_node {
+                failure = commands::join::wallet::with_restart_hint(failure);
+            }
             // If several lines were pasted at a password prompt, the shell must not run the others.
             let is_of_password = matches!(failure.code(), "wrong_password" | "password_mismatch");
             let _left = (is_of_password && std::io::stdin().is_terminal()).then_some(NothingLeft);

@@ -20,7 +20,7 @@ use crate::output::shell_word;
 const ROOT: u32 = 0;
 /// The entries that only the node uses, up to the first dot of their names. They are given to the node's user even if an
 /// earlier, interrupted command has left them to root.
-const NODES_OWN: [&str; 13] = [
+const NODES_OWN: [&str; 14] = [
     "blocks",
     "certificates",
     "epochs",
@@ -31,6 +31,7 @@ const NODES_OWN: [&str; 13] = [
     "history",
     "index",
     "lock",
+    "logs",
     "snapshots",
     "validator",
     "votes",

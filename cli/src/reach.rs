@@ -11,6 +11,9 @@ const BEHIND: u64 = 100;
 /// The next step for such a node.
 pub(crate) const ASK_FOR_BLOCKS: &str = "check this machine's clock; if it is right, the peers may have pruned the blocks, so ask for an invitation from a node that keeps everything";
 
+/// The hint for a node whose connections a peer closes at once.
+pub(crate) const SHARED_ADDRESS: &str = "if many nodes share your public address, as a class behind one router does, the inviter must raise p2p.max_per_subnet in its node.toml and restart";
+
 /// The lowest height that a peer claims.
 pub(crate) fn lowest_peer(node: &Node) -> Option<Height> {
     node.peers().into_iter().flatten().filter_map(|peer| peer.height).min()
@@ -27,7 +30,13 @@ pub(crate) fn left_behind(status: &StatusView, lowest_peer: Option<Height>) -> O
 pub(crate) fn sentence(status: &StatusView) -> Option<String> {
     let reach = status.reach.as_ref().filter(|_| !status.testnet)?;
     let port = reach.listen.iter().find(|socket| !socket.ip().is_loopback()).map(|socket| socket.port());
+    let inbound_peers = (status.peers as usize).saturating_sub(reach.outbound_peers);
+    let is_current = reach.public_inbound_peers.unwrap_or(inbound_peers) > 0;
     Some(match (reach.reached_from, port) {
+        (Some(ReachedFrom::Public), _) if !is_current => {
+            "no peer on the internet is connected to this node's port now, although one was earlier"
+                .to_owned()
+        }
         (Some(ReachedFrom::Public), _) => "this node has been reached from the internet".to_owned(),
         (_, None) => {
             "nobody can reach this node from outside: p2p.listen is for this machine only".to_owned()

@@ -64,6 +64,13 @@ pub(crate) fn reach(config: &P2pConfig, network: &Network) -> ReachView {
             Scope::Public => ReachedFrom::Public,
         }),
         reachable_peers: network.reachable_peers(),
+        public_inbound_peers: Some(
+            network
+                .peers()
+                .iter()
+                .filter(|peer| !peer.outbound && Scope::of(peer.address.ip()) == Some(Scope::Public))
+                .count(),
+        ),
         outbound_peers: network.peers().iter().filter(|peer| peer.outbound).count(),
     }
 }

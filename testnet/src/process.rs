@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 pub use rustix::process::Signal;
 use rustix::process::{Pid, WaitOptions, kill_process, waitpid};
 use synod_api::client::{self, HttpError, Patience, Url, http};
+use synod_api::diagnosis::ISOLATED;
 use synod_api::types::StatusView;
 use synod_node::home::{GENESIS_FILE, LOCK_FILE, is_locked, open_lock};
 
@@ -286,9 +287,11 @@ fn is_up(endpoint: &Endpoint) -> bool {
         })
 }
 
-/// Whether the node is ready and reports no problem with itself or its committee.
+/// Whether the node is ready and reports no problem with itself or its committee. Its peers may be stopped on
+/// purpose, so isolation does not count.
 pub fn is_calm(endpoint: &Endpoint) -> bool {
-    status(endpoint, ANSWER).is_some_and(|status| status.ready && status.concerns.is_empty())
+    status(endpoint, ANSWER)
+        .is_some_and(|status| status.ready && status.concerns.iter().all(|concern| concern.code == ISOLATED))
 }
 
 /// The node's answer to `synod_status`.

@@ -12,6 +12,11 @@ pub(crate) use synod_client::node::Located;
 /// The node to ask when nothing names one.
 const DEFAULT_URL: &str = "http://127.0.0.1:8545";
 
+/// The hint when nothing names a node, and none listens at the default address.
+pub(crate) const START_ANY_NODE: &str = "start a local network with `synod testnet up`, start one node with `synod node --config node.toml`, or name a running node with --rpc";
+/// The same in a home directory that has a test network.
+pub(crate) const START_TESTNET: &str = "the local network is not running; start it with `synod testnet up`";
+
 /// Numbers from here on are ports of this machine; smaller ones are numbers of local nodes.
 const FIRST_PORT: u16 = 1024;
 
@@ -73,12 +78,11 @@ fn candidates(given: &[String], home: &Home) -> Outcome<Vec<Located>> {
     }
     let Some(endpoints) = endpoints(home)? else {
         let url = Url::parse(DEFAULT_URL).expect("the default is a URL");
-        let how_to_start = "start a local network with `synod testnet up`, start one node with `synod node --config node.toml`, or name a running node with --rpc".to_owned();
+        let how_to_start = START_ANY_NODE.to_owned();
         return Ok(vec![Located { url, how_to_start }]);
     };
-    let how_to_start = "the local network is not running; start it with `synod testnet up`";
     let urls = endpoints.nodes.iter().filter_map(|node| Url::parse(&node.rpc).ok());
-    let all: Vec<_> = urls.map(|url| Located { url, how_to_start: how_to_start.to_owned() }).collect();
+    let all: Vec<_> = urls.map(|url| Located { url, how_to_start: START_TESTNET.to_owned() }).collect();
     if all.is_empty() { Err(damaged(home, "it names no node")) } else { Ok(all) }
 }
 

@@ -23,6 +23,7 @@ use super::settings::SettingsOptions;
 use super::testnet::kinds;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::home::Home;
 use crate::output::{count, shell_word, shown};
 use crate::ownership::keeping_owner;
 use crate::wallet::password::{Password, PasswordSource};
@@ -145,9 +146,9 @@ impl NodeCommand {
                     .warnings
                     .push("a node is running in this folder, so its addresses were not tried".to_owned());
             } else {
-                config
-                    .check_addresses()
-                    .map_err(|error| Failure::failed("cannot_listen", error.to_string()))?;
+                config.check_addresses().map_err(|error| {
+                    with_testnet_hint(Failure::failed("cannot_listen", error.to_string()), &config)
+                })?;
             }
             for warning in &checked.warnings {
                 context.output.warning(warning);
@@ -159,11 +160,12 @@ impl NodeCommand {
             .map_err(|error| failure(&NodeError::from(error).into()))?;
         let password =
             sealed.then(|| self.password.ask(&format!("{}'s node.key", shown(&config.name)))).transpose()?;
-        keeping_owner(&config.folder.clone(), || {
+        keeping_owner(&config.folder, || {
             if genesis.testnet {
                 run::end_with_folder(&config.folder).map_err(|error| failure(&error))?;
             }
-            run::run(config, password, self.log_file.as_deref()).map_err(|error| failure(&error))
+            run::run(config.clone(), password, self.log_file.as_deref())
+                .map_err(|error| with_testnet_hint(failure(&error), &config))
         })
     }
 }
@@ -256,6 +258,25 @@ pub(super) fn failure(error: &RunError) -> Failure {
         NodeError::Damaged(_) => Failure::new(Exit::Failed, "blocks_damaged", message),
         _ => Failure::failed("node", message),
     }
+}
+
+/// Names the local test network in a failure to listen, if one of its running nodes has a port of `config`.
+pub(super) fn with_testnet_hint(failure: Failure, config: &Config) -> Failure {
+    if failure.code() != "cannot_listen" {
+        return failure;
+    }
+    let wanted: Vec<u16> = config.listeners().map(|(_, address)| address.port()).collect();
+    let holds_port = |folder: PathBuf| {
+        let Ok(other) = Config::read(&folder.join("node.toml")) else { return false };
+        home::is_locked(&folder) && other.listeners().any(|(_, address)| wanted.contains(&address.port()))
+    };
+    let Some(nodes) = Home::locate().ok().and_then(|home| home.testnet().read_dir().ok()) else {
+        return failure;
+    };
+    if nodes.flatten().map(|entry| entry.path()).any(holds_port) {
+        return failure.hint("your local test network holds this port; stop it with `synod testnet down`");
+    }
+    failure
 }
 
 fn misconfigured(message: String) -> Failure {

@@ -8,21 +8,21 @@ use serde_json::Value;
 use crate::init::{Node, start, until};
 use crate::support::{self, Home, Ran};
 
-const SHOP: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
+pub(crate) const SHOP: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
 const HARDHAT: &str = "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266";
 
 /// Somebody with a home and ports of their own.
-struct Person {
-    home: Home,
-    listen: String,
+pub(crate) struct Person {
+    pub(crate) home: Home,
+    pub(crate) listen: String,
 }
 
-fn words(line: &str) -> Vec<&str> {
+pub(crate) fn words(line: &str) -> Vec<&str> {
     line.split_whitespace().collect()
 }
 
 impl Person {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let [rpc, p2p, web] = [(); 3].map(|()| synod_node::ports::unused().unwrap());
         Self {
             home: Home::new(),
@@ -30,12 +30,12 @@ impl Person {
         }
     }
 
-    fn run(&self, line: &str) -> Ran {
+    pub(crate) fn run(&self, line: &str) -> Ran {
         self.home.run(&words(&format!("{line} --json")))
     }
 
     /// Makes and starts a network. Returns its node and an invitation.
-    fn found(&self) -> (Node, String) {
+    pub(crate) fn found(&self) -> (Node, String) {
         self.run(&format!("init ours --difficulty 2 {}", self.listen)).json();
         assert_eq!(self.run("node --probe --config ours/node.toml").error_code(4), "unreachable");
         let node = start(&self.home, "ours");
@@ -46,7 +46,7 @@ impl Person {
     }
 
     /// Joins, and waits for the first event of this kind.
-    fn join(&self, arguments: &str, event: &str) -> (Node, Value) {
+    pub(crate) fn join(&self, arguments: &str, event: &str) -> (Node, Value) {
         let mut node = Node(self.home.start(&words(&format!("join {arguments} {} --json", self.listen))));
         let found = printed(&mut node, |line| line["event"] == event);
         (node, found)
@@ -61,12 +61,12 @@ impl Person {
         });
     }
 
-    fn until_status(&self, holds: impl Fn(&Value) -> bool) -> Value {
+    pub(crate) fn until_status(&self, holds: impl Fn(&Value) -> bool) -> Value {
         until(&self.home, &["chain", "status", "--json", "--rpc", words(&self.listen)[1]], holds)
     }
 }
 
-fn printed(process: &mut Node, fits: impl Fn(&Value) -> bool) -> Value {
+pub(crate) fn printed(process: &mut Node, fits: impl Fn(&Value) -> bool) -> Value {
     let lines = BufReader::new(process.0.stdout.take().unwrap()).lines();
     let found = lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap()).find(fits);
     found.unwrap_or_else(|| panic!("{:?}", std::io::read_to_string(process.0.stderr.take().unwrap())))

@@ -22,6 +22,7 @@ mod errors;
 mod fast_paxos;
 mod faults;
 mod init;
+mod isolation;
 mod join;
 mod keys;
 mod limits;

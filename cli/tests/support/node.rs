@@ -596,6 +596,8 @@ impl State {
             work: U256::from(1),
             peers: 0,
             configured_peers: 0,
+            isolated: false,
+            reorganisations: Vec::new(),
             reach: None,
             mempool: MempoolSummary { transactions: self.pool.len() as u64, bytes: 0 },
             mining: None,

@@ -110,7 +110,8 @@ impl Config {
     }
 
     /// Every address that the node listens on, with its setting.
-    pub(crate) fn listeners(&self) -> impl Iterator<Item = (&'static str, SocketAddr)> {
+    #[doc(hidden)]
+    pub fn listeners(&self) -> impl Iterator<Item = (&'static str, SocketAddr)> {
         let p2p = self.p2p.listen.iter().map(|address| ("p2p.listen", *address));
         let getwork = self.getwork.enabled.then_some(("getwork.listen", self.getwork.listen));
         [("web.listen", self.web.listen)]

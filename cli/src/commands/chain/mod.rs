@@ -3,6 +3,7 @@
 mod audit;
 mod block;
 mod certificate;
+mod connections;
 mod diff;
 mod evidence;
 pub(crate) mod peers;

@@ -12,15 +12,18 @@ use clap::Args;
 use serde::Serialize;
 use synod_api::types::{CommitteeView, MemberView, PeerView};
 
+use super::connections::Connections;
 use crate::client::Settle;
-use crate::context::Context;
+use crate::context::{Context, has_committee};
 use crate::failure::Outcome;
 use crate::output::{count, shown};
 
 /// The pause before members that seem apart are looked at again.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Show which members are connected to each other, and their versions
+/// Show the node's peers, or which members are connected to each other
+///
+/// On a mined network, it lists each peer with its address, height and version.
 ///
 /// All members of a committee must be able to reach each other. The command names each pair that is not connected,
 /// and says what to do.
@@ -68,8 +71,13 @@ enum State {
 impl Peers {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let node = context.node()?;
+        let status = node.status().settle()?;
+        let peers = node.peers().settle()?;
+        if !has_committee(&status) {
+            context.output.result(&Connections::new(&status, peers));
+            return Ok(());
+        }
         let view = node.validators().settle()?;
-        let (status, peers) = (node.status().settle()?, node.peers().settle()?);
         context.output.result(&Shown::of(&view).with_versions(&status.full_version(), &peers));
         Ok(())
     }

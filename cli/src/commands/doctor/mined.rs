@@ -18,16 +18,14 @@ const SLOW: u64 = 3;
 /// How many blocks show the present hash power.
 const RECENT: u64 = 8;
 
-/// The warning for a node that mines without a connection to its peers: it may lose all its blocks.
-pub(super) fn loneliness(status: &StatusView) -> Option<String> {
-    let mines = status.mining.as_ref().is_some_and(|mining| mining.enabled);
-    (mines && status.ready && status.peers == 0 && status.configured_peers > 0).then(|| {
-        format!(
-            "this node mines alone: none of the {} in p2p.peers of its node.toml is connected. Once they connect, only \
-             the branch with more work stays, and the blocks and rewards of the other are lost. Start the peers, or \
-             correct their addresses; `synod chain diff NODE NODE` shows whether two nodes differ",
-            count(status.configured_peers, "peer")
-        )
+/// A warning that names the deepest recent reorganisation among those that affect the node.
+pub(super) fn reorganisation(status: &StatusView) -> Option<String> {
+    let affecting: Vec<_> = status.reorganisations.iter().filter(|one| one.affects_node()).collect();
+    let deepest = affecting.iter().rev().max_by_key(|one| one.blocks)?;
+    let age = duration(status.clock.seconds().saturating_sub(deepest.time.seconds()));
+    Some(match affecting.len() - 1 {
+        0 => format!("{age} ago, {deepest}"),
+        others => format!("{age} ago, {deepest}; `synod chain status --json` lists {others} more"),
     })
 }
 
@@ -71,6 +69,10 @@ pub(super) fn examine(
     spacing: u64,
     recent_gap: Option<u64>,
 ) -> Outcome<Healthy> {
+    // Every later hint is about mining, which would only begin a branch that is lost.
+    if let Some(isolation) = status.isolation() {
+        return Err(super::ill_of(&isolation));
+    }
     behind_or_not_ready(status)?;
     if let Some(ahead) = status.concerns.iter().find(|concern| concern.code == "chain_time") {
         return Err(super::ill_of(ahead));
@@ -168,6 +170,8 @@ mod tests {
             work: U256::ZERO,
             peers: 0,
             configured_peers: 0,
+            isolated: false,
+            reorganisations: Vec::new(),
             reach: None,
             mempool: MempoolSummary::default(),
             mining: None,
@@ -210,6 +214,7 @@ mod tests {
         assert_eq!(warning(&node(5, 1, None)), None);
         assert!(sentence(&node(1, 1, Some(ReachedFrom::Loopback))).unwrap().contains("30307 must be open"));
         assert!(sentence(&node(1, 1, Some(ReachedFrom::Public))).unwrap().ends_with("from the internet"));
+        assert!(sentence(&node(0, 1, Some(ReachedFrom::Public))).unwrap().ends_with("earlier"));
     }
 
     #[test]
@@ -232,15 +237,8 @@ mod tests {
             gets_blocks(&StatusView { syncing: Some(sync.clone()), ..status(21) }, Some(Height(110))).is_ok()
         );
         assert_eq!(code(&StatusView { syncing: Some(sync), ..status(1) }).unwrap_err(), "syncing");
-        let alone = StatusView { mining: mining(10), configured_peers: 3, ..status(1) };
-        assert!(loneliness(&alone).unwrap().contains("3 peers"));
-        for fine in [
-            StatusView { peers: 1, ..alone.clone() },
-            StatusView { configured_peers: 0, ..alone.clone() },
-            StatusView { mining: None, ..alone.clone() },
-        ] {
-            assert_eq!(loneliness(&fine), None);
-        }
+        assert_eq!(code(&StatusView { isolated: true, ..status(21) }).unwrap_err(), "isolated");
+        assert_eq!(code(&StatusView { configured_peers: 3, ..status(1) }).unwrap_err(), "isolated");
         let slow = examine(&StatusView { mining: mining(10_000), ..status(60) }, 1000, 2, None).unwrap_err();
         assert!(slow.to_string().contains("a block in 100 s"), "{slow}");
         let sentence = |peers, gap| {

@@ -107,10 +107,11 @@ may the folder history/ of a node that jumped to a snapshot"
         let examined = match &illness {
             Some(illness) => Err(ill_of(illness)),
             None if has_committee(status) => {
+                warnings.extend(status.isolation().map(|isolation| isolation.sentence));
                 committee::examine(context, &answering, &witnesses, &found, &mut warnings)
             }
             None => {
-                warnings.extend(mined::loneliness(status));
+                warnings.extend(mined::reorganisation(status));
                 let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
                 mined::gets_blocks(status, crate::reach::lowest_peer(&answering.node))
                     .and_then(|()| mined::examine(status, now, spacing, mined::recent_gap(&answering)))
@@ -153,16 +154,20 @@ fn members(answering: &Answering) -> BTreeMap<String, String> {
 
 /// A warning if the node belongs to another network than the wallet. The node can still be examined.
 fn other_network(context: &Context, answering: &Answering) -> Option<String> {
+    let pinned = Pin::new(&context.wallet().ok()?).read().ok().flatten();
+    let network = Network::from(&answering.status);
+    if pinned.as_ref() == Some(&network) {
+        return None;
+    }
     if let Some(stranger) = answering.stranger() {
         return Some(format!("{stranger}; {}", stranger.next_step().unwrap_or_default()));
     }
-    let pinned = Pin::new(&context.wallet().ok()?).read().ok()??;
-    let network = Network::from(&answering.status);
+    let pinned = pinned?;
     // After a reset of this home's own test network the wallet follows by itself.
     let own = endpoints(&context.home().ok()?).ok()?;
     let is_own = own.is_some_and(|own| own.genesis_hash == network.genesis_hash.to_string());
     let follows = is_own && pinned.testnet && network.testnet;
-    (pinned != network && !follows).then(|| {
+    (!follows).then(|| {
         format!(
             "this node belongs to {}, but the wallet signs for {}; to switch the wallet: `synod wallet network --accept {}`",
             network.title(),

@@ -10,6 +10,7 @@ use synod_types::{Genesis, Height};
 
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::reach::SHARED_ADDRESS;
 use crate::wallet::keystore::random_secret;
 
 /// The genesis from `file`, or else from a peer, with the height that this peer claims.
@@ -74,6 +75,10 @@ fn no_genesis(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem
         Failure::failed("old_peer", message).hint(by_file)
     } else if has(PeerProblem::OtherGenesis) {
         Failure::new(Exit::Verification, "wrong_network", message).hint("ask for a new invitation")
+    } else if problems.values().any(is_turned_away) {
+        Failure::new(Exit::Unreachable, "unreachable", message).hint(format!(
+            "the inviter's node runs, but does not admit this connection: {SHARED_ADDRESS}. Any other node of the network can invite, too"
+        ))
     } else {
         let place = match invitation.peers.iter().filter_map(|peer| peer.endpoint.scope()).max() {
             Some(Scope::Loopback) => "on this machine, as these addresses demand",
@@ -85,4 +90,10 @@ fn no_genesis(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem
         ))
     };
     failure.details(serde_json::json!({ "tried": tried }))
+}
+
+/// Whether a peer accepted the connection and closed it again, which is all that a node at one of its limits does.
+fn is_turned_away(problem: &PeerProblem) -> bool {
+    let PeerProblem::Unreachable(cause) = problem else { return false };
+    cause.contains("closed the connection") || cause.contains("reset")
 }

@@ -23,6 +23,7 @@ use super::node::{self, local_url};
 use super::settings::{SettingsOptions, reward_variable};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::ownership::keeping_owner;
 use crate::wallet::keystore::random_secret;
 use crate::wallet::password::{Password, PasswordSource};
 
@@ -61,10 +62,14 @@ impl Join {
     /// # Errors
     /// When no peer gives the genesis, the folder cannot be made, or the node fails.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
+        let folder = self.folder.clone().map_or_else(|| wallet::usual_folder(self.invitation.genesis), Ok)?;
+        keeping_owner(&folder, || self.run_in(context, folder.clone()))
+    }
+
+    fn run_in(self, context: &Context, folder: PathBuf) -> Outcome<()> {
         let mut settings = self.settings.clone().resolve(context, false)?;
         reward_variable(context, false)?;
         settings.announce.extend(self.address.as_ref().map(Endpoint::to_string));
-        let folder = self.folder.clone().map_or_else(|| wallet::usual_folder(self.invitation.genesis), Ok)?;
         if home::is_locked(&folder) {
             return Err(node::failure(&NodeError::from(HomeError::Locked(folder)).into()));
         }
@@ -100,11 +105,18 @@ impl Join {
             .and_then(|()| config.check_with(&genesis))
             .map_err(|error| node::failure(&error.into()))?;
         config.check_addresses().map_err(|error| {
-            Failure::failed("cannot_listen", error.to_string()).hint(format!(
+            let failure = Failure::failed("cannot_listen", error.to_string()).hint(format!(
                 "change the port in {}, or for one run with --p2p-listen, --rpc-listen or --web-listen",
                 folder.join(CONFIG_FILE).display()
-            ))
+            ));
+            node::with_testnet_hint(failure, &config)
         })?;
+        if self.invitation.peers.first().is_some_and(|inviter| inviter.name == name) {
+            context.output.warning(
+                "this node has the inviter's key. If its data directory was copied from the inviter, the two nodes cannot \
+                 connect: join in a new directory with `synod join INVITATION NEW_FOLDER`",
+            );
+        }
         config.warnings(&genesis).iter().for_each(|warning| context.output.warning(warning));
         let mut joined = Joined::new(&config, &genesis, height, name);
         joined.switch_wallet = wallet::connect(&config, &genesis)?;

@@ -6,19 +6,21 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use synod_api::types::StatusView;
+use synod_api::types::{Concern, StatusView};
 use synod_node::config::Config;
 use synod_node::network::PeerName;
 use synod_types::address::format_address;
 use synod_types::genesis::Ordering;
-use synod_types::{B256, Genesis, Height};
+use synod_types::{Address, B256, Genesis, Height};
 use synod_wallet::text::bar;
 
 use crate::client::Node;
 use crate::commands::init::{allow_command, nodes::CONFIG_FILE};
+use crate::commands::mine::earnings::Earnings;
 use crate::commands::node::local_url;
+use crate::notices::Notices;
 use crate::output::{Output, count, shell_word};
-use crate::reach::{ASK_FOR_BLOCKS, left_behind, lowest_peer};
+use crate::reach::{ASK_FOR_BLOCKS, SHARED_ADDRESS, left_behind, lowest_peer};
 use crate::wallet::draft::Wei;
 
 /// How many of the first balances are shown.
@@ -49,6 +51,9 @@ pub(super) struct Joined {
     page: String,
     /// The command for a wallet that is pinned to another network.
     pub(super) switch_wallet: Option<String>,
+    /// The account whose mining rewards are shown.
+    #[serde(skip)]
+    reward_to: Option<Address>,
 }
 
 #[derive(Serialize)]
@@ -81,6 +86,7 @@ impl Joined {
             rpc: local_url(config.rpc.listen),
             page: local_url(config.web.listen),
             switch_wallet: None,
+            reward_to: config.mining.reward_to.filter(|_| !genesis.ordering.has_committee()),
         }
     }
 }
@@ -116,6 +122,7 @@ struct State {
     event: &'static str,
     height: Height,
     peers: u32,
+    isolated: bool,
     message: String,
 }
 
@@ -129,14 +136,9 @@ impl State {
                 "refused",
                 format!("the network is closed; this node waits until a member has listed it:\n  {command}"),
             )
-        } else if peers == 0 {
-            let tried = joined.peers.join("\n  ");
-            (
-                "alone",
-                format!(
-                    "no peer answers; check that these run and that their ports are open, or ask for a new invitation:\n  {tried}"
-                ),
-            )
+        } else if let Some(Concern { sentence, hint, .. }) = status.isolation() {
+            let tried: String = joined.peers.iter().map(|peer| format!("\n  tried {peer}")).collect();
+            ("alone", format!("{sentence}\n  {hint}\n  {SHARED_ADDRESS}{tried}"))
         } else if let Some(clock) = status.concerns.iter().find(|one| one.stops && one.code == "clock") {
             ("behind", format!("{}\n  {}", clock.sentence, clock.hint))
         } else if let Some(sync) = &status.syncing {
@@ -157,7 +159,7 @@ impl State {
                 ),
             )
         };
-        Self { event, height, peers, message }
+        Self { event, height, peers, isolated: status.isolated, message }
     }
 }
 
@@ -167,10 +169,44 @@ impl fmt::Display for State {
     }
 }
 
-/// Keeps a live line, and prints each change of state, until the sender of `ended` is dropped.
+/// The earnings of the node's account.
+#[derive(Serialize)]
+#[serde(tag = "event", rename = "earnings")]
+struct Earned {
+    earnings: Earnings,
+}
+
+impl fmt::Display for Earned {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.earnings.fmt(formatter)
+    }
+}
+
+/// Reads the earnings at intervals.
+#[derive(Default)]
+struct EarningsPoll {
+    read_at: Option<Instant>,
+    shown: Option<Earnings>,
+}
+
+impl EarningsPoll {
+    /// The earnings, if they are due and have changed.
+    fn changed(&mut self, node: &Node, joined: &Joined) -> Option<Earned> {
+        if self.read_at.is_some_and(|at| at.elapsed() < Earnings::INTERVAL) {
+            return None;
+        }
+        self.read_at = Some(Instant::now());
+        let earnings = Earnings::ask(node, joined.genesis_hash, joined.reward_to?)?;
+        earnings.differs_from(self.shown.replace(earnings)).then_some(Earned { earnings })
+    }
+}
+
+/// Keeps a live line, and prints changes of state, earnings and losses, until the sender of `ended` is dropped.
 pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Receiver<()>) {
     let progress = output.progress("starting the node");
     let (mut seen, mut told, mut told_at) = ("", "", Instant::now());
+    let mut notices = Notices::default();
+    let mut earnings = EarningsPoll::default();
     while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
         let Ok(status) = node.status_within(LINES) else { continue };
         let state = State::of(&status, joined, lowest_peer(node));
@@ -187,6 +223,14 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
             (told, told_at) = (state.event, Instant::now());
             // The node runs on, even if nobody reads this.
             progress.aside(|| drop(output.result_and_stay(&state)));
+        }
+        for notice in notices.of_losses(&status, status.started_at) {
+            progress.aside(|| drop(output.result_and_stay(&notice)));
+        }
+        if matches!(told, "ready" | "alone")
+            && let Some(earned) = earnings.changed(node, joined)
+        {
+            progress.aside(|| drop(output.result_and_stay(&earned)));
         }
     }
 }

@@ -7,9 +7,11 @@ use synod_node::config::Config;
 use synod_node::{files, home};
 use synod_types::{B256, Genesis};
 
+use crate::client::locate::{START_ANY_NODE, START_TESTNET};
 use crate::commands::node::local_url;
 use crate::failure::{Failure, Outcome};
 use crate::home::{Home, private_folder};
+use crate::output::shell_word;
 use crate::wallet::network::{Network, Pin};
 
 const FILE_LIMIT: usize = 16 * 1024;
@@ -49,6 +51,18 @@ pub(crate) fn running_node() -> Option<String> {
 /// The configuration file of the joined node of the wallet's network.
 pub(crate) fn joined_config() -> Option<PathBuf> {
     Some(joined_node()?.folder.join(super::CONFIG_FILE)).filter(|file| file.exists())
+}
+
+/// Replaces the general advice to start some node by the command that restarts the joined node of the wallet's network.
+pub(crate) fn with_restart_hint(failure: Failure) -> Failure {
+    if !matches!(failure.next_step(), Some(START_ANY_NODE | START_TESTNET)) {
+        return failure;
+    }
+    let Some(config) = joined_config() else { return failure };
+    failure.hint(format!(
+        "your node of this network is not running; repeat your `synod join INVITATION`, or run `synod node --config {}`",
+        shell_word(config.display())
+    ))
 }
 
 fn joined_node() -> Option<JoinedNode> {

@@ -5,13 +5,13 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use synod_api::types::{SolveOutcome, TemplateView};
+use synod_api::types::{SolveOutcome, StatusView, TemplateView};
 use synod_consensus::pow::Target;
 use synod_node::miner::{HashRate, Job, JobId, Miner, NONCES, Report, Snapshot, Solution};
 use synod_types::address::format_address;
 use synod_types::block::HEADER_LENGTH;
 use synod_types::hash::sha256;
-use synod_types::{Address, U256};
+use synod_types::{Address, U256, UnixMillis};
 
 use super::earnings::Earnings;
 use super::follow::Event;
@@ -19,6 +19,7 @@ use super::report::{self, Found, Going, Mined, NodeChanged, Stale};
 use crate::client::{CallError, Node, interrupt, is_passing};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::notices::Notices;
 use crate::progress::Progress;
 use crate::wallet::draft::Wei;
 
@@ -49,6 +50,9 @@ pub(super) struct Dig<'a> {
     reported: Vec<String>,
     network_rate: Option<u64>,
     earnings: Option<Earnings>,
+    notices: Notices,
+    /// The node's clock when mining began.
+    since: Option<UnixMillis>,
     found: u64,
     stale: u64,
 }
@@ -75,6 +79,8 @@ impl<'a> Dig<'a> {
             reported: vec![String::new(); nodes.len()],
             network_rate: None,
             earnings: None,
+            notices: Notices::default(),
+            since: None,
             found: 0,
             stale: 0,
         }
@@ -87,6 +93,7 @@ impl<'a> Dig<'a> {
                 Ok(Event::Template(node, template)) => self.search(node, template)?,
                 Ok(Event::NoTemplate(node, error)) => self.lose(node, error)?,
                 Ok(Event::Earnings(earnings)) => self.note_earnings(earnings),
+                Ok(Event::Status(status)) => self.note_status(&status),
                 Ok(Event::NetworkRate(rate)) => self.network_rate = Some(rate),
                 Ok(Event::Search(Report::Solved(solution))) => self.solve(&solution)?,
                 Ok(Event::Search(Report::Exhausted(_))) => self.renew()?,
@@ -203,12 +210,17 @@ impl<'a> Dig<'a> {
     /// Prints the account's rewards when their amounts have changed.
     fn note_earnings(&mut self, earnings: Option<Earnings>) {
         let Some(new) = earnings else { return };
-        if self
-            .earnings
-            .replace(new)
-            .is_none_or(|old| (old.earned.0, old.immature.0) != (new.earned.0, new.immature.0))
-        {
+        if new.differs_from(self.earnings.replace(new)) {
             self.progress.aside(|| self.context.output.note(new));
+        }
+    }
+
+    /// Reports the node's isolation, and the losses since the first status.
+    pub(super) fn note_status(&mut self, status: &StatusView) {
+        let since = *self.since.get_or_insert(status.clock);
+        let isolation = self.notices.of_isolation(status);
+        for notice in isolation.into_iter().chain(self.notices.of_losses(status, since)) {
+            report::tell(self.context, Some(&self.progress), &notice);
         }
     }
 

@@ -18,11 +18,11 @@ const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The figures of the best chain, so blocks of lost branches do not count.
 #[derive(Debug, Clone, Copy, Serialize)]
-pub(super) struct Earnings {
+pub(crate) struct Earnings {
     /// The rewards and tips of the blocks after `after_height`.
-    pub(super) earned: Wei,
+    earned: Wei,
     after_height: u64,
-    pub(super) immature: Wei,
+    immature: Wei,
     /// By this block all immature rewards can be spent.
     mature_height: Option<u64>,
     /// The expected time until then.
@@ -30,8 +30,16 @@ pub(super) struct Earnings {
 }
 
 impl Earnings {
+    /// How often a running command reads the earnings.
+    pub(crate) const INTERVAL: Duration = Duration::from_secs(10);
+
+    /// Whether the amounts differ from those that were last shown.
+    pub(crate) fn differs_from(&self, shown: Option<Self>) -> bool {
+        shown.is_none_or(|old| old.earned.0 != self.earned.0 || old.immature.0 != self.immature.0)
+    }
+
     /// Asks a node; `None` if it does not answer, or is of another network.
-    pub(super) fn ask(node: &Node, genesis: B256, account: Address) -> Option<Self> {
+    pub(crate) fn ask(node: &Node, genesis: B256, account: Address) -> Option<Self> {
         let status = node.status_within(PATIENCE).ok().filter(|status| status.genesis_hash == genesis)?;
         let fact = |name: &str| status.facts.get(name)?.parse::<u64>().ok();
         let immature = node.account(account).ok()?.immature;

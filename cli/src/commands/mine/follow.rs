@@ -4,7 +4,7 @@
 use std::sync::mpsc::SyncSender;
 use std::time::{Duration, Instant};
 
-use synod_api::types::{BlockReference, BlockView, ErrorCode, TemplateView};
+use synod_api::types::{BlockReference, BlockView, ErrorCode, StatusView, TemplateView};
 use synod_node::miner::Report;
 use synod_types::{Address, B256, Height, U256};
 
@@ -31,6 +31,8 @@ pub(super) enum Event {
     NetworkRate(u64),
     /// The account's rewards, if a node has told them.
     Earnings(Option<Earnings>),
+    /// The status of the first node that responds.
+    Status(Box<StatusView>),
     /// The miner found a solution, or has searched everything.
     Search(Report),
 }

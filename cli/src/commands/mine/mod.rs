@@ -5,28 +5,29 @@
 //! - [`report`]: the messages. [`earnings`]: the account's rewards.
 
 mod dig;
-mod earnings;
+pub(super) mod earnings;
 mod follow;
 mod report;
 
 use std::sync::atomic::Ordering;
-use std::sync::mpsc::sync_channel;
+use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Duration;
 
 use clap::Args;
 use synod_node::miner::{Kernel, Miner, Settings, Share};
+use synod_types::B256;
 use synod_types::address::format_address;
 
 use self::dig::Dig;
 use self::earnings::Earnings;
 use self::follow::{Event, Follower};
 use self::report::Started;
-use crate::client::interrupt;
+use crate::client::{Node, interrupt};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 
-/// How often the account's rewards are read.
-const EARNINGS: Duration = Duration::from_secs(10);
+/// How often the node's status is read, and how long the node may take to respond.
+const STATUS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Mine for a node, over its RPC
 ///
@@ -102,11 +103,16 @@ impl Mine {
         let mut mined = std::thread::scope(|scope| {
             let (earned, first) = (events.clone(), &nodes[0]);
             scope.spawn(move || {
-                while earned.send(Event::Earnings(earnings())).is_ok() && first.pause(EARNINGS).is_ok() {}
+                while earned.send(Event::Earnings(earnings())).is_ok()
+                    && first.pause(Earnings::INTERVAL).is_ok()
+                {}
             });
+            let statuses = events.clone();
+            scope.spawn(|| follow_status(&nodes, genesis_hash, statuses));
             let follower = Follower { nodes: &nodes, genesis_hash, reward_to, events };
             scope.spawn(move || follower.run());
             let mut dig = Dig::new(context, &nodes, &miner, reward_to);
+            dig.note_status(&session.status);
             let outcome = dig.run(&received, self.blocks);
             // Stops the follower's thread, whose long poll watches this flag.
             interrupt::flag().store(true, Ordering::Relaxed);
@@ -119,5 +125,16 @@ impl Mine {
         mined.earnings = earnings();
         context.output.result(&mined);
         Ok(())
+    }
+}
+
+/// Sends the status of the first node that responds, until the miner stops.
+fn follow_status(nodes: &[Node], genesis_hash: B256, events: SyncSender<Event>) {
+    while nodes[0].pause(STATUS_INTERVAL).is_ok() {
+        let mut statuses = nodes.iter().filter_map(|node| node.status_within(STATUS_INTERVAL).ok());
+        let Some(status) = statuses.find(|status| status.genesis_hash == genesis_hash) else { continue };
+        if events.send(Event::Status(Box::new(status))).is_err() {
+            return;
+        }
     }
 }

@@ -3,10 +3,12 @@
 //! `/ready`, `synod_status` and `synod doctor` agree because all of them use this file. It turns figures into
 //! sentences, and asks no other part of the node. [`of_network`] compares the answers of several nodes.
 
+mod isolation;
 mod network;
 
 use std::collections::BTreeMap;
 
+pub use self::isolation::{ISOLATED, PeerFacts, of_isolation};
 pub use self::network::{Answer, Witness, of_fork, of_network, of_wall_clock};
 use crate::shell::shell_word;
 use crate::types::{CommitteeView, Concern, MemberView, NoVote, Remedy};

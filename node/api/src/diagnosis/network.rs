@@ -148,15 +148,22 @@ fn twins(answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Co
         answers.iter().any(|other| other.peer_id == one.peer_id && other.started_at != one.started_at)
     };
     twins.extend(answers.iter().filter(has_twin).map(|node| node.name.as_str()));
-    (!twins.is_empty()).then(|| {
-let sentence = format!(
-"the folder of {} runs on two machines: they push each other's connections out, and may vote against each other",
-listed(&twins.into_iter().collect::<Vec<_>>())
-);
-let hint = "stop both now. Delete one copy; in the other, move votes/ away, start it, and run `synod validator \
-rejoin NAME` if it is a member";
-Concern::new("two_machines", false, sentence, hint)
-})
+    if twins.is_empty() {
+        return None;
+    }
+    let mut sentence = format!(
+        "a copied data directory of {} runs on two machines: the copies share one key, so they push each other's \
+         connections out",
+        listed(&twins.into_iter().collect::<Vec<_>>())
+    );
+    let hint = if answers.iter().any(|node| has_committee(node)) {
+        sentence.push_str(", and may vote against each other");
+        "stop both now. Delete one copy; in the other, move votes/ away, start it, and run `synod validator \
+         rejoin NAME` if it is a member"
+    } else {
+        "stop one copy, and give that machine its own key with `synod join INVITATION NEW_FOLDER`"
+    };
+    Some(Concern::new("two_machines", false, sentence, hint))
 }
 
 /// Whether a committee's chain is ahead of every clock. A block's time is never below its parent's.

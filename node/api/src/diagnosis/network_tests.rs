@@ -49,6 +49,8 @@ fn node(number: usize) -> StatusView {
         work: U256::ZERO,
         peers: 3,
         configured_peers: 3,
+        isolated: false,
+        reorganisations: Vec::new(),
         reach: None,
         mempool: MempoolSummary::default(),
         mining: None,
@@ -256,10 +258,10 @@ fn mistakes_of_operators_are_named() {
     let rows: [Mistake; 7] = [
         (|net| net.0[3] = Answer::Foreign, "node3 has another genesis than node0"),
         (|net| net.link(0, 2).other_genesis = true, "node2 has another genesis than node0"),
-        (|net| net.link(0, 1).replaced = 4, "the folder of node1 runs on two machines"),
+        (|net| net.link(0, 1).replaced = 4, "copied data directory of node1 runs on two machines"),
         (
             |net| *net.status(3) = StatusView { started_at: UnixMillis(1), ..node(2) },
-            "the folder of node2 runs on two",
+            "copied data directory of node2 runs on two",
         ),
         (
             |net| net.status(2).head.hash = BlockHash(B256::repeat_byte(1)),

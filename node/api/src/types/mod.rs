@@ -21,6 +21,7 @@ mod peer;
 mod pool;
 mod recent;
 mod refusal;
+mod reorganisation;
 mod rules;
 pub mod text;
 mod transaction;
@@ -45,6 +46,7 @@ pub use peer::{LinkView, PeerView, ReachView, ReachedFrom};
 pub use pool::{PoolEntry, PoolView, SubmitOutcome, SubmitView};
 pub use recent::{LeaderChange, LeaderReason, LostBlock, RecentView};
 pub use refusal::{ErrorCode, Refusal};
+pub use reorganisation::{LostReward, ReorganisationView};
 pub use rules::{ListedAccountView, ListedNodeView, RulesView};
 pub use transaction::{
     AccessView, LogView, ReceiptView, TransactionStatus, TransactionStatusView, TransactionView,

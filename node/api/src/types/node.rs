@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use synod_types::genesis::Ordering;
 use synod_types::{Address, B256, Height, U256, UnixMillis};
 
 use super::block::BlockSummary;
 use super::peer::{LinkView, ReachView};
+use super::reorganisation::ReorganisationView;
 use super::text;
+use crate::diagnosis::{PeerFacts, of_isolation};
 
 /// `synod_status`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,6 +69,12 @@ pub struct StatusView {
     /// How many peers its settings name.
     #[serde(default)]
     pub configured_peers: u32,
+    /// Whether the node has no peer although it has had peers or has configured ones. See [`StatusView::isolation`].
+    #[serde(default)]
+    pub isolated: bool,
+    /// The reorganisations of the last day that dropped this node's blocks, settled blocks or transactions, newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reorganisations: Vec<ReorganisationView>,
     /// Whether it and its peers can reach each other. Earlier releases leave it out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reach: Option<ReachView>,
@@ -116,6 +125,22 @@ impl StatusView {
     /// False while the node repairs its block log or waits for disk space. The heights are only lower bounds then.
     pub fn serves_chain(&self) -> bool {
         self.facts.get(Self::SERVES_CHAIN).is_none_or(|serves| serves != "false")
+    }
+
+    /// The name of the fact that is present when `p2p.solo` declares the node deliberately alone.
+    #[doc(hidden)]
+    pub const SOLO: &str = "solo";
+
+    /// The warning of an isolated node. Releases up to 0.4.0 report no isolation, so it is also derived from their counts
+    /// of peers.
+    pub fn isolation(&self) -> Option<Concern> {
+        of_isolation(&PeerFacts {
+            connected: self.peers,
+            configured: self.configured_peers,
+            has_had_peers: self.isolated,
+            is_solo: self.facts.contains_key(Self::SOLO),
+            is_mined: self.ordering == Ordering::Pow.name(),
+        })
     }
 
     /// How far a test network's time was moved forward, in milliseconds.

@@ -65,6 +65,8 @@ pub struct ReachView {
     pub reachable_peers: Option<usize>,
     /// How many of its connections it has dialled.
     pub outbound_peers: usize,
+    /// How many of its present peers have dialled it from a public address; `null` from releases up to 0.4.0.
+    pub public_inbound_peers: Option<usize>,
 }
 
 /// From where a peer has connected.

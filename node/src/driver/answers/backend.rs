@@ -20,6 +20,7 @@ use synod_vm::Execution;
 use synod_vm::tracer::Tracer;
 use tokio::sync::{broadcast, watch};
 
+use super::peer_history::PeerHistory;
 use super::refusals;
 use crate::config::Config;
 use crate::driver::chain::Chain;
@@ -66,6 +67,7 @@ pub(in crate::driver) struct NodeBackend {
     pub(in crate::driver) network: Network,
     /// The peers' numbers and heights.
     pub(in crate::driver) peers: PeerTable,
+    pub(in crate::driver) peer_history: PeerHistory,
     pub(in crate::driver) ordering: watch::Receiver<Status>,
     pub(in crate::driver) prove: Prove,
     pub(in crate::driver) side: OrderingSide,

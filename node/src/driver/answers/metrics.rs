@@ -36,6 +36,7 @@ impl<B: Backend> Collector for NodeFigures<B> {
             u64::try_from(status.base_fee).unwrap_or(u64::MAX),
         )?;
         gauge("synod_peers", "Connected peers", u64::from(status.peers))?;
+        gauge("synod_isolated", "1 while the node expects peers and has none", status.isolated.into())?;
         gauge("synod_pool_transactions", "Waiting transactions", status.mempool.transactions)?;
         gauge("synod_pool_bytes", "Bytes of waiting transactions", status.mempool.bytes)?;
         let mining = status.mining.as_ref();

@@ -8,7 +8,7 @@
 //! - [`contracts`]: calls, estimates, logs and storage. [`traces`]: the same under a tracer.
 //!   [`code_size`]: the size of a contract that is too large.
 //! - [`not_ready`]: the backend of a node that cannot start yet. [`refusals`]: errors in the RPC's types.
-//! - [`metrics`], [`health`]: the figures for `/metrics`.
+//! - [`metrics`], [`health`]: the figures for `/metrics`. [`peer_history`]: whether the node has ever had a peer.
 
 mod backend;
 mod code_size;
@@ -17,6 +17,7 @@ mod health;
 mod history;
 mod metrics;
 pub(super) mod not_ready;
+mod peer_history;
 mod pending;
 mod refusals;
 mod rules;
@@ -27,3 +28,4 @@ pub(crate) use self::contracts::trial_limits;
 pub(super) use backend::{NodeBackend, OrderingSide, Prove};
 pub(super) use health::HealthFigures;
 pub(super) use metrics::{MinersFigures, NodeFigures};
+pub(super) use peer_history::PeerHistory;

@@ -143,6 +143,8 @@ impl Backend for RepairBackend {
             work: U256::ZERO,
             peers: u32::try_from(self.connected().len()).unwrap_or(u32::MAX),
             configured_peers: u32::try_from(self.configured_peers).unwrap_or(u32::MAX),
+            isolated: false,
+            reorganisations: Vec::new(),
             reach: None,
             mempool: MempoolSummary::default(),
             mining: None,

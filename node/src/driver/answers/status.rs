@@ -7,7 +7,7 @@ use synod_ledger::Executed;
 use synod_types::{Height, UnixMillis};
 
 use super::backend::NodeBackend;
-use crate::diagnosis::{self, CommitteeFacts};
+use crate::diagnosis::{self, CommitteeFacts, PeerFacts};
 use crate::driver::committee::CommitteeSide;
 use crate::driver::pow::{MiningSide, chain_ahead};
 use crate::driver::storage::space;
@@ -38,6 +38,8 @@ impl NodeBackend {
             ];
             let pow = pow.into_iter().filter(|_| self.side.mining().is_some());
             let facts = facts.chain(pow.map(|(name, value)| (name.to_owned(), value.to_string())));
+            let facts =
+                facts.chain(self.config.p2p.solo.then(|| (StatusView::SOLO.to_owned(), true.to_string())));
             (ordering.protocol, facts.collect(), ordering.waits_for.clone())
         };
         let pool = self.intake.pool.lock();
@@ -50,6 +52,10 @@ impl NodeBackend {
             Some(_) => Vec::new(),
             None => self.concerns(&head, &facts, oldest, clock),
         };
+        let peers = self.peer_facts();
+        let isolation = diagnosis::of_isolation(&peers);
+        let isolated = isolation.is_some();
+        concerns.extend(isolation);
         concerns.extend(self.own_concerns());
         let stops = concerns.iter().find(|concern| concern.stops).map(|concern| concern.sentence.clone());
         let reason = syncing.as_ref().map(|sync| sync.waiting_for.clone()).or(stops);
@@ -74,8 +80,13 @@ impl NodeBackend {
             snapshot_height: self.side.committee().and_then(CommitteeSide::snapshot_height),
             base_fee: head.commitment.base_fee,
             work: self.chain.work_at(head.height()).unwrap_or_default(),
-            peers: u32::try_from(self.network.peers().len()).unwrap_or(u32::MAX),
-            configured_peers: u32::try_from(self.config.p2p.peers.len()).unwrap_or(u32::MAX),
+            peers: peers.connected,
+            configured_peers: peers.configured,
+            isolated,
+            reorganisations: self
+                .side
+                .mining()
+                .map_or_else(Vec::new, |side| side.recent_reorganisations(&self.chain, clock)),
             reach: Some(crate::discovery::reach(&self.config.p2p, &self.network)),
             mempool,
             mining: self
@@ -91,6 +102,16 @@ impl NodeBackend {
             started_at: self.started_at,
             tokens: self.config.rpc.tokens_file.is_some(),
             test_time: genesis.testnet.then(|| self.clock.test_time()),
+        }
+    }
+
+    fn peer_facts(&self) -> PeerFacts {
+        PeerFacts {
+            connected: u32::try_from(self.network.peers().len()).unwrap_or(u32::MAX),
+            configured: u32::try_from(self.config.p2p.peers.len()).unwrap_or(u32::MAX),
+            has_had_peers: self.peer_history.has_had_peers(),
+            is_solo: self.config.p2p.solo,
+            is_mined: self.side.mining().is_some(),
         }
     }
 

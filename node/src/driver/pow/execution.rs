@@ -12,6 +12,7 @@ use synod_ledger::{AppendError, HistoryError, Refused};
 use synod_types::{Address, Block, BlockHash, Height, Position, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
+use super::reorganisations::Reorganisations;
 use super::templates::{Templates, pays};
 use super::time::chain_ahead;
 use crate::driver::execution::{ExecutionError, LedgerContext, Worker};
@@ -48,6 +49,7 @@ pub(in crate::driver) struct Mining {
     pub(in crate::driver) base: watch::Sender<Option<TemplateBase>>,
     /// The templates that outside miners have.
     pub(in crate::driver) templates: Arc<Mutex<Templates>>,
+    pub(in crate::driver) reorganisations: Arc<Reorganisations>,
     /// The address for the own miner's rewards. `None` when this node does not mine.
     pub(in crate::driver) reward_to: Option<Address>,
 }
@@ -60,8 +62,11 @@ impl Worker for Mining {
 
     fn carry_out(&mut self, task: Task, context: &mut MiningContext) -> Result<(), ExecutionError> {
         match task {
-            Task::Append { position, body } => append(position, &body, context),
-            Task::Rewind { to } => rewind(to, context),
+            Task::Append { position, body } => {
+                self.reorganisations.save();
+                append(position, &body, context)
+            }
+            Task::Rewind { to } => rewind(to, &self.reorganisations, context),
             Task::Load { block_hash } => load(block_hash, context),
             Task::Job(job) => {
                 context.commit()?;
@@ -100,8 +105,14 @@ fn append(position: Position, body: &[u8], context: &mut MiningContext) -> Resul
     }
 }
 
-fn rewind(to: BlockHash, context: &mut MiningContext) -> Result<(), ExecutionError> {
+fn rewind(
+    to: BlockHash,
+    reorganisations: &Reorganisations,
+    context: &mut MiningContext,
+) -> Result<(), ExecutionError> {
+    let settled = context.chain.settled_height();
     let rewound = context.ledger.rewind(&to)?;
+    reorganisations.note_dropped(&rewound.blocks, &context.ledger.rules().pow, settled, context.clock.wall());
     let height = context.ledger.head().height();
     tracing::info!(%to, %height, blocks = rewound.blocks.len(), replayed = rewound.replayed, "rewound");
     context.chain.recent.lost(rewound.blocks.iter().map(views::summary), context.clock.wall());
@@ -134,6 +145,7 @@ impl Mining {
         if let Some(reward_to) = self.reward_to
             && let Some((block, _)) = build(&base, reward_to, context)
         {
+            self.reorganisations.note_miner(reward_to);
             context.answer(Input::Done(Outcome::Assembled(Body::from_block(&block))));
         }
         self.base.send_replace(Some(base));
@@ -142,6 +154,7 @@ impl Mining {
     fn template_for(&mut self, reward_to: Address, context: &mut MiningContext) -> Option<TemplateView> {
         let base = self.base.borrow().clone()?;
         let (block, receipts) = build(&base, reward_to, context)?;
+        self.reorganisations.note_miner(reward_to);
         let reward = context.ledger.rules().pow.reward_at(base.height.0);
         let pays = pays(reward, block.commitment.base_fee, &receipts);
         let mut templates = self.templates.lock().unwrap_or_else(PoisonError::into_inner);

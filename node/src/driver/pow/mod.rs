@@ -14,6 +14,7 @@
 pub(super) mod execution;
 pub(super) mod miner;
 pub(super) mod outlet;
+pub(super) mod reorganisations;
 pub(super) mod side;
 mod templates;
 pub(super) mod time;

@@ -7,11 +7,12 @@ use std::time::Duration;
 use crossbeam_channel::Sender;
 use synod_consensus_core::Input;
 use synod_consensus_core::pow::{Outcome, ProofOfWork};
-use synod_types::{Address, U256, UnixMillis};
+use synod_types::{Address, Height, U256, UnixMillis};
 use tokio::sync::{oneshot, watch};
 
 use super::execution::Task;
 use super::miner::{OwnMiner, difficulty};
+use super::reorganisations::Reorganisations;
 use super::templates::{Templates, refusal};
 use super::time::chain_ahead;
 use crate::driver::chain::Chain;
@@ -19,7 +20,9 @@ use crate::driver::clock::Clock;
 use crate::driver::execution::Command;
 use crate::driver::guard::Guard;
 use crate::rpc::TemplateBase;
-use crate::rpc::types::{ErrorCode, MiningView, Refusal, SolveOutcome, SolveView, TemplateView};
+use crate::rpc::types::{
+    ErrorCode, MiningView, Refusal, ReorganisationView, SolveOutcome, SolveView, TemplateView,
+};
 
 /// How long a miner's request for a new template is held open.
 const LONG_POLL: Duration = Duration::from_secs(30);
@@ -40,6 +43,7 @@ pub(in crate::driver) struct MiningSide {
     pub(in crate::driver) templates: Arc<Mutex<Templates>>,
     pub(in crate::driver) miner: Option<Arc<OwnMiner>>,
     pub(in crate::driver) reversals: Arc<AtomicU64>,
+    pub(in crate::driver) reorganisations: Arc<Reorganisations>,
 }
 
 impl MiningSide {
@@ -146,6 +150,19 @@ impl MiningSide {
     /// How often a block that counted as settled was taken back.
     pub(in crate::driver) fn reversals(&self) -> u64 {
         self.reversals.load(Atomic::Relaxed)
+    }
+
+    /// The recent reorganisations, without those whose blocks have returned to the chain since.
+    pub(in crate::driver) fn recent_reorganisations(
+        &self,
+        chain: &Chain,
+        now: UnixMillis,
+    ) -> Vec<ReorganisationView> {
+        let mut records = self.reorganisations.recent(now);
+        records.retain(|record| {
+            !chain.is_best(Height(record.fork_height.0.saturating_add(1)), record.first_block)
+        });
+        records
     }
 
     /// Makes the guard stop the node when a thread of its own miner dies.

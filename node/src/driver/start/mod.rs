@@ -53,7 +53,7 @@ use self::opening::{Opening, peer_addresses};
 use self::parts::{Parts, Running, Workers};
 use self::progress::Progress;
 use self::servers::Servers;
-use super::answers::NodeBackend;
+use super::answers::{NodeBackend, PeerHistory};
 use super::chain::Chain;
 use super::clock::Clock;
 use super::committee::changes::allowlist;
@@ -147,7 +147,7 @@ impl Node {
 
         let backend = Arc::new(startup.backend(&shared, running));
         let servers = Servers::start(startup.opening(), Arc::clone(&backend), registry).await;
-        startup.spawn_background_tasks(&shared);
+        startup.spawn_background_tasks(&shared, &backend);
 
         let guard = guard_parts(&backend, workers, intake_workers);
         startup.finish(shared.network, servers, guard).await
@@ -249,6 +249,12 @@ impl<'a> Startup<'a> {
             intake: shared.intake.clone(),
             network: shared.network.clone(),
             peers: shared.peers.clone(),
+            peer_history: PeerHistory::open(
+                &self.config.folder,
+                self.genesis.hash(),
+                shared.network.clone(),
+                shared.peers.clone(),
+            ),
             ordering: running.status,
             prove: running.prove,
             side: running.side,
@@ -258,7 +264,8 @@ impl<'a> Startup<'a> {
     }
 
     /// Starts the tasks that the node can do without. The guard does not watch them.
-    fn spawn_background_tasks(&self, shared: &Shared) {
+    fn spawn_background_tasks(&self, shared: &Shared, backend: &NodeBackend) {
+        spawn_until_stop(self.stop.clone(), backend.peer_history.clone().record_first_peer());
         let (network, chain) = (&shared.network, Arc::downgrade(&shared.chain));
         let height = move || chain.upgrade().map(|chain| chain.reader().head().height()).unwrap_or_default();
         let file = self.config.folder.join(crate::home::GENESIS_FILE);

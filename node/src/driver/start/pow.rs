@@ -21,6 +21,7 @@ use crate::driver::ordering::{Inbox, Inputs, OrderingThread};
 use crate::driver::pow::execution::Mining;
 use crate::driver::pow::miner::OwnMiner;
 use crate::driver::pow::outlet::PowOutlet;
+use crate::driver::pow::reorganisations::Reorganisations;
 use crate::driver::pow::side::MiningSide;
 use crate::driver::pow::time::follow_jumps;
 use crate::driver::pow::wire::{Reader, TipBits, Writer};
@@ -50,12 +51,18 @@ pub(in crate::driver) fn start(
         base: base_watch,
         templates: Arc::default(),
         reversals: Arc::default(),
+        reorganisations: Arc::new(Reorganisations::open(&config.folder)),
     };
     spawn_until_stop(shared.stop.clone(), follow_jumps(shared.clock, inputs.answers.clone()));
     let reward_to = config.mining.reward_to.filter(|_| config.mining.enabled);
     let execution = ExecutionThread {
         context: shared.ledger_context(stores.ledger, inputs.answers),
-        worker: Mining { base, templates: Arc::clone(&side.templates), reward_to },
+        worker: Mining {
+            base,
+            templates: Arc::clone(&side.templates),
+            reorganisations: Arc::clone(&side.reorganisations),
+            reward_to,
+        },
         commands: command_queue,
         stop: shared.stop.clone(),
     };

@@ -6,6 +6,7 @@ use prometheus_client::registry::Registry;
 
 use super::opening::Opening;
 use crate::config::Config;
+use crate::diagnosis::ISOLATED;
 use crate::driver::answers::{HealthFigures, MinersFigures, NodeBackend, NodeFigures};
 use crate::driver::error::{NodeError, random};
 use crate::driver::guard::Guard;
@@ -58,7 +59,7 @@ impl Servers {
 fn readiness<B: Backend>(backend: Arc<B>) -> Readiness {
     Arc::new(move || {
         let status = backend.status();
-        let others = status.concerns.iter().filter(|concern| !concern.stops);
+        let others = status.concerns.iter().filter(|concern| !concern.stops && concern.code != ISOLATED);
         let warnings = others.map(|concern| format!("{}; {}", concern.sentence, concern.hint)).collect();
         ReadyView { reason: status.reason, warnings }
     })

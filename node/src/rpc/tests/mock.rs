@@ -184,6 +184,8 @@ impl Backend for Mock {
             work: U256::from(1),
             peers: 0,
             configured_peers: 0,
+            isolated: false,
+            reorganisations: Vec::new(),
             reach: None,
             mempool: MempoolSummary { transactions: pool.len() as u64, bytes: pool.bytes() as u64 },
             mining: None,

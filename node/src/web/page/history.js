@@ -115,9 +115,9 @@ function statementPart(address) {
     answer.replaceChildren();
     try {
       await saveStatement(address, (items) => write(button, `Reading: ${counted(items, "item")}`));
-      const { ready, reason, peers, configured_peers: wanted } = await node.call("synod_status");
+      const { ready, reason, isolated } = await node.call("synod_status");
       const warning = `This node may be behind, so payments may be missing: ${reason ?? "it reaches no other node"}`;
-      if (!ready || (peers === 0 && wanted > 0)) answer.append(make("p", { class: "notice" }, warning));
+      if (!ready || isolated) answer.append(make("p", { class: "notice" }, warning));
     } catch (error) {
       answer.replaceChildren(problem(error));
     }

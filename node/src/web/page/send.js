@@ -126,6 +126,7 @@ async function settle(id, state, signal) {
     "block ",
     block(height),
     `, ${chain.hasCommittee ? "final " : ""}after ${took}`,
+    chain.status?.isolated && !chain.hasCommittee ? "; the node has no peer, so this may be undone" : "",
   );
 }
 

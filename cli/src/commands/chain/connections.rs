@@ -1,0 +1,42 @@
+//! `synod chain peers` on a mined network: the node's own connections.
+
+use std::fmt;
+
+use serde::Serialize;
+use synod_api::diagnosis::duration;
+use synod_api::types::{Concern, PeerView, StatusView};
+
+use crate::output::{count, shown};
+
+#[derive(Debug, Serialize)]
+pub(super) struct Connections {
+    peers: Vec<PeerView>,
+    isolated: bool,
+    #[serde(skip)]
+    isolation: Option<Concern>,
+}
+
+impl Connections {
+    pub(super) fn new(status: &StatusView, peers: Vec<PeerView>) -> Self {
+        let isolation = status.isolation().filter(|_| peers.is_empty());
+        Self { peers, isolated: isolation.is_some(), isolation }
+    }
+}
+
+impl fmt::Display for Connections {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}", count(self.peers.len() as u64, "peer"))?;
+        for peer in &self.peers {
+            let direction = if peer.outbound { "outbound" } else { "inbound" };
+            let height = peer.height.map_or_else(|| "unknown".to_owned(), |height| height.to_string());
+            let version = shown(peer.agent.as_deref().unwrap_or("unknown version"));
+            let age = duration(peer.connected_ms / 1_000);
+            write!(formatter, "\n  {}  {}", shown(&peer.peer_id), shown(&peer.address))?;
+            write!(formatter, "\n    {direction}, connected for {age}, height {height}, {version}")?;
+        }
+        if let Some(Concern { sentence, hint, .. }) = &self.isolation {
+            write!(formatter, "\n! {sentence}\n  {hint}")?;
+        }
+        Ok(())
+    }
+}

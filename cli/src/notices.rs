@@ -1,0 +1,77 @@
+//! What `synod join` and `synod mine` report while they run: isolation, and the losses of reorganisations.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::Serialize;
+use synod_api::types::{ReorganisationView, StatusView};
+use synod_types::{BlockHash, UnixMillis};
+
+use crate::output::{count, shown};
+
+/// One line of text, or one JSON object.
+#[derive(Debug, Serialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub(crate) enum Notice {
+    Isolated {
+        message: String,
+        hint: String,
+    },
+    Reconnected {
+        peers: u32,
+    },
+    Reorganisation {
+        message: String,
+        #[serde(flatten)]
+        dropped: ReorganisationView,
+    },
+}
+
+/// Compares a node's successive statuses, so that everything is reported once.
+#[derive(Default)]
+pub(crate) struct Notices {
+    was_isolated: bool,
+    /// The reorganisations in the previous status.
+    known: BTreeSet<(UnixMillis, BlockHash)>,
+}
+
+impl Notices {
+    /// A notice if the node has become isolated, or no longer is.
+    pub(crate) fn of_isolation(&mut self, status: &StatusView) -> Option<Notice> {
+        let isolation = status.isolation();
+        if isolation.is_some() == self.was_isolated {
+            return None;
+        }
+        self.was_isolated = isolation.is_some();
+        Some(match isolation {
+            Some(concern) => Notice::Isolated { message: concern.sentence, hint: concern.hint },
+            None => Notice::Reconnected { peers: status.peers },
+        })
+    }
+
+    /// The losses from `since` on that have not been reported yet, oldest first.
+    pub(crate) fn of_losses(&mut self, status: &StatusView, since: UnixMillis) -> Vec<Notice> {
+        let identity = |one: &ReorganisationView| (one.time, one.first_block);
+        let mut notices = Vec::new();
+        for dropped in status.reorganisations.iter().rev() {
+            if dropped.time >= since && !self.known.contains(&identity(dropped)) && dropped.affects_node() {
+                notices
+                    .push(Notice::Reorganisation { message: dropped.to_string(), dropped: dropped.clone() });
+            }
+        }
+        self.known = status.reorganisations.iter().map(identity).collect();
+        notices
+    }
+}
+
+impl fmt::Display for Notice {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Isolated { message, hint } => write!(formatter, "! {message}\n  {hint}"),
+            Self::Reconnected { peers } => {
+                write!(formatter, "the node is no longer isolated, and has {}", count(*peers, "peer"))
+            }
+            Self::Reorganisation { message, .. } => write!(formatter, "! {}", shown(message)),
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! The rule for an isolated node: it has had peers or has configured ones, and reaches none.
+//!
+//! Isolation is only reported. It never stops the node, because the others may be gone for good.
+
+use crate::types::Concern;
+
+/// The code of the concern that [`of_isolation`] returns.
+pub const ISOLATED: &str = "isolated";
+
+/// What a node knows about its peers.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct PeerFacts {
+    /// The number of connected peers.
+    pub connected: u32,
+    /// The number of entries in `p2p.peers`.
+    pub configured: u32,
+    /// Whether another node was ever connected, also before a restart.
+    pub has_had_peers: bool,
+    /// Whether `p2p.solo` declares the node deliberately alone.
+    pub is_solo: bool,
+    /// Whether the network uses proof of work.
+    pub is_mined: bool,
+}
+
+/// The concern of a node that is isolated.
+pub fn of_isolation(facts: &PeerFacts) -> Option<Concern> {
+    let expects_peers = facts.has_had_peers || facts.configured > 0;
+    if facts.connected > 0 || facts.is_solo || !expects_peers {
+        return None;
+    }
+    let consequence = if facts.is_mined {
+        "it misses the network's blocks, and its own blocks and their payments may be undone when it reconnects"
+    } else {
+        "it cannot exchange blocks or transactions with other nodes"
+    };
+    let hint = "check the node's network connection, and that its peers are running. If their addresses have changed, \
+                get a new invitation or correct p2p.peers. If the node is meant to run alone, set p2p.solo = true in node.toml";
+    Some(Concern::new(
+        ISOLATED,
+        false,
+        format!("this node is isolated: it has no peer, so {consequence}"),
+        hint,
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_node_that_expects_peers_and_has_none_is_isolated() {
+        let founder = PeerFacts::default();
+        assert_eq!(of_isolation(&founder), None);
+        for facts in [PeerFacts { configured: 1, ..founder }, PeerFacts { has_had_peers: true, ..founder }] {
+            assert!(of_isolation(&facts).is_some_and(|concern| !concern.stops));
+            assert_eq!(of_isolation(&PeerFacts { connected: 1, ..facts }), None);
+            assert_eq!(of_isolation(&PeerFacts { is_solo: true, ..facts }), None);
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Remembers across restarts whether this node has ever had a peer, for the diagnosis of isolation.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use synod_types::B256;
+
+use crate::discovery::read_book;
+use crate::driver::peers::PeerTable;
+use crate::network::Network;
+
+/// An empty file that exists once the node has had a peer.
+const MARKER_FILE: &str = "peers.seen";
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Whether the node has had a peer. Clones share the result.
+#[derive(Clone)]
+pub(in crate::driver) struct PeerHistory {
+    marker: PathBuf,
+    network: Network,
+    heights: PeerTable,
+    has_had_peers: Arc<AtomicBool>,
+}
+
+impl PeerHistory {
+    pub(in crate::driver) fn open(
+        folder: &Path,
+        genesis: B256,
+        network: Network,
+        heights: PeerTable,
+    ) -> Self {
+        let marker = folder.join(MARKER_FILE);
+        // Releases up to 0.4.0 wrote no marker, but their address book may show an earlier peer.
+        let has_had_peers = marker.exists() || !read_book(folder, genesis).reachable().is_empty();
+        Self { marker, network, heights, has_had_peers: Arc::new(AtomicBool::new(has_had_peers)) }
+    }
+
+    /// Whether another node is connected, or ever was. A command that only downloads the genesis announces no height,
+    /// and does not count.
+    pub(super) fn has_had_peers(&self) -> bool {
+        if self.has_had_peers.load(Ordering::Relaxed) {
+            return true;
+        }
+        let has_peer = self.network.peers().iter().any(|peer| self.heights.height(peer.name).is_some());
+        self.has_had_peers.fetch_or(has_peer, Ordering::Relaxed);
+        has_peer
+    }
+
+    /// Waits for the first peer, and writes the marker.
+    pub(in crate::driver) async fn record_first_peer(self) {
+        while !self.has_had_peers() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        while !self.marker.exists() {
+            let marker = self.marker.clone();
+            let written = tokio::task::spawn_blocking(move || synod_files::write::replace(&marker, &[]));
+            let Ok(Err(error)) = written.await else { return };
+            tracing::warn!(%error, "{MARKER_FILE} was not written: the node tries again");
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! Records what reorganisations cost this node's miners, for the status.
+//!
+//! A block counts as this node's if it pays an account that mines through this node. The accounts and the records are kept in
+//! a file, because a laptop is often restarted between mining a branch and losing it. Losing the file loses only reports.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use serde::{Deserialize, Serialize};
+use synod_types::genesis::ProofOfWork;
+use synod_types::{Address, Block, Height, U256, UnixMillis};
+
+use crate::files;
+use crate::rpc::types::{LostReward, ReorganisationView};
+
+const FILE: &str = "reorganisations.json";
+const FILE_LIMIT: usize = 1024 * 1024;
+const RECORD_LIMIT: usize = 16;
+const MINER_LIMIT: usize = 64;
+/// How long a reorganisation is reported.
+const REPORTED_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// The recent reorganisations. Only the ledger's thread writes the file.
+pub(in crate::driver) struct Reorganisations {
+    path: PathBuf,
+    state: Mutex<State>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct State {
+    /// The accounts that mine through this node, the most recent first.
+    miners: Vec<Address>,
+    /// Newest first.
+    records: Vec<ReorganisationView>,
+    #[serde(skip)]
+    is_unsaved: bool,
+}
+
+impl Reorganisations {
+    /// Reads the file in a data directory. A missing or damaged file counts as empty.
+    pub(in crate::driver) fn open(folder: &Path) -> Self {
+        let path = folder.join(FILE);
+        let state = files::read_json(&path, FILE_LIMIT).unwrap_or_default();
+        Self { path, state: Mutex::new(state) }
+    }
+
+    /// Records an account that mines through this node.
+    pub(super) fn note_miner(&self, account: Address) {
+        let mut state = self.state();
+        state.is_unsaved |= !state.miners.contains(&account);
+        state.miners.retain(|known| *known != account);
+        state.miners.insert(0, account);
+        state.miners.truncate(MINER_LIMIT);
+    }
+
+    /// Records dropped blocks, which are given newest first.
+    pub(super) fn note_dropped(
+        &self,
+        blocks: &[Block],
+        rules: &ProofOfWork,
+        settled: Height,
+        time: UnixMillis,
+    ) {
+        let Some(first) = blocks.last() else { return };
+        let mut state = self.state();
+        let mut own_blocks = 0;
+        let mut rewards: BTreeMap<Address, U256> = BTreeMap::new();
+        for block in blocks.iter().filter(|block| state.miners.contains(&block.commitment.fee_recipient)) {
+            own_blocks += 1;
+            let sum = rewards.entry(block.commitment.fee_recipient).or_default();
+            *sum = sum.saturating_add(rules.reward_at(block.height().0));
+        }
+        let record = ReorganisationView {
+            time,
+            fork_height: Height(first.height().0.saturating_sub(1)),
+            first_block: first.hash(),
+            blocks: blocks.len() as u64,
+            settled_blocks: blocks.iter().filter(|block| block.height() <= settled).count() as u64,
+            own_blocks,
+            transactions: blocks.iter().map(|block| block.transactions.len() as u64).sum(),
+            rewards: rewards.into_iter().map(|(account, value)| LostReward { account, value }).collect(),
+        };
+        if record.affects_node() || record.transactions > 0 {
+            state.insert(record);
+        }
+    }
+
+    /// Writes the file if anything has changed. It is called once for each block, so requests for templates cannot
+    /// make the node sync its disk.
+    pub(super) fn save(&self) {
+        let mut state = self.state();
+        if !std::mem::take(&mut state.is_unsaved) {
+            return;
+        }
+        let bytes = serde_json::to_vec(&*state).expect("the records always serialize");
+        drop(state);
+        if let Err(error) = synod_files::write::replace(&self.path, &bytes) {
+            tracing::warn!(%error, "{FILE} was not written");
+        }
+    }
+
+    /// The records of the last day, newest first.
+    pub(super) fn recent(&self, now: UnixMillis) -> Vec<ReorganisationView> {
+        self.state().records.iter().filter(|record| is_recent(record, now)).cloned().collect()
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn insert(&mut self, record: ReorganisationView) {
+        self.records.retain(|old| is_recent(old, record.time) && old.first_block != record.first_block);
+        if self.records.len() >= RECORD_LIMIT {
+            // Everyday races for a single block must not push a deep reorganisation out.
+            let older_half = RECORD_LIMIT / 2..self.records.len();
+            if let Some(smallest) = older_half.rev().min_by_key(|index| self.records[*index].blocks) {
+                self.records.remove(smallest);
+            }
+        }
+        self.records.insert(0, record);
+        self.is_unsaved = true;
+    }
+}
+
+fn is_recent(record: &ReorganisationView, now: UnixMillis) -> bool {
+    now.0.saturating_sub(record.time.0) < REPORTED_MS
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::testing::unsolved;
+
+    #[test]
+    fn a_deep_reorganisation_outlasts_many_small_ones_but_not_a_day() {
+        let folder = tempfile::tempdir().unwrap();
+        let log = Reorganisations::open(folder.path());
+        let mut block = unsolved();
+        log.note_miner(block.commitment.fee_recipient);
+        for time in 0..40 {
+            block.header.nonce += 1;
+            let blocks = vec![block.clone(); if time == 0 { 9 } else { 1 }];
+            log.note_dropped(&blocks, &ProofOfWork::testnet(0x207f_ffff), Height(0), UnixMillis(time));
+        }
+        let deepest = |now| log.recent(UnixMillis(now)).iter().map(|record| record.own_blocks).max();
+        assert_eq!(log.recent(UnixMillis(40)).len(), RECORD_LIMIT);
+        assert_eq!(deepest(40), Some(9));
+        assert_eq!(deepest(REPORTED_MS), Some(1));
+    }
+}
