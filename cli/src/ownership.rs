@@ -1,7 +1,8 @@
 //! Keeps a data directory usable by the node's user when another user runs a command in it, as with `sudo`.
 //!
 //! The node's user controls the directory, and may have put links into it. So files are reached only through open
-//! directories, symbolic links are never followed, and a file with a second name is never given away.
+//! directories, a symbolic link is followed only to a directory of that user, and a file with a second name is never
+//! given away.
 
 use std::collections::BTreeSet;
 use std::ffi::{CStr, CString};
@@ -11,7 +12,7 @@ use std::os::unix::fs::{MetadataExt, fchown};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
 
-use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, openat, statat};
+use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, openat, readlinkat, statat};
 use synod_node::identity::NODE_KEY_FILE;
 
 use crate::failure::{Failure, Outcome};
@@ -20,7 +21,7 @@ use crate::output::shell_word;
 const ROOT: u32 = 0;
 /// The entries that only the node uses, up to the first dot of their names. They are given to the node's user even if an
 /// earlier, interrupted command has left them to root.
-const NODES_OWN: [&str; 14] = [
+const NODES_OWN: &[&str] = &[
     "blocks",
     "certificates",
     "epochs",
@@ -32,6 +33,10 @@ const NODES_OWN: [&str; 14] = [
     "index",
     "lock",
     "logs",
+    "members",
+    "peers",
+    "pool",
+    "reorganisations",
     "snapshots",
     "validator",
     "votes",
@@ -105,6 +110,9 @@ fn give_new_entries(directory: &File, before: &BTreeSet<CString>, owner: &Metada
         let text = name.to_string_lossy();
         if is_new || NODES_OWN.contains(&text.split('.').next().unwrap_or_default()) {
             give_tree(directory, &name, owner, DEPTH_LIMIT)?;
+            if let Some(linked) = open_linked_store(directory, &name, owner) {
+                give_tree(&linked, c".", owner, DEPTH_LIMIT)?;
+            }
         }
     }
     Ok(())
@@ -122,6 +130,14 @@ fn give_tree(parent: &File, name: &CStr, owner: &Metadata, depth_left: usize) ->
         copy_owner(&file, owner)?;
     }
     Ok(())
+}
+
+/// Opens the target of a link such as `blocks` to another disk, if it is a directory of the node's user.
+fn open_linked_store(directory: &File, name: &CStr, owner: &Metadata) -> Option<File> {
+    readlinkat(directory, name, Vec::new()).ok()?;
+    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
+    let target = File::from(openat(directory, name, flags, Mode::empty()).ok()?);
+    (target.metadata().ok()?.uid() == owner.uid()).then_some(target)
 }
 
 /// Opens a regular file or a directory. Returns `None` for anything else, and for an entry that a running node has removed.
@@ -186,6 +202,18 @@ mod tests {
         assert!(failed.is_err());
         assert_eq!(note.metadata().unwrap().uid(), SERVICE);
         assert_eq!(note.parent().unwrap().metadata().unwrap().uid(), SERVICE);
+    }
+
+    #[test]
+    fn a_store_on_another_disk_keeps_its_owner() {
+        let Some((folder, disk)) = directory_of_service().zip(directory_of_service()) else { return };
+        symlink(disk.path(), folder.path().join("blocks")).unwrap();
+        let marker = folder.path().join("blocks/marker");
+        keeping_owner(folder.path(), || {
+            fs::write(&marker, "").map_err(|error| Failure::file(&marker, &error))
+        })
+        .unwrap();
+        assert_eq!(marker.metadata().unwrap().uid(), SERVICE);
     }
 
     #[test]

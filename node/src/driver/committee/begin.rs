@@ -118,10 +118,14 @@ impl EpochStarter {
         };
         let (block, own) = (&rules.limits, self.limits.clone());
         let config = Config::with_limits(committee.clone(), signer, Arc::new(validity), block, own)?;
+        let history = self.history(committee, has_ended);
+        if config.signer().is_some() {
+            self.seat.will_attest_again(committee, &history);
+        }
         let replica = Replica::recover(
             config.clone(),
             records,
-            self.history(committee, has_ended),
+            history,
             &Durable::proven_by(&journal),
             u64::from_be_bytes(random::<8>()?),
             self.clock.now(),

@@ -7,8 +7,9 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use synod_types::hash::sha256;
 use synod_types::{Address, B256};
 
 use super::before_write;
@@ -29,6 +30,19 @@ pub(super) const NEXT_NOTE: &str = "next.json";
 pub(super) const NETWORK_NOTE: &str = "network.json";
 const NOTE_LIMIT: usize = 1024;
 
+/// The genesis hash of a journal. The checksum tells a damaged note from that of another network.
+#[derive(PartialEq, Serialize, Deserialize)]
+struct NetworkNote {
+    genesis: B256,
+    checksum: B256,
+}
+
+impl NetworkNote {
+    fn of(genesis: B256) -> Self {
+        Self { genesis, checksum: sha256(&[genesis.as_slice()]) }
+    }
+}
+
 /// The notes in a node's `votes/`, or why it has no journal that could count.
 pub(super) fn read_notes(folder: &Path) -> Result<Notes, NoVote> {
     let votes = folder.join(VOTES);
@@ -41,12 +55,12 @@ pub(super) fn read_notes(folder: &Path) -> Result<Notes, NoVote> {
     Ok(Notes {
         made_for: read(&votes.join(SEAT_NOTE))?,
         next: read(&votes.join(NEXT_NOTE)).unwrap_or(None),
-        genesis: read(&votes.join(NETWORK_NOTE))?,
+        genesis: read_genesis(&votes),
     })
 }
 
 pub(super) fn note_genesis(folder: &Path, genesis: B256) -> Result<(), NodeError> {
-    write(&folder.join(VOTES).join(NETWORK_NOTE), &genesis)
+    write(&folder.join(VOTES).join(NETWORK_NOTE), &NetworkNote::of(genesis))
 }
 
 pub(super) fn note_seat(folder: &Path, made_for: MadeFor) -> Result<(), NodeError> {
@@ -83,6 +97,12 @@ pub(super) fn put_aside(folder: &Path) -> Result<(), NodeError> {
     }
     before_write()?;
     rename_durably(&folder.join(VOTES), &aside)
+}
+
+/// A damaged note counts as absent, so that it does not cost an intact member its vote.
+fn read_genesis(votes: &Path) -> Option<B256> {
+    let note: NetworkNote = read(&votes.join(NETWORK_NOTE)).ok()??;
+    (note == NetworkNote::of(note.genesis)).then_some(note.genesis)
 }
 
 fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, NoVote> {

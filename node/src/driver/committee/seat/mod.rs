@@ -28,7 +28,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 use synod_consensus_core::agreement::Record;
-use synod_consensus_core::committee::{Certificate, Committee, Signer};
+use synod_consensus_core::committee::{Certificate, Committee, History, Signer};
 use synod_types::address::address_of;
 use synod_types::{Address, B256, Epoch, Height, SecretKey};
 
@@ -134,6 +134,14 @@ impl OwnSeat {
     /// Records a block that this process is about to attest.
     pub(super) fn will_attest(&self, epoch: Epoch, height: Height) {
         lock(&self.0.attested).record((epoch, height));
+    }
+
+    /// Records the stored blocks without a certificate, which the ordering attests when it begins.
+    pub(super) fn will_attest_again(&self, committee: &Committee, history: &History) {
+        let tip = committee.record().base.0.saturating_add(history.executed.0);
+        for depth in (0..history.uncertified.len() as u64).rev() {
+            self.will_attest(committee.epoch(), Height(tip.saturating_sub(depth)));
+        }
     }
 
     /// Judges certificates from any source, and puts the journal aside if they prove it outdated. Returns whether the

@@ -192,3 +192,28 @@ fn a_journal_of_release_4_names_its_genesis_after_the_first_start() {
     assert!(journal_fits_genesis(machine.folder(), GENESIS).unwrap());
     assert!(!journal_fits_genesis(machine.folder(), B256::ZERO).unwrap());
 }
+
+#[test]
+fn stored_blocks_that_an_intact_member_attests_in_a_new_epoch_do_not_silence_it() {
+    let (mut machine, key) = member();
+    let committee = with(key, 0, 3);
+    machine.start(&committee, &[]).unwrap();
+    machine.attest_stored(&committee, 2);
+    machine.hear(&committee, &[signed(&machine, 3, 1), signed(&machine, 3, 2)]).unwrap();
+    assert_eq!(machine.no_vote(), None);
+    machine.hear(&committee, &[signed(&machine, 3, 3)]).unwrap();
+    assert_eq!(machine.no_vote(), Some(NoVote::Outdated));
+}
+
+#[test]
+fn a_damaged_genesis_note_is_written_again() {
+    let (mut machine, key) = member();
+    let path = machine.folder().join(VOTES).join(NETWORK_NOTE);
+    let note = fs::read_to_string(&path).unwrap();
+    for damaged in [String::new(), note.replacen("0101", "0103", 1)] {
+        fs::write(&path, damaged).unwrap();
+        machine.start(&with(key, 0, 2), &[]).unwrap();
+        assert_eq!(machine.remembered(), Some(1));
+        assert_eq!(fs::read_to_string(&path).unwrap(), note);
+    }
+}

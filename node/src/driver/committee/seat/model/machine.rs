@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use synod_consensus_core::agreement::Record;
 use synod_consensus_core::committee::{
-    Attestation, Attested, Certificate, Committee, Member, Signatures, Signer,
+    Attestation, Attested, Certificate, Committee, History, Member, Signatures, Signer,
 };
 use synod_consensus_core::{Frame, Journal, pbft};
 use synod_types::{B256, BlockHash, Epoch, Height, Position, PublicKey, SecretKey, Slot, UnixMillis};
@@ -174,6 +174,16 @@ impl Machine {
     /// The node fetches the blocks of its epoch up to `height`, and attests none of them.
     pub(crate) fn fetch(&mut self, height: Height) {
         self.reached.1 = height;
+    }
+
+    /// The node has started with so many uncertified blocks of its epoch, and attests them.
+    pub(crate) fn attest_stored(&self, committee: &Committee, blocks: usize) {
+        let history = History {
+            executed: Slot(blocks as u64),
+            uncertified: vec![BlockHash::default(); blocks],
+            ..History::default()
+        };
+        self.node.as_ref().unwrap().seat.will_attest_again(committee, &history);
     }
 
     /// `synod chain import` of an archive with these certificates, which ends at `tip` in the last of the `epochs`.
