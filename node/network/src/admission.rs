@@ -61,6 +61,11 @@ impl Driver {
             ),
             error => tracing::debug!(%peer, cause = dial_problem(error), "dial failed"),
         }
+        let wrong_socket = match error {
+            DialError::WrongPeerId { address, .. } => name::socket(address),
+            _ => None,
+        };
+        self.peers.note_wrong_socket(&peer, wrong_socket);
         self.peers.dial_failed(&peer);
     }
 
@@ -229,7 +234,8 @@ impl Driver {
         } else {
             PeerCondition::DisconnectedAndNotDialing
         };
-        if let Err(error) = self.start_dial(peer, sockets, condition) {
+        let sockets = self.peers.without_wrong_sockets(&peer, sockets);
+        if let Err(error) = self.start_dial(peer, &sockets, condition) {
             self.on_dial_error(&peer.peer_id(), &error);
         }
     }

@@ -40,6 +40,9 @@ const LINGERING: Duration = Duration::from_secs(1);
 /// that has just been listed may wait for the longest one.
 const REFUSED_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
 
+/// How many sockets with a wrong node are remembered for one peer.
+const MAX_WRONG_SOCKETS: usize = 16;
+
 /// A running session.
 pub(super) struct Running {
     pub(super) connection: ConnectionId,
@@ -60,6 +63,8 @@ pub(super) struct Dialling {
     source: Source,
     /// Where a configured peer says that it is, if it is a member.
     announced: Option<Place>,
+    /// The sockets at which other nodes answered in the latest attempts. The next attempt skips them.
+    wrong_sockets: Vec<SocketAddr>,
     /// Attempts since the last good hello.
     failures: u32,
     /// The pause after the last refusal since then.
@@ -137,6 +142,7 @@ impl Peers {
             endpoints: Vec::new(),
             source,
             announced: None,
+            wrong_sockets: Vec::new(),
             failures: 0,
             refused_pause: Duration::ZERO,
             due,
@@ -275,6 +281,27 @@ impl Peers {
             |(_, since): &mut (ConnectionId, Instant)| now.saturating_duration_since(*since) >= LINGERING;
         let leaving = self.rows.values_mut().flat_map(|peer| peer.leaving.extract_if(.., is_over));
         leaving.map(|(id, _)| id).collect()
+    }
+
+    /// Records the socket at which another node answered a failed dial. After any other failure, all sockets are tried again.
+    pub(super) fn note_wrong_socket(&mut self, name: &PeerName, socket: Option<SocketAddr>) {
+        let Some(dialling) = self.rows.get_mut(name).and_then(|peer| peer.dialling.as_mut()) else { return };
+        match socket {
+            Some(socket) if dialling.wrong_sockets.len() < MAX_WRONG_SOCKETS => {
+                dialling.wrong_sockets.push(socket);
+            }
+            _ => dialling.wrong_sockets.clear(),
+        }
+    }
+
+    /// The sockets without those at which other nodes answered, unless none would be left. libp2p ends a dial at its first
+    /// handshake, so a wrong node nearby would always win against the right one.
+    pub(super) fn without_wrong_sockets(&self, name: &PeerName, sockets: &[SocketAddr]) -> Vec<SocketAddr> {
+        let mut remaining = sockets.to_vec();
+        if let Some(dialling) = self.rows.get(name).and_then(|peer| peer.dialling.as_ref()) {
+            remaining.retain(|socket| !dialling.wrong_sockets.contains(socket));
+        }
+        if remaining.is_empty() { sockets.to_vec() } else { remaining }
     }
 
     /// Records that a dial failed.

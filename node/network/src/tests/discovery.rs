@@ -1,6 +1,7 @@
 //! Peer exchange, and the genesis for newcomers.
 
 use synod_types::Height;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
 
@@ -54,15 +55,54 @@ async fn a_configured_peer_is_found_at_a_learnt_address() {
     behind_nat.connected_to(2).await;
 }
 
+/// A proxy that delays the target's data, as a long distance does.
+async fn slow_route_to(target: std::net::SocketAddr) -> std::net::SocketAddr {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        while let Ok((client, _)) = listener.accept().await {
+            let (mut from_client, mut to_client) = client.into_split();
+            let (mut from_target, mut to_target) =
+                tokio::net::TcpStream::connect(target).await.unwrap().into_split();
+            tokio::spawn(async move { tokio::io::copy(&mut from_client, &mut to_target).await });
+            tokio::spawn(async move {
+                let mut buffer = vec![0; 65_536];
+                while let Ok(length @ 1..) = from_target.read(&mut buffer).await {
+                    tokio::time::sleep(Duration::from_millis(30)).await;
+                    if to_client.write_all(&buffer[..length]).await.is_err() {
+                        return;
+                    }
+                }
+            });
+        }
+    });
+    address
+}
+
 #[tokio::test]
 async fn a_peer_with_two_working_addresses_gets_one_connection() {
-    let listen = vec!["127.0.0.1:0".parse().unwrap(); 2];
     let reserved = vec![configuration(2, Vec::new()).key.name()];
-    let mut founder = launch(NetworkConfig { listen, reserved, ..configuration(1, Vec::new()) }).await;
-    let mut friend = launch(configuration(2, founder.network.addresses())).await;
+    let mut founder = launch(NetworkConfig { reserved, ..configuration(1, Vec::new()) }).await;
+    let mut addresses = Vec::new();
+    for _ in 0..2 {
+        addresses.push(PeerAddress::new(
+            founder.network.name(),
+            slow_route_to(founder.network.listening()[0]).await,
+        ));
+    }
+    let mut friend = launch(configuration(2, addresses)).await;
     friend.connected_to(1).await;
     founder.connected_to(1).await;
     assert_eq!(founder.network.links()[0].health.replaced, 0);
+}
+
+#[tokio::test]
+async fn another_node_at_an_old_address_does_not_hide_the_new_address() {
+    let founder = launch(configuration(1, Vec::new())).await;
+    let neighbour = launch(configuration(2, Vec::new())).await;
+    let sockets = [neighbour.network.listening()[0], slow_route_to(founder.network.listening()[0]).await];
+    let addresses = sockets.map(|socket| PeerAddress::new(founder.network.name(), socket));
+    launch(configuration(3, addresses.to_vec())).await.connected_to(1).await;
 }
 
 #[tokio::test]
