@@ -2,7 +2,8 @@
 //!
 //! The proposer keeps several payloads in flight. If it is the only proposer, no byte is ordered without a fee. If other
 //! members' blocks overtake its payloads, the bound is one pipeline of payloads for each funded account and each paid
-//! transaction, plus one transaction of each account for each overtaking block.
+//! transaction, plus one transaction of each account for each overtaking block. The same bound holds for rises of the
+//! base fee. A paid call that drains a delegated account lets one transaction of that account go unpaid.
 
 use std::collections::VecDeque;
 
@@ -20,7 +21,7 @@ use synod_types::ethereum::{Authorization, EthereumKey, EthereumKind, EthereumRe
 use synod_types::fork::ForkName;
 use synod_types::genesis::{Contract, Member, Ordering};
 use synod_types::hostile::Mutator;
-use synod_types::{Address, B256, Bytes, Gas, Height, Transaction, U256, VerifiedTransaction};
+use synod_types::{Address, B256, Bytes, Gas, Height, Transaction, U256, UnixMillis, VerifiedTransaction};
 
 const SEEDS: u64 = 12;
 const STEPS: usize = 600;
@@ -28,6 +29,10 @@ const STEPS: usize = 600;
 const SENDERS: usize = 3;
 /// A funded native account that has code.
 const CONTRACT: u64 = 9;
+/// A contract that sends the whole balance to its caller: `CALLER`, `SELFDESTRUCT`.
+const DRAIN: Address = Address::repeat_byte(0xd0);
+/// The native account that pays for its transactions.
+const PAYER: u64 = 6;
 const PAYLOADS_IN_FLIGHT: usize = 4;
 const PAYLOAD: BlockRoom = BlockRoom { gas: Gas(10_000_000), bytes: 4_000, transactions: 100 };
 
@@ -61,14 +66,10 @@ fn a_queue_behind_an_expiring_transaction_is_ordered_without_a_fee_only_once() {
         for _ in 0..60 {
             let sender = proposer.random.below(SENDERS) as u64;
             bound += proposer.submit_transfer(sender, 0, proposer.ledger.head().height().next());
-            for _ in 0..=proposer.random.below(PAYLOADS_IN_FLIGHT) {
-                proposer.propose();
-            }
+            proposer.propose_several();
             // Another member's block overtakes the payloads.
             proposer.execute(B256::ZERO, Vec::new());
-            while !proposer.in_flight.is_empty() {
-                proposer.execute_oldest();
-            }
+            proposer.execute_all();
         }
         assert_eq!(proposer.paid_count, 0);
         assert!(
@@ -77,6 +78,54 @@ fn a_queue_behind_an_expiring_transaction_is_ordered_without_a_fee_only_once() {
             proposer.unpaid_bytes
         );
     }
+}
+
+#[test]
+fn a_queue_without_a_fee_margin_is_ordered_without_a_fee_only_at_the_first_rise() {
+    const RISES: usize = 40;
+    for seed in 0..SEEDS {
+        let mut proposer = Proposer::new(seed);
+        let rules = proposer.ledger.rules().clone();
+        let mut transaction_bytes = 0;
+        for nonce in 0..100 {
+            let mut transfer = unsigned(&rules, key(0).public(), nonce, account(5), 1);
+            transfer.max_fee = proposer.pool.base_fee();
+            transaction_bytes = proposer.submit(signed(&rules, &key(0), transfer));
+        }
+        for _ in 0..RISES {
+            proposer.execute_paid_call(account(5));
+            proposer.propose_several();
+            proposer.time.0 += rules.fees.period_ms;
+            proposer.execute_all();
+            // The base fee falls back to its floor.
+            proposer.time.0 += 10 * rules.fees.period_ms;
+        }
+        assert_eq!(proposer.paid_count, RISES);
+        let bound = PAYLOADS_IN_FLIGHT * PAYLOAD.bytes + RISES * transaction_bytes;
+        assert!(
+            (1..=bound).contains(&proposer.unpaid_bytes),
+            "seed {seed}: {} of {bound}",
+            proposer.unpaid_bytes
+        );
+    }
+}
+
+#[test]
+fn a_drained_delegated_account_has_one_transaction_ordered_without_a_fee() {
+    let mut proposer = Proposer::new(0);
+    let sender = ethereum_key(0);
+    let authorization = Authorization::signed(proposer.ledger.rules().chain_id, DRAIN, 1, &sender);
+    proposer.submit_ethereum(&sender, 0, authorization);
+    proposer.propose();
+    proposer.execute_all();
+    let sizes: Vec<_> =
+        (2..30).map(|nonce| proposer.submit_ethereum(&sender, nonce, authorization)).collect();
+    for _ in 0..3 {
+        proposer.propose_several();
+        proposer.execute_paid_call(sender.address());
+        proposer.execute_all();
+    }
+    assert_eq!(proposer.unpaid_bytes, sizes[0]);
 }
 
 struct Accounts(View);
@@ -98,6 +147,8 @@ struct Proposer {
     offers: Offers,
     in_flight: VecDeque<(B256, Selection)>,
     random: Mutator,
+    /// The time of the next block.
+    time: UnixMillis,
     paid_count: usize,
     unpaid_bytes: usize,
     last_reason: Option<&'static str>,
@@ -120,6 +171,9 @@ impl Proposer {
             .alloc
             .extend((0..SENDERS).map(|number| (ethereum_key(number).address(), U256::from(1_000 * SYN))));
         genesis.contracts.insert(account(CONTRACT), Contract { code: vec![0].into(), ..Contract::default() });
+        genesis.contracts.insert(DRAIN, Contract { code: vec![0x33, 0xff].into(), ..Contract::default() });
+        // One transfer in a period raises the base fee.
+        genesis.fees.target_gas_per_second = 1_000;
         let rules = ChainRules::of(&genesis, intrinsic_gas);
         let ledger = Ledger::open(genesis, MemoryHistory::default(), Options::new([1; 32])).unwrap().0;
         Self {
@@ -128,6 +182,7 @@ impl Proposer {
                 rules,
                 Tip { height: Height(0), base_fee: rules.fee_floor },
             ),
+            time: ledger.head().time(),
             ledger,
             offers: Offers::default(),
             in_flight: VecDeque::new(),
@@ -170,16 +225,24 @@ impl Proposer {
     }
 
     fn submit_random_ethereum(&mut self) {
-        let chain = self.ledger.rules().chain();
         let sender = ethereum_key(self.random.below(SENDERS));
         let authority = ethereum_key(self.random.below(SENDERS));
         let delegate = *self.random.pick(&[Address::ZERO, account(CONTRACT)]);
         let authorized_nonce = self.random_nonce(authority.address());
+        let nonce = self.random_nonce(sender.address());
+        let authorization =
+            Authorization::signed(self.ledger.rules().chain_id, delegate, authorized_nonce, &authority);
+        self.submit_ethereum(&sender, nonce, authorization);
+    }
+
+    /// Returns the transaction's size in bytes.
+    fn submit_ethereum(&mut self, sender: &EthereumKey, nonce: u64, authorization: Authorization) -> usize {
+        let chain = self.ledger.rules().chain();
         let fee = self.random_fee();
         let request = EthereumRequest {
             kind: EthereumKind::SetCode,
             chain_id: Some(chain.id),
-            nonce: self.random_nonce(sender.address()),
+            nonce,
             max_tip: fee,
             max_fee: fee,
             gas_limit: Gas(100_000),
@@ -187,9 +250,9 @@ impl Proposer {
             value: U256::ZERO,
             data: Bytes::new(),
             access_list: Vec::new(),
-            authorizations: vec![Authorization::signed(chain.id, delegate, authorized_nonce, &authority)],
+            authorizations: vec![authorization],
         };
-        self.submit(Transaction::Ethereum(request.sign(&sender)).verify(&chain).unwrap());
+        self.submit(Transaction::Ethereum(request.sign(sender)).verify(&chain).unwrap())
     }
 
     /// Returns the transfer's size in bytes.
@@ -197,12 +260,12 @@ impl Proposer {
         let mut transfer = unsigned(self.ledger.rules(), key(sender).public(), nonce, account(5), 1);
         transfer.valid_until = valid_until;
         let transfer = signed(self.ledger.rules(), &key(sender), transfer);
-        let bytes = transfer.transaction().encoded_length();
-        self.submit(transfer);
-        bytes
+        self.submit(transfer)
     }
 
-    fn submit(&mut self, transaction: VerifiedTransaction) {
+    /// Returns the transaction's size in bytes.
+    fn submit(&mut self, transaction: VerifiedTransaction) -> usize {
+        let bytes = transaction.transaction().encoded_length();
         // A rejection is a correct outcome: the transaction is then not ordered.
         let _ = self.pool.insert(
             transaction,
@@ -210,6 +273,27 @@ impl Proposer {
             self.ledger.head().time(),
             &Accounts(self.ledger.view()),
         );
+        bytes
+    }
+
+    /// Executes a block with one paid call, ahead of the payloads in flight.
+    fn execute_paid_call(&mut self, to: Address) {
+        let nonce = self.ledger.view().account(&account(PAYER)).nonce;
+        let mut call = unsigned(self.ledger.rules(), key(PAYER).public(), nonce, to, 0);
+        call.gas_limit = Gas(100_000);
+        self.execute(B256::ZERO, vec![signed(self.ledger.rules(), &key(PAYER), call)]);
+    }
+
+    fn propose_several(&mut self) {
+        for _ in 0..=self.random.below(PAYLOADS_IN_FLIGHT) {
+            self.propose();
+        }
+    }
+
+    fn execute_all(&mut self) {
+        while !self.in_flight.is_empty() {
+            self.execute_oldest();
+        }
     }
 
     fn propose(&mut self) {
@@ -230,7 +314,7 @@ impl Proposer {
     }
 
     fn execute(&mut self, digest: B256, transactions: Vec<VerifiedTransaction>) {
-        let time = self.ledger.head().time();
+        let time = self.time;
         let proposal = Proposal { time, proposer: account(20), fee_recipient: account(20), transactions };
         let extended = self.ledger.extend(proposal).unwrap();
         for (transaction, reason) in &extended.left_out {
