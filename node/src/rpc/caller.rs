@@ -97,14 +97,16 @@ impl Caller {
         let begun = Instant::now();
         while !self.has_room() {
             if patience.is_none_or(|patience| begun.elapsed() >= patience) {
-                return Err(Refusal::new(
-                    ErrorCode::Busy,
-                    "unread responses have used up this caller's share of the node's memory",
-                )
-                .hint("read earlier responses, then call again"));
+                return Err(share_used());
             }
             tokio::time::sleep(PAUSE).await;
         }
         Ok(())
     }
+}
+
+/// The error for a large response that does not fit into its caller's share.
+pub(super) fn share_used() -> Refusal {
+    Refusal::new(ErrorCode::Busy, "unread responses have used up this caller's share of the node's memory")
+        .hint("read earlier responses, then call again")
 }

@@ -33,7 +33,8 @@ use super::types::{ErrorCode, Refusal};
 const TOGETHER: usize = 1_024;
 /// The bytes that a batch's answer keeps free for each remaining call, which is enough for a refusal.
 const REFUSAL_BYTES: usize = 256;
-/// The methods that change state and may have a large response. Such a response is never dropped.
+/// The methods that change state and may have a large response. Such a response is never dropped, so these methods
+/// fit it to the caller's share themselves.
 const UNREPEATABLE: [&str; 2] = ["eth_getFilterChanges", "eth_sendRawTransactionSync"];
 
 /// The methods that a kind of connection may call, and its limits.
@@ -150,13 +151,11 @@ impl Calls {
         let _permit = self.admit(params.unwrap_or_default(), caller).await?;
         // A response's size is known only afterwards. So the call runs if a small response fits. A large one that exceeds
         // the caller's share is dropped, and the call is repeated when there is capacity.
-        if !UNREPEATABLE.contains(&method.as_str()) {
-            let response = self.run(callback, id.clone(), params, caller).await?;
-            if response.as_ref().is_none_or(|response| is_small(response, &id))
-                || caller.outbox.is_below_share()
-            {
-                return Ok(response);
-            }
+        let response = self.run(callback, id.clone(), params, caller).await?;
+        let fits = response.as_ref().is_none_or(|response| is_small(response, &id))
+            || caller.outbox.is_below_share();
+        if fits || UNREPEATABLE.contains(&method.as_str()) {
+            return Ok(response);
         }
         let caller = Arc::new(Caller { expects_large: true, ..Caller::clone(caller) });
         self.run(callback, id, params, &caller).await

@@ -12,7 +12,7 @@ use super::arguments::Arguments;
 use super::backend::Backend;
 use super::caller::{Caller, Lane};
 use super::ethereum::{Followers, TestAccounts};
-use super::limits::RpcLimits;
+use super::limits::{RpcLimits, SMALL_RESPONSE_BYTES};
 use super::methods::Method;
 use super::readers::Readers;
 use super::types::{ErrorCode, Refusal};
@@ -210,6 +210,13 @@ impl<B: Backend> Steps<'_, B> {
         let limits = &self.context.limits;
         (if self.caller.socket.is_some() { limits.message_response_bytes } else { limits.response_bytes })
             as usize
+    }
+
+    /// Returns a function that tells how many bytes the caller's share allows for a response at that moment.
+    pub(super) fn available_bytes(&self) -> impl Fn() -> usize + Send + use<B> {
+        let outbox = Arc::clone(&self.caller.outbox);
+        let most = self.answer_bytes();
+        move || if outbox.is_below_share() { most } else { most.min(SMALL_RESPONSE_BYTES) }
     }
 
     /// Reads on a thread of the lane. Many calls may be admitted while there is room for one large answer, so the room is

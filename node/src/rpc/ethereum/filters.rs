@@ -17,10 +17,10 @@ use super::logs::{self, MOST, MOST_BYTES, TIME};
 use super::receipt::LogAnswer;
 use super::request::{Filter as EventFilter, Search};
 use crate::rpc::backend::{Backend, Boundary, ChangesQuery};
-use crate::rpc::caller::Lane;
+use crate::rpc::caller::{Lane, share_used};
 use crate::rpc::context::{Answer, Call, json, json_within};
 use crate::rpc::contracts::filter_bytes;
-use crate::rpc::limits::RpcLimits;
+use crate::rpc::limits::{RpcLimits, SMALL_RESPONSE_BYTES};
 use crate::rpc::server::random_id;
 use crate::rpc::types::{Cursor, ErrorCode, Event, EventKind, Refusal};
 use crate::serving::client::Client;
@@ -29,6 +29,8 @@ use crate::serving::client::Client;
 pub(super) const KEPT: Duration = Duration::from_secs(300);
 /// How many blocks are requested of the backend at a time.
 const STEPS: usize = 64;
+/// The bytes of a hash in a JSON list, rounded up.
+const HASH_JSON_BYTES: usize = 70;
 
 /// All filters by their names.
 #[derive(Debug)]
@@ -71,8 +73,7 @@ impl From<Cursor> for Seen {
 enum Place {
     Blocks(Seen),
     Events(Search, Seen),
-    /// The new transactions. There is nothing else to read.
-    Arrivals(Vec<TransactionId>),
+    Arrivals,
 }
 
 #[derive(Debug, Serialize)]
@@ -123,15 +124,18 @@ pub(super) async fn all_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
 pub(super) async fn changes<B: Backend>(mut call: Call<'_, B>) -> Answer {
     let name: String = call.arguments.required()?;
     let followers = call.followers();
-    let place = followers.filters.place(&name)?;
     let steps = call.steps()?;
-    let most = steps.answer_bytes();
-    let news = move |backend: &B| match place {
-        Place::Arrivals(ids) => Ok(News::Arrivals(ids)),
-        Place::Blocks(from) => followers.news(backend, &name, &from, None, most),
-        Place::Events(filter, from) => followers.news(backend, &name, &from, Some(&filter), most),
+    let available_bytes = steps.available_bytes();
+    let read = move |backend: &B| {
+        let most = available_bytes();
+        let news = match followers.filters.place(&name)? {
+            Place::Arrivals => News::Arrivals(followers.filters.take_arrivals(&name, most / HASH_JSON_BYTES)),
+            Place::Blocks(from) => followers.news(backend, &name, &from, None, most)?,
+            Place::Events(filter, from) => followers.news(backend, &name, &from, Some(&filter), most)?,
+        };
+        json_within(&news, most)
     };
-    steps.on(Lane::Reads, move |backend| json_within(&news(backend)?, most)).await
+    steps.on(Lane::Reads, read).await
 }
 
 impl Followers {
@@ -165,6 +169,10 @@ impl Followers {
                                 Some((Box::new(Event { logs: Some(Vec::new()), ..step }), sent));
                             break;
                         }
+                        if event.size() > room && answer_bytes == SMALL_RESPONSE_BYTES {
+                            // The filter stays where it is, so that a later poll gets this event.
+                            return Err(share_used());
+                        }
                         room = room.saturating_sub(event.size());
                         events.push(event);
                     }
@@ -172,7 +180,10 @@ impl Followers {
                 None if step.kind == EventKind::Block => blocks.push(step.block.hash.0),
                 _ => {}
             }
-            if seen.unfinished.is_some() || blocks.len() == MOST || begun.elapsed() > TIME {
+            if seen.unfinished.is_some()
+                || blocks.len() >= MOST.min(answer_bytes / HASH_JSON_BYTES)
+                || begun.elapsed() > TIME
+            {
                 break;
             }
         }
@@ -234,11 +245,26 @@ impl Filters {
         let filter =
             table.get_mut(name).filter(|kept| kept.asked_at.elapsed() < KEPT).ok_or_else(not_found)?;
         filter.asked_at = Instant::now();
-        Ok(match &mut filter.follows {
+        Ok(match &filter.follows {
             Follows::Blocks(cursor) => Place::Blocks(cursor.clone()),
             Follows::Events(filter, cursor) => Place::Events(filter.clone(), cursor.clone()),
-            Follows::Arrivals(arrivals) => Place::Arrivals(drain(arrivals)),
+            Follows::Arrivals(_) => Place::Arrivals,
         })
+    }
+
+    /// Takes up to `most` of the transactions that have arrived. If too many were waiting, the oldest are missing.
+    fn take_arrivals(&self, name: &str, most: usize) -> Vec<TransactionId> {
+        let mut ids = Vec::new();
+        if let Some(Filter { follows: Follows::Arrivals(arrivals), .. }) = self.table().get_mut(name) {
+            while ids.len() < most {
+                match arrivals.try_recv() {
+                    Ok(id) => ids.push(id),
+                    Err(TryRecvError::Lagged(_)) => {}
+                    Err(TryRecvError::Empty | TryRecvError::Closed) => break,
+                }
+            }
+        }
+        ids
     }
 
     /// Moves a filter to the place up to which its client has seen the chain, unless a second request moved it before.
@@ -248,18 +274,6 @@ impl Filters {
             && cursor == from
         {
             *cursor = to;
-        }
-    }
-}
-
-/// The transactions that have arrived, without waiting for more. If there were too many, the oldest are missing.
-fn drain(arrivals: &mut broadcast::Receiver<TransactionId>) -> Vec<TransactionId> {
-    let mut ids = Vec::new();
-    loop {
-        match arrivals.try_recv() {
-            Ok(id) => ids.push(id),
-            Err(TryRecvError::Lagged(_)) => {}
-            Err(TryRecvError::Empty | TryRecvError::Closed) => return ids,
         }
     }
 }

@@ -41,8 +41,13 @@ pub(super) async fn raw_transaction_sync<B: Backend>(mut call: Call<'_, B>) -> A
         Refusal::new(ErrorCode::NotIncluded, sentence).details(id.to_string().into())
     })?;
     // The transaction was made, so a busy pool of threads must not refuse this answer.
-    let most = steps.answer_bytes();
-    tokio::task::spawn_blocking(move || json_within(&receipt, most)).await.map_err(|_| Refusal::internal())?
+    let available_bytes = steps.available_bytes();
+    let written = tokio::task::spawn_blocking(move || json_within(&receipt, available_bytes())).await;
+    written.map_err(|_| Refusal::internal())?.map_err(|too_long| {
+        too_long.hint(format!(
+            "the transaction {id} is in a block; request its receipt with eth_getTransactionReceipt"
+        ))
+    })
 }
 
 fn read(raw: Vec<u8>) -> Result<EthereumTransaction, Refusal> {

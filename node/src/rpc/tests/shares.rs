@@ -58,3 +58,16 @@ async fn a_websocket_beyond_the_limit_gets_an_error_that_names_it() {
     assert_eq!(error.code, ErrorCode::Busy);
     assert!(error.message.contains("at most 1,"), "{}", error.message);
 }
+
+#[tokio::test]
+async fn a_filter_without_shared_capacity_delivers_everything_in_small_pages() {
+    let (_server, mock, address) = serve_limited(|limits| limits.output_bytes = 0).await;
+    let mut http = Http::connect(address).await;
+    let filter = http.result("eth_newBlockFilter", json!([])).await;
+    mock.extend(0, 1_000, 0, &[]);
+    let mut pages = Vec::new();
+    for _ in 0..3 {
+        pages.push(http.result("eth_getFilterChanges", json!([filter])).await.as_array().unwrap().len());
+    }
+    assert_eq!(pages, [936, 64, 0]);
+}
