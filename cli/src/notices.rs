@@ -1,13 +1,14 @@
-//! What `synod join` and `synod mine` report while they run: isolation, and the losses of reorganisations.
+//! What `synod join` and `synod mine` report while they run: isolation, the port mapping, and the losses of reorganisations.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::Serialize;
-use synod_api::types::{ReorganisationView, StatusView};
+use synod_api::types::{NatView, ReorganisationView, StatusView};
 use synod_types::{BlockHash, UnixMillis};
 
 use crate::output::{count, shown};
+use crate::reach::nat_advice;
 
 /// One line of text, or one JSON object.
 #[derive(Debug, Serialize)]
@@ -16,6 +17,11 @@ pub(crate) enum Notice {
     Isolated {
         message: String,
         hint: String,
+    },
+    PortMapping {
+        message: String,
+        #[serde(flatten)]
+        nat: NatView,
     },
     Reconnected {
         peers: u32,
@@ -31,6 +37,7 @@ pub(crate) enum Notice {
 #[derive(Default)]
 pub(crate) struct Notices {
     was_isolated: bool,
+    nat: Option<NatView>,
     /// The reorganisations in the previous status.
     known: BTreeSet<(UnixMillis, BlockHash)>,
 }
@@ -47,6 +54,15 @@ impl Notices {
             Some(concern) => Notice::Isolated { message: concern.sentence, hint: concern.hint },
             None => Notice::Reconnected { peers: status.peers },
         })
+    }
+
+    /// A notice if the outcome of the port mapping has changed.
+    pub(crate) fn of_port_mapping(&mut self, status: &StatusView) -> Option<Notice> {
+        let nat = status.reach.as_ref()?.nat.as_ref()?;
+        if self.nat.replace(nat.clone()).as_ref() == Some(nat) || *nat == NatView::BehindRouter {
+            return None;
+        }
+        Some(Notice::PortMapping { message: nat_advice(nat)?, nat: nat.clone() })
     }
 
     /// The losses from `since` on that have not been reported yet, oldest first.
@@ -68,6 +84,7 @@ impl fmt::Display for Notice {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Isolated { message, hint } => write!(formatter, "! {message}\n  {hint}"),
+            Self::PortMapping { message, .. } => formatter.write_str(message),
             Self::Reconnected { peers } => {
                 write!(formatter, "the node is no longer isolated, and has {}", count(*peers, "peer"))
             }

@@ -1,10 +1,11 @@
 //! For status, doctor and join: whether others reach a node, whether its network hangs on one peer, and whether its peers send
 //! it blocks. A test network is on one machine, so it gets only the last.
 
-use synod_api::types::{ReachedFrom, StatusView};
+use synod_api::types::{NatView, ReachView, ReachedFrom, StatusView};
 use synod_types::Height;
 
 use crate::client::Node;
+use crate::output::shown;
 
 /// A node that lags all its peers by more blocks, and fetches none, is left behind.
 const BEHIND: u64 = 100;
@@ -26,13 +27,59 @@ pub(crate) fn left_behind(status: &StatusView, lowest_peer: Option<Height>) -> O
         .then(|| format!("at block {height}; the peers are at block {lowest}, but no block arrives"))
 }
 
-/// Whether anybody has reached the node from outside.
+/// Whether anybody has reached the node from outside, and what its router does.
 pub(crate) fn sentence(status: &StatusView) -> Option<String> {
     let reach = status.reach.as_ref().filter(|_| !status.testnet)?;
+    let reached = reached(reach, status.peers);
+    // An operator who announces an address, or is being reached, has opened the port by hand.
+    let is_open = !reach.announce.is_empty() || reach.public_inbound_peers.is_some_and(|peers| peers > 0);
+    let nat = reach.nat.as_ref().filter(|nat| !(is_open && **nat == NatView::BehindRouter));
+    Some(match nat.and_then(nat_advice) {
+        // Any other advice is about opening the port, which is done or cannot help.
+        Some(advice)
+            if matches!(nat, Some(NatView::Mapped { .. } | NatView::NoPublicAddress { .. }))
+                && reach.reached_from != Some(ReachedFrom::Public) =>
+        {
+            advice
+        }
+        Some(advice) => format!("{reached}; {advice}"),
+        None => reached,
+    })
+}
+
+/// The state of the port mapping, and what to do about it.
+pub(crate) fn nat_advice(nat: &NatView) -> Option<String> {
+    const ALTERNATIVES: &str = "port forwarding cannot make this node reachable, so use IPv6 or a VPN";
+    Some(match nat {
+        NatView::BehindRouter => {
+            "this node is behind a router; start it with --map-port to open the port automatically".to_owned()
+        }
+        NatView::Mapped { address, protocol } => {
+            format!("the router forwards {address} to this node ({})", shown(protocol))
+        }
+        NatView::NoPublicAddress { outer: Some(outer) } => {
+            format!(
+                "the outer address {outer} is not public, which means carrier-grade NAT or a second router; {ALTERNATIVES}"
+            )
+        }
+        NatView::NoPublicAddress { outer: None } => {
+            format!(
+                "the router has no public address. Unless it is offline, that means carrier-grade NAT or a second router; {ALTERNATIVES}"
+            )
+        }
+        NatView::Failed { reason } => format!(
+            "the port could not be mapped ({}); enable UPnP or NAT-PMP on the router, or forward the port by hand",
+            shown(reason)
+        ),
+        _ => return None,
+    })
+}
+
+fn reached(reach: &ReachView, peers: u32) -> String {
     let port = reach.listen.iter().find(|socket| !socket.ip().is_loopback()).map(|socket| socket.port());
-    let inbound_peers = (status.peers as usize).saturating_sub(reach.outbound_peers);
+    let inbound_peers = (peers as usize).saturating_sub(reach.outbound_peers);
     let is_current = reach.public_inbound_peers.unwrap_or(inbound_peers) > 0;
-    Some(match (reach.reached_from, port) {
+    match (reach.reached_from, port) {
         (Some(ReachedFrom::Public), _) if !is_current => {
             "no peer on the internet is connected to this node's port now, although one was earlier"
                 .to_owned()
@@ -47,7 +94,7 @@ pub(crate) fn sentence(status: &StatusView) -> Option<String> {
         (_, Some(port)) => format!(
             "nobody has reached this node from outside since it started; TCP port {port} must be open"
         ),
-    })
+    }
 }
 
 /// The warning for a network that one node holds together. Members have their own rules for that.

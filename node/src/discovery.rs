@@ -8,6 +8,7 @@ use tokio::sync::watch;
 use crate::config::{Config, P2pConfig};
 use crate::files;
 use crate::network::{AddressBook, Network, Scope};
+use crate::port_mapping::NatStatus;
 use crate::rpc::types::{ReachView, ReachedFrom};
 
 /// The address book's file in a node's folder.
@@ -54,10 +55,16 @@ pub(crate) fn task(
     })
 }
 
-pub(crate) fn reach(config: &P2pConfig, network: &Network) -> ReachView {
+pub(crate) fn reach(config: &P2pConfig, network: &Network, nat: &NatStatus) -> ReachView {
     ReachView {
         listen: network.listening().to_vec(),
-        announce: config.announce.clone(),
+        announce: nat
+            .mapped_address()
+            .iter()
+            .map(ToString::to_string)
+            .chain(config.announce.clone())
+            .collect(),
+        nat: nat.view(),
         reached_from: network.reached_from().map(|scope| match scope {
             Scope::Loopback => ReachedFrom::Loopback,
             Scope::Private => ReachedFrom::Private,

@@ -6,7 +6,7 @@
 //! - [`network`]: libp2p, behind types of our own. [`mempool`]: transactions that wait for a block.
 //!   [`miner`]: the CPU miner.
 //! - [`rpc`], [`getwork`], [`web`]: the interfaces for clients, outside miners, scripts and monitors.
-//! - `serving`: what these listeners share.
+//! - `serving`: what these listeners share. `port_mapping`: opens the peer port on a home router.
 //! - [`diagnosis`]: what is wrong with a node, and the command that helps. [`faults`]: what a test network
 //!   breaks on purpose. `test_time`: its time.
 //! - [`files`]: reads files that users supply. [`password`]: the forms in which a typed password may match.
@@ -25,6 +25,8 @@ pub mod identity;
 #[doc(hidden)]
 pub mod lean_genesis;
 pub mod logging;
+#[doc(hidden)]
+pub mod port_mapping;
 pub mod rpc;
 pub mod run;
 mod serving;

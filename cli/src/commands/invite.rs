@@ -4,23 +4,27 @@ use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::Serialize;
-use synod_api::types::StatusView;
+use synod_api::types::{NatView, ReachView, StatusView};
 use synod_node::config::Config;
 use synod_node::network::{Endpoint, Invitation, PeerAddress, PeerName, Scope, interface_addresses, listen};
-use synod_node::{discovery, home};
+use synod_node::{discovery, home, port_mapping};
 use synod_types::{B256, Genesis};
 
 use super::node::{self, local_url};
 use crate::client::Node;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
+use crate::reach::nat_advice;
 use crate::wallet::password::PasswordSource;
 
 /// How many of the node's own addresses are picked, beside one for IPv6. The rest of an invitation is for other peers.
 const OWN_ADDRESSES: usize = 2;
+const MAPPING_TIMEOUT: Duration = Duration::from_secs(15);
+const MAPPING_POLL: Duration = Duration::from_millis(200);
 
 /// Print an invitation to a node's network
 ///
@@ -34,7 +38,7 @@ pub(crate) struct Invite {
     /// The node's configuration file
     #[arg(long, value_name = "FILE", default_value = "node.toml")]
     config: PathBuf,
-    /// Where others reach this node; may be given again [default: p2p.announce, or this machine's addresses]
+    /// Where others reach this node; may be given again [default: the mapped address and p2p.announce, or this machine's addresses]
     #[arg(long, value_name = "HOST:PORT")]
     address: Vec<Endpoint>,
     #[command(flatten)]
@@ -69,6 +73,7 @@ impl Invite {
         others.sort_by_cached_key(|peer| random.hash_one(peer.name));
         others.truncate(2);
         let (name, running) = self.find_node(context, &config, &genesis)?;
+        let mut nat = port_mapping::observe(&config.p2p.listen);
         if let Some(Running { node, status }) = running {
             others.splice(0..0, members(&node));
             if !genesis.ordering.has_committee() && status.base_height.0 > 0 {
@@ -77,7 +82,8 @@ impl Invite {
                 );
             }
             // Flags may have changed the file's addresses.
-            if let Some(reach) = status.reach {
+            if let Some(reach) = reach_once_mapped(&node, status) {
+                nat = reach.nat;
                 (config.p2p.listen, config.p2p.announce) = (reach.listen, reach.announce);
             }
         } else if home::is_locked(&config.folder) {
@@ -107,6 +113,12 @@ impl Invite {
                     "this machine only; for others, it needs a network and p2p.listen = [\"0.0.0.0:{port}\"]"
                 ),
             ),
+            Scope::Private if matches!(nat, Some(NatView::NoPublicAddress { .. })) => {
+                ("private", "this network segment".to_owned())
+            }
+            Scope::Public if matches!(nat, Some(NatView::Mapped { .. })) && self.address.is_empty() => {
+                ("public", "the internet".to_owned())
+            }
             Scope::Private => (
                 "private",
                 format!(
@@ -128,12 +140,27 @@ impl Invite {
             "It names {}.\nThis node's address is for {audience}.\nOthers run: synod join INVITATION",
             named.join(", ")
         ));
+        if let Some(advice) = nat.and_then(|nat| self.router_advice(&nat, &config)) {
+            context.output.note(format_args!("Note: {advice}."));
+        }
         if genesis.consortium.closed {
             context
                 .output
                 .note("The network was made closed. If it still is, give them a copy of genesis.json, too.");
         }
         Ok(())
+    }
+
+    /// What to do about the router, unless the operator has named an address.
+    fn router_advice(&self, nat: &NatView, config: &Config) -> Option<String> {
+        match nat {
+            NatView::BehindRouter if !self.address.is_empty() || !config.p2p.announce.is_empty() => None,
+            NatView::BehindRouter if config.p2p.map_port => Some(
+                "the public address is known only once the node runs with p2p.map_port; invite again then"
+                    .to_owned(),
+            ),
+            _ => nat_advice(nat),
+        }
     }
 
     /// The name of the folder's key, and its node, if that answers at the file's address or at `--rpc`.
@@ -177,6 +204,17 @@ impl Invite {
         let widest = own.iter().filter_map(Endpoint::scope).max();
         Ok(own.into_iter().filter(|one| one.scope() == widest).take(OWN_ADDRESSES).collect())
     }
+}
+
+/// The node's addresses. A node that has just started gets time to finish its first request for a port mapping.
+fn reach_once_mapped(node: &Node, status: StatusView) -> Option<ReachView> {
+    let began = Instant::now();
+    let mut reach = status.reach?;
+    while reach.nat == Some(NatView::Pending) && began.elapsed() < MAPPING_TIMEOUT {
+        std::thread::sleep(MAPPING_POLL);
+        reach = node.status().ok()?.reach?;
+    }
+    Some(reach)
 }
 
 /// Picks the addresses with the widest scope. Many guests have no IPv6, so private IPv4 addresses stay beside a public IPv6 one.

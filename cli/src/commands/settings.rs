@@ -39,6 +39,9 @@ pub(crate) struct SettingsOptions {
     /// again
     #[arg(long, value_name = "HOST:PORT")]
     p2p_announce: Vec<String>,
+    /// Have the router forward the peer port, by UPnP, NAT-PMP or PCP
+    #[arg(long)]
+    map_port: bool,
     /// The address to serve metrics and health checks on
     #[arg(long, value_name = "IP:PORT")]
     pub(crate) web_listen: Option<SocketAddr>,
@@ -100,6 +103,7 @@ impl SettingsOptions {
             p2p: self.p2p_listen,
             peers: self.peers.iter().map(ToString::to_string).collect(),
             announce: self.p2p_announce,
+            map_port: self.map_port,
             web: self.web_listen,
             getwork: self.getwork_listen,
             mine: self.mine,

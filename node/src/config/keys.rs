@@ -61,6 +61,7 @@ keys! {
         "--p2p-announce", "SYNOD_P2P_ANNOUNCE";
     p2p.learn: "whether this node [learns the addresses](join.md#how-peers-find-each-other) of others, and tells its own", "", "";
     p2p.max_per_subnet: "the most strangers that may connect from one public /24 or /48", "", "";
+    p2p.map_port: "have the router [forward the peer port](join.md#open-the-port-automatically), by UPnP, NAT-PMP or PCP", "--map-port", "";
     p2p.solo: "this node is deliberately alone, so it never reports that it is [isolated](monitoring.md#an-isolated-node)", "", "";
     web.listen:
         "where the page, `/metrics`, `/health` and `/ready` are served", "--web-listen", "SYNOD_WEB_LISTEN";

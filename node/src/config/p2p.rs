@@ -30,6 +30,9 @@ pub struct P2pConfig {
     /// How many strangers may be connected from one public /24 or /48.
     #[serde(skip_serializing_if = "is_usual_per_subnet")]
     pub max_per_subnet: usize,
+    /// Whether this node requests a mapping of its peer port from the default gateway.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub map_port: bool,
     /// Whether this node is deliberately alone, so that having no peer is not reported as isolation.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub solo: bool,
@@ -71,6 +74,7 @@ impl Default for P2pConfig {
             announce: Vec::new(),
             learn: true,
             max_per_subnet: NetworkLimits::default().per_subnet,
+            map_port: false,
             solo: false,
             attack: None,
         }

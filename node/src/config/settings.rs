@@ -23,6 +23,8 @@ pub struct Settings {
     pub peers: Vec<String>,
     /// `p2p.announce`.
     pub announce: Vec<String>,
+    /// Turns `p2p.map_port` on.
+    pub map_port: bool,
     /// `web.listen`.
     pub web: Option<SocketAddr>,
     /// `mining.threads`, and `mining.enabled` with it: 0 turns mining off.
@@ -48,6 +50,7 @@ impl Config {
             p2p,
             peers,
             announce,
+            map_port,
             web,
             mine,
             reward_to,
@@ -57,6 +60,7 @@ impl Config {
         } = settings;
         self.name = name.unwrap_or_else(|| std::mem::take(&mut self.name));
         self.rpc.listen = rpc.unwrap_or(self.rpc.listen);
+        self.p2p.map_port |= map_port;
         self.web.listen = web.unwrap_or(self.web.listen);
         self.log.format = log_format.unwrap_or(self.log.format);
         self.log.level = log_level.unwrap_or_else(|| std::mem::take(&mut self.log.level));

@@ -15,6 +15,7 @@ use super::stop::Stop;
 use super::storage::block_log::SharedBlocks;
 use super::storage::disk::NodeDisk;
 use crate::network::Network;
+use crate::port_mapping::NatStatus;
 
 /// The handles that most of a node's threads need.
 pub(super) struct Shared {
@@ -22,6 +23,7 @@ pub(super) struct Shared {
     pub(super) chain: Arc<Chain>,
     pub(super) intake: Intake,
     pub(super) network: Network,
+    pub(super) nat: NatStatus,
     /// The peers' numbers and heights.
     pub(super) peers: PeerTable,
     pub(super) clock: Clock,

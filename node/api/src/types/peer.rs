@@ -1,6 +1,6 @@
 //! Connected peers, and the links to them.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 use synod_types::Height;
@@ -57,7 +57,7 @@ pub struct LinkView {
 pub struct ReachView {
     /// Where it listens for peers.
     pub listen: Vec<SocketAddr>,
-    /// The addresses in its `p2p.announce`.
+    /// The addresses that it announces: the one that its router has mapped, and those in `p2p.announce`.
     pub announce: Vec<String>,
     /// The farthest place from which a peer has connected since it started; `null` if none has.
     pub reached_from: Option<ReachedFrom>,
@@ -67,6 +67,39 @@ pub struct ReachView {
     pub outbound_peers: usize,
     /// How many of its present peers have dialled it from a public address; `null` from releases up to 0.4.0.
     pub public_inbound_peers: Option<usize>,
+    /// The NAT between it and the internet; `null` if it knows of none.
+    pub nat: Option<NatView>,
+}
+
+/// What a node knows about the NAT in front of it, and about the mapping of its peer port.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "state", rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum NatView {
+    /// The node has a private address behind a router, and `p2p.map_port` is off.
+    BehindRouter,
+    /// The first request for a mapping is in progress.
+    Pending,
+    /// The router forwards a public address to the peer port.
+    Mapped {
+        /// The public address.
+        address: SocketAddr,
+        /// `UPnP`, `NAT-PMP` or `PCP`.
+        protocol: String,
+    },
+    /// The connection has no public IPv4 address, as behind carrier-grade NAT, so a mapping cannot help.
+    NoPublicAddress {
+        /// The outermost known address. Some routers do not reveal a private one.
+        outer: Option<IpAddr>,
+    },
+    /// No mapping was obtained.
+    Failed {
+        /// The reason for each protocol.
+        reason: String,
+    },
+    /// A state of a later release.
+    #[serde(other)]
+    Unknown,
 }
 
 /// From where a peer has connected.

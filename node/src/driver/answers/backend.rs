@@ -32,6 +32,7 @@ use crate::driver::pow::MiningSide;
 use crate::driver::views;
 use crate::mempool::{Listed, Waiting};
 use crate::network::Network;
+use crate::port_mapping::NatStatus;
 use crate::rpc::backend::{
     Backend, Boundary, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial, lowest_above,
 };
@@ -68,6 +69,7 @@ pub(in crate::driver) struct NodeBackend {
     /// The peers' numbers and heights.
     pub(in crate::driver) peers: PeerTable,
     pub(in crate::driver) peer_history: PeerHistory,
+    pub(in crate::driver) nat: NatStatus,
     pub(in crate::driver) ordering: watch::Receiver<Status>,
     pub(in crate::driver) prove: Prove,
     pub(in crate::driver) side: OrderingSide,

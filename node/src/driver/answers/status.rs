@@ -87,7 +87,7 @@ impl NodeBackend {
                 .side
                 .mining()
                 .map_or_else(Vec::new, |side| side.recent_reorganisations(&self.chain, clock)),
-            reach: Some(crate::discovery::reach(&self.config.p2p, &self.network)),
+            reach: Some(crate::discovery::reach(&self.config.p2p, &self.network, &self.nat)),
             mempool,
             mining: self
                 .side

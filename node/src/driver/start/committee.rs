@@ -252,7 +252,7 @@ impl<'a> Wiring<'a> {
     fn side(&self, now: Now, kept: EvidenceFolder) -> CommitteeSide {
         let Shared { chain, network, .. } = self.shared;
         let Config { folder, p2p, .. } = self.config;
-        let own = Some(Own::new(self.keys.clone(), p2p, network));
+        let own = Some(Own::new(self.keys.clone(), p2p, network, &self.shared.nat));
         // A lying member connects only to the peers in its settings, which are on this machine.
         let learns = p2p.learn && p2p.attack.is_none();
         let contacts =

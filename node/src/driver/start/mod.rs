@@ -19,7 +19,8 @@
 //! | `twin` | a lying member of a test network | runs a second node with the member's key |
 //!
 //! The network, the RPC, the web server and the server for miners are tokio tasks. So are the pool sync, the probes
-//! of links, and the reader of a test network's fault switches. A committee adds five tasks: they exchange the
+//! of links, the port mapper, the record of the first peer, and the reader of a test network's fault switches.
+//! A committee adds five tasks: they exchange the
 //! members' addresses, ask peers for evidence, tell peers this node's height, measure links and disks, and look for a
 //! next key. [`crate::run`] has the threads of the process itself.
 //!
@@ -75,6 +76,7 @@ use crate::home::Home;
 use crate::identity::{self, Password};
 use crate::mempool::journal::{JournalError, PoolLog};
 use crate::network::{self, Network};
+use crate::port_mapping::{NatStatus, PortMapper};
 use crate::serving::descriptors::Shares;
 use crate::web::WebServer;
 use crate::{faults, lean_genesis};
@@ -141,7 +143,8 @@ impl Node {
         let queues = OrderingQueues::new(genesis.ordering)?;
         let (intake, intake_workers) = startup.start_intake(&stores, &network, queues.demand())?;
 
-        let shared = Shared { chain, intake, network, peers: PeerTable::default(), clock, stop };
+        let nat = NatStatus::new(config.p2p.map_port);
+        let shared = Shared { chain, intake, network, nat, peers: PeerTable::default(), clock, stop };
         let parts = Parts { config: &config, genesis, shared: &shared, stores, headers, events };
         let (running, workers) = queues.start(parts, keys).inspect_err(|_| shared.stop.ask())?;
 
@@ -150,7 +153,7 @@ impl Node {
         startup.spawn_background_tasks(&shared, &backend);
 
         let guard = guard_parts(&backend, workers, intake_workers);
-        startup.finish(shared.network, servers, guard).await
+        startup.finish(shared.network, shared.nat, servers, guard).await
     }
 }
 
@@ -255,6 +258,7 @@ impl<'a> Startup<'a> {
                 shared.network.clone(),
                 shared.peers.clone(),
             ),
+            nat: shared.nat.clone(),
             ordering: running.status,
             prove: running.prove,
             side: running.side,
@@ -290,6 +294,7 @@ impl<'a> Startup<'a> {
     async fn finish(
         self,
         network: Network,
+        nat: NatStatus,
         servers: Result<Servers, NodeError>,
         mut guard: Guard,
     ) -> Result<Node, NodeError> {
@@ -311,7 +316,8 @@ impl<'a> Startup<'a> {
         };
         lean_genesis::release();
         tracing::info!(name = %self.config.name, rpc = %servers.rpc.address(), peer = %network.name(), "the node is up");
-        Ok(Node { stop: self.stop, home: self.home, network, servers, web: self.web, guard })
+        let port_mapper = PortMapper::start(self.config.p2p.map_port, network.clone(), nat);
+        Ok(Node { port_mapper, stop: self.stop, home: self.home, network, servers, web: self.web, guard })
     }
 }
 

@@ -8,6 +8,7 @@ use crate::driver::stop::{Reason, Stop};
 use crate::driver::storage::space;
 use crate::home::Home;
 use crate::network::Network;
+use crate::port_mapping::PortMapper;
 use crate::web::WebServer;
 
 /// How long a failed node may take to stop: its other parts may wait for the broken one.
@@ -19,6 +20,7 @@ pub struct Node {
     pub(super) home: Home,
     pub(in crate::driver) network: Network,
     pub(super) servers: Servers,
+    pub(super) port_mapper: PortMapper,
     pub(super) web: WebServer,
     /// Ends when all of the node's threads have ended, and names those that panicked.
     pub(super) guard: JoinHandle<Vec<String>>,
@@ -59,7 +61,7 @@ impl Node {
     async fn end(self) -> Vec<String> {
         self.servers.stop().await;
         self.web.stop().await;
-        let panicked = end_parts(&self.network, self.guard).await;
+        let (panicked, ()) = tokio::join!(end_parts(&self.network, self.guard), self.port_mapper.stop());
         // With a full disk, the process goes on and waits. It could not write this file again.
         let goes_on = match self.stop.stopped().await {
             Reason::Again => true,

@@ -112,7 +112,7 @@ impl Contacts {
         let Some(own) = &self.0.own else { return };
         let Some(key) = own.keys.present().filter(|key| record.find(&key.public()).is_some()) else { return };
         let member = key.public();
-        let mut contact = Contact::new(member, own.peer, own.addresses.clone(), votes, links);
+        let mut contact = Contact::new(member, own.peer, own.current_addresses(), votes, links);
         let last = state.known.get(&member).map(|known| &known.signed.contact);
         if last.is_some_and(|last| last.says_what(&contact)) {
             return;

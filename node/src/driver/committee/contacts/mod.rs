@@ -32,19 +32,34 @@ use super::epoch::Current;
 use super::seat::keys::OwnKeys;
 use crate::config::P2pConfig;
 use crate::network::{Endpoint, Network, PeerName};
+use crate::port_mapping::NatStatus;
 
 /// The parts of this node's own contact.
 pub(in crate::driver) struct Own {
     keys: OwnKeys,
     peer: PeerName,
     addresses: Vec<String>,
+    /// `None` if this node announces nothing.
+    nat: Option<NatStatus>,
 }
 
 impl Own {
-    pub(in crate::driver) fn new(keys: OwnKeys, config: &P2pConfig, network: &Network) -> Self {
+    pub(in crate::driver) fn new(
+        keys: OwnKeys,
+        config: &P2pConfig,
+        network: &Network,
+        nat: &NatStatus,
+    ) -> Self {
         let places = if config.learn { announced(config, network) } else { Vec::new() };
         let addresses = places.iter().map(ToString::to_string).collect();
-        Self { keys, peer: network.name(), addresses }
+        Self { keys, peer: network.name(), addresses, nat: config.learn.then(|| nat.clone()) }
+    }
+
+    /// The addresses to announce now. The one that the router has mapped comes first.
+    fn current_addresses(&self) -> Vec<String> {
+        let mapped = self.nat.as_ref().and_then(NatStatus::mapped_address);
+        let mapped = mapped.map(|socket| Endpoint::from(socket).to_string());
+        mapped.into_iter().chain(self.addresses.iter().cloned()).take(ADDRESSES).collect()
     }
 }
 

@@ -32,7 +32,12 @@ fn record() -> EpochRecord {
 
 /// The contacts of the node with this key, which listens at `address`.
 fn book(folder: &Path, seed: u8, address: &str) -> Contacts {
-    let own = Own { keys: OwnKeys::of(key(seed)), peer: peer(seed), addresses: vec![address.to_owned()] };
+    let own = Own {
+        keys: OwnKeys::of(key(seed)),
+        peer: peer(seed),
+        addresses: vec![address.to_owned()],
+        nat: None,
+    };
     Contacts::open(folder, GENESIS, Some(own), true, &record())
 }
 

@@ -1,0 +1,195 @@
+//! Opens the peer port on a home router (`p2p.map_port`).
+//!
+//! Only the peer port is mapped, and requests go only to the default gateway. Without the setting, nothing is sent at all: the
+//! node only reads its routing table, so that `invite` and `doctor` can suggest the setting.
+//!
+//! - `route`: the default gateway. `lease`: one mapping, by any of the three protocols.
+
+mod lease;
+mod route;
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::num::NonZeroU16;
+use std::time::Duration;
+
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinHandle;
+use tokio::time::{MissedTickBehavior, timeout};
+
+use self::lease::{Lease, MappingError, Target};
+use self::route::Route;
+use crate::network::{Network, Scope};
+use crate::rpc::types::NatView;
+
+/// How often the mapping is renewed. This also detects a restarted router, a new public address and a new gateway.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// How long a stopping node waits for the removal of its mapping.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The NAT in front of a node with these peer listeners, as far as the routing table shows it. Nothing is sent.
+pub fn observe(listening: &[SocketAddr]) -> Option<NatView> {
+    if listening.iter().all(|socket| socket.ip().is_loopback()) {
+        return None;
+    }
+    nat_of(Route::find()?.local)
+}
+
+/// The latest findings. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct NatStatus(watch::Sender<Option<NatView>>);
+
+impl NatStatus {
+    pub(crate) fn new(maps_port: bool) -> Self {
+        Self(watch::Sender::new(maps_port.then_some(NatView::Pending)))
+    }
+
+    pub(crate) fn view(&self) -> Option<NatView> {
+        self.0.borrow().clone()
+    }
+
+    /// The public address that the router forwards to this node.
+    pub(crate) fn mapped_address(&self) -> Option<SocketAddr> {
+        match *self.0.borrow() {
+            Some(NatView::Mapped { address, .. }) => Some(address),
+            _ => None,
+        }
+    }
+}
+
+/// The task that keeps the mapping and the [`NatStatus`] up to date.
+pub(crate) struct PortMapper {
+    stop: oneshot::Sender<()>,
+    task: JoinHandle<()>,
+}
+
+impl PortMapper {
+    pub(crate) fn start(maps_port: bool, network: Network, status: NatStatus) -> Self {
+        let (stop, stopped) = oneshot::channel();
+        let mapper = Mapper { maps_port, network, status, lease: None };
+        Self { stop, task: tokio::spawn(mapper.run(stopped)) }
+    }
+
+    /// Removes the mapping. If the router does not respond, the mapping ends with its lease.
+    pub(crate) async fn stop(mut self) {
+        drop(self.stop);
+        if timeout(REMOVAL_TIMEOUT, &mut self.task).await.is_err() {
+            self.task.abort();
+        }
+    }
+}
+
+struct Mapper {
+    maps_port: bool,
+    network: Network,
+    status: NatStatus,
+    lease: Option<Lease>,
+}
+
+impl Mapper {
+    async fn run(mut self, mut stopped: oneshot::Receiver<()>) {
+        let mut rechecks = tokio::time::interval(RECHECK_INTERVAL);
+        rechecks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                biased;
+                _ = &mut stopped => break,
+                _ = rechecks.tick() => {}
+            }
+            // A stop does not interrupt a request, whose mapping would then be unknown and stay.
+            let view = if self.maps_port { self.recheck().await } else { observe(self.network.listening()) };
+            self.publish(view);
+        }
+        let route = self.lease.as_ref().and_then(|_| Route::find());
+        if let Some(lease) = self.lease.filter(|lease| Some(lease.target.route) == route) {
+            lease.release().await;
+        }
+    }
+
+    async fn recheck(&mut self) -> Option<NatView> {
+        let failed = |reason: &str| Some(NatView::Failed { reason: reason.to_owned() });
+        let Some(route) = Route::find() else { return failed("this machine has no IPv4 default gateway") };
+        // A machine with a public address needs no mapping.
+        let unmapped = nat_of(route.local)?;
+        let Some(port) = peer_port(self.network.listening(), route.local) else {
+            return failed("p2p.listen has no address in the router's network");
+        };
+        Some(match Box::pin(self.map(Target { route, port })).await {
+            Ok(mapped) => mapped,
+            Err(MappingError::NoPublicAddress(outer)) => NatView::NoPublicAddress { outer },
+            Err(MappingError::Other(reason)) if unmapped == NatView::BehindRouter => {
+                NatView::Failed { reason }
+            }
+            Err(MappingError::Other(_)) => unmapped,
+        })
+    }
+
+    /// Renews the lease, or else acquires a new one. An old lease is kept after a failure, so that its port is tried again.
+    async fn map(&mut self, target: Target) -> Result<NatView, MappingError> {
+        self.lease.take_if(|lease| lease.target != target);
+        if let Some(lease) = &mut self.lease
+            && lease.renew().await.is_ok()
+        {
+            return Ok(lease.view());
+        }
+        Ok(self.lease.insert(Lease::acquire(target).await?).view())
+    }
+
+    fn publish(&self, view: Option<NatView>) {
+        if self.status.0.send_replace(view.clone()) == view {
+            return;
+        }
+        self.network.set_mapped_address(self.status.mapped_address());
+        match view {
+            Some(NatView::Mapped { address, protocol }) => {
+                tracing::info!(%address, protocol, "the router forwards the peer port");
+            }
+            Some(NatView::Failed { reason }) => tracing::warn!(reason, "the peer port is not mapped"),
+            Some(NatView::NoPublicAddress { outer }) => {
+                tracing::warn!(
+                    ?outer,
+                    "the connection has no public IPv4 address, as behind carrier-grade NAT"
+                );
+            }
+            _ => {}
+        }
+    }
+}
+
+/// What this machine's own address says about a NAT in front of it.
+fn nat_of(local: Ipv4Addr) -> Option<NatView> {
+    match local.octets() {
+        // RFC 6598 reserves this range for carrier-grade NAT.
+        [100, 64..=127, ..] => Some(NatView::NoPublicAddress { outer: Some(local.into()) }),
+        _ if Scope::of(local.into()) == Some(Scope::Public) => None,
+        _ => Some(NatView::BehindRouter),
+    }
+}
+
+/// The port of the first peer listener that accepts connections to `local`.
+fn peer_port(listening: &[SocketAddr], local: Ipv4Addr) -> Option<NonZeroU16> {
+    let listener =
+        listening.iter().find(|socket| socket.ip() == local || socket.ip() == Ipv4Addr::UNSPECIFIED)?;
+    NonZeroU16::new(listener.port())
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_port_that_the_router_can_reach_is_mapped() {
+        let listening =
+            ["127.0.0.1:1", "[::]:2", "10.8.0.2:3", "0.0.0.0:4"].map(|text| text.parse().unwrap());
+        let local = Ipv4Addr::new(192, 168, 1, 7);
+        assert_eq!(peer_port(&listening, local), NonZeroU16::new(4));
+        assert_eq!(peer_port(&listening[..3], local), None);
+    }
+
+    #[test]
+    fn the_own_address_tells_a_router_from_carrier_grade_nat() {
+        assert_eq!(nat_of(Ipv4Addr::new(192, 168, 1, 7)), Some(NatView::BehindRouter));
+        assert!(matches!(nat_of(Ipv4Addr::new(100, 72, 0, 9)), Some(NatView::NoPublicAddress { .. })));
+        assert_eq!(nat_of(Ipv4Addr::new(203, 0, 113, 5)), None);
+    }
+}

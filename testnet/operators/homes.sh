@@ -1,0 +1,28 @@
+#!/bin/sh
+# Tests port mapping with real routers: miniupnpd and nftables in network namespaces that have no route out. Takes about three
+# minutes. Needs root and Python 3. SYNOD names the binary; without it, the script builds one.
+set -eu
+root="$(cd "$(dirname "$0")/../.." && pwd)"
+unshare --net true || { echo "this needs the right to create network namespaces: run it as root" >&2; exit 2; }
+if [ -z "${SYNOD:-}" ]; then
+  cargo build --locked --manifest-path "$root/Cargo.toml" --bin synod
+  SYNOD="${CARGO_TARGET_DIR:-$root/target}/debug/synod"
+fi
+SYNOD="$(realpath "$SYNOD")"
+export SYNOD
+folder="$(mktemp -d)"
+trap 'rm -rf "$folder"' EXIT
+cd "$folder"
+
+if ! command -v miniupnpd >/dev/null || ! command -v nft >/dev/null; then
+  # Installing miniupnpd would start it as a service on this machine's own network, so the packages are only unpacked.
+  apt-get install --simulate --no-install-recommends miniupnpd-nftables nftables | awk '$1 == "Inst" { print $2 }' |
+    xargs apt-get download -qq
+  for package in *.deb; do dpkg -x "$package" tools; done
+  PATH="$folder/tools/usr/sbin:$PATH"
+  LD_LIBRARY_PATH="$(find "$folder/tools" -type d -name '*-linux-gnu*' | paste -sd:)"
+  export LD_LIBRARY_PATH
+fi
+
+# The process namespace ends every node and router with the test.
+unshare --net --pid --fork --kill-child --mount-proc python3 "$root/testnet/operators/homes.py" "$@"
