@@ -12,9 +12,6 @@ const BEHIND: u64 = 100;
 /// The next step for such a node.
 pub(crate) const ASK_FOR_BLOCKS: &str = "check this machine's clock; if it is right, the peers may have pruned the blocks, so ask for an invitation from a node that keeps everything";
 
-/// The hint for a node whose connections a peer closes at once.
-pub(crate) const SHARED_ADDRESS: &str = "if many nodes share your public address, as a class behind one router does, the inviter must raise p2p.max_per_subnet in its node.toml and restart";
-
 /// The lowest height that a peer claims.
 pub(crate) fn lowest_peer(node: &Node) -> Option<Height> {
     node.peers().into_iter().flatten().filter_map(|peer| peer.height).min()

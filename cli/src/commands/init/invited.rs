@@ -10,7 +10,6 @@ use synod_types::{Genesis, Height};
 
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::reach::SHARED_ADDRESS;
 use crate::wallet::keystore::random_secret;
 
 /// The genesis from `file`, or else from a peer, with the height that this peer claims.
@@ -76,9 +75,10 @@ fn no_genesis(invitation: &Invitation, problems: &BTreeMap<PeerName, PeerProblem
     } else if has(PeerProblem::OtherGenesis) {
         Failure::new(Exit::Verification, "wrong_network", message).hint("ask for a new invitation")
     } else if problems.values().any(is_turned_away) {
-        Failure::new(Exit::Unreachable, "unreachable", message).hint(format!(
-            "the inviter's node runs, but does not admit this connection: {SHARED_ADDRESS}. Any other node of the network can invite, too"
-        ))
+        Failure::new(Exit::Unreachable, "unreachable", message).hint(
+            "the inviter's node runs, but does not admit this connection. If many nodes share your public address, as a \
+             class behind one router does, the inviter must raise p2p.max_per_subnet in its node.toml and restart. Any \
+             other node of the network can invite, too")
     } else {
         let place = match invitation.peers.iter().filter_map(|peer| peer.endpoint.scope()).max() {
             Some(Scope::Loopback) => "on this machine, as these addresses demand",

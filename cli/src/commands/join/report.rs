@@ -20,7 +20,7 @@ use crate::commands::mine::earnings::Earnings;
 use crate::commands::node::local_url;
 use crate::notices::Notices;
 use crate::output::{Output, count, shell_word};
-use crate::reach::{ASK_FOR_BLOCKS, SHARED_ADDRESS, left_behind, lowest_peer};
+use crate::reach::{ASK_FOR_BLOCKS, left_behind, lowest_peer};
 use crate::wallet::draft::Wei;
 
 /// How many of the first balances are shown.
@@ -138,7 +138,7 @@ impl State {
             )
         } else if let Some(Concern { sentence, hint, .. }) = status.isolation() {
             let tried: String = joined.peers.iter().map(|peer| format!("\n  tried {peer}")).collect();
-            ("alone", format!("{sentence}\n  {hint}\n  {SHARED_ADDRESS}{tried}"))
+            ("alone", format!("{sentence}\n  {hint}{tried}"))
         } else if let Some(clock) = status.concerns.iter().find(|one| one.stops && one.code == "clock") {
             ("behind", format!("{}\n  {}", clock.sentence, clock.hint))
         } else if let Some(sync) = &status.syncing {
