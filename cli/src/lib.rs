@@ -6,6 +6,7 @@ mod choice;
 mod client;
 mod commands;
 mod context;
+mod dropped_payments;
 mod duration;
 mod genesis;
 #[cfg(test)]

@@ -7,6 +7,8 @@ use serde::Serialize;
 use synod_api::types::{NatView, ReorganisationView, StatusView};
 use synod_types::{BlockHash, UnixMillis};
 
+use crate::client::Node;
+use crate::dropped_payments::{self, DroppedPayment};
 use crate::output::{count, shown};
 use crate::reach::nat_advice;
 
@@ -30,6 +32,7 @@ pub(crate) enum Notice {
         message: String,
         #[serde(flatten)]
         dropped: ReorganisationView,
+        payments: Vec<DroppedPayment>,
     },
 }
 
@@ -66,13 +69,20 @@ impl Notices {
     }
 
     /// The losses from `since` on that have not been reported yet, oldest first.
-    pub(crate) fn of_losses(&mut self, status: &StatusView, since: UnixMillis) -> Vec<Notice> {
+    pub(crate) fn of_losses(&mut self, node: &Node, status: &StatusView, since: UnixMillis) -> Vec<Notice> {
         let identity = |one: &ReorganisationView| (one.time, one.first_block);
         let mut notices = Vec::new();
         for dropped in status.reorganisations.iter().rev() {
-            if dropped.time >= since && !self.known.contains(&identity(dropped)) && dropped.affects_node() {
-                notices
-                    .push(Notice::Reorganisation { message: dropped.to_string(), dropped: dropped.clone() });
+            if dropped.time < since || self.known.contains(&identity(dropped)) {
+                continue;
+            }
+            let payments = dropped_payments::find(node, dropped);
+            if dropped.affects_node() || !payments.is_empty() {
+                notices.push(Notice::Reorganisation {
+                    message: dropped.to_string(),
+                    dropped: dropped.clone(),
+                    payments,
+                });
             }
         }
         self.known = status.reorganisations.iter().map(identity).collect();
@@ -88,7 +98,10 @@ impl fmt::Display for Notice {
             Self::Reconnected { peers } => {
                 write!(formatter, "the node is no longer isolated, and has {}", count(*peers, "peer"))
             }
-            Self::Reorganisation { message, .. } => write!(formatter, "! {}", shown(message)),
+            Self::Reorganisation { message, payments, .. } => {
+                write!(formatter, "! {}", shown(message))?;
+                payments.iter().try_for_each(|payment| write!(formatter, "\n  {payment}"))
+            }
         }
     }
 }

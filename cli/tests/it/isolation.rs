@@ -43,16 +43,19 @@ fn a_founder_is_isolated_once_its_first_peer_has_left_until_it_is_declared_solo(
 }
 
 #[test]
-fn join_and_doctor_report_the_rewards_of_a_branch_that_was_mined_before_a_restart() {
+fn join_and_doctor_report_the_rewards_and_payments_of_a_branch_that_was_mined_before_a_restart() {
     let founder = Person::new();
     let friend = Person::new();
-    let (node, invitation) = founder.found();
+    let account = friend.run("wallet new me").json()["address"].as_str().unwrap().to_owned();
+    let (node, invitation) = founder.found_with(&format!("--alloc {account}=100"));
     drop(friend.join(&format!("{invitation} --reward-to {SHOP}"), "earnings"));
     assert_eq!(founder.at_own_node(&format!("mine --to {OTHER_MINER} --blocks 8")).code, 0);
     drop(node);
 
     let (joined, _) = friend.join(&invitation, "joined");
     friend.until_status(|status| status["isolated"] == true);
+    let sent = friend.run(&format!("wallet send --from me --to {SHOP} 7 --yes --wait submitted")).json();
+    let payment = sent["id"].as_str().unwrap();
     assert_eq!(friend.run(&format!("mine --to {SHOP} --blocks 3")).code, 0);
     drop(joined);
 
@@ -60,8 +63,14 @@ fn join_and_doctor_report_the_rewards_of_a_branch_that_was_mined_before_a_restar
     let mut joined = Node(friend.home.start(&words(&format!("join {invitation} --json"))));
     let report = printed(&mut joined, |line| line["event"] == "reorganisation");
     assert_eq!(report["own_blocks"], 3);
+    assert_eq!(report["payments"][0]["id"], payment);
+    friend.until_status(|status| {
+        status["head"]["height"].as_u64() >= Some(8) && status["mempool"]["transactions"] == 1
+    });
     let diagnosis = format!("{:?}", friend.home.run(&["doctor"]));
     assert!(diagnosis.contains(&format!("{SHOP} lost 15 SYN")), "{diagnosis}");
+    assert!(diagnosis.contains(&format!("synod wallet cancel {payment}")), "{diagnosis}");
+    friend.run(&format!("wallet cancel {payment} --wait submitted")).json();
 }
 
 #[test]

@@ -36,7 +36,12 @@ impl Person {
 
     /// Makes and starts a network. Returns its node and an invitation.
     pub(crate) fn found(&self) -> (Node, String) {
-        self.run(&format!("init ours --difficulty 2 {}", self.listen)).json();
+        self.found_with("")
+    }
+
+    /// The same with further flags for `synod init`.
+    pub(crate) fn found_with(&self, flags: &str) -> (Node, String) {
+        self.run(&format!("init ours --difficulty 2 {flags} {}", self.listen)).json();
         assert_eq!(self.run("node --probe --config ours/node.toml").error_code(4), "unreachable");
         let node = start(&self.home, "ours");
         until(&self.home, &words("node --probe --config ours/node.toml --json"), |probe| {

@@ -6,6 +6,7 @@ use synod_types::{Height, U256};
 
 use super::{Healthy, behind_or_not_ready, ill};
 use crate::context::Answering;
+use crate::dropped_payments;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
 use crate::reach::{ASK_FOR_BLOCKS, left_behind};
@@ -27,6 +28,13 @@ pub(super) fn reorganisation(status: &StatusView) -> Option<String> {
         0 => format!("{age} ago, {deepest}"),
         others => format!("{age} ago, {deepest}; `synod chain status --json` lists {others} more"),
     })
+}
+
+/// A warning for each payment of this wallet that a recent reorganisation dropped, and that is still in no block.
+pub(super) fn undone_payments(answering: &Answering) -> Vec<String> {
+    let reorganisations = answering.status.reorganisations.iter();
+    let payments = reorganisations.flat_map(|dropped| dropped_payments::find(&answering.node, dropped));
+    payments.filter(|payment| !payment.is_included_again()).map(|payment| payment.to_string()).collect()
 }
 
 /// The mean seconds between the last blocks; `None` if there are too few since the start, or since a jump in time.

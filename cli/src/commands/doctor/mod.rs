@@ -112,6 +112,7 @@ may the folder history/ of a node that jumped to a snapshot"
             }
             None => {
                 warnings.extend(mined::reorganisation(status));
+                warnings.extend(mined::undone_payments(&answering));
                 let spacing = u64::from(answering.genesis()?.pow.spacing_seconds);
                 mined::gets_blocks(status, crate::reach::lowest_peer(&answering.node))
                     .and_then(|()| mined::examine(status, now, spacing, mined::recent_gap(&answering)))

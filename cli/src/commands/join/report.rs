@@ -224,7 +224,7 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
             // The node runs on, even if nobody reads this.
             progress.aside(|| drop(output.result_and_stay(&state)));
         }
-        let losses = notices.of_losses(&status, status.started_at);
+        let losses = notices.of_losses(node, &status, status.started_at);
         for notice in notices.of_port_mapping(&status).into_iter().chain(losses) {
             progress.aside(|| drop(output.result_and_stay(&notice)));
         }

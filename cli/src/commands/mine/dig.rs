@@ -93,7 +93,7 @@ impl<'a> Dig<'a> {
                 Ok(Event::Template(node, template)) => self.search(node, template)?,
                 Ok(Event::NoTemplate(node, error)) => self.lose(node, error)?,
                 Ok(Event::Earnings(earnings)) => self.note_earnings(earnings),
-                Ok(Event::Status(status)) => self.note_status(&status),
+                Ok(Event::Status(node, status)) => self.note_status(&self.nodes[node], &status),
                 Ok(Event::NetworkRate(rate)) => self.network_rate = Some(rate),
                 Ok(Event::Search(Report::Solved(solution))) => self.solve(&solution)?,
                 Ok(Event::Search(Report::Exhausted(_))) => self.renew()?,
@@ -216,10 +216,10 @@ impl<'a> Dig<'a> {
     }
 
     /// Reports the node's isolation, and the losses since the first status.
-    pub(super) fn note_status(&mut self, status: &StatusView) {
+    pub(super) fn note_status(&mut self, node: &Node, status: &StatusView) {
         let since = *self.since.get_or_insert(status.clock);
         let isolation = self.notices.of_isolation(status);
-        for notice in isolation.into_iter().chain(self.notices.of_losses(status, since)) {
+        for notice in isolation.into_iter().chain(self.notices.of_losses(node, status, since)) {
             report::tell(self.context, Some(&self.progress), &notice);
         }
     }

@@ -31,8 +31,8 @@ pub(super) enum Event {
     NetworkRate(u64),
     /// The account's rewards, if a node has told them.
     Earnings(Option<Earnings>),
-    /// The status of the first node that responds.
-    Status(Box<StatusView>),
+    /// The status of the first node that responds, with its index.
+    Status(usize, Box<StatusView>),
     /// The miner found a solution, or has searched everything.
     Search(Report),
 }

@@ -112,7 +112,7 @@ impl Mine {
             let follower = Follower { nodes: &nodes, genesis_hash, reward_to, events };
             scope.spawn(move || follower.run());
             let mut dig = Dig::new(context, &nodes, &miner, reward_to);
-            dig.note_status(&session.status);
+            dig.note_status(&session.node, &session.status);
             let outcome = dig.run(&received, self.blocks);
             // Stops the follower's thread, whose long poll watches this flag.
             interrupt::flag().store(true, Ordering::Relaxed);
@@ -131,9 +131,14 @@ impl Mine {
 /// Sends the status of the first node that responds, until the miner stops.
 fn follow_status(nodes: &[Node], genesis_hash: B256, events: SyncSender<Event>) {
     while nodes[0].pause(STATUS_INTERVAL).is_ok() {
-        let mut statuses = nodes.iter().filter_map(|node| node.status_within(STATUS_INTERVAL).ok());
-        let Some(status) = statuses.find(|status| status.genesis_hash == genesis_hash) else { continue };
-        if events.send(Event::Status(Box::new(status))).is_err() {
+        let mut statuses = nodes
+            .iter()
+            .enumerate()
+            .filter_map(|(index, node)| Some((index, node.status_within(STATUS_INTERVAL).ok()?)));
+        let Some((index, status)) = statuses.find(|(_, status)| status.genesis_hash == genesis_hash) else {
+            continue;
+        };
+        if events.send(Event::Status(index, Box::new(status))).is_err() {
             return;
         }
     }

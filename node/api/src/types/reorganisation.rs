@@ -17,7 +17,11 @@ pub struct ReorganisationView {
     /// The height of the last block that both branches share.
     pub fork_height: Height,
     /// The hash of the first dropped block.
+    #[serde(with = "text")]
     pub first_block: BlockHash,
+    /// The hash of the last dropped block. `synod_block` still serves the dropped blocks by hash.
+    #[serde(with = "text")]
+    pub last_block: BlockHash,
     /// The number of dropped blocks.
     pub blocks: u64,
     /// How many of the dropped blocks counted as settled.
@@ -61,6 +65,11 @@ impl fmt::Display for ReorganisationView {
         }
         if self.own_blocks > 0 {
             write!(formatter, ", {} mined through this node", self.own_blocks)?;
+        }
+        match self.transactions {
+            0 => {}
+            1 => write!(formatter, ", with 1 transaction")?,
+            count => write!(formatter, ", with {count} transactions")?,
         }
         for LostReward { account, value } in &self.rewards {
             write!(formatter, "; {} lost {} SYN of rewards", format_address(account), format_syn(*value))?;

@@ -75,6 +75,7 @@ impl Reorganisations {
             time,
             fork_height: Height(first.height().0.saturating_sub(1)),
             first_block: first.hash(),
+            last_block: blocks[0].hash(),
             blocks: blocks.len() as u64,
             settled_blocks: blocks.iter().filter(|block| block.height() <= settled).count() as u64,
             own_blocks,

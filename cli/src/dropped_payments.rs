@@ -1,0 +1,105 @@
+//! Finds the payments from and to this wallet's accounts in the blocks that a reorganisation dropped.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+use synod_api::types::{
+    BlockReference, BlockTransactions, ReorganisationView, TransactionStatus, TransactionView,
+};
+use synod_types::Address;
+use synod_types::address::format_address;
+
+use crate::client::Node;
+use crate::home::Home;
+use crate::wallet::draft::Wei;
+use crate::wallet::keystore::Keystore;
+
+/// The maximum number of payments that are named for one reorganisation.
+const PAYMENT_LIMIT: usize = 20;
+/// How long the blocks of one reorganisation are searched.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A payment whose block was dropped.
+#[derive(Debug, Serialize)]
+pub(crate) struct DroppedPayment {
+    id: String,
+    from: String,
+    to: Option<String>,
+    value: Wei,
+    /// The payment's status on the new branch.
+    status: TransactionStatus,
+    /// Whether this wallet sent the payment.
+    outgoing: bool,
+}
+
+/// The wallet's payments in the dropped blocks, newest first. The search ends at a block that the node does not serve.
+pub(crate) fn find(node: &Node, dropped: &ReorganisationView) -> Vec<DroppedPayment> {
+    let accounts = wallet_accounts();
+    if dropped.transactions == 0 || accounts.is_empty() {
+        return Vec::new();
+    }
+    let is_own = |one: &TransactionView| {
+        accounts.contains(&one.sender) || one.to.is_some_and(|to| accounts.contains(&to))
+    };
+    let began = Instant::now();
+    let mut payments = Vec::new();
+    let mut hash = dropped.last_block;
+    for _ in 0..dropped.blocks {
+        let Ok(block) = node.block(BlockReference::Hash(hash), true) else { break };
+        let transactions = match block.transactions {
+            BlockTransactions::Full(transactions) => transactions,
+            // An empty JSON list is read as a list of ids.
+            BlockTransactions::Ids(_) => Vec::new(),
+        };
+        for transaction in transactions.into_iter().rev().filter(is_own).take(PAYMENT_LIMIT - payments.len())
+        {
+            payments.push(DroppedPayment {
+                id: transaction.id.to_string(),
+                from: format_address(&transaction.sender),
+                to: transaction.to.as_ref().map(format_address),
+                value: Wei(transaction.value),
+                status: node
+                    .transaction(transaction.id)
+                    .map_or(TransactionStatus::Unknown, |found| found.status),
+                outgoing: accounts.contains(&transaction.sender),
+            });
+        }
+        if payments.len() == PAYMENT_LIMIT || began.elapsed() > SEARCH_TIMEOUT {
+            break;
+        }
+        hash = block.header.parent;
+    }
+    payments
+}
+
+impl DroppedPayment {
+    /// Whether the new branch has the payment, too.
+    pub(crate) fn is_included_again(&self) -> bool {
+        self.status == TransactionStatus::Included
+    }
+}
+
+impl fmt::Display for DroppedPayment {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { id, from, value, .. } = self;
+        let to = self.to.as_deref().unwrap_or("a new contract");
+        write!(formatter, "payment {id} of {value} from {from} to {to} was dropped, and ")?;
+        match self.status {
+            TransactionStatus::Included => write!(formatter, "has been included again"),
+            TransactionStatus::Pending if self.outgoing => {
+                write!(formatter, "is pending again; to withdraw it, run `synod wallet cancel {id}`")
+            }
+            TransactionStatus::Pending => write!(formatter, "is pending again"),
+            TransactionStatus::Unknown => {
+                write!(formatter, "was not found on the new branch; check it with `synod chain tx {id}`")
+            }
+        }
+    }
+}
+
+fn wallet_accounts() -> BTreeSet<Address> {
+    let keys = Home::locate().and_then(|home| Keystore::new(&home.wallet()).sorted());
+    keys.into_iter().flat_map(|sorted| sorted.keys).map(|key| key.address()).collect()
+}
