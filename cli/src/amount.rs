@@ -1,7 +1,7 @@
 //! Amounts on the command line: units in a word of their own, and points that may separate thousands.
 
 use clap::{ArgMatches, Command};
-pub(crate) use synod_wallet::amount::*;
+pub(crate) use synod_wallet::text::amount::*;
 
 /// The value names of the arguments that are amounts.
 const VALUE_NAMES: [&str; 2] = ["AMOUNT", "FEE"];

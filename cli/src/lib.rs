@@ -30,7 +30,8 @@ use std::sync::LazyLock;
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use synod_client::failure;
 use synod_node::driver::panic_message;
-use synod_wallet::{contract, date, home, suggest, table};
+use synod_wallet::text::{date, suggest};
+use synod_wallet::{contracts as contract, home, tables as table};
 
 use crate::client::access::Access;
 use crate::client::checks::Checking;

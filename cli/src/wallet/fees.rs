@@ -2,7 +2,7 @@
 
 use clap::Args;
 use synod_api::types::FeesView;
-pub(crate) use synod_wallet::fees::*;
+pub(crate) use synod_wallet::payments::fees::*;
 
 use crate::failure::Outcome;
 

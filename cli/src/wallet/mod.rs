@@ -8,4 +8,10 @@ pub(crate) mod secret;
 pub(crate) mod terminal;
 pub(crate) mod values;
 
-pub(crate) use synod_wallet::*;
+pub(crate) use synod_wallet::home::{locks, network};
+pub(crate) use synod_wallet::keys::{keystore, mnemonic, v3};
+pub(crate) use synod_wallet::names::{contacts, labels};
+pub(crate) use synod_wallet::payments::{delivery, draft, list, nonces, outbox, recipients, refused};
+pub(crate) use synod_wallet::session::{maturity, pages, questions};
+pub(crate) use synod_wallet::tokens::{asset, effect};
+pub(crate) use synod_wallet::{names, statements, text, tokens};

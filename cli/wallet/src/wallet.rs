@@ -11,19 +11,20 @@ use synod_files::keyfile::AccountKey;
 use synod_files::password::Password;
 use synod_types::{Address, B256, Height, TransactionId, U256};
 
-use crate::delivery::{Delivery, Rerun, Wait};
-use crate::fees::{self, FeeChoice, TRANSFER_GAS};
 use crate::home::Home;
-use crate::list::journal::{Journal, Origin, Standing, Taken, Transfer};
-use crate::list::runs::{self, Scope};
-use crate::list::sending::{Sending, Terms};
-use crate::list::{Entry, List};
+use crate::home::locks;
+use crate::home::network::{Network, Pin, trust};
 use crate::names::{Names, Signer};
-use crate::network::{Network, Pin, trust};
-use crate::outbox::Outbox;
-use crate::questions::Questions;
+use crate::payments::delivery::{Delivery, Rerun, Wait};
+use crate::payments::fees::{self, FeeChoice, TRANSFER_GAS};
+use crate::payments::list::journal::{Journal, Origin, Standing, Taken, Transfer};
+use crate::payments::list::runs::{self, Scope};
+use crate::payments::list::sending::{Sending, Terms};
+use crate::payments::list::{Entry, List};
+use crate::payments::outbox::Outbox;
 use crate::session::Session;
-use crate::{accounts, date};
+use crate::session::questions::Questions;
+use crate::text::date;
 
 /// A home's keys, names and records, on one network. The command `synod` may use the same home meanwhile.
 #[derive(Debug)]
@@ -108,7 +109,7 @@ impl Wallet {
         let (Session { node, network, .. }, folder, sender) =
             (&self.session, self.home.wallet(), key.address());
         let run = runs::parse_name(reference).map_err(|problem| Failure::usage("bad_reference", problem))?;
-        let _lock = accounts::lock(&folder, network, sender, node, &())?;
+        let _lock = locks::lock(&folder, network, sender, node, &())?;
         let (journal, transfer) =
             (Journal::open(&folder, network, sender)?, Transfer { token: None, to, amount });
         let is_of_run = |origin: &Origin| origin.row.is_some() && runs::is_same_name(&origin.run, &run);

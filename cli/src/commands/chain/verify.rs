@@ -29,11 +29,11 @@ use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::output::count;
+use crate::wallet::asset::Transfer;
 use crate::wallet::draft::{Wei, both};
 use crate::wallet::effect::{Effect, by_events};
-use crate::wallet::list::journal::Transfer;
 use crate::wallet::names::{Names, address_in};
-use crate::wallet::token::Token;
+use crate::wallet::tokens::Token;
 
 /// The longest proof that is read. A proof has a few kilobytes, 17 at most, and 2 to 20 more for each epoch.
 const LENGTH_LIMIT: usize = 32 * 1024 * 1024;

@@ -9,9 +9,9 @@ use synod_types::address::format_address;
 use super::{ContractSession, interface_of};
 use crate::client::Settle;
 use crate::context::Context;
-use crate::contract::book::Entry;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::names::Name;
+use crate::wallet::names::book::Entry;
 
 /// Give a name to a deployed contract
 #[derive(Debug, Args)]

@@ -13,12 +13,12 @@ use super::transact::{Transact, TransactOptions};
 use crate::commands::wallet::payment::Paid;
 use crate::context::Context;
 use crate::contract::artifact::Artifact;
-use crate::contract::book::{Book, Entry};
 use crate::contract::interface::creation;
 use crate::contract::library::Library;
 use crate::contract::reason::Reason;
 use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
+use crate::wallet::names::book::{Book, Entry};
 use crate::wallet::names::{Account, Name};
 use crate::wallet::outbox::Record;
 

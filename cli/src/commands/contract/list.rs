@@ -31,7 +31,7 @@ struct Line {
 impl List {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let contracts = ContractSession::open(context)?;
-        let line = |entry: &crate::contract::book::Entry| Line {
+        let line = |entry: &crate::wallet::names::book::Entry| Line {
             name: entry.name.to_string(),
             address: format_address(&entry.address),
             transaction: entry.transaction.clone(),

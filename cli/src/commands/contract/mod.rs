@@ -19,11 +19,12 @@ use synod_types::Bytes;
 
 use crate::context::{Context, Session};
 use crate::contract::artifact::Artifact;
-use crate::contract::book::{Book, Directory};
 use crate::contract::declaration::Declaration;
 use crate::contract::interface::Call;
 use crate::failure::{Failure, Outcome};
 use crate::wallet::names::Account;
+use crate::wallet::names::book::Book;
+use crate::wallet::names::directory::Directory;
 
 /// The commands for contracts.
 #[derive(Debug, Subcommand)]

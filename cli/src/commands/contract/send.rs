@@ -15,7 +15,7 @@ use crate::contract::interface::{Call, functions};
 use crate::contract::reason::Reason;
 use crate::failure::Outcome;
 use crate::wallet::names::Account;
-use crate::wallet::token::Token;
+use crate::wallet::tokens::Token;
 
 /// The functions of ERC-20 whose last argument is an amount.
 const TOKEN_FUNCTIONS: [&str; 3] =

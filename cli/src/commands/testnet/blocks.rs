@@ -20,9 +20,9 @@ use crate::client::{Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shown};
-use crate::wallet::accounts;
 use crate::wallet::draft;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
+use crate::wallet::locks;
 use crate::wallet::outbox::Record;
 use crate::wallet::text::bar;
 
@@ -70,8 +70,7 @@ fn order(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     let key = dev_key(payer(session, (0..DEV_ACCOUNTS).rev(), fits)?);
     let address = address_of(&key.public());
     let key = AccountKey::Native(key);
-    let _lock =
-        accounts::lock(&context.wallet()?, &session.network, address, &session.node, &context.output)?;
+    let _lock = locks::lock(&context.wallet()?, &session.network, address, &session.node, &context.output)?;
     let account = session.node.account(address).settle()?;
     let (begin, mut height) = (account.height.0, account.height.0);
     let progress = context.output.progress(bar(0, blocks, "block"));

@@ -15,11 +15,11 @@ use crate::commands::wallet::intent::{Intent, SendOptions};
 use crate::commands::wallet::payment::{Paid, Payment, WaitOptions};
 use crate::commands::wallet::trial::{Trial, runs_code};
 use crate::context::{Context, Session};
-use crate::contract::book::Book;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::Wei;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Account;
+use crate::wallet::names::book::Book;
 use crate::wallet::outbox::{Outbox, Slot};
 
 /// Get test money for an account

@@ -11,7 +11,7 @@ use synod_testnet::folder::read_endpoints;
 use synod_types::address::format_address;
 
 use crate::context::Context;
-use crate::contract::book::Book;
+use crate::wallet::names::book::Book;
 use crate::wallet::network::Network;
 
 /// Brings the file up to date, if this home has a test network. The page works without names, so a failure is silent.

@@ -19,10 +19,10 @@ use super::up::tell_moved;
 use crate::client::interrupt;
 use crate::commands::chain::status::ago;
 use crate::context::Context;
-use crate::contract::book::Book;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
 use crate::wallet::list::journal::Journal;
+use crate::wallet::names::book::Book;
 use crate::wallet::network::{Network, proven_folder};
 use crate::wallet::outbox::Outbox;
 

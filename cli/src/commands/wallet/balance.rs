@@ -19,7 +19,7 @@ use crate::wallet::draft::Wei;
 use crate::wallet::keystore::Sorted;
 use crate::wallet::maturity::Maturity;
 use crate::wallet::names::Account;
-use crate::wallet::token::{Holdings, Token, TokenAmount};
+use crate::wallet::tokens::{Holdings, Token, TokenAmount};
 
 /// How many tokens without a name are listed.
 const LISTED: usize = 3;

@@ -17,10 +17,10 @@ use crate::client::{Settle, interrupt};
 use crate::commands::chain::ago;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::accounts;
 use crate::wallet::delivery::{Open, Rerun, Unreported, outcome_unknown};
 use crate::wallet::draft::{self, Draft, Unsigned};
 use crate::wallet::fees::{FeeOptions, suggested};
+use crate::wallet::locks;
 use crate::wallet::maturity::Maturity;
 use crate::wallet::names::{Account, Signer};
 use crate::wallet::nonces;
@@ -118,7 +118,7 @@ impl Payment<'_> {
         }
         interrupt::arm();
         let (wallet, session) = (self.context.wallet()?, self.session);
-        let _lock = accounts::lock(&wallet, &session.network, from, &session.node, &self.context.output)?;
+        let _lock = locks::lock(&wallet, &session.network, from, &session.node, &self.context.output)?;
         self.take_over(self.delivery().reconcile()?, fits)
     }
 
@@ -154,7 +154,7 @@ impl Payment<'_> {
             running.get_or_insert(earlier.record.id);
         }
         let Some(id) = running else { return Ok(None) };
-        Err(accounts::in_progress(&format!("the same payment, {id}"))
+        Err(locks::in_progress(&format!("the same payment, {id}"))
             .hint(format!("`synod chain tx {id}` shows where it stands; for a second payment, add --again"))
             .details(serde_json::json!({"id": id.to_string()})))
     }
@@ -175,7 +175,7 @@ impl Payment<'_> {
             if session.network.testnet { None } else { Some(self.approve(intent, &account, draft)?) };
         interrupt::arm();
         let wallet = context.wallet()?;
-        let _lock = accounts::lock(&wallet, &session.network, from.address, &session.node, &context.output)?;
+        let _lock = locks::lock(&wallet, &session.network, from.address, &session.node, &context.output)?;
         let refused =
             Vec::from_iter(self.outbox.refused().slots()?.into_iter().flat_map(|slot| slot.records));
         let open = self.delivery().reconcile()?;

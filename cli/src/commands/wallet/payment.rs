@@ -16,15 +16,15 @@ use synod_types::{Address, TransactionId, U256};
 use crate::client::checks::{CheckFlags, remark};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::accounts::Claim;
+use crate::wallet::asset::Transfer;
 use crate::wallet::delivery::{Delivery, Rerun, SAFE_DEPTH, Wait};
 use crate::wallet::draft::{Unsigned, Wei};
 use crate::wallet::effect::{self, Effect};
-use crate::wallet::list::journal::Transfer;
+use crate::wallet::locks::Claim;
 use crate::wallet::names::{Signer, as_meant};
 use crate::wallet::outbox::{Outbox, Purpose, Record, Slot};
 use crate::wallet::password::PasswordSource;
-use crate::wallet::token::{Token, TokenAmount};
+use crate::wallet::tokens::{Token, TokenAmount};
 
 /// The flags for waiting.
 #[derive(Debug, Clone, Args)]

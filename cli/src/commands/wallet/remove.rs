@@ -15,7 +15,7 @@ use crate::failure::{Failure, Outcome};
 use crate::output::{count, shell_word};
 use crate::wallet::keystore::StoredKey;
 use crate::wallet::names::{Names, Signer};
-use crate::wallet::token::{Holdings, Token};
+use crate::wallet::tokens::{Holdings, Token};
 
 /// Take an account out of this wallet
 ///

@@ -14,10 +14,10 @@ use super::trial::{renew_gas, runs_code};
 use crate::client::{Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::accounts;
 use crate::wallet::delivery::Rerun;
 use crate::wallet::draft::Unsigned;
 use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, suggested};
+use crate::wallet::locks;
 use crate::wallet::outbox::{Outbox, Record, Slot};
 use crate::wallet::password::PasswordSource;
 
@@ -120,8 +120,7 @@ impl Replacement {
         demand_open(&payment, &Slot { nonce: original.transaction.nonce, records: vec![original.clone()] })?;
         let key = open(context, &signer, &self.password)?;
         interrupt::arm();
-        let lock =
-            accounts::lock(&context.wallet()?, &session.network, sender, &session.node, &context.output)?;
+        let lock = locks::lock(&context.wallet()?, &session.network, sender, &session.node, &context.output)?;
         let mut slot = slot_of(&payment, original)?;
         demand_open(&payment, &slot)?;
         let offer = self.fees.decide(Some(&suggested(&session.node)?), TRANSFER_GAS)?;

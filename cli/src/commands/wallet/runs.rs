@@ -18,7 +18,7 @@ use crate::wallet::list::journal::{Attempt, Journal, Standing, Taken};
 use crate::wallet::list::outcomes;
 use crate::wallet::list::runs::is_same_name;
 use crate::wallet::names::Account;
-use crate::wallet::token::Token;
+use crate::wallet::tokens::Token;
 
 /// List the runs of `wallet pay`, or show one with its rows
 ///

@@ -13,7 +13,6 @@ use synod_types::{Bytes, U256};
 use super::intent::{Intent, SendOptions, lack_of_funds};
 use super::payment::{Paid, Payment, Sent, verdict};
 use super::trial::{payment_gas, request_for, token_gas, token_warning};
-use crate::amount::Units;
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
@@ -23,7 +22,7 @@ use crate::wallet::list::journal::{Journal, Transfer};
 use crate::wallet::names::{Account, Signer};
 use crate::wallet::outbox::Record;
 use crate::wallet::recipients::Recipients;
-use crate::wallet::token::Token;
+use crate::wallet::tokens::Token;
 
 /// Send money
 ///
@@ -93,7 +92,7 @@ impl Send {
             (None, None) => sending.all_coins(),
             (Some(name), _) => {
                 let token = Token::named(&session, name)?;
-                let amount = (!is_all).then(|| Units::of_token(&token).read(&self.amount)).transpose();
+                let amount = (!is_all).then(|| token.units().read(&self.amount)).transpose();
                 sending.tokens(&token, amount.map_err(|problem| Failure::usage("bad_amount", problem))?)
             }
         }

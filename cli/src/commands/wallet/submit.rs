@@ -12,9 +12,9 @@ use super::trial::demand_success;
 use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::accounts;
 use crate::wallet::delivery::Rerun;
 use crate::wallet::draft::{Draft, Unsigned};
+use crate::wallet::locks;
 use crate::wallet::outbox::{Record, Slot};
 
 /// The longest input that is read. A transaction has at most 128 KiB, which is twice as much in hex, and four times
@@ -62,7 +62,7 @@ impl Submit {
         let (context, session) = (payment.context, payment.session);
         let sender = record.transaction.sender;
         let _lock =
-            accounts::lock(&context.wallet()?, &session.network, sender, &session.node, &context.output)?;
+            locks::lock(&context.wallet()?, &session.network, sender, &session.node, &context.output)?;
         let nonce = record.transaction.nonce;
         let slots = payment.outbox.slots()?;
         let mut slot =

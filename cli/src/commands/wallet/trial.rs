@@ -12,18 +12,19 @@ use synod_vm::fork::Fork;
 use super::payment::Payment;
 use crate::client::{CallError, Settle};
 use crate::context::{Context, Session};
-use crate::contract::book::{Book, Directory};
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::asset;
+use crate::wallet::asset::Transfer;
 use crate::wallet::draft::Unsigned;
 use crate::wallet::effect::{Effect, foresee};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
-use crate::wallet::list::journal::Transfer;
 use crate::wallet::names::Account;
+use crate::wallet::names::book::Book;
+use crate::wallet::names::directory::Directory;
 use crate::wallet::network::Network;
 use crate::wallet::outbox::Record;
-use crate::wallet::token::Token;
+use crate::wallet::tokens::Token;
 
 /// The context for trying out a transaction.
 pub(crate) struct Trial<'a> {

@@ -9,7 +9,7 @@ use crate::commands::wallet::payment::depth_words;
 use crate::date;
 use crate::failure::Outcome;
 use crate::output::{briefly, in_quotes, shown};
-use crate::wallet::statement::book::Book;
+use crate::wallet::statements::book::Book;
 
 /// The width of a date with its time zone, and of an amount's number.
 const WHEN: usize = 20;

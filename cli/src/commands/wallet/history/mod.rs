@@ -19,8 +19,8 @@ use crate::failure::{Failure, Outcome};
 use crate::output::shell_word;
 use crate::table::Mark;
 use crate::wallet::pages::{PAGE, Pages};
-use crate::wallet::statement::book::Book;
-use crate::wallet::statement::{self, OF_AN_EARLIER_RELEASE};
+use crate::wallet::statements::book::Book;
+use crate::wallet::statements::{self, OF_AN_EARLIER_RELEASE};
 
 /// List the payments from and to an account, newest first; or write its statement
 ///
@@ -87,7 +87,7 @@ impl History {
         warnings.iter().for_each(|warning| context.output.warning(warning));
         if self.csv {
             let statement =
-                statement::make(&context.output, &mut book, &period, self.decimal.unwrap_or(Mark::Point))?;
+                statements::make(&context.output, &mut book, &period, self.decimal.unwrap_or(Mark::Point))?;
             context.output.text(&statement.csv);
             statement.warnings.iter().for_each(|warning| context.output.warning(warning));
             return Ok(());

@@ -27,7 +27,6 @@ use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, in_quotes};
 use crate::table::{self, Mark, Reader, Row, Table, Tokens};
-use crate::wallet::accounts::{self, Claim};
 use crate::wallet::asset::{Asset, Assets};
 use crate::wallet::delivery::Wait;
 use crate::wallet::fees::{Fees, TRANSFER_GAS, suggested};
@@ -35,8 +34,9 @@ use crate::wallet::list::journal::{Journal, Origin, Standing, Transfer};
 use crate::wallet::list::runs::{self, Scope};
 use crate::wallet::list::sending::{Sending, Terms};
 use crate::wallet::list::{Entry, List};
+use crate::wallet::locks::{self, Claim};
 use crate::wallet::names::Signer;
-use crate::wallet::token::Token;
+use crate::wallet::tokens::Token;
 
 /// The most rows of a list.
 const MOST_ROWS: usize = 1_000_000;
@@ -153,7 +153,7 @@ impl Paying<'_> {
         let origin = Origin { list: runs::digest(&command.file, &entries), time, ..Origin::default() };
         let is_real = !command.dry_run && faults.is_empty();
         let _claim = is_real.then(|| self.claim(&origin.list)).transpose()?;
-        let lock = || accounts::lock(&wallet, &session.network, from.address, &session.node, &context.output);
+        let lock = || locks::lock(&wallet, &session.network, from.address, &session.node, &context.output);
         let _lock = is_real.then(lock).transpose()?;
         let journal =
             if is_real { Journal::open } else { Journal::read }(&wallet, &session.network, from.address)?;
@@ -202,7 +202,7 @@ impl Paying<'_> {
             .run
             .as_ref()
             .map_or_else(|| command.file.display().to_string(), |run| format!("run {}", in_quotes(run)));
-        Err(accounts::in_progress(&format!("the payments of {what}"))
+        Err(locks::in_progress(&format!("the payments of {what}"))
             .hint("wait for it; `synod wallet runs` shows how far it is"))
     }
 

@@ -20,7 +20,7 @@ use crate::wallet::asset::{Total, sums};
 use crate::wallet::draft::Wei;
 use crate::wallet::list::journal::{Standing, Taken, Transfer};
 use crate::wallet::list::{Entry, List};
-use crate::wallet::token::TokenAmount;
+use crate::wallet::tokens::TokenAmount;
 
 /// A row with its result.
 #[derive(Debug, Serialize)]

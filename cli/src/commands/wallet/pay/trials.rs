@@ -12,14 +12,14 @@ use super::Paying;
 use crate::client::batch::BATCH;
 use crate::client::{CallError, Settle, refused};
 use crate::commands::wallet::trial::{payment_gas, request_for, token_gas, token_warning};
-use crate::contract::book::Directory;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::table::{Faults, ranges};
 use crate::wallet::draft::no_expiry;
 use crate::wallet::list::{Entry, List};
 use crate::wallet::names::Account;
+use crate::wallet::names::directory::Directory;
 use crate::wallet::text::bar;
-use crate::wallet::token::Token;
+use crate::wallet::tokens::Token;
 
 impl Paying<'_> {
     /// Sets the gas limit of each entry, and adds a fault for each that would fail. Returns warnings.

@@ -1,0 +1,409 @@
+//! A compiler's artifact of a contract: its interface, and the bytecode that creates it.
+//!
+//! [`compiler`](super::compiler) reads the JSON formats. Raw hex is read, too, from a file or from the command line.
+//! If a file holds several contracts, `FILE:NAME` chooses one, and `FILE:SOURCE:NAME` one of several with the same
+//! name.
+
+use std::path::Path;
+
+use alloy_json_abi::JsonAbi;
+use serde::de::Error;
+use serde_json::Value;
+use synod_client::failure::{Exit, Failure, Outcome};
+use synod_files::read::{self as files, FileError, read_text};
+
+use super::compiler::{self, Code, Found};
+use super::library::{self, Library};
+use super::nesting::{self, DEEPEST};
+use crate::text::suggest;
+use crate::text::{count, shell_word, shown};
+use synod_types::Bytes;
+
+/// The longest artifact that is read; the build-info of a large project, with all its sources, is shorter.
+const LENGTH_LIMIT: usize = 256 << 20;
+/// How many contracts a message lists.
+const LISTED: usize = 12;
+
+/// One contract of a compiler's output.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Artifact {
+    /// Its name in the source, if known.
+    pub name: Option<String>,
+    /// Its interface; `None` for raw bytecode.
+    pub abi: Option<JsonAbi>,
+    /// The bytecode that creates it; empty for an interface, an abstract contract or a bare ABI.
+    code: Code,
+    /// `file:Name` of everything in the document, to recognise the libraries' placeholders in the code.
+    known: Vec<String>,
+}
+
+impl Artifact {
+    /// Reads the artifact that `named` refers to: `FILE`, `FILE:NAME`, `FILE:SOURCE:NAME` or hex.
+    ///
+    /// # Errors
+    /// When there is none, or several.
+    pub fn load(named: &str) -> Outcome<Self> {
+        if (named.starts_with("0x") || named.starts_with("0X")) && !Path::new(named).exists() {
+            return Self::raw(named).ok_or_else(|| malformed("this", "it is not hex"));
+        }
+        let (path, contract) = split(named);
+        if let Some(failure) = uncompiled(path, contract) {
+            return Err(failure);
+        }
+        let text = read_text(Path::new(path), LENGTH_LIMIT).map_err(|error| unread(&error))?;
+        let text = files::json(&text);
+        if !text.trim_start().starts_with(['{', '[']) {
+            return Self::raw(&text).ok_or_else(|| malformed(path, "it is neither JSON nor hex"));
+        }
+        let all = compiler::contracts(&text, &compiler::stem(path))
+            .map_err(|error| malformed(path, &format!("its JSON is not valid: {error}")))?;
+        let known = all.iter().map(whole_name).collect();
+        let found = choose(all, contract, path)?;
+        let abi = interface(found.abi).map_err(|error| {
+            malformed(path, &format!("cannot read the interface of {}: {error}", shown(&found.name)))
+        })?;
+        let name = Some(found.name).filter(|name| !name.is_empty());
+        Ok(Self { name, abi, code: found.code, known })
+    }
+
+    /// The bytecode that creates the contract, with the addresses of the libraries that it uses.
+    ///
+    /// # Errors
+    /// When there is no bytecode, or a library is missing.
+    pub fn creation(&self, libraries: &[Library]) -> Outcome<Bytes> {
+        let name = self.name.as_deref().unwrap_or("this");
+        if self.code.digits.is_empty() {
+            return Err(Failure::usage(
+                "no_bytecode",
+                format!(
+                    "{} has no bytecode: an interface or an abstract contract cannot be deployed",
+                    shown(name)
+                ),
+            )
+            .hint("give the artifact of the contract that implements it"));
+        }
+        library::link(name, &self.code, libraries, &self.known)
+    }
+
+    /// Bytecode without an interface, as `solc --bin` writes it. Comments below the code name the library of each
+    /// placeholder.
+    fn raw(text: &str) -> Option<Self> {
+        let (notes, lines): (Vec<&str>, Vec<&str>) = text.lines().partition(|line| line.starts_with("//"));
+        let known =
+            notes.iter().filter_map(|note| Some(note.split_once("-> ")?.1.trim().to_owned())).collect();
+        let digits: String = lines.concat().split_whitespace().collect();
+        let digits = compiler::digits(&digits).to_owned();
+        let is_hex =
+            |text: &str| text.len().is_multiple_of(2) && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        // The digits may contain placeholders for libraries.
+        let begins = digits.split("__").next().is_some_and(|text| !text.is_empty() && is_hex(text));
+        let code = Code { digits, ..Code::default() };
+        begins.then_some(Self { name: None, abi: None, code, known })
+    }
+}
+
+/// The interface, in each of its forms.
+fn interface(abi: Value) -> serde_json::Result<Option<JsonAbi>> {
+    match abi {
+        Value::Null => Ok(None),
+        // Old compilers wrote the interface as a string inside the JSON.
+        Value::String(text) => interface(Value::Array(serde_json::from_str(&text)?)),
+        abi if nesting::of_json(&abi) > DEEPEST => {
+            Err(Error::custom(format!("a type has more than {DEEPEST} arrays and structs within each other")))
+        }
+        // As for ethers: `["function total() view returns (uint256)"]`.
+        Value::Array(lines) if !lines.is_empty() && lines.iter().all(Value::is_string) => {
+            JsonAbi::parse(lines.iter().filter_map(Value::as_str)).map(Some).map_err(Error::custom)
+        }
+        value => serde_json::from_value(value).map(Some),
+    }
+}
+
+/// Splits `FILE:NAME` at the colon that ends an existing file's path.
+fn split(named: &str) -> (&str, Option<&str>) {
+    if Path::new(named).exists() {
+        return (named, None);
+    }
+    let colons = || named.match_indices(':').map(|(at, _)| (&named[..at], Some(&named[at + 1..])));
+    // If no such file exists, the part before the first colon is probably its path.
+    colons().rfind(|(path, _)| Path::new(path).exists()).or_else(|| colons().next()).unwrap_or((named, None))
+}
+
+fn choose(mut all: Vec<Found>, contract: Option<&str>, path: &str) -> Outcome<Found> {
+    let names: Vec<String> = all.iter().map(|one| reference(one, &all)).collect();
+    if let Some(contract) = contract {
+        // An exact match wins over a match of a name's end.
+        let is_exact = |one: &Found| one.name == contract || whole_name(one) == contract;
+        let exact = all.iter().any(is_exact);
+        all.retain(
+            |one| if exact { is_exact(one) } else { whole_name(one).ends_with(&format!("/{contract}")) },
+        );
+    }
+    // Interfaces beside the contract do not count: they cannot be deployed.
+    if all.iter().any(has_code) {
+        all.retain(has_code);
+    }
+    match (all.len(), contract) {
+        (1, _) => Ok(all.remove(0)),
+        (0, Some(contract)) => {
+            let message = format!("{} has no contract called {}", shown(path), shown(contract));
+            let failure = Failure::usage("no_contract", message);
+            Err(match suggest::nearest(contract, names.iter().map(String::as_str)) {
+                Some(meant) => failure.hint(format!("did you mean {}?", word(path, meant))),
+                None => failure.hint(format!("it has {}", list(&names))),
+            })
+        }
+        (0, None) => Err(malformed(path, "it contains no contract")),
+        _ => {
+            let open: Vec<String> = all.iter().map(|one| reference(one, &all)).collect();
+            let message = format!("{} holds several contracts: {}", shown(path), list(&open));
+            Err(Failure::usage("which_contract", message).hint(format!("name one: {}", word(path, &open[0]))))
+        }
+    }
+}
+
+fn has_code(found: &Found) -> bool {
+    !found.code.digits.is_empty()
+}
+
+/// `contracts/Box.sol:Box`
+fn whole_name(found: &Found) -> String {
+    match &found.source {
+        Some(source) => format!("{source}:{}", found.name),
+        None => found.name.clone(),
+    }
+}
+
+/// The shortest name that identifies this contract.
+fn reference(found: &Found, all: &[Found]) -> String {
+    match all.iter().filter(|other| other.name == found.name).count() {
+        0 | 1 => found.name.clone(),
+        _ => whole_name(found),
+    }
+}
+
+fn list(names: &[String]) -> String {
+    let listed: Vec<_> = names.iter().take(LISTED).map(|name| shown(name)).collect();
+    match names.len().saturating_sub(LISTED) {
+        0 => listed.join(", "),
+        more => format!("{} and {} more", listed.join(", "), count(more as u64, "contract")),
+    }
+}
+
+/// `FILE:NAME`, quoted for the shell if needed.
+fn word(path: &str, name: &str) -> String {
+    shell_word(format!("{path}:{name}"))
+}
+
+/// The failure for a source file, with the command that compiles it.
+fn uncompiled(path: &str, contract: Option<&str>) -> Option<Failure> {
+    let file = Path::new(path);
+    let compiler = match file.extension()?.to_str()? {
+        "sol" => "solc --evm-version cancun --optimize --combined-json abi,bin",
+        "vy" => "vyper --evm-version cancun -f combined_json",
+        _ => return None,
+    };
+    let stem = file.file_stem()?.to_str()?;
+    let name = contract.unwrap_or(stem);
+    // Foundry names its folders of artifacts after the sources.
+    if file.is_dir() {
+        let artifact = shell_word(file.join(format!("{name}.json")).display());
+        let failure = Failure::usage("bad_artifact", format!("{} is a folder", shown(path)));
+        return Some(failure.hint(format!("give the artifact in it: {artifact}")));
+    }
+    let (source, built) = (shell_word(path), format!("{stem}.json"));
+    let artifact = contract.map_or_else(|| shell_word(&built), |name| word(&built, name));
+    let hint =
+        format!("compile it with `{compiler} {source} > {}`, and give {artifact} instead", shell_word(built));
+    let message = format!("{} is source code, not a compiled contract", shown(path));
+    file.exists().then(|| Failure::usage("bad_artifact", message).hint(hint))
+}
+
+fn unread(error: &FileError) -> Failure {
+    let (exit, code) = match error {
+        FileError::Read { .. } => (Exit::Failed, "file"),
+        _ => (Exit::Usage, "bad_artifact"),
+    };
+    Failure::new(exit, code, error.to_string()).hint(
+        "give a compiler's artifact (Foundry: out/NAME.sol/NAME.json), FILE:NAME, or 0x and the bytecode",
+    )
+}
+
+fn malformed(path: &str, problem: &str) -> Failure {
+    Failure::usage("bad_artifact", format!("{} is not a contract artifact: {problem}", shown(path)))
+        .hint("give JSON from solc, Foundry, Hardhat, Remix or Vyper, or raw hex")
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn abi() -> Value {
+        json!([{"type": "function", "name": "poke", "inputs": [], "outputs": [], "stateMutability": "nonpayable"}])
+    }
+
+    fn load(value: &Value) -> Outcome<Artifact> {
+        load_as(&value.to_string(), "")
+    }
+
+    fn load_as(text: &str, contract: &str) -> Outcome<Artifact> {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("Thing.json");
+        std::fs::write(&path, text).unwrap();
+        Artifact::load(&format!("{}{contract}", path.display()))
+    }
+
+    #[test]
+    fn every_compilers_form_is_read() {
+        for (form, value, name) in [
+            (
+                "foundry",
+                json!({"abi": abi(), "bytecode": {"object": "0x6001"}, "deployedBytecode": {}}),
+                "Thing",
+            ),
+            ("hardhat", json!({"contractName": "Box", "abi": abi(), "bytecode": "0x6001"}), "Box"),
+            ("one of solc", json!({"abi": abi(), "evm": {"bytecode": {"object": "6001"}}}), "Thing"),
+            (
+                "standard",
+                json!({"contracts": {
+                    "a.sol": {"IBox": {"abi": [], "evm": {"bytecode": {"object": ""}}},
+                              "Box": {"abi": abi(), "evm": {"bytecode": {"object": "6001"}}}}}}),
+                "Box",
+            ),
+            (
+                "remix",
+                json!({"data": {"bytecode": {"object": "6001", "opcodes": "", "linkReferences": {}}}, "abi": abi()}),
+                "Thing",
+            ),
+            (
+                "build-info",
+                json!({"input": {"language": "Solidity", "settings": 7}, "output": {"sources": {"a.sol": {"ast": [7]}},
+                    "contracts": {"a.sol": {"Box": {"abi": abi(), "evm": {"bytecode": {"object": "6001"}}}}}}}),
+                "Box",
+            ),
+            ("vyper", json!({"a/Box.vy": {"bytecode": "0x6001", "abi": abi()}, "version": "0.4.0"}), "Box"),
+            (
+                "ape",
+                json!({"contractName": "Box", "abi": abi(), "deploymentBytecode": {"bytecode": "0x6001"},
+                    "runtimeBytecode": {"bytecode": "0x00"}}),
+                "Box",
+            ),
+            (
+                "ethers",
+                json!({"abi": ["function poke()", "event Poked(uint256)"], "bytecode": " 0X6001\n"}),
+                "Thing",
+            ),
+            ("combined", json!({"contracts": {"a.sol:Box": {"abi": abi(), "bin": "6001"}}}), "Box"),
+            (
+                "old combined",
+                json!({"contracts": {"a.sol:Box": {"abi": abi().to_string(), "bin": "6001"}}}),
+                "Box",
+            ),
+        ] {
+            let artifact = load(&value).unwrap();
+            assert_eq!(artifact.name.as_deref(), Some(name), "{form}");
+            assert_eq!(artifact.creation(&[]).unwrap()[..], [0x60, 0x01], "{form}");
+            assert!(artifact.abi.unwrap().functions.contains_key("poke"), "{form}");
+        }
+    }
+
+    #[test]
+    fn hex_alone_is_a_contract_without_an_interface() {
+        for artifact in [
+            Artifact::load("0x6001").unwrap(),
+            Artifact::load("0X6001").unwrap(),
+            load_as("6001\n", "").unwrap(),
+            load_as("\"0X60 \n01\"\n", "").unwrap(),
+        ] {
+            assert_eq!(
+                (artifact.creation(&[]).unwrap()[..].to_vec(), artifact.abi),
+                (vec![0x60, 0x01], None)
+            );
+        }
+    }
+
+    #[test]
+    fn a_bare_interface_is_good_for_calls_alone() {
+        let artifact = load(&abi()).unwrap();
+        assert!(artifact.abi.as_ref().unwrap().functions.contains_key("poke"));
+        assert_eq!(artifact.creation(&[]).unwrap_err().code(), "no_bytecode");
+    }
+
+    #[test]
+    fn of_several_contracts_one_must_be_named() {
+        let two = json!({"contracts": {"a.sol": {
+            "Box": {"abi": [], "evm": {"bytecode": {"object": "6001"}}},
+            "Bag": {"abi": [], "evm": {"bytecode": {"object": "6002"}}}}}})
+        .to_string();
+        let error = load_as(&two, "").unwrap_err();
+        assert_eq!(error.code(), "which_contract");
+        assert!(error.to_string().contains("Bag, Box"));
+        assert_eq!(load_as(&two, ":Bag").unwrap().creation(&[]).unwrap()[..], [0x60, 0x02]);
+        assert!(load_as(&two, ":Bax").unwrap_err().next_step().unwrap().contains("did you mean"));
+    }
+
+    #[test]
+    fn of_one_name_each_can_be_chosen_as_the_hint_says() {
+        let code = |object: &str| json!({"Box": {"abi": [], "evm": {"bytecode": {"object": object}}}});
+        let build =
+            json!({"contracts": {"a/Box.sol": code("6001"), "b/c/Box.sol": code("6002")}}).to_string();
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("build.json").display().to_string();
+        std::fs::write(&path, build).unwrap();
+        for asked in [path.clone(), format!("{path}:Box"), format!("{path}:Box.sol:Box")] {
+            let error = Artifact::load(&asked).unwrap_err();
+            assert!(
+                error.to_string().ends_with("several contracts: a/Box.sol:Box, b/c/Box.sol:Box"),
+                "{error}"
+            );
+            let hint = error.next_step().unwrap().strip_prefix("name one: ").unwrap();
+            assert_eq!(Artifact::load(hint).unwrap().creation(&[]).unwrap()[..], [0x60, 0x01]);
+        }
+        let second = Artifact::load(&format!("{path}:c/Box.sol:Box")).unwrap();
+        assert_eq!(second.creation(&[]).unwrap()[..], [0x60, 0x02]);
+    }
+
+    #[test]
+    fn a_mistake_in_the_file_is_named_with_its_place() {
+        let error = load_as("{\n  \"abi\": [],,\n}", "").unwrap_err();
+        assert!(error.to_string().contains("Thing.json") && error.to_string().contains("line 2"), "{error}");
+    }
+
+    #[test]
+    fn bytecode_in_a_text_names_its_libraries_below() {
+        let mark = "__$1234567890123456789012345678901234$__";
+        let text = format!("60{mark}00\n\n// $1234567890123456789012345678901234$ -> a.sol:Math\n");
+        assert_eq!(load_as(&text, "").unwrap().creation(&[]).unwrap_err().code(), "unlinked");
+    }
+
+    #[test]
+    fn what_cannot_be_deployed_says_why() {
+        let unlinked = json!({"abi": [], "bytecode": {"object": "0x60__$aabb$__"}});
+        assert_eq!(load(&unlinked).unwrap().creation(&[]).unwrap_err().code(), "unlinked");
+        let code = |text: &str| load_as(text, "").unwrap_err().code().to_owned();
+        for text in ["", "{}", "hello", "0x", "7", r#"{"contracts": {}}"#, r#"{"abi": 7}"#] {
+            assert_eq!(code(text), "bad_artifact", "{text:?}");
+        }
+        let odd = load(&json!({"abi": [], "bytecode": "0xzz"})).unwrap();
+        assert_eq!(odd.creation(&[]).unwrap_err().code(), "bad_artifact");
+        assert_eq!(Artifact::load("/nowhere/Thing.json").unwrap_err().code(), "file");
+        assert_eq!(Artifact::load("0x6").unwrap_err().code(), "bad_artifact");
+    }
+
+    #[test]
+    fn a_source_file_is_answered_with_the_command_that_compiles_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = |name: &str| folder.path().join(name).display().to_string();
+        let hint = |named: &str| Artifact::load(named).unwrap_err().next_step().unwrap().to_owned();
+        std::fs::write(path("Token.sol"), "contract Token {}").unwrap();
+        std::fs::write(path("token.vy"), "# pragma version ^0.4").unwrap();
+        std::fs::create_dir(path("Box.sol")).unwrap();
+        let compiles = format!("abi,bin {} > Token.json`, and give Token.json instead", path("Token.sol"));
+        assert!(hint(&path("Token.sol")).ends_with(&compiles));
+        assert!(hint(&path("Token.sol:Gold")).contains("give Token.json:Gold"));
+        assert!(hint(&path("token.vy")).contains("`vyper "));
+        assert!(hint(&path("Box.sol")).ends_with("Box.sol/Box.json"));
+    }
+}

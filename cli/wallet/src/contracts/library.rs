@@ -1,0 +1,299 @@
+//! Fills the addresses of libraries into a contract's bytecode.
+//!
+//! The bytecode of a contract that uses a library has a placeholder of 20 bytes for each address of the library:
+//!
+//! ```text
+//! __$9a8c…c1$__        34 digits of the Keccak-256 of file:Library
+//! __a.sol:Math______   the name itself, cut to 36 characters, by solc before 0.5
+//! ```
+
+use alloy_primitives::{Address, hex, keccak256};
+use synod_client::failure::{Failure, Outcome};
+use synod_types::Bytes;
+
+use super::argument::Addresses;
+use super::compiler::Code;
+use crate::text::{shell_word, shown};
+
+/// The length of an address in hex digits.
+const DIGITS: usize = 40;
+/// How much of a name fits into a placeholder of solc before 0.5.
+const NAME_LENGTH: usize = 36;
+
+/// A deployed library: `NAME=ADDRESS`.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Library {
+    /// `Math`, or `contracts/Math.sol:Math`.
+    pub name: String,
+    /// Its address.
+    pub address: Address,
+}
+
+/// A placeholder for a library's address.
+#[derive(Debug, PartialEq)]
+struct Mark {
+    /// The first digit.
+    at: usize,
+    text: String,
+    /// `file:Library`, as far as known.
+    name: String,
+}
+
+impl Library {
+    /// Reads `NAME=ADDRESS`, or `FILE:NAME:ADDRESS` as forge writes it.
+    ///
+    /// # Errors
+    /// When it is neither, or the address cannot be resolved.
+    pub fn read(text: &str, addresses: &dyn Addresses) -> Outcome<Self> {
+        let bad = |problem: String| {
+            Failure::usage("bad_library", problem)
+                .hint("write --libraries NAME=ADDRESS, one for each library")
+        };
+        let with_colon = || text.rsplit_once(':').filter(|(_, address)| address.starts_with("0x"));
+        let (name, address) = text
+            .split_once('=')
+            .or_else(with_colon)
+            .ok_or_else(|| bad(format!("{text:?} has no library address")))?;
+        let address = addresses
+            .address(address.trim())
+            .map_err(|problem| bad(format!("{}: {problem}", shown(name))))?;
+        Ok(Self { name: name.trim().to_owned(), address })
+    }
+
+    /// Whether the placeholder `mark` is for this library.
+    fn is_meant(&self, mark: &Mark) -> bool {
+        self.name == mark.name || self.name == simple(&mark.name) || self.fills(&mark.text)
+    }
+
+    fn fills(&self, text: &str) -> bool {
+        mark_of(&self.name) == text || old_name(text) == Some(cut(&self.name))
+    }
+}
+
+/// The bytecode with the libraries' addresses filled in. `known` lists the `file:Name`s that placeholders may refer
+/// to.
+///
+/// # Errors
+/// When an address is missing, or a library is not used.
+pub(super) fn link(contract: &str, code: &Code, libraries: &[Library], known: &[String]) -> Outcome<Bytes> {
+    let mut digits = code.digits.clone();
+    let marks = marks(code, known);
+    let needed = needed(&marks);
+    for library in libraries {
+        demand_one(contract, library, &marks, &needed)?;
+    }
+    let missing: Vec<&str> = needed
+        .iter()
+        .filter(|name| {
+            !marks.iter().any(|mark| mark.name == **name && libraries.iter().any(|one| one.is_meant(mark)))
+        })
+        .copied()
+        .collect();
+    if !missing.is_empty() {
+        return Err(unlinked(contract, &missing, &needed));
+    }
+    for mark in &marks {
+        let mut meant =
+            libraries.iter().filter(|library| library.is_meant(mark)).map(|library| library.address);
+        let first = meant.next().unwrap_or_default();
+        if meant.any(|other| other != first) {
+            let name = shortest(&mark.name, &needed);
+            return Err(Failure::usage("bad_library", format!("{name} is given with two addresses"))
+                .hint("write --libraries NAME=ADDRESS once for each library"));
+        }
+        let address = hex::encode(first);
+        digits.replace_range(mark.at..mark.at + mark.text.len(), &address);
+    }
+    hex::decode(&digits).map(Bytes::from).map_err(|error| {
+        Failure::usage("bad_artifact", format!("the bytecode of {} is not hex: {error}", shown(contract)))
+    })
+}
+
+fn marks(code: &Code, known: &[String]) -> Vec<Mark> {
+    let digits = code.digits.as_str();
+    let text = |at: usize| digits.get(at..digits.len().min(at.saturating_add(DIGITS))).unwrap_or_default();
+    let mut marks = Vec::new();
+    for (file, libraries) in &code.links {
+        for (library, places) in libraries {
+            let places = places.iter().map(|place| place.start.saturating_mul(2));
+            // An address that the compiler has already filled in stays.
+            let open = places.filter(|at| text(*at).len() == DIGITS && text(*at).contains('_'));
+            let name = format!("{file}:{library}");
+            marks.extend(open.map(|at| Mark { at, text: text(at).to_owned(), name: name.clone() }));
+        }
+    }
+    let mut from = 0;
+    while let Some(at) = digits.get(from..).and_then(|rest| rest.find("__")).map(|found| from + found) {
+        if !marks.iter().any(|mark| mark.at == at) {
+            let text = text(at);
+            let named = known.iter().find(|name| mark_of(name) == text).cloned();
+            let name = named.or_else(|| old_name(text).map(str::to_owned));
+            let name = name.unwrap_or_else(|| text.trim_matches('_').to_owned());
+            marks.push(Mark { at, text: text.to_owned(), name });
+        }
+        from = at + text(at).len();
+    }
+    marks
+}
+
+/// The names in `marks`, each once.
+fn needed(marks: &[Mark]) -> Vec<&str> {
+    let mut names: Vec<&str> = marks.iter().map(|mark| mark.name.as_str()).collect();
+    names.sort_unstable();
+    names.dedup();
+    names
+}
+
+/// Refuses a library that the contract does not use, and a name that fits two libraries.
+fn demand_one(contract: &str, library: &Library, marks: &[Mark], needed: &[&str]) -> Outcome<()> {
+    let mut meant: Vec<&str> =
+        marks.iter().filter(|mark| library.is_meant(mark)).map(|mark| mark.name.as_str()).collect();
+    meant.sort_unstable();
+    meant.dedup();
+    let (contract, name) = (shown(contract), shown(&library.name));
+    match meant.len() {
+        0 => {
+            let failure = Failure::usage("no_library", format!("{contract} uses no library called {name}"));
+            Err(if needed.is_empty() {
+                failure.hint("leave out --libraries")
+            } else {
+                failure.hint(format!("it uses {}", list(needed, needed)))
+            })
+        }
+        1 => Ok(()),
+        _ => Err(Failure::usage("which_library", format!("{contract} uses several libraries called {name}"))
+            .hint(format!("name each one with its file: {}", list(&meant, needed)))),
+    }
+}
+
+fn unlinked(contract: &str, missing: &[&str], needed: &[&str]) -> Failure {
+    let flags =
+        missing.iter().map(|name| format!("--libraries {}=ADDRESS", shell_word(shortest(name, needed))));
+    let flags = flags.collect::<Vec<_>>().join(" ");
+    let message =
+        format!("{} uses libraries without a given address: {}", shown(contract), list(missing, needed));
+    Failure::usage("unlinked", message).hint(format!("deploy them first, then add {flags}"))
+}
+
+fn list(names: &[&str], among: &[&str]) -> String {
+    names.iter().map(|name| shortest(name, among)).collect::<Vec<_>>().join(", ")
+}
+
+/// A library's name, without its file if no other library has the same name.
+fn shortest(name: &str, among: &[&str]) -> String {
+    let alike = among.iter().filter(|other| simple(other) == simple(name)).count();
+    shown(if alike > 1 { name } else { simple(name) }).into_owned()
+}
+
+fn simple(name: &str) -> &str {
+    name.rsplit(':').next().unwrap_or(name)
+}
+
+fn mark_of(name: &str) -> String {
+    format!("__${}$__", &hex::encode(keccak256(name))[..34])
+}
+
+/// The name in a placeholder of solc before 0.5.
+fn old_name(text: &str) -> Option<&str> {
+    text.strip_prefix("__").filter(|rest| !rest.starts_with('$')).map(|rest| rest.trim_end_matches('_'))
+}
+
+fn cut(name: &str) -> &str {
+    name.get(..NAME_LENGTH).unwrap_or(name).trim_end_matches('_')
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::contracts::compiler::{Links, Place};
+    use crate::contracts::interface::tests::Nobody;
+
+    const MATH: &str = "contracts/Math.sol:Math";
+    const OTHER: &str = "vendor/Math.sol:Math";
+
+    fn library(name: &str, byte: u8) -> Library {
+        Library { name: name.to_owned(), address: Address::repeat_byte(byte) }
+    }
+
+    fn code(marks: &[&str]) -> Code {
+        Code { digits: format!("60{}00", marks.join("61")), links: Links::new() }
+    }
+
+    fn linked(bytes: &[u8]) -> Bytes {
+        let mut code = vec![0x60];
+        for (index, byte) in bytes.iter().enumerate() {
+            code.extend((index > 0).then_some(0x61));
+            code.extend([*byte; 20]);
+        }
+        code.push(0);
+        code.into()
+    }
+
+    #[test]
+    fn every_compilers_mark_is_filled() {
+        // As `solc` 0.8 prints it for this name.
+        let new = mark_of(MATH);
+        assert_eq!((new.len(), &new[..3]), (40, "__$"));
+        let old = format!("__{:_<38}", MATH);
+        for mark in [&new, &old] {
+            for name in [MATH, "Math"] {
+                let known = [MATH.to_owned()];
+                let filled = link("Box", &code(&[mark, mark]), &[library(name, 7)], &known).unwrap();
+                assert_eq!(filled, linked(&[7, 7]), "{mark} {name}");
+            }
+            // Without a list of names, the full name is recognised by its placeholder.
+            assert_eq!(link("Box", &code(&[mark]), &[library(MATH, 7)], &[]).unwrap(), linked(&[7]));
+        }
+    }
+
+    #[test]
+    fn places_that_the_document_lists_have_names() {
+        let places = [("Math".to_owned(), vec![Place { start: 1 }])].into();
+        let links = Links::from([("contracts/Math.sol".to_owned(), places)]);
+        let code = Code { links, ..code(&[&mark_of(MATH)]) };
+        let error = link("Box", &code, &[], &[]).unwrap_err();
+        assert_eq!(error.to_string(), "Box uses libraries without a given address: Math");
+        assert_eq!(error.next_step(), Some("deploy them first, then add --libraries Math=ADDRESS"));
+        assert_eq!(link("Box", &code, &[library("Math", 7)], &[]).unwrap(), linked(&[7]));
+        let filled = Code { digits: hex::encode(linked(&[9])), ..code };
+        assert_eq!(link("Box", &filled, &[], &[]).unwrap(), linked(&[9]), "the compiler knew the address");
+    }
+
+    #[test]
+    fn what_is_missing_unused_or_unclear_is_named() {
+        let (known, both) = ([MATH.to_owned(), OTHER.to_owned()], code(&[&mark_of(MATH), &mark_of(OTHER)]));
+        let told = |libraries: &[Library]| {
+            let error = link("Box", &both, libraries, &known).unwrap_err();
+            format!("{} {error} {}", error.code(), error.next_step().unwrap())
+        };
+        let missing = told(&[library(MATH, 1)]);
+        assert!(
+            missing.starts_with("unlinked ") && missing.contains(OTHER) && !missing.contains(MATH),
+            "{missing}"
+        );
+        let unclear = told(&[library("Math", 1)]);
+        assert!(unclear.starts_with("which_library ") && unclear.contains(OTHER), "{unclear}");
+        assert!(told(&[library("Maths", 1)]).starts_with("no_library "));
+        let twice = link("Box", &code(&[&mark_of(MATH)]), &[library(MATH, 1), library("Math", 2)], &known);
+        assert_eq!(twice.unwrap_err().to_string(), "Math is given with two addresses");
+        let all = [library(OTHER, 2), library(MATH, 1)];
+        assert_eq!(link("Box", &both, &all, &known).unwrap(), linked(&[1, 2]));
+        // The name is unknown, so the message shows the placeholder.
+        let unknown = link("Box", &code(&[&mark_of(MATH)]), &[], &[]).unwrap_err().to_string();
+        assert!(unknown.ends_with(mark_of(MATH).trim_matches('_')), "{unknown}");
+    }
+
+    #[test]
+    fn libraries_are_typed_as_solc_and_forge_have_them() {
+        let address = "0x0707070707070707070707070707070707070707";
+        for (text, name) in
+            [("Math=", "Math"), ("a/Math.sol:Math=", "a/Math.sol:Math"), ("a.sol:Math:", "a.sol:Math")]
+        {
+            assert_eq!(Library::read(&format!("{text}{address}"), &Nobody).unwrap(), library(name, 7));
+        }
+        for text in ["Math", "Math=nobody", address] {
+            assert_eq!(Library::read(text, &Nobody).unwrap_err().code(), "bad_library", "{text}");
+        }
+    }
+}

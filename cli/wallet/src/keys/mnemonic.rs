@@ -1,0 +1,269 @@
+//! The mnemonic: 24 words to write on paper, and the account keys that are derived from them (BIP-39, then
+//! SLIP-0010).
+
+use bip39::{Language, Mnemonic};
+use synod_files::keyfile::AccountKey;
+use synod_files::read::plain;
+use synod_types::SecretKey;
+use zeroize::Zeroizing;
+
+use crate::keys::bip32;
+use crate::keys::slip10;
+use crate::text::suggest;
+
+/// The kinds of accounts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Kind {
+    /// Synod's own, with ed25519 keys: m/44'/501'/INDEX'
+    #[default]
+    Native,
+    /// As in MetaMask, with secp256k1 keys: m/44'/60'/0'/0/INDEX
+    Ethereum,
+}
+
+impl Kind {
+    /// The path of account number `index`.
+    pub fn path(self, index: u32) -> String {
+        match self {
+            Self::Native => format!("m/44'/501'/{index}'"),
+            Self::Ethereum => format!("m/44'/60'/0'/0/{index}"),
+        }
+    }
+}
+
+/// A mnemonic, wiped when dropped.
+#[derive(Debug, Clone)]
+pub struct Words(Zeroizing<String>);
+
+/// Why words are not a valid mnemonic.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum WordsError {
+    /// A wrong number of words.
+    #[error("{0} word{s} given; a mnemonic has 12, 15, 18, 21 or 24 words", s = if *.0 == 1 { "" } else { "s" })]
+    Count(usize),
+    /// A word that is not on the BIP-39 list. The message does not repeat the word: it may be a mistyped part of a
+    /// secret, and the message may end up in a log.
+    #[error("word {number} is not on the English BIP-39 list{}", .nearest.map(|word| format!("; did you mean {word:?}?")).unwrap_or_default())]
+    Unknown {
+        /// Counted from 1.
+        number: usize,
+        /// The most similar word on the list.
+        nearest: Option<&'static str>,
+    },
+    /// Words from the list of another language.
+    #[error("these are not English BIP-39 words; only English ones are supported")]
+    Language,
+    /// Numbers beside the words that do not form a sequence.
+    #[error(
+        "there are {0} words, but the numbers beside them are not 1 to {0}: some words are missing or copied twice"
+    )]
+    Numbers(usize),
+    /// All words are known, but not in this order.
+    #[error("the checksum of the words is wrong: a word is wrong, or two are swapped")]
+    Checksum,
+}
+
+/// How many words a mnemonic has.
+const COUNTS: [usize; 5] = [12, 15, 18, 21, 24];
+
+impl Words {
+    /// The 24 words of 256 random bits.
+    pub fn from_entropy(entropy: &[u8; 32]) -> Self {
+        let mnemonic = Mnemonic::from_entropy(entropy).expect("256 bits are 24 words");
+        Self(Zeroizing::new(mnemonic.to_string()))
+    }
+
+    /// Reads words in any case, with any spaces or punctuation between them, on any number of lines. Also reads
+    /// the numbered table of [`Words::columns`], even with other text copied around it.
+    pub fn parse(text: &str) -> Result<Self, WordsError> {
+        let seen = Zeroizing::new(plain(text).into_owned());
+        let lower = Zeroizing::new(seen.to_lowercase());
+        let words = in_order(&lower)?;
+        let list = Language::English.word_list();
+        let unknown = words.iter().filter(|word| !list.contains(word)).count();
+        if unknown > 2 && unknown * 2 > words.len() {
+            return Err(WordsError::Language);
+        }
+        if let Some(index) = words.iter().position(|word| !list.contains(word)) {
+            let nearest = suggest::nearest(words[index], list.iter().copied());
+            return Err(WordsError::Unknown { number: index + 1, nearest });
+        }
+        if !COUNTS.contains(&words.len()) {
+            return Err(WordsError::Count(words.len()));
+        }
+        let joined = Zeroizing::new(words.join(" "));
+        Mnemonic::parse_in_normalized(Language::English, &joined).map_err(|_| WordsError::Checksum)?;
+        Ok(Self(joined))
+    }
+
+    /// How many words a text has, valid or not.
+    pub fn count(text: &str) -> usize {
+        match in_order(text) {
+            Ok(words) => words.len(),
+            Err(WordsError::Numbers(count)) => count,
+            Err(_) => 0,
+        }
+    }
+
+    /// The words, separated by single spaces.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// The key of account number `index` of a kind.
+    pub fn account_key(&self, kind: Kind, index: u32) -> AccountKey {
+        let mnemonic = Mnemonic::parse_in_normalized(Language::English, &self.0).expect("checked when made");
+        let seed = Zeroizing::new(mnemonic.to_seed_normalized(""));
+        match kind {
+            Kind::Native => {
+                let seed = slip10::derive(seed.as_slice(), &slip10::account_path(index));
+                AccountKey::Native(SecretKey::from_seed(&seed))
+            }
+            Kind::Ethereum => AccountKey::Ethereum(bip32::account_key(seed.as_slice(), index)),
+        }
+    }
+
+    /// The words in numbered columns, to copy them to paper.
+    pub fn columns(&self) -> String {
+        let words: Vec<&str> = self.0.split(' ').collect();
+        let rows = words.len().div_ceil(4);
+        let cell = |row: usize, column: usize| {
+            let index = column * rows + row;
+            words.get(index).map(|word| format!("{:>4}. {word:<9}", index + 1)).unwrap_or_default()
+        };
+        let line = |row| (0..4).map(|column| cell(row, column)).collect::<String>().trim_end().to_owned();
+        (0..rows).map(line).collect::<Vec<_>>().join("\n")
+    }
+}
+
+/// The words of a text, in the order of the numbers beside them if there are any. Then all lines without numbers are
+/// ignored.
+fn in_order(text: &str) -> Result<Vec<&str>, WordsError> {
+    let mut numbered: Vec<(usize, &str)> =
+        text.lines().filter_map(|line| row(&parts(line))).flatten().collect();
+    if numbered.is_empty() {
+        return Ok(parts(text));
+    }
+    numbered.sort_unstable();
+    if !numbered.iter().map(|(number, _)| *number).eq(1..=numbered.len()) {
+        return Err(WordsError::Numbers(numbered.len()));
+    }
+    Ok(numbered.into_iter().map(|(_, word)| word).collect())
+}
+
+/// Words and numbers, without the punctuation between them.
+fn parts(text: &str) -> Vec<&str> {
+    text.split(|character: char| !character.is_alphanumeric()).filter(|part| !part.is_empty()).collect()
+}
+
+/// A line in which each word has its number before it.
+fn row<'a>(parts: &[&'a str]) -> Option<Vec<(usize, &'a str)>> {
+    let (pairs, rest) = parts.as_chunks::<2>();
+    let pair = |[number, word]: &[&'a str; 2]| Some((number.parse().ok()?, *word));
+    if rest.is_empty() { pairs.iter().map(pair).collect() } else { None }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use alloy_primitives::hex;
+
+    /// The reference implementation's vectors: entropy, words, and the seed under the passphrase "TREZOR".
+    #[test]
+    #[ignore = "needs SYNOD_VECTORS"]
+    fn the_official_vectors() {
+        let text = crate::vectors("bip39_trezor_vectors.json");
+        let vectors: serde_json::Value = serde_json::from_str(&text).unwrap();
+        let cases = vectors["english"].as_array().unwrap();
+        for case in cases {
+            let field = |index: usize| case[index].as_str().unwrap();
+            let words = Words::parse(field(1)).unwrap();
+            let mnemonic = Mnemonic::parse_in_normalized(Language::English, words.as_str()).unwrap();
+            assert_eq!(hex::encode(mnemonic.to_entropy()), field(0));
+            assert_eq!(hex::encode(mnemonic.to_seed_normalized("TREZOR")), field(2));
+            if let Ok(entropy) = <[u8; 32]>::try_from(mnemonic.to_entropy()) {
+                assert_eq!(Words::from_entropy(&entropy).as_str(), field(1));
+            }
+        }
+        assert_eq!(cases.len(), 24);
+    }
+
+    #[test]
+    #[ignore = "needs SYNOD_VECTORS"]
+    fn the_word_list_is_the_published_one_in_official_vectors() {
+        let text = crate::vectors("bip39_english.txt");
+        assert!(text.lines().eq(Language::English.word_list().iter().copied()));
+    }
+
+    #[test]
+    fn slips_are_told_apart_and_never_echoed() {
+        let words = Words::from_entropy(&[7; 32]);
+        assert_eq!(words.as_str().split(' ').count(), 24);
+        let shouted = format!("  {}\n", words.as_str().to_uppercase().replace(' ', "   "));
+        assert_eq!(Words::parse(&shouted).unwrap().as_str(), words.as_str());
+        assert_eq!(Words::parse("abandon").unwrap_err(), WordsError::Count(1));
+        let misspelt = "abandno ".to_owned() + &"abandon ".repeat(11);
+        let error = Words::parse(&misspelt).unwrap_err();
+        assert_eq!(error, WordsError::Unknown { number: 1, nearest: Some("abandon") });
+        assert!(!error.to_string().contains("abandno"));
+        let accented = "abandon ".repeat(11) + "ab\u{F6}ut";
+        assert!(matches!(Words::parse(&accented), Err(WordsError::Unknown { number: 12, .. })));
+        assert_eq!(Words::parse(&"abandon ".repeat(12)).unwrap_err(), WordsError::Checksum);
+    }
+
+    #[test]
+    fn words_are_read_as_people_keep_them() {
+        let words = Words::from_entropy(&[7; 32]);
+        let list: Vec<&str> = words.as_str().split(' ').collect();
+        let table = words.columns();
+        let numbered: Vec<String> =
+            list.iter().enumerate().map(|(index, word)| format!("{}) {word}", index + 1)).collect();
+        for kept in [
+            table.clone(),
+            format!("✓ a is 0x12\n\nWrite these 24 words on paper.\n\n{table}\n\n  key file  /a/b.json\n"),
+            numbered.join("\n"),
+            numbered.join("\n").replace(") ", " - "),
+            numbered.join(" |\n| ").replace(") ", " | "),
+            format!("- {}", list.join("\n- ")),
+            format!("• {}", list.join("\n• ")),
+            list.join(", "),
+            format!("[\"{}\"]", list.join("\",\"")),
+            list.chunks(6).map(|line| line.join("\u{A0}")).collect::<Vec<_>>().join("\u{200B}\r\n"),
+        ] {
+            assert_eq!(Words::parse(&kept).unwrap().as_str(), words.as_str(), "{kept}");
+        }
+        assert_eq!(Words::parse(&table.replace("7.", "8.")).unwrap_err(), WordsError::Numbers(24));
+        let half: Vec<&str> = table.lines().take(3).collect();
+        assert_eq!(Words::parse(&half.join("\n")).unwrap_err(), WordsError::Numbers(12));
+        assert_eq!(Words::count(&half.join("\n")), 12);
+    }
+
+    #[test]
+    fn words_of_another_language_are_called_so() {
+        let japanese = "あいこくしん\u{3000}".repeat(12);
+        let french = "abaisser abandon abdiquer abeille abolir aborder aboutir aboyer abrasif abreuver abriter abroger";
+        for text in [&*japanese, french] {
+            assert_eq!(Words::parse(text).unwrap_err(), WordsError::Language, "{text}");
+        }
+    }
+
+    /// The accounts that Hardhat, anvil and MetaMask show for the words of every Ethereum tutorial.
+    #[test]
+    fn ethereum_accounts_are_those_that_other_wallets_show() {
+        let words = Words::parse("test test test test test test test test test test test junk").unwrap();
+        let address = |index| words.account_key(Kind::Ethereum, index).address().to_string();
+        assert_eq!(address(0), "0xf39Fd6e51aad88F6F4ce6aB8827279cffFb92266");
+        assert_eq!(address(1), "0x70997970C51812dc3A010C7d01b50e0d17dc79C8");
+    }
+
+    #[test]
+    fn one_mnemonic_has_many_accounts() {
+        let words = Words::from_entropy(&[7; 32]);
+        let address = |kind, index| words.account_key(kind, index).address();
+        assert_ne!(address(Kind::Native, 0), address(Kind::Native, 1));
+        let again = Words::parse(words.as_str()).unwrap().account_key(Kind::Native, 1).address();
+        assert_eq!(address(Kind::Native, 1), again);
+        assert_eq!(words.columns().lines().count(), 6);
+    }
+}

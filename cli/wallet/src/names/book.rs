@@ -1,0 +1,320 @@
+//! The address book of contracts: names, addresses and interfaces.
+//!
+//! ```text
+//! contracts/<genesis>/<name>.json
+//! ```
+//!
+//! A name has the same form as an account's, and case does not matter: `TOKEN` finds `token`. If an account has the
+//! same name, the name is refused as an address, since money could go to either.
+
+use std::path::PathBuf;
+
+use alloy_json_abi::JsonAbi;
+use alloy_primitives::Address;
+use serde::{Deserialize, Serialize};
+use synod_client::failure::{Failure, Outcome};
+use synod_files::write::{Existing, write_private};
+use synod_types::address::{format_address, parse_address};
+
+use crate::contracts::nesting;
+use crate::home::network::Network;
+use crate::home::{Home, private_folder};
+use crate::text::name::{Name, as_meant};
+
+/// The longest entry that is read; an interface is far shorter.
+const LENGTH_LIMIT: u64 = 64 << 20;
+
+/// A contract with a name.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Entry {
+    /// Its name.
+    pub name: Name,
+    /// Its address.
+    pub address: Address,
+    /// Its interface, if it is known.
+    pub abi: Option<JsonAbi>,
+    /// The transaction that created it, if this wallet sent it.
+    pub transaction: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct EntryFile {
+    version: u32,
+    name: String,
+    address: String,
+    transaction: Option<String>,
+    #[serde(default, deserialize_with = "bounded")]
+    abi: Option<JsonAbi>,
+}
+
+/// The contracts of one network.
+#[derive(Debug, Clone, Default)]
+pub struct Book {
+    folder: PathBuf,
+    entries: Vec<Entry>,
+}
+
+impl Book {
+    /// The folder with the contracts that `home` has for `network`.
+    pub fn folder(home: &Home, network: &Network) -> PathBuf {
+        home.contracts().join(network.short())
+    }
+
+    /// Reads the contracts that `home` has for `network`.
+    ///
+    /// # Errors
+    /// When a file cannot be read.
+    pub fn open(home: &Home, network: &Network) -> Outcome<Self> {
+        let folder = Self::folder(home, network);
+        let failed = |error: &std::io::Error| Failure::file(&folder, error);
+        let mut entries = Vec::new();
+        match std::fs::read_dir(&folder) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+            Err(error) => return Err(failed(&error)),
+            Ok(files) => {
+                for file in files {
+                    let path = file.map_err(|error| failed(&error))?.path();
+                    if path.extension().is_some_and(|extension| extension == "json") {
+                        entries.push(read(&path)?);
+                    }
+                }
+            }
+        }
+        entries.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(Self { folder, entries })
+    }
+
+    /// Reads only the contract called `text`, if there is one.
+    ///
+    /// # Errors
+    /// When its file cannot be read.
+    pub fn find(home: &Home, network: &Network, text: &str) -> Outcome<Option<Entry>> {
+        let Ok(name) = text.to_ascii_lowercase().parse::<Name>() else { return Ok(None) };
+        let path = Self::folder(home, network).join(format!("{name}.json"));
+        path.exists().then(|| read(&path)).transpose()
+    }
+
+    /// All of them, by name.
+    pub fn entries(&self) -> &[Entry] {
+        &self.entries
+    }
+
+    /// The contract called `text`, if there is one.
+    pub fn named(&self, text: &str) -> Option<&Entry> {
+        let name: Name = as_meant(text).to_ascii_lowercase().parse().ok()?;
+        self.entries.iter().find(|entry| entry.name == name)
+    }
+
+    /// Puts the contract called `text` first. If its address has several names, output then shows the one that the
+    /// user typed.
+    pub fn prefer(&mut self, text: &str) {
+        let named = self.named(text).map(|entry| entry.name.clone());
+        let rank = |entry: &Entry| Some(&entry.name) != named.as_ref();
+        self.entries.sort_by(|a, b| (rank(a), &a.name).cmp(&(rank(b), &b.name)));
+    }
+
+    /// The contract at `address`, if known. With several names: the preferred one, else the first.
+    pub fn at(&self, address: Address) -> Option<&Entry> {
+        self.entries.iter().find(|entry| entry.address == address)
+    }
+
+    /// The interfaces of all contracts, the one at `first` before the others.
+    pub fn interfaces(&self, first: Option<Address>) -> impl Iterator<Item = &JsonAbi> {
+        let is_first = move |entry: &&Entry| Some(entry.address) == first;
+        let own = self.entries.iter().filter(is_first);
+        let others = self.entries.iter().filter(move |entry| !is_first(entry));
+        own.chain(others).filter_map(|entry| entry.abi.as_ref())
+    }
+
+    /// Stores a contract; it is durable when this returns.
+    ///
+    /// # Errors
+    /// When the disk fails, or another process took the name.
+    pub fn remember(&mut self, entry: Entry) -> Outcome<()> {
+        private_folder(&self.folder)?;
+        let file = EntryFile {
+            version: 1,
+            name: entry.name.to_string(),
+            address: format_address(&entry.address),
+            transaction: entry.transaction.clone(),
+            abi: entry.abi.clone(),
+        };
+        let path = self.folder.join(format!("{}.json", entry.name));
+        let text = serde_json::to_string_pretty(&file).expect("an interface always serializes") + "\n";
+        write_private(&path, text.as_bytes(), Existing::Keep)
+            .map_err(|error| Failure::file(&path, &error))?;
+        self.entries.push(entry);
+        Ok(())
+    }
+}
+
+impl Book {
+    /// Removes a contract that was never created.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub fn forget(&mut self, name: &Name) -> Outcome<()> {
+        let path = self.folder.join(format!("{name}.json"));
+        self.entries.retain(|entry| entry.name != *name);
+        match std::fs::remove_file(&path) {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Failure::file(&path, &error)),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn read(path: &std::path::Path) -> Outcome<Entry> {
+    let damaged = |problem: &dyn std::fmt::Display| {
+        Failure::failed("contract_damaged", format!("{}: {problem}", path.display()))
+            .hint("remove the file, and add the contract again: synod contract add NAME ADDRESS ARTIFACT")
+    };
+    let failed = |error: std::io::Error| Failure::file(path, &error);
+    if std::fs::metadata(path).map_err(failed)?.len() > LENGTH_LIMIT {
+        return Err(damaged(&"too long for an interface"));
+    }
+    let text = std::fs::read_to_string(path).map_err(failed)?;
+    let file: EntryFile = serde_json::from_str(&text).map_err(|error| damaged(&error))?;
+    if file.version != 1 {
+        return Err(damaged(&format!(
+            "it has version {}, but this synod reads only version 1",
+            file.version
+        )));
+    }
+    let name = file.name.parse().map_err(|error| damaged(&error))?;
+    let address = parse_address(&file.address).map_err(|error| damaged(&error))?;
+    Ok(Entry { name, address, abi: file.abi, transaction: file.transaction })
+}
+
+/// Earlier releases stored types of any depth. Such a contract keeps its name, without an interface.
+fn bounded<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<JsonAbi>, D::Error> {
+    let abi = serde_json::Value::deserialize(deserializer)?;
+    if nesting::of_json(&abi) > nesting::DEEPEST {
+        return Ok(None);
+    }
+    serde_json::from_value(abi).map_err(serde::de::Error::custom)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::contracts::argument::Addresses;
+    use crate::contracts::show::Titles;
+    use crate::names::Names;
+    use crate::names::directory::Directory;
+    use synod_types::B256;
+
+    struct Place {
+        _folder: tempfile::TempDir,
+        home: Home,
+        names: Names,
+    }
+
+    fn place() -> Place {
+        let folder = tempfile::tempdir().unwrap();
+        let home = Home::at(folder.path());
+        let names = Names::on(home.clone(), &network(1));
+        Place { _folder: folder, home, names }
+    }
+
+    fn network(genesis: u8) -> Network {
+        Network { chain_id: 7, genesis_hash: B256::repeat_byte(genesis), testnet: true }
+    }
+
+    fn entry(name: &str, byte: u8) -> Entry {
+        let abi = JsonAbi::parse(["function poke()"]).unwrap();
+        Entry {
+            name: name.parse().unwrap(),
+            address: Address::repeat_byte(byte),
+            abi: Some(abi),
+            transaction: None,
+        }
+    }
+
+    #[test]
+    fn a_contract_is_known_by_name_on_its_own_network() {
+        let place = place();
+        let mut book = Book::open(&place.home, &network(1)).unwrap();
+        book.remember(entry("token", 1)).unwrap();
+        let again = Book::open(&place.home, &network(1)).unwrap();
+        for name in ["token", "TOKEN", "Token"] {
+            assert_eq!(again.named(name), Some(&entry("token", 1)));
+        }
+        assert_eq!(again.at(Address::repeat_byte(1)).unwrap().name.to_string(), "token");
+        assert!(Book::open(&place.home, &network(2)).unwrap().entries().is_empty());
+        assert_eq!(book.remember(entry("token", 2)).unwrap_err().code(), "file", "a name is given once");
+        book.forget(&"token".parse().unwrap()).unwrap();
+        assert!(Book::open(&place.home, &network(1)).unwrap().entries().is_empty());
+    }
+
+    #[test]
+    fn free_names_follow_the_source_and_avoid_what_is_taken() {
+        let place = place();
+        let mut book = Book::open(&place.home, &network(1)).unwrap();
+        let name = |book: &Book, source| book.free_name(source, &place.names).to_string();
+        assert_eq!(name(&book, Some("Token")), "token");
+        book.remember(entry("token", 1)).unwrap();
+        assert_eq!(name(&book, Some("Token")), "token-2");
+        assert_eq!(name(&book, Some("dev0")), "dev0-2");
+        assert_eq!(name(&book, None), "contract");
+        assert_eq!(name(&book, Some("1Inch")), "contract");
+        for taken in ["token", "dev0", "dev9"] {
+            let code = book.demand_free(&taken.parse().unwrap(), &place.names).unwrap_err().code().to_owned();
+            assert_eq!(code, "name_taken", "{taken}");
+        }
+    }
+
+    #[test]
+    fn names_of_contracts_stand_where_addresses_do() {
+        let place = place();
+        let mut book = Book::open(&place.home, &network(1)).unwrap();
+        book.remember(entry("token", 1)).unwrap();
+        book.remember(entry("dev1", 2)).unwrap();
+        let directory = Directory { names: &place.names, book: &book };
+        assert_eq!(directory.address("TOKEN"), Ok(Address::repeat_byte(1)));
+        assert_eq!(directory.title(Address::repeat_byte(1)).as_deref(), Some("token"));
+        assert!(directory.address("dev0").is_ok());
+        assert_eq!(place.names.account("Token").unwrap().short(), "token");
+        assert_eq!(place.names.account("tokne").unwrap_err().next_step(), Some("did you mean token?"));
+        assert!(place.names.signer("token").unwrap_err().to_string().contains("is a contract"));
+        assert!(Names::on(place.home.clone(), &network(2)).account("token").is_err(), "another network");
+        assert!(directory.address("dev1").unwrap_err().contains("both an account and a contract"));
+        assert!(directory.address("alcie").unwrap_err().contains("wallet new alcie"));
+        assert_eq!(directory.contract("tokne").unwrap_err().next_step(), Some("did you mean token?"));
+        assert_eq!(directory.contract("0x12").unwrap_err().code(), "bad_address");
+        let stranger = format_address(&Address::repeat_byte(9));
+        assert_eq!(directory.contract(&stranger).unwrap(), (Address::repeat_byte(9), None));
+    }
+
+    #[test]
+    fn of_two_names_the_one_asked_for_is_shown() {
+        let place = place();
+        let mut book = Book::open(&place.home, &network(1)).unwrap();
+        book.remember(entry("token", 1)).unwrap();
+        book.remember(entry("gold", 1)).unwrap();
+        let mut shown = Vec::new();
+        for asked in ["", "TOKEN", "gold", "nobody"] {
+            let mut book = book.clone();
+            book.prefer(asked);
+            shown.push(book.at(Address::repeat_byte(1)).unwrap().name.to_string());
+        }
+        assert_eq!(shown, ["gold", "token", "gold", "gold"]);
+    }
+
+    #[test]
+    fn a_damaged_file_says_so() {
+        let place = place();
+        let mut book = Book::open(&place.home, &network(1)).unwrap();
+        book.remember(entry("token", 1)).unwrap();
+        let path = book.folder.join("token.json");
+        let text = std::fs::read_to_string(&path).unwrap();
+        for spoilt in [
+            text[..40].to_owned(),
+            text.replace("\"version\": 1", "\"version\": 2"),
+            text.replace("0x0101", "0x"),
+        ] {
+            std::fs::write(&path, spoilt).unwrap();
+            assert_eq!(Book::open(&place.home, &network(1)).unwrap_err().code(), "contract_damaged");
+        }
+    }
+}

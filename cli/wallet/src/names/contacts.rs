@@ -1,0 +1,77 @@
+//! Contacts: names for other people's addresses, in `wallet/contacts.json` beside the labels.
+//!
+//! They have a file of their own, because earlier releases take every entry of `labels.json` for a label.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use synod_client::failure::{Failure, Outcome};
+use synod_files::read::{self as files, FileError};
+use synod_files::write::{Existing, write_private};
+use synod_types::Address;
+use synod_types::address::{format_address, parse_address};
+
+use crate::home::locks::lock_file;
+use crate::text::in_quotes;
+use crate::text::name::Name;
+
+/// The longest file that is read; enough for a million contacts.
+const FILE_LIMIT: usize = 128 * 1024 * 1024;
+
+/// The contacts of this home, by name.
+pub type Contacts = BTreeMap<Name, Address>;
+
+/// Reads the contacts below the wallet's folder.
+///
+/// # Errors
+/// When the file cannot be read.
+pub fn read(wallet: &Path) -> Outcome<Contacts> {
+    let path = path(wallet);
+    let damaged = |problem: String| {
+        Failure::failed("contacts_damaged", problem)
+            .hint("repair or delete the file; it holds nothing but the contacts' names and addresses")
+    };
+    let texts: BTreeMap<String, String> = match files::read_json(&path, FILE_LIMIT) {
+        Ok(texts) => texts,
+        Err(FileError::Read { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {
+            BTreeMap::new()
+        }
+        Err(error @ FileError::Read { .. }) => return Err(error.into()),
+        Err(error) => return Err(damaged(error.to_string())),
+    };
+    let contact = |(name, address): (&String, &String)| {
+        let wrong = || damaged(format!("{}: {} is no name with an address", path.display(), in_quotes(name)));
+        name.parse().ok().zip(parse_address(address).ok()).ok_or_else(wrong)
+    };
+    texts.iter().map(contact).collect()
+}
+
+/// Changes the contacts; they are durable when this returns. Other commands that change them wait meanwhile.
+///
+/// # Errors
+/// The error of `edit`, and when the disk fails.
+pub fn change<T>(wallet: &Path, edit: impl FnOnce(&mut Contacts) -> Outcome<T>) -> Outcome<T> {
+    let (lock, lock_path) = lock_file(wallet, "contacts")?;
+    lock.lock().map_err(|error| Failure::file(&lock_path, &error))?;
+    let mut contacts = read(wallet)?;
+    let result = edit(&mut contacts)?;
+    let texts: BTreeMap<&str, String> =
+        contacts.iter().map(|(name, address)| (name.as_ref(), format_address(address))).collect();
+    let text = serde_json::to_string_pretty(&texts).expect("contacts always serialize") + "\n";
+    let path = path(wallet);
+    write_private(&path, text.as_bytes(), Existing::Replace).map_err(|error| Failure::file(&path, &error))?;
+    Ok(result)
+}
+
+/// The refusal of a name that a contact has.
+pub fn taken(name: &Name, address: Address) -> Failure {
+    Failure::usage(
+        "name_taken",
+        format!("the name {name} is taken by the contact {}", format_address(&address)),
+    )
+    .hint(format!("choose another name, or free this one: synod wallet contact remove {name}"))
+}
+
+fn path(wallet: &Path) -> PathBuf {
+    wallet.join("contacts.json")
+}

@@ -1,0 +1,412 @@
+//! Turns what a user types for an account into an address. Every command does that here.
+//!
+//! A name is that of a key in this home, of a contact, of a contract in its address book, or one of `dev0` to `dev9`.
+//! The keys of the latter are public, so they work only on a network whose genesis says that it is a test network.
+//! Everywhere else they are refused, as senders and as recipients.
+//!
+//! A label is no name: it is a note, and several addresses may have the same one. The error for it gives its address.
+
+pub mod book;
+pub mod contacts;
+pub mod directory;
+pub mod labels;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use synod_client::failure::{Failure, Outcome};
+use synod_types::address::{AddressError, address_of, format_address, parse_address};
+use synod_types::{Address, SecretKey};
+
+use crate::home::Home;
+use crate::home::network::{Network, Pin};
+use crate::keys::keystore::{Keystore, StoredKey};
+use crate::names::book::Book;
+use crate::names::contacts::Contacts;
+use crate::names::labels::Labels;
+pub use crate::text::name::{Name, NameError, as_meant};
+use crate::text::suggest;
+use crate::text::{in_quotes, shown};
+
+/// How many addresses with the same label a hint names.
+const LISTED: usize = 3;
+
+/// An account: its address, and its name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Account {
+    /// Its name, if it has one here.
+    pub name: Option<Name>,
+    /// Its address.
+    pub address: Address,
+}
+
+impl fmt::Display for Account {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.name {
+            Some(name) => write!(formatter, "{name:<8}  {}", format_address(&self.address)),
+            None => formatter.write_str(&format_address(&self.address)),
+        }
+    }
+}
+
+impl Account {
+    /// Its name, or its address if it has none.
+    pub fn short(&self) -> String {
+        self.name.as_ref().map_or_else(|| format_address(&self.address), ToString::to_string)
+    }
+
+    /// Its name with its address, for use in a sentence: `alice (0x…)`.
+    pub fn with_address(&self) -> String {
+        let address = format_address(&self.address);
+        self.name.as_ref().map_or_else(|| address.clone(), |name| format!("{name} ({address})"))
+    }
+}
+
+/// An account that this home can sign for.
+#[derive(Debug, Clone)]
+pub enum Signer {
+    /// A key under a password.
+    Stored(Box<StoredKey>),
+    /// `devN` of a test network.
+    Dev(Name, Box<SecretKey>),
+}
+
+impl Signer {
+    /// Whether it signs Ethereum's transactions.
+    pub fn signs_as_ethereum(&self) -> bool {
+        matches!(self, Self::Stored(key) if key.file.is_ethereum())
+    }
+
+    /// The account that it signs for.
+    pub fn account(&self) -> Account {
+        match self {
+            Self::Stored(key) => Account { name: Some(key.name.clone()), address: key.address() },
+            Self::Dev(name, key) => Account { name: Some(name.clone()), address: address_of(&key.public()) },
+        }
+    }
+}
+
+/// How many unknown names get a suggestion. Each is compared with all known names, and a list may have thousands.
+const SUGGESTED: usize = 20;
+
+/// Resolves names to accounts.
+#[derive(Debug, Clone)]
+pub struct Names {
+    home: Home,
+    keystore: Keystore,
+    testnet: bool,
+    /// The network whose contracts have names here.
+    network: Option<Network>,
+    /// Its address book, once it was needed for more than one name.
+    book: OnceLock<Book>,
+    /// The contacts, once they were needed.
+    contacts: OnceLock<Outcome<Contacts>>,
+    /// The name to show for each address, once one was needed.
+    titles: OnceLock<Outcome<BTreeMap<Address, Name>>>,
+    /// How many names were unknown so far.
+    unknown: Arc<AtomicUsize>,
+}
+
+impl Names {
+    /// Knows the names of this home's keys and contacts and, with `testnet`, the `devN` accounts. Knows no contracts.
+    pub fn new(home: Home, testnet: bool) -> Self {
+        let (book, contacts, titles) = (OnceLock::new(), OnceLock::new(), OnceLock::new());
+        Self {
+            keystore: Keystore::new(&home.wallet()),
+            home,
+            testnet,
+            network: None,
+            book,
+            contacts,
+            titles,
+            unknown: Arc::default(),
+        }
+    }
+
+    /// Knows all names on `network`.
+    pub fn on(home: Home, network: &Network) -> Self {
+        Self { network: Some(network.clone()), ..Self::new(home, network.testnet) }
+    }
+
+    /// For a command that asks no node and pays nothing: knows `devN`, and the contracts of the wallet's network.
+    pub fn offline(home: Home) -> Self {
+        Self { network: Pin::new(&home.wallet()).read().ok().flatten(), ..Self::new(home, true) }
+    }
+
+    /// The account, contact or contract that `text` names, by its name or its address.
+    ///
+    /// # Errors
+    /// When it is neither; the hint names the most similar one. Also when a name is ambiguous.
+    pub fn account(&self, text: &str) -> Outcome<Account> {
+        let text = &as_meant(text);
+        if let Some(address) = address_in(text)? {
+            return Ok(Account { name: self.title(address)?, address });
+        }
+        let (contract, key) = (self.contract(text)?, self.signer(text).map(|signer| signer.account()));
+        // A damaged file of contacts must not stop the use of the other names.
+        let contact = self.contact(text).or_else(|failure| match key.is_ok() || contract.is_some() {
+            true => Ok(None),
+            false => Err(failure),
+        })?;
+        let meanings = [("account", key.clone().ok()), ("contact", contact), ("contract", contract)];
+        let mut meanings = meanings.into_iter().filter_map(|(kind, account)| Some((kind, account?)));
+        let Some((kind, account)) = meanings.next() else { return key };
+        let Some((other_kind, other)) = meanings.find(|(_, other)| other.address != account.address) else {
+            return Ok(account);
+        };
+        let article = if kind == "account" { "an" } else { "a" };
+        let (address, other) = (format_address(&account.address), format_address(&other.address));
+        Err(Failure::usage(
+            "ambiguous_name",
+            format!("{text} names both {article} {kind} and a {other_kind}"),
+        )
+        .hint(format!("give the address: the {kind} is {address}, the {other_kind} {other}")))
+    }
+
+    /// The account called `text`, with the key to sign for it.
+    ///
+    /// # Errors
+    /// When there is none.
+    pub fn signer(&self, text: &str) -> Outcome<Signer> {
+        let text = &as_meant(text);
+        if let Some(address) = address_in(text)? {
+            return match self.name_of(address)? {
+                Some(name) => self.signer(name.as_ref()),
+                None => Err(no_key(text)),
+            };
+        }
+        if let Some(stored) = self.stored_as(text)? {
+            return Ok(Signer::Stored(Box::new(stored)));
+        }
+        match text.parse::<Name>().ok().and_then(|name| Some((name.dev_index()?, name))) {
+            Some((index, name)) if self.testnet => {
+                Ok(Signer::Dev(name, Box::new(synod_types::test_accounts::dev_key(index))))
+            }
+            Some((_, name)) => Err(Failure::usage(
+                "dev_account",
+                format!("the key of {name} is public, and this is not a test network"),
+            )
+            .hint("anybody could take money sent to it; use an account of your own")),
+            None => Err(self.unknown(text)),
+        }
+    }
+
+    /// The name of the account, contract or contact at `address`, if it has one.
+    ///
+    /// # Errors
+    /// When the keys cannot be read.
+    pub fn title(&self, address: Address) -> Outcome<Option<Name>> {
+        let titles = self.titles.get_or_init(|| self.all_titles()).as_ref().map_err(Clone::clone)?;
+        Ok(titles.get(&address).cloned())
+    }
+
+    /// The contact called `text`, if there is one.
+    ///
+    /// # Errors
+    /// When the file of contacts is damaged.
+    pub fn contact(&self, text: &str) -> Outcome<Option<Account>> {
+        let Ok(name) = as_meant(text).parse::<Name>() else { return Ok(None) };
+        Ok(self.contacts()?.get(&name).map(|address| Account { name: Some(name), address: *address }))
+    }
+
+    /// The contract called `text`, if there is one.
+    ///
+    /// # Errors
+    /// When its file is damaged.
+    pub fn contract(&self, text: &str) -> Outcome<Option<Account>> {
+        let Some(network) = &self.network else { return Ok(None) };
+        let entry = Book::find(&self.home, network, text)?;
+        Ok(entry.map(|entry| Account { name: Some(entry.name), address: entry.address }))
+    }
+
+    /// A sentence that says which addresses have `text`, or nearly that, as their label.
+    pub fn label_like(&self, text: &str) -> Option<String> {
+        let labels = Labels::read(&self.home.wallet()).ok()?;
+        let lower: Vec<String> = labels.iter().map(|(_, label)| label.to_lowercase()).collect();
+        let meant = suggest::nearest(&text.to_lowercase(), lower.iter().map(String::as_str))?;
+        let found: Vec<(&str, &str)> =
+            labels.iter().filter(|(_, label)| label.to_lowercase() == meant).collect();
+        let addresses: Vec<&str> = found.iter().map(|(address, _)| *address).take(LISTED).collect();
+        Some(format!("{} is the label of {}", in_quotes(found.first()?.1), shown(&addresses.join(" and "))))
+    }
+
+    /// The name of the key for `address`, if this home has one.
+    ///
+    /// # Errors
+    /// When the keys cannot be read.
+    pub fn name_of(&self, address: Address) -> Outcome<Option<Name>> {
+        let stored = self.keystore.all()?.into_iter().find(|key| key.address() == address);
+        if let Some(stored) = stored {
+            return Ok(Some(stored.name));
+        }
+        let dev = synod_types::test_accounts::dev_accounts().into_iter().find(|(_, dev)| *dev == address);
+        Ok(dev.filter(|_| self.testnet).and_then(|(name, _)| name.parse().ok()))
+    }
+
+    fn all_titles(&self) -> Outcome<BTreeMap<Address, Name>> {
+        let keys = self.keystore.all()?.into_iter().map(|key| (key.address(), key.name));
+        let funded = if self.testnet {
+            Vec::from_iter(synod_types::test_accounts::dev_accounts())
+        } else {
+            Vec::new()
+        };
+        let funded = funded.into_iter().filter_map(|(name, address)| Some((address, name.parse().ok()?)));
+        let contracts = self.book().entries().iter().map(|entry| (entry.address, entry.name.clone()));
+        let contacts = self.contacts().into_iter().flatten().map(|(name, address)| (*address, name.clone()));
+        let mut titles = BTreeMap::new();
+        for (address, name) in keys.chain(funded).chain(contracts).chain(contacts) {
+            titles.entry(address).or_insert(name);
+        }
+        Ok(titles)
+    }
+
+    fn contacts(&self) -> Outcome<&Contacts> {
+        self.contacts.get_or_init(|| contacts::read(&self.home.wallet())).as_ref().map_err(Clone::clone)
+    }
+
+    fn stored_as(&self, text: &str) -> Outcome<Option<StoredKey>> {
+        match text.parse::<Name>() {
+            Ok(name) => self.keystore.read(&name),
+            Err(_) => Err(self.unknown(text)),
+        }
+    }
+
+    /// The address book of contracts. A damaged file in it must not stop payments, or commands that only show a name.
+    pub fn book(&self) -> &Book {
+        let open = |network| Book::open(&self.home, network).ok();
+        self.book.get_or_init(|| self.network.as_ref().and_then(open).unwrap_or_default())
+    }
+
+    fn unknown(&self, text: &str) -> Failure {
+        let keyless = match (self.contract(text), self.contact(text)) {
+            (Ok(Some(contract)), _) => Some(format!("{} is a contract, so it has no key", contract.short())),
+            (_, Ok(Some(_))) => Some(format!("{text} is a contact, so this wallet has no key for it")),
+            _ => None,
+        };
+        if let Some(message) = keyless {
+            return Failure::failed("unknown_key", message)
+                .hint("`synod wallet list` shows the accounts that can sign");
+        }
+        let failure =
+            Failure::failed("unknown_name", format!("there is no account called {} here", in_quotes(text)));
+        if self.unknown.fetch_add(1, Ordering::Relaxed) >= SUGGESTED {
+            return failure.hint(
+                "`synod wallet list` shows the accounts, and `synod wallet contact list` the contacts",
+            );
+        }
+        let mut known: Vec<String> =
+            self.keystore.names().unwrap_or_default().iter().map(ToString::to_string).collect();
+        known.extend(self.book().entries().iter().map(|entry| entry.name.to_string()));
+        known.extend(self.contacts().into_iter().flatten().map(|(name, _)| name.to_string()));
+        if self.testnet {
+            known.extend((0..10).map(|index| format!("dev{index}")));
+        }
+        let near = suggest::nearest(&text.to_lowercase(), known.iter().map(String::as_str));
+        failure.hint(match (self.label_like(text), near) {
+            (Some(label), _) => format!(
+                "{label}; a label is only a note, so give the address, or name it: synod wallet contact add NAME ADDRESS"
+            ),
+            (None, Some(meant)) => format!("did you mean {meant}?"),
+            (None, None) if text.parse::<Name>().is_err() => format!("{NameError}; an address is 0x and 40 hex digits"),
+            (None, None) => format!(
+                "`synod wallet list` shows the accounts; for somebody else's, give its address, or name it with \
+                 `synod wallet contact add {text} ADDRESS`; `synod wallet new {text}` makes a new one of your own"
+            ),
+        })
+    }
+}
+
+/// The address that `text` is; `None` if it is meant as a name.
+///
+/// # Errors
+/// When it begins like an address, and is none.
+pub fn address_in(text: &str) -> Outcome<Option<Address>> {
+    let text = as_meant(text);
+    text.starts_with("0x")
+        .then(|| parse_address(&text).map_err(|error| bad_address(&shown(&text), &error)))
+        .transpose()
+}
+
+fn no_key(address: &str) -> Failure {
+    Failure::failed("unknown_key", format!("this home has no key for {address}"))
+        .hint("`synod wallet list` shows its keys")
+}
+
+fn bad_address(text: &str, error: &AddressError) -> Failure {
+    match error {
+        AddressError::Form => Failure::usage("bad_address", format!("{text}: {error}")),
+        // The message does not give the right checksum: with a mistyped digit, it would confirm a stranger's address.
+        AddressError::Checksum { .. } => Failure::usage(
+            "bad_checksum",
+            format!("{text}: the checksum is wrong, so at least one character is mistyped"),
+        )
+        .hint("copy the address again from its source"),
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_short_and_plain() {
+        for name in ["a", "alice", "cold-storage-2", &"a".repeat(32)] {
+            assert!(name.parse::<Name>().is_ok(), "{name}");
+        }
+        for name in ["", "Alice", "1st", "-a", "a_b", "a.b", "../a", "a b", "é", &"a".repeat(33)] {
+            assert!(name.parse::<Name>().is_err(), "{name}");
+        }
+    }
+
+    #[test]
+    fn dev_accounts_exist_on_test_networks_alone() {
+        let folder = tempfile::tempdir().unwrap();
+        let names = |testnet| Names::new(Home::at(folder.path()), testnet);
+        let dev0 = names(true).account("dev0").unwrap();
+        assert_eq!(dev0.name.unwrap().to_string(), "dev0");
+        assert_eq!(names(true).account(&format_address(&dev0.address)).unwrap().short(), "dev0");
+        assert_eq!(names(false).account("dev0").unwrap_err().code(), "dev_account");
+        assert_eq!(names(true).account("dev10").unwrap_err().code(), "unknown_name");
+    }
+
+    #[test]
+    fn an_unknown_name_is_answered_with_what_was_meant() {
+        let folder = tempfile::tempdir().unwrap();
+        let names = Names::new(Home::at(folder.path()), true);
+        assert_eq!(names.account("dve0").unwrap_err().next_step(), Some("did you mean dev0?"));
+        assert!(names.account("mallory").unwrap_err().next_step().unwrap().contains("wallet new mallory"));
+        assert!(names.account("Mallory").unwrap_err().next_step().unwrap().contains("a to z"));
+        assert_eq!(names.account("0x12").unwrap_err().code(), "bad_address");
+    }
+
+    #[test]
+    fn a_label_leads_to_its_address_and_never_to_a_new_account() {
+        let folder = tempfile::tempdir().unwrap();
+        let (home, address) = (Home::at(folder.path()), Address::repeat_byte(0xab));
+        Labels::read(&home.wallet()).unwrap().set(address, "Landlord").unwrap();
+        for typed in ["landlord", "Landlord", "landlrod"] {
+            let failure = Names::new(home.clone(), true).account(typed).unwrap_err();
+            let hint = failure.next_step().unwrap();
+            assert!(hint.contains(&format_address(&address)) && !hint.contains("wallet new"), "{hint}");
+        }
+    }
+
+    #[test]
+    fn spaces_and_invisible_characters_around_an_account_do_not_count() {
+        let folder = tempfile::tempdir().unwrap();
+        let names = Names::new(Home::at(folder.path()), true);
+        let dev0 = names.account("dev0").unwrap();
+        for text in [format_address(&dev0.address), "dev0".to_owned()] {
+            for (before, after) in
+                [(" ", " "), ("", "\r\n"), ("\u{feff}", "\u{200b}"), ("\u{202a}\u{a0}", "\u{202c}")]
+            {
+                let typed = format!("{before}{text}{after}");
+                assert_eq!(names.account(&typed).as_ref(), Ok(&dev0), "{typed:?}");
+                assert_eq!(names.signer(&typed).unwrap().account(), dev0, "{typed:?}");
+            }
+        }
+    }
+}

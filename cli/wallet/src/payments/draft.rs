@@ -1,0 +1,200 @@
+//! Shows a transaction before it is signed: each amount in SYN and in wei, each account by name and by address.
+
+use std::fmt;
+
+use serde::Serialize;
+use synod_client::failure::{Failure, Outcome};
+use synod_files::keyfile::AccountKey;
+use synod_types::amount::{format_gwei, format_syn};
+use synod_types::ethereum::{EthereumKind, EthereumRequest};
+use synod_types::transaction::AccessListItem;
+use synod_types::{Address, Bytes, Gas, Height, NativeTransaction, Transaction, U256, VerifiedTransaction};
+
+use crate::home::network::Network;
+use crate::names::Account;
+use crate::payments::fees::Fees;
+use crate::text::count;
+
+/// A transaction before it is signed, with the names of its accounts.
+#[derive(Debug, Clone)]
+pub struct Draft<'a> {
+    /// The network.
+    pub network: &'a Network,
+    /// The payer.
+    pub from: &'a Account,
+    /// The recipient; `None` creates a contract.
+    pub to: Option<&'a Account>,
+    /// The call that it makes, as text.
+    pub action: Option<&'a str>,
+    /// The transaction to sign.
+    pub transaction: &'a Unsigned,
+}
+
+/// A transaction before it is signed, for keys of both kinds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unsigned {
+    /// The account that pays.
+    pub sender: Address,
+    /// The number of the sender's earlier transactions.
+    pub nonce: u64,
+    /// The highest price for a unit of gas, in wei, including the tip.
+    pub max_fee: u128,
+    /// The highest tip for a unit of gas, in wei.
+    pub max_tip: u128,
+    /// The most gas that the transaction may use.
+    pub gas_limit: Gas,
+    /// The recipient; `None` creates a contract.
+    pub to: Option<Address>,
+    /// The amount to transfer, in wei.
+    pub value: U256,
+    /// The input of a call, or the code that creates a contract.
+    pub data: Bytes,
+    /// The declared accesses.
+    pub access_list: Vec<AccessListItem>,
+    /// The last height at which a block may include it. Ethereum transactions have none.
+    pub valid_until: Option<Height>,
+}
+
+/// The failure for `--valid-until` with an Ethereum account.
+pub fn no_expiry() -> Failure {
+    Failure::usage("no_expiry", "transactions of Ethereum accounts cannot expire: leave out --valid-until")
+}
+
+impl Unsigned {
+    /// The content of a signed transaction.
+    pub fn of(transaction: &VerifiedTransaction) -> Self {
+        let body = transaction.body();
+        Self {
+            sender: transaction.sender(),
+            nonce: body.nonce,
+            max_fee: body.max_fee,
+            max_tip: body.max_tip,
+            gas_limit: body.gas_limit,
+            to: body.to,
+            value: body.value,
+            data: body.data.clone(),
+            access_list: body.access_list.to_vec(),
+            valid_until: body.valid_until,
+        }
+    }
+
+    /// Signs it for `network`.
+    ///
+    /// # Errors
+    /// When it has a last height and the key is of Ethereum's kind, whose transactions cannot expire.
+    pub fn sign(self, network: &Network, key: &AccountKey) -> Outcome<Transaction> {
+        let Self { nonce, max_fee, max_tip, gas_limit, to, value, data, access_list, valid_until, .. } = self;
+        let chain_id = network.chain_id;
+        match key {
+            AccountKey::Native(key) => {
+                let sender = key.public();
+                let native = NativeTransaction {
+                    chain_id,
+                    sender,
+                    nonce,
+                    max_fee,
+                    max_tip,
+                    gas_limit,
+                    to,
+                    value,
+                    data,
+                    access_list,
+                    valid_until,
+                };
+                Ok(Transaction::Native(native.sign(network.genesis_hash, key)))
+            }
+            AccountKey::Ethereum(_) if valid_until.is_some() => Err(no_expiry()),
+            AccountKey::Ethereum(key) => {
+                let (kind, chain_id) = (EthereumKind::DynamicFee, Some(chain_id));
+                let request = EthereumRequest {
+                    kind,
+                    chain_id,
+                    nonce,
+                    max_tip,
+                    max_fee,
+                    gas_limit,
+                    to,
+                    value,
+                    data,
+                    access_list,
+                    authorizations: Vec::new(),
+                };
+                Ok(Transaction::Ethereum(request.sign(key)))
+            }
+        }
+    }
+}
+
+/// Builds a transaction from `sender`'s account: a payment, a call, or (without `to`) a creation.
+pub fn transaction(
+    sender: Address,
+    nonce: u64,
+    to: Option<Address>,
+    value: U256,
+    data: Bytes,
+    fees: &Fees,
+) -> Unsigned {
+    Unsigned {
+        sender,
+        nonce,
+        max_fee: fees.max_fee,
+        max_tip: fees.max_tip,
+        gas_limit: fees.gas_limit,
+        to,
+        value,
+        data,
+        access_list: Vec::new(),
+        valid_until: fees.valid_until,
+    }
+}
+
+impl fmt::Display for Draft<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let transaction = self.transaction;
+        let fees = Fees::of(transaction);
+        let gwei = |wei: u128| format_gwei(U256::from(wei));
+        writeln!(formatter, "  amount   {}", both(transaction.value))?;
+        writeln!(formatter, "  from     {}", self.from)?;
+        match self.to {
+            Some(to) => writeln!(formatter, "  to       {to}")?,
+            None => writeln!(formatter, "  to       a new contract")?,
+        }
+        if let Some(action) = self.action {
+            writeln!(formatter, "  does     {action}")?;
+        } else if !transaction.data.is_empty() {
+            writeln!(formatter, "  data     {}", count(transaction.data.len() as u64, "byte"))?;
+        }
+        writeln!(formatter, "  fee      at most {}", both(fees.most()))?;
+        let (max_fee, tip) = (gwei(fees.max_fee), gwei(fees.max_tip));
+        writeln!(
+            formatter,
+            "           {} gas, at most {max_fee} gwei each, {tip} of it a tip",
+            fees.gas_limit
+        )?;
+        if let Some(height) = fees.valid_until {
+            writeln!(formatter, "  until    block {height}")?;
+        }
+        write!(formatter, "  nonce    {} on {}", transaction.nonce, self.network.title())
+    }
+}
+
+/// An amount in both forms: `12.5 SYN (12500000000000000000 wei)`.
+pub fn both(wei: U256) -> String {
+    format!("{} SYN ({wei} wei)", format_syn(wei))
+}
+
+/// An amount; in JSON a decimal string of wei.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Wei(pub U256);
+
+impl Serialize for Wei {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&self.0)
+    }
+}
+
+impl fmt::Display for Wei {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.pad(&format!("{} SYN", format_syn(self.0)))
+    }
+}

@@ -1,0 +1,229 @@
+//! Finds out why a payment is stuck, and what helps. A higher fee helps in only some cases.
+
+use std::time::Duration;
+
+use synod_api::types::{AccountView, PoolEntry, StatusView};
+use synod_client::node::Node;
+use synod_types::address::format_address;
+use synod_types::amount::{format_gwei, format_syn};
+use synod_types::{TransactionId, U256};
+
+use crate::payments::draft::Unsigned;
+use crate::payments::fees::Fees;
+use crate::session::has_committee;
+
+/// How long the node may take to say whether it is there at all.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Why a payment is stuck.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Obstacle {
+    /// The stable name for programs.
+    pub(crate) code: String,
+    /// The reason, in one sentence.
+    pub(crate) reason: String,
+    /// What helps.
+    pub(crate) advice: Advice,
+}
+
+/// What helps a stuck payment.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Advice {
+    /// A higher fee.
+    Bump,
+    /// This step.
+    First(String),
+}
+
+/// Marks a node's hint, so that nobody takes it for the wallet's.
+pub(crate) fn as_advice(hint: &str) -> String {
+    format!("the node advises: {hint}")
+}
+
+/// What the node knows about a sender.
+struct Queue {
+    account: AccountView,
+    /// The sender's waiting transactions, by nonce.
+    waiting: Vec<PoolEntry>,
+    /// The next block's base fee, in wei.
+    base_fee: u128,
+}
+
+impl Obstacle {
+    /// Asks the node. `ids` are the payment's own. `has_grown` tells whether blocks came while the payment waited.
+    pub(crate) fn ask(
+        node: &Node,
+        transaction: &Unsigned,
+        ids: &[TransactionId],
+        is_included: bool,
+        has_grown: bool,
+    ) -> Self {
+        let Ok(status) = node.status_within(PATIENCE) else {
+            let reason = format!("the node at {} does not answer", node.url());
+            return Self::new("node_unreachable", reason, "start it, or name another one with --rpc");
+        };
+        let queue = || {
+            let sender = transaction.sender;
+            let (account, mut waiting) = (node.account(sender).ok()?, node.pool(Some(sender)).ok()?.entries);
+            // A liar could list it as an earlier payment. Bumping that one and sending this one again would pay twice.
+            waiting.retain(|entry| !ids.contains(&entry.id));
+            Some(Queue { account, waiting, base_fee: node.fees().ok()?.next_base_fee })
+        };
+        // The nonces and balances of a node that lags are out of date.
+        let asks_queue = !is_included && status.syncing.is_none();
+        let own = asks_queue.then(queue).flatten().and_then(|queue| queue.obstacle(transaction));
+        match (own, Self::of_network(&status)) {
+            (Some(own), Some(stop)) => {
+                Self { reason: format!("{}; also, {}", own.reason, stop.reason), ..own }
+            }
+            (Some(only), None) | (None, Some(only)) => only,
+            (None, None) => Self::of_last_resort(&status, has_grown && !is_included),
+        }
+    }
+
+    fn new(code: &str, reason: impl Into<String>, step: impl Into<String>) -> Self {
+        Self { code: code.to_owned(), reason: reason.into(), advice: Advice::First(step.into()) }
+    }
+
+    /// A problem that stops every payment.
+    fn of_network(status: &StatusView) -> Option<Self> {
+        if let Some(concern) = status.concerns.iter().find(|concern| concern.stops) {
+            let start = if concern.code == "no_quorum" { "the committee has no quorum: " } else { "" };
+            return Some(Self::new(
+                &concern.code,
+                format!("{start}{}", concern.sentence),
+                as_advice(&concern.hint),
+            ));
+        }
+        let sync = status.syncing.as_ref()?;
+        let reason =
+            format!("the node is catching up, at block {} of {}", sync.current_height, sync.target_height);
+        Some(Self::new("syncing", reason, "wait until `synod chain status` says that it is ready"))
+    }
+
+    /// Neither the payment nor the node shows a problem.
+    fn of_last_resort(status: &StatusView, is_passed_over: bool) -> Self {
+        match (has_committee(status), is_passed_over) {
+            (true, _) => {
+                let reason =
+                    format!("the committee has not decided on it, and waits for {}", status.waits_for);
+                Self::new("undecided", reason, "`synod doctor` says whether a member is missing")
+            }
+            (false, true) => Self {
+                code: "passed_over".to_owned(),
+                reason: "blocks were mined without it".to_owned(),
+                advice: Advice::Bump,
+            },
+            (false, false) => {
+                let step = "`synod doctor` says why, and `synod mine --to ACCOUNT` mines";
+                Self::new("no_block", "no block was mined", step)
+            }
+        }
+    }
+}
+
+impl Queue {
+    /// Finds why no block takes a transaction: a missing nonce, or the fee or cost of it or of an earlier one.
+    fn obstacle(&self, own: &Unsigned) -> Option<Obstacle> {
+        let sender = format_address(&own.sender);
+        let gwei = |wei: u128| format_gwei(U256::from(wei));
+        let missing = self.account.pending_nonce;
+        if missing < own.nonce {
+            let step = format!(
+                "submit the transaction with nonce {missing}, or fill the gap with an empty payment: `synod wallet sign \
+                 --from {sender} --to {sender} 0 --nonce {missing} --max-fee {}gwei --tip 0gwei | synod wallet submit -`",
+                gwei(self.base_fee.saturating_mul(2))
+            );
+            let reason = format!("nonce {missing} of the same account is missing, and must come first");
+            return Some(Obstacle::new("nonce_missing", reason, step));
+        }
+        let too_low = |fee: u128| {
+            format!(
+                "offers at most {} gwei for each gas, below the base fee of {} gwei",
+                gwei(fee),
+                gwei(self.base_fee)
+            )
+        };
+        let earlier = || self.waiting.iter().filter(|entry| entry.nonce < own.nonce);
+        if let Some(first) = earlier().find(|entry| entry.max_fee < self.base_fee) {
+            let reason =
+                format!("the payment with nonce {} comes first, and {}", first.nonce, too_low(first.max_fee));
+            let step = format!("raise that payment's fee with `synod wallet bump {}`", first.id);
+            return Some(Obstacle::new("earlier_fee_too_low", reason, step));
+        }
+        if own.max_fee < self.base_fee {
+            let reason = format!("it {}", too_low(own.max_fee));
+            return Some(Obstacle { code: "fee_too_low".to_owned(), reason, advice: Advice::Bump });
+        }
+        let cost = |entry: &PoolEntry| {
+            entry.value.saturating_add(U256::from(entry.max_fee).saturating_mul(U256::from(entry.gas_limit)))
+        };
+        let needed =
+            earlier().map(cost).fold(own.value.saturating_add(Fees::of(own).most()), U256::saturating_add);
+        // A block may have included it just now.
+        (self.account.nonce <= own.nonce && needed > self.account.balance).then(|| {
+            let (has, lacks) = (format_syn(self.account.balance), format_syn(needed - self.account.balance));
+            let reason = format!("the account has {has} SYN, too little for it and its earlier payments");
+            Obstacle::new("insufficient_funds", reason, format!("pay at least {lacks} SYN to {sender}"))
+        })
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use synod_types::amount::{GWEI, SYN};
+    use synod_types::{Address, B256, BlockHash, Bytes, Gas, Height};
+
+    use super::*;
+    use crate::payments::draft;
+
+    /// The obstacle of a payment of 1 SYN with nonce 1, behind one of 1 SYN with nonce 0, at a base fee of 2 gwei.
+    fn obstacle(earlier_fee: Option<u128>, own_fee: u128, balance: u128) -> Option<Obstacle> {
+        let (sender, value) = (Address::repeat_byte(1), U256::from(SYN));
+        let earlier = earlier_fee.map(|fee| PoolEntry {
+            id: TransactionId(B256::repeat_byte(0xee)),
+            sender,
+            nonce: 0,
+            to: None,
+            value,
+            max_fee: fee * GWEI,
+            max_tip: 0,
+            gas_limit: 21_000,
+            size: 0,
+            waiting_ms: 0,
+            local: true,
+            reason: None,
+        });
+        let account = AccountView {
+            address: sender,
+            nonce: 0,
+            balance: U256::from(balance * SYN),
+            immature: U256::ZERO,
+            pending_nonce: if earlier.is_some() { 2 } else { 0 },
+            pending_out: U256::ZERO,
+            pending_in: U256::ZERO,
+            code_hash: None,
+            height: Height(1),
+            block_hash: BlockHash::default(),
+        };
+        let fees = Fees { max_fee: own_fee * GWEI, max_tip: 0, gas_limit: Gas(21_000), valid_until: None };
+        let own = draft::transaction(sender, 1, None, value, Bytes::new(), &fees);
+        Queue { account, waiting: earlier.into_iter().collect(), base_fee: 2 * GWEI }.obstacle(&own)
+    }
+
+    #[test]
+    fn each_reason_gets_the_advice_that_fits_it() {
+        assert_eq!(obstacle(Some(2), 2, 3), None);
+        assert_eq!(obstacle(Some(2), 1, 3).unwrap().advice, Advice::Bump);
+        for (found, code, advised) in [
+            (obstacle(None, 1, 3), "nonce_missing", "--nonce 0 --max-fee 4gwei"),
+            (obstacle(Some(1), 2, 3), "earlier_fee_too_low", "wallet bump 0xeeee"),
+            (obstacle(Some(2), 2, 2), "insufficient_funds", "at least 0.000084 SYN"),
+        ] {
+            let found = found.unwrap();
+            let fits = matches!(&found.advice, Advice::First(step) if step.contains(advised));
+            assert!(found.code == code && fits, "{found:?}");
+        }
+    }
+}

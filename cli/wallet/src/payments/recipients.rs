@@ -1,0 +1,73 @@
+//! Warns of recipients at which money gets lost.
+//!
+//! People compare the ends of an address. So thieves make one with the same ends as a real recipient's, and plant it in
+//! the history. Only transactions that the account has signed count as its payments, since any token can report one.
+
+use std::collections::{BTreeSet, HashSet};
+
+use synod_api::types::{HistoryKind, HistoryKinds};
+use synod_client::failure::Outcome;
+use synod_client::node::{CallError, Node, Settle};
+use synod_types::Address;
+use synod_types::address::format_address;
+
+use crate::payments::list::journal::Journal;
+use crate::session::pages::{PAGE, Pages};
+
+/// The sizes of the pages of the history that are searched. Most recipients are among the newest.
+const SEARCHED: [u32; 3] = [50, PAGE - 50, PAGE];
+
+/// The addresses that an account has paid, each after its first and last four digits.
+#[derive(Debug, Default)]
+pub struct Recipients(BTreeSet<([u8; 4], Address)>);
+
+impl Recipients {
+    /// Those of the account's lists, and of its newest history. The search ends when it has all that are `wanted`.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn ask(node: &Node, sender: Address, journal: &Journal, wanted: &[Address]) -> Outcome<Self> {
+        let mut known = Self(journal.payments().map(|attempt| key(attempt.transfer.to)).collect());
+        let (mut pages, mut items) = (Pages::new(node, sender, HistoryKinds::All, None), Vec::new());
+        for size in SEARCHED {
+            if wanted.iter().all(|to| known.0.contains(&key(*to))) {
+                break;
+            }
+            let page = match pages.next(size) {
+                // A node that is too busy for the history may still take the payment.
+                Err(CallError::Refused(_)) => None,
+                page => page.settle()?,
+            };
+            let Some(page) = page else { break };
+            items.extend(page.items.into_iter().filter(|item| item.sender == Some(sender)));
+            let signed: HashSet<_> = items
+                .iter()
+                .filter(|item| item.kind == HistoryKind::Transaction)
+                .map(|item| item.id)
+                .collect();
+            let paid = items.iter().filter(|item| !item.value.is_zero() && signed.contains(&item.id));
+            known.0.extend(paid.filter_map(|item| item.to).map(key));
+        }
+        Ok(known)
+    }
+
+    /// The warning for a payment of a token, or of the coin, to `to`.
+    pub fn warning(&self, token: Option<Address>, to: Address) -> Option<String> {
+        if to.is_zero() {
+            return Some("the recipient is the zero address, where money is lost".to_owned());
+        }
+        if token == Some(to) {
+            return Some(
+                "the recipient is the token's own contract, where tokens are usually lost".to_owned(),
+            );
+        }
+        let (ends, _) = Some(key(to)).filter(|key| !self.0.contains(key))?;
+        let (_, paid) = self.0.range((ends, Address::ZERO)..).next().filter(|(other, _)| *other == ends)?;
+        let (to, paid) = (format_address(&to), format_address(paid));
+        Some(format!("{to} only looks like {paid}, which this account has paid before: compare every digit"))
+    }
+}
+
+fn key(address: Address) -> ([u8; 4], Address) {
+    ([address[0], address[1], address[18], address[19]], address)
+}

@@ -1,0 +1,262 @@
+//! An account's statement: its whole history as a table, oldest first, with the balance after each row.
+//!
+//! The history comes newest first, so the coins are counted back from the account's present ones. They must then end at
+//! zero, or the statement is refused. The balances of tokens come from their contracts ([`rows`]).
+
+mod blocks;
+pub mod book;
+mod rows;
+
+use std::collections::BTreeMap;
+
+use alloy_primitives::aliases::I512;
+use synod_api::types::{BlockReference, HistoryItem, HistoryKind, HistoryKinds};
+use synod_client::failure::{Exit, Failure, Outcome};
+use synod_client::node::Settle;
+use synod_client::observer::Observer;
+use synod_types::address::format_address;
+use synod_types::amount::{SYN_DECIMALS, format_syn};
+use synod_types::{Address, Height, U256, UnixMillis};
+
+use self::blocks::Blocks;
+use self::book::Book;
+use self::rows::{Cause, Row, Span, narrow, wide};
+use crate::session::pages::{PAGE, Pages};
+use crate::tables::Mark;
+use crate::tables::write::{Cell, file, line};
+use crate::text::amount::decimal;
+use crate::text::date::{self, Period};
+use crate::text::{briefly, count};
+use crate::tokens::Token;
+
+/// The warning for a node that lists only transactions.
+pub const OF_AN_EARLIER_RELEASE: &str = "this node is of an earlier release, so the history may lack items: payments by \
+                                     contracts, rewards, the genesis, and tokens";
+const HEADER: [&str; 11] =
+    ["time", "block", "id", "kind", "address", "name", "asset", "amount", "fee", "balance", "note"];
+/// How often the history is read. A reorganisation meanwhile spoils the sum.
+const ATTEMPTS: usize = 2;
+
+/// A history that was read to its end.
+struct Counted<'a> {
+    blocks: Blocks<'a>,
+    span: Span,
+    /// The items of the period, oldest first.
+    rows: Vec<Row>,
+    /// The tokens up to the period's end, each with the block of its first transfer.
+    tokens: BTreeMap<Address, u64>,
+    /// The coins before the whole history, and before the period.
+    rest: I512,
+    opening: I512,
+    immature: U256,
+    is_whole: bool,
+}
+
+/// A statement, and what it may lack.
+pub struct Statement {
+    pub csv: String,
+    pub warnings: Vec<String>,
+}
+
+/// Makes the statement for `period`.
+///
+/// # Errors
+/// When the node's history does not add up to the balance.
+pub fn make(output: &dyn Observer, book: &mut Book<'_>, period: &Period, mark: Mark) -> Outcome<Statement> {
+    let mut counted = read(output, book, period)?;
+    for _ in 1..ATTEMPTS {
+        if counted.is_whole && !counted.adds_up() {
+            counted = read(output, book, period)?;
+        }
+    }
+    if !counted.adds_up() {
+        return Err(counted.refusal());
+    }
+    let mut text = line(HEADER.map(Cell::Own), mark);
+    for row in counted.all_rows(book)? {
+        let is_end = matches!(row.cause, Cause::Opening | Cause::Closing);
+        if !is_end || *period != (i64::MIN..i64::MAX) {
+            text += &written(book, &row, counted.time(book, &row, period)?, counted.span.base, mark)?;
+        }
+    }
+    let mut warnings = Vec::from_iter(counted.remarks().chain(book.session.questions.warning()));
+    let kept = book.session.status.state_height.unwrap_or_default().0;
+    if !counted.tokens.is_empty()
+        && kept > counted.span.heights.start.saturating_sub(1).max(counted.span.base)
+    {
+        warnings.push(format!(
+            "this node has pruned the state before block {kept}, so tokens' balances and adjustments before it are \
+             missing; ask another one with --rpc"
+        ));
+    }
+    Ok(Statement { csv: file(text), warnings })
+}
+
+fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outcome<Counted<'a>> {
+    let (session, holder) = (book.session, book.of.address);
+    let progress = output.progress("reading the history");
+    let mut pages = Pages::new(&session.node, holder, HistoryKinds::All, None);
+    let mut next = pages.next(PAGE).settle()?;
+    let (tip, base) = next.as_ref().map(|page| (page.height, page.base_height)).unwrap_or_default();
+    let account = session.node.account_at(holder, BlockReference::Height(tip)).settle()?;
+    let mut blocks = Blocks::new(session, base, tip);
+    let (start, end) = (blocks.first_from(period.start)?, blocks.first_from(period.end)?);
+    let mut rest = wide(account.balance) + wide(account.immature);
+    let (mut rows, mut tokens, mut opening, mut seen) = (Vec::new(), BTreeMap::new(), rest, 0);
+    while let Some(page) = next {
+        book.learn_tokens(&page.items)?;
+        (blocks.base, seen) = (blocks.base.max(page.base_height.0), seen + page.items.len() as u64);
+        for item in page.items {
+            let Height(height) = item.height;
+            let is_kept = (start..end).contains(&height) || height <= blocks.base;
+            if is_kept {
+                blocks.learn(&item);
+            }
+            let mut row = Row::of(item, holder);
+            match row.token {
+                Some(token) => tokens.extend((height < end).then_some((token, height))),
+                None => (row.balance, rest) = (narrow(rest), rest + wide(row.fee) - row.amount),
+            }
+            if height >= start {
+                opening = rest;
+            }
+            rows.extend(is_kept.then_some(row));
+        }
+        progress.say(&format!("reading the history: {}", count(seen, "item")));
+        next = pages.next(PAGE).settle()?;
+    }
+    let heights = blocks.or_base(start, period.start)?..blocks.or_base(end, period.end)?;
+    rows.retain(|row| row.height.is_some_and(|height| heights.contains(&height)));
+    rows.reverse();
+    let (span, immature) = (Span { heights, base: blocks.base }, account.immature);
+    Ok(Counted { blocks, span, rows, tokens, rest, opening, immature, is_whole: pages.is_whole() })
+}
+
+impl Counted<'_> {
+    fn adds_up(&self) -> bool {
+        self.rest.is_zero()
+    }
+
+    /// The items, the tokens' differences, and each asset's opening and closing balance, in order.
+    fn all_rows(&mut self, book: &mut Book<'_>) -> Outcome<Vec<Row>> {
+        let (mut items, [first, last]) = (std::mem::take(&mut self.rows), self.span.ends());
+        let opening = first.map_or(self.span.before_base(), |_| narrow(self.opening));
+        let closing = items.iter().rfind(|row| row.token.is_none()).map_or(opening, |row| row.balance);
+        let mut rows = vec![
+            Row::stating(Cause::Opening, first, None, opening),
+            Row::stating(Cause::Closing, last, None, closing),
+        ];
+        for token in if self.is_whole { Token::in_book(book.session)? } else { Vec::new() } {
+            self.tokens.entry(token.contract.address).or_insert(u64::MAX);
+            book.add_token(token);
+        }
+        let mut transfers: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        items.iter_mut().for_each(|row| transfers.entry(row.token).or_default().push(row));
+        for (token, first) in &self.tokens {
+            let transfers = transfers.remove(&Some(*token)).unwrap_or_default();
+            rows.extend(rows::of_token(book, &self.span, *token, *first, transfers)?);
+        }
+        rows.append(&mut items);
+        rows.sort_by_key(Row::place);
+        Ok(rows)
+    }
+
+    /// A period opens and closes at its own ends. One without an end, or that is not over yet, closes with the tip.
+    fn time(&mut self, book: &Book<'_>, row: &Row, period: &Period) -> Outcome<UnixMillis> {
+        let is_over =
+            self.span.heights.end <= self.blocks.tip || period.end <= date::millis(book.session.status.clock);
+        let millis = match &row.cause {
+            Cause::Item(item) => return Ok(item.time),
+            Cause::Opening if period.start > i64::MIN => period.start,
+            Cause::Closing if is_over => period.end - 1,
+            _ => date::millis(self.blocks.time(row.height.unwrap_or(self.span.base))?)
+                .clamp(period.start, period.end - 1),
+        };
+        Ok(UnixMillis(u64::try_from(millis).unwrap_or_default()))
+    }
+
+    fn refusal(&self) -> Failure {
+        let gap =
+            narrow(self.rest).map(|gap| format!(": {} SYN are missing", format_syn(gap))).unwrap_or_default();
+        let message =
+            format!("the node's history does not add up to the balance{gap}, so there is no statement");
+        Failure::new(Exit::Verification, "history_incomplete", message).hint(match self.is_whole {
+            true => "ask another node with --rpc",
+            false => "this node is of an earlier release, and lists only transactions: upgrade it, or ask another with --rpc",
+        })
+    }
+
+    fn remarks(&self) -> impl Iterator<Item = String> {
+        let (base, immature) = (self.span.base, format_syn(self.immature));
+        let remarks = [
+            (base > 0).then(|| {
+                format!("this node has pruned the blocks up to {base}, so the history begins there, with an opening balance")
+            }),
+            (!self.immature.is_zero()).then(|| format!("the present balance includes {immature} SYN of immature rewards")),
+            (!self.is_whole).then(|| format!("{OF_AN_EARLIER_RELEASE}; the rows do add up to the balance")),
+        ];
+        remarks.into_iter().flatten()
+    }
+}
+
+fn written(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mark) -> Outcome<String> {
+    let item = if let Cause::Item(item) = &row.cause { Some(&**item) } else { None };
+    let (token, nft) =
+        (book.token(row.token), item.filter(|item| item.kind == HistoryKind::Nft).map(|item| item.value));
+    let places = if nft.is_some() { 0 } else { token.map_or(SYN_DECIMALS, |token| token.decimals) };
+    let sign = if row.amount.is_negative() { "-" } else { "" };
+    let other = item.map(|item| book.other(item)).transpose()?.flatten();
+    let name = other.map(|other| book.account(other)).transpose()?.and_then(|other| other.name);
+    let name = name.as_ref().map(AsRef::as_ref).or(other.and_then(|other| book.label(other)));
+    let (kind, note) = match &row.cause {
+        Cause::Opening => ("opening", "the balance at the start of the period"),
+        Cause::Closing => ("closing", "the balance at the end of the period"),
+        Cause::Item(item) if item.kind != HistoryKind::Opening => {
+            (kind(item), book.mark(item).unwrap_or(book.note(item)))
+        }
+        Cause::Difference if row.height != Some(base) => {
+            ("adjustment", "a change up to this block that no transfer explains")
+        }
+        _ if base == 0 => ("opening", "opening balance: the token's transfers do not explain it"),
+        _ => ("opening", &*format!("opening balance: the node has pruned the blocks up to {base}")),
+    };
+    let cells = [
+        Cell::Own(&date::exact(time)),
+        Cell::Number(&row.height.unwrap_or_default().to_string()),
+        Cell::Own(&item.and_then(|item| item.id).map(|id| id.to_string()).unwrap_or_default()),
+        Cell::Own(kind),
+        Cell::Own(&other.as_ref().map(format_address).unwrap_or_default()),
+        Cell::Text(name.unwrap_or_default()),
+        Cell::Text(&asset(token, nft)),
+        Cell::Number(&format!("{sign}{}", decimal(row.amount.unsigned_abs(), places))),
+        Cell::Number(&format_syn(row.fee)),
+        Cell::Number(&row.balance.map(|balance| decimal(balance, places)).unwrap_or_default()),
+        Cell::Text(note),
+    ];
+    Ok(line(cells, mark))
+}
+
+fn kind(item: &HistoryItem) -> &'static str {
+    match item.kind {
+        _ if !item.succeeded => "failed",
+        HistoryKind::Transaction => "transaction",
+        HistoryKind::Contract => "contract",
+        HistoryKind::Reward => "reward",
+        HistoryKind::Minted => "minted",
+        HistoryKind::Tips => "tips",
+        HistoryKind::Genesis => "genesis",
+        HistoryKind::Opening => "opening",
+        HistoryKind::Token => "token",
+        HistoryKind::Nft => "nft",
+    }
+}
+
+/// `SYN`, `gold (GLD)`, `0x… (GLD)` or `cats #7`. A token's own words never come first.
+fn asset(token: Option<&Token>, nft: Option<U256>) -> String {
+    let Some(Token { contract, symbol, .. }) = token else { return "SYN".to_owned() };
+    match nft {
+        Some(number) => format!("{} #{number}", contract.short()),
+        None if symbol.is_empty() => format!("{} (token)", contract.short()),
+        None => format!("{} ({})", contract.short(), briefly(symbol)),
+    }
+}

@@ -1,0 +1,273 @@
+//! Finds the asset and the unit of each row.
+//!
+//! Each cell that may name one is understood, or its row is refused. Only an address, or a name in this wallet, selects a
+//! token. A symbol can only confirm it.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::rc::Rc;
+
+use synod_client::failure::{Failure, Outcome};
+use synod_types::Address;
+
+use super::layout::Layout;
+use super::number::{Number, is_currency};
+use super::records::Record;
+use super::titles::{Role, is_like_a_symbol, stray_unit, words};
+use super::{Reader, quote};
+use crate::names::as_meant;
+use crate::text::amount::{Units, is_coin_unit};
+use crate::tokens::Token;
+
+/// How many different cells are looked up as tokens; each costs a request.
+const MOST_TOKENS: usize = 1_000;
+/// The same for addresses in ignored columns. A column with more of them holds no tokens.
+const MOST_SUSPECTS: usize = 50;
+const ONE_ASSET: &str = "all cells of a row, and --token if it is given, must name the same asset";
+const RENAME: &str = "call the column token or unit if it does; else reword or delete it";
+const NAME_IT: &str = "name a token by its address or by its name in this wallet; give a column with anything else another title";
+
+/// The tokens in which a table may pay.
+pub struct Tokens<'a> {
+    /// That of `--token`. Then all rows must be in it.
+    chosen: Option<Address>,
+    /// The units of the wallet's tokens.
+    known: Vec<Units>,
+    find: &'a dyn Fn(&str) -> Outcome<Token>,
+    found: RefCell<HashMap<String, Outcome<Rc<Named>>>>,
+}
+
+/// A token that a cell names.
+struct Named {
+    token: Token,
+    units: Units,
+}
+
+/// A row's amount, with its asset.
+pub(super) struct Amount {
+    pub(super) token: Option<Address>,
+    pub(super) number: Number,
+    /// Whether a cell of the row says what the asset is.
+    pub(super) is_stated: bool,
+}
+
+/// The kinds of asset in Safe's files.
+#[derive(PartialEq, Eq)]
+pub(super) enum Standard {
+    Coin,
+    Token,
+    Nft,
+}
+
+impl Standard {
+    pub(super) fn of(cell: &str) -> Option<Self> {
+        match cell.to_ascii_lowercase().as_str() {
+            "native" => Some(Self::Coin),
+            "erc20" | "erc-20" => Some(Self::Token),
+            "nft" | "erc721" | "erc-721" | "erc1155" | "erc-1155" => Some(Self::Nft),
+            _ => None,
+        }
+    }
+}
+
+impl<'a> Tokens<'a> {
+    /// `chosen` is that of `--token`, `known` are the wallet's, and `find` looks up a name or an address.
+    pub fn new(chosen: Option<&Token>, known: &[Token], find: &'a dyn Fn(&str) -> Outcome<Token>) -> Self {
+        let known = known.iter().map(Token::units).collect();
+        Self { chosen: chosen.map(|token| token.contract.address), known, find, found: RefCell::default() }
+    }
+
+    /// The tokens that cells have named.
+    pub fn into_found(self) -> Vec<Token> {
+        self.found.into_inner().into_values().flatten().map(|named| named.token.clone()).collect()
+    }
+
+    fn named(&self, cell: &str, most: usize) -> Outcome<Rc<Named>> {
+        let (text, mut found) = (as_meant(cell), self.found.borrow_mut());
+        let text = if text.starts_with("0x") { text } else { text.to_ascii_lowercase() };
+        if found.len() >= most && !found.contains_key(&text) {
+            return Err(Failure::usage("bad_table", format!("the file names more than {most} tokens")));
+        }
+        let named = |token: Token| Rc::new(Named { units: token.units(), token });
+        found.entry(text).or_insert_with_key(|text| (self.find)(text).map(named)).clone()
+    }
+}
+
+impl Reader<'_> {
+    /// Reads the amount of a row, in the asset that the row names.
+    pub(super) fn amount(&self, layout: &Layout, row: &Record) -> Outcome<Amount> {
+        let (named, chosen) = (self.named_token(layout, row)?, self.tokens.and_then(|tokens| tokens.chosen));
+        let token = chosen.or(named.as_ref().map(|named| named.token.contract.address));
+        let units = named.as_ref().filter(|_| chosen.is_none()).map_or(self.units, |named| &named.units);
+        let mut stated: Vec<&str> = layout.units.iter().map(String::as_str).collect();
+        let (mut is_stated, mut others) = (token.is_some(), Vec::new());
+        for (column, role, cell) in layout.others(row) {
+            let refusal =
+                |problem: &str| Failure::usage("foreign_unit", format!("{}: {problem}", layout.name(column)));
+            let is_beside = layout.title(column).is_none() && column.abs_diff(layout.amount) == 1;
+            is_stated |= role == Role::Contract || role == Role::Standard && !cell.is_empty();
+            match role {
+                Role::Contract if cell.is_empty() && token.is_some() => {
+                    return Err(
+                        refusal(&format!("an empty cell means SYN, not {}", units.main())).hint(ONE_ASSET)
+                    );
+                }
+                _ if cell.is_empty() => {}
+                Role::Standard => match (Standard::of(cell), token) {
+                    (Some(Standard::Coin), None) | (Some(Standard::Token), Some(_)) => {}
+                    (Some(Standard::Token), None) => {
+                        return Err(refusal("it says erc20, but the row names no token"));
+                    }
+                    _ => {
+                        return Err(refusal(&format!("{} does not fit {}", quote(cell), units.main()))
+                            .hint(ONE_ASSET));
+                    }
+                },
+                Role::Decimals if cell.parse().ok() == units.places("") => {}
+                Role::Decimals => {
+                    return Err(refusal(&format!("{} does not have {} decimals", units.main(), quote(cell))));
+                }
+                Role::Contract | Role::Asset if units.places(cell).is_some() => stated.push(cell),
+                Role::Doubtful if units.places(cell) == units.places("") => others.push((column, role, cell)),
+                Role::Contract | Role::Asset | Role::Doubtful
+                    if token.is_some() && self.token_in(cell, MOST_TOKENS) == token => {}
+                Role::Doubtful => {
+                    return Err(
+                        refusal(&format!("{} may name another asset or unit", quote(cell))).hint(RENAME)
+                    );
+                }
+                Role::Contract | Role::Asset => {
+                    let (amount, unit, own) = (quote(row.cell(layout.amount)), quote(cell), units.main());
+                    let message = format!(
+                        "{amount} is in a foreign unit, {unit} by {}, not in {own}",
+                        layout.name(column)
+                    );
+                    return Err(Failure::usage("foreign_unit", message).hint(if chosen.is_some() {
+                        ONE_ASSET
+                    } else {
+                        NAME_IT
+                    }));
+                }
+                _ if is_beside && self.is_unit(cell, units) => stated.push(cell),
+                _ if layout.title(column).is_none() && self.may_be_symbol(cell, is_beside, layout, units) => {
+                    return Err(refusal(&format!("{} may be a foreign unit", quote(cell))).hint(
+                        "if it is a note, add the header to,amount,note; if it is a token, add --token",
+                    ));
+                }
+                _ => others.push((column, role, cell)),
+            }
+        }
+        let cell = row.cell(layout.amount);
+        let number = Number::read(cell, &stated, units)?;
+        is_stated |= !stated.is_empty() || cell.ends_with(char::is_alphabetic);
+        let amount = Amount { token, number, is_stated };
+        match others.into_iter().find(|(_, role, cell)| self.contradicts(cell, *role, &amount, units)) {
+            None => Ok(amount),
+            Some((column, _, cell)) => {
+                let message =
+                    format!("{} in {} may name another asset or unit", quote(cell), layout.name(column));
+                Err(Failure::usage("foreign_unit", message).hint(RENAME))
+            }
+        }
+    }
+
+    /// Refuses a title above the table that gives another unit: `All amounts in EUR`.
+    pub(super) fn check_remark(&self, layout: &Layout, row: &Record) -> Outcome<()> {
+        for cell in row.cells() {
+            // A header with another separator than its rows is taken for a title.
+            let stray = layout.header.is_none().then(|| stray_unit(cell, self.units)).flatten();
+            let after_in =
+                words(cell).zip(words(cell).skip(1)).filter(|(word, _)| word.eq_ignore_ascii_case("in"));
+            let mut places = after_in.map(|(_, word)| word).chain(cell.split(['(', ')', ':']).map(str::trim));
+            let is_other = |word: &&str| {
+                self.units.places(word) != self.units.places("") && self.is_unit(word, self.units)
+            };
+            if let Some(unit) =
+                places.find(is_other).or(stray.as_deref()).or_else(|| self.other_asset_in(cell))
+            {
+                let message = format!("this title may give the amounts the unit {}", quote(unit));
+                return Err(Failure::usage("foreign_unit", message)
+                    .hint("put the unit into the amounts' own title, or delete the row"));
+            }
+        }
+        Ok(())
+    }
+
+    /// The token that the row's columns of assets select. An address goes before a name.
+    fn named_token(&self, layout: &Layout, row: &Record) -> Outcome<Option<Rc<Named>>> {
+        let mut cells = Vec::new();
+        for (column, role, cell) in layout.others(row).filter(|(.., cell)| !cell.is_empty()) {
+            if role == Role::Nft || role == Role::Standard && Standard::of(cell) == Some(Standard::Nft) {
+                let message = format!(
+                    "it moves an NFT ({} in {}), which a list cannot",
+                    quote(cell),
+                    layout.name(column)
+                );
+                return Err(Failure::usage("nft_row", message)
+                    .hint("delete the row, and move the NFT with `synod contract send`"));
+            }
+            if matches!(role, Role::Contract | Role::Asset) && self.units.places(cell).is_none() {
+                cells.push((column, cell));
+            }
+        }
+        let Some(tokens) = self.tokens else { return Ok(None) };
+        match cells.iter().find(|(_, cell)| cell.starts_with("0x")) {
+            Some((column, cell)) => {
+                tokens.named(cell, MOST_TOKENS).map(Some).map_err(|failure| failure.at(&layout.name(*column)))
+            }
+            None => Ok(cells.iter().find_map(|(_, cell)| tokens.named(cell, MOST_TOKENS).ok())),
+        }
+    }
+
+    /// Whether a cell that is not read names another asset or unit than that of `amount`.
+    fn contradicts(&self, cell: &str, role: Role, amount: &Amount, units: &Units) -> bool {
+        if let Some(places) = units.places(cell) {
+            return places != amount.number.places();
+        }
+        // Dai and Gold are people, too.
+        let is_name = cell.starts_with(char::is_uppercase) && cell.chars().skip(1).all(char::is_lowercase);
+        match Standard::of(cell) {
+            _ if role == Role::Note && !is_like_a_symbol(cell) => !is_name && is_currency(cell),
+            _ if role == Role::Note => self.is_unit(cell, units),
+            Some(standard) => standard != amount.token.map_or(Standard::Coin, |_| Standard::Token),
+            None if cell.starts_with("0x") && cell.len() == 42 => {
+                self.token_in(cell, MOST_SUSPECTS).is_some_and(|token| Some(token) != amount.token)
+            }
+            None => !is_name && self.is_unit(cell, units),
+        }
+    }
+
+    /// Whether a cell without a title may be another asset's symbol: `UNI`, or `in DAI` beside the amount.
+    fn may_be_symbol(&self, cell: &str, is_beside: bool, layout: &Layout, own: &Units) -> bool {
+        let is_foreign = |word: &str| is_like_a_symbol(word) && own.places(word).is_none();
+        let is_phrase =
+            words(cell).count() <= 2 && words(cell).any(|word| is_foreign(word) && self.is_unit(word, own));
+        let is_symbol = is_foreign(cell.trim_matches(['(', ')']));
+        if is_beside { is_symbol || is_phrase } else { is_symbol && layout.width <= 3 }
+    }
+
+    /// A word of a title above the table that names another asset: `USDC payouts`, or a token's address.
+    fn other_asset_in<'c>(&self, cell: &'c str) -> Option<&'c str> {
+        let (chosen, says_unit) =
+            (self.tokens.and_then(|tokens| tokens.chosen), cell.to_lowercase().contains("amounts in"));
+        words(cell).find(|word| match word.starts_with("0x") {
+            true => self.token_in(word, MOST_SUSPECTS).is_some_and(|token| Some(token) != chosen),
+            false => {
+                is_like_a_symbol(word)
+                    && self.units.places(word).is_none()
+                    && (says_unit || self.is_unit(word, self.units))
+            }
+        })
+    }
+
+    /// Whether a word is known as a unit of anything.
+    fn is_unit(&self, word: &str, own: &Units) -> bool {
+        let mut known = self.tokens.iter().flat_map(|tokens| &tokens.known).chain([own]);
+        is_coin_unit(word) || is_currency(word) || known.any(|units| units.places(word).is_some())
+    }
+
+    fn token_in(&self, cell: &str, most: usize) -> Option<Address> {
+        let named = self.tokens.filter(|_| !is_coin_unit(cell))?.named(cell, most).ok()?;
+        Some(named.token.contract.address)
+    }
+}

@@ -1,0 +1,315 @@
+//! Reads tables of recipients and amounts, as spreadsheets save them.
+//!
+//! A table gives the payments that its writer meant, or faults that name their rows. Nothing is guessed: no row with a
+//! payment is passed over, and a number that can be read in two ways is refused.
+//!
+//! - [`mod@records`]: the encoding, the separator, and the cells of each row.
+//! - [`layout`]: the header, and the columns of recipients, amounts and notes. [`titles`]: their names.
+//! - [`assets`]: the asset and the unit of each row.
+//! - [`number`]: amounts with decimal commas, thousands and units.
+//! - [`faults`]: the problems, by row.
+//! - [`mod@write`]: tables for spreadsheets to open.
+
+mod assets;
+mod faults;
+mod layout;
+mod number;
+#[cfg(test)]
+mod property;
+mod records;
+#[cfg(test)]
+mod tests;
+mod titles;
+pub mod write;
+
+use std::cell::RefCell;
+use std::collections::{BTreeSet, HashMap};
+
+use synod_client::failure::{Failure, Outcome};
+use synod_types::{Address, U256};
+
+pub use self::assets::Tokens;
+use self::assets::{Amount, Standard};
+pub use self::faults::{Faults, ranges};
+use self::layout::{Layout, is_total};
+pub use self::number::Mark;
+use self::number::{Marks, Number, is_mangled_address};
+pub use self::records::read_text;
+use self::records::{PAIRS, Record, records};
+use self::titles::{Role, is_like_a_symbol};
+use crate::names::{address_in, as_meant};
+use crate::text::amount::Units;
+use crate::text::{briefly, in_quotes};
+
+const ONE_FORM: &str = "write all rows with the same separator and the same columns";
+
+/// One payment of a table.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Row {
+    /// Its row, as a spreadsheet counts them: from 1, with titles and empty rows.
+    pub number: usize,
+    /// The recipient.
+    pub to: Address,
+    /// The token's contract; `None` for the coin.
+    pub token: Option<Address>,
+    /// The amount, in the smallest unit.
+    pub amount: U256,
+    /// The note; empty if there is none.
+    pub note: String,
+}
+
+/// The content of a table.
+#[derive(Debug, Default)]
+pub struct Table {
+    /// The rows without a fault.
+    pub rows: Vec<Row>,
+    /// The problems of the others.
+    pub faults: Faults,
+    /// A warning about an amount that may be meant otherwise.
+    pub doubt: Option<String>,
+    /// The columns and the rows of titles that were not read: `column "invoice"`, `rows 1-2`.
+    pub ignored: Vec<String>,
+}
+
+/// Reads tables.
+pub struct Reader<'a> {
+    units: &'a Units,
+    tokens: Option<&'a Tokens<'a>>,
+    decimal: Option<Mark>,
+    most_rows: usize,
+    resolve: &'a dyn Fn(&str) -> Outcome<Address>,
+    /// The names that were resolved so far; each costs a look at the wallet's files.
+    resolved: RefCell<HashMap<String, Outcome<Address>>>,
+}
+
+/// A row whose amount waits for the table's decimal mark.
+struct Candidate {
+    number: usize,
+    to: Option<Address>,
+    amount: Amount,
+    note: String,
+}
+
+impl<'a> Reader<'a> {
+    /// A reader of amounts in `units`. `decimal` is the flag `--decimal`, and `resolve` turns a name into its address.
+    pub fn new(
+        units: &'a Units,
+        decimal: Option<Mark>,
+        most_rows: usize,
+        resolve: &'a dyn Fn(&str) -> Outcome<Address>,
+    ) -> Self {
+        Self { units, tokens: None, decimal, most_rows, resolve, resolved: RefCell::default() }
+    }
+
+    /// The same for rows that may be in tokens.
+    pub fn with(self, tokens: &'a Tokens<'a>) -> Self {
+        Self { tokens: Some(tokens), ..self }
+    }
+
+    /// Reads the text of a table.
+    ///
+    /// # Errors
+    /// When its columns are not clear, or it has no rows or too many.
+    pub fn read(&self, text: &str) -> Outcome<Table> {
+        let layout = Layout::find(text, self)?;
+        let mut table = Table::default();
+        let candidates = self.candidates(text, &layout, &mut table)?;
+        if candidates.is_empty() && table.faults.is_empty() {
+            return Err(layout::no_rows());
+        }
+        let marks = Marks::of(self.decimal, candidates.iter().map(|row| (row.number, &row.amount.number)));
+        let has_tokens = candidates.iter().any(|row| row.amount.token.is_some());
+        for Candidate { number, to, amount, note } in candidates {
+            let token = amount.token;
+            match amount.number.value(&marks) {
+                // An empty cell may mean "as above".
+                Ok(_) if has_tokens && !amount.is_stated => {
+                    let failure = Failure::usage("bad_row", "it names no asset, but other rows name a token");
+                    table.faults.add(number, failure.hint("write SYN, or the token, in each row"));
+                }
+                Ok(amount) => table.rows.extend(to.map(|to| Row { number, to, token, amount, note })),
+                Err(failure) => table.faults.add(number, failure),
+            }
+        }
+        Ok(table)
+    }
+
+    /// Reads each row, and notes in `table` what is wrong or ignored.
+    fn candidates(&self, text: &str, layout: &Layout, table: &mut Table) -> Outcome<Vec<Candidate>> {
+        let (mut candidates, mut remarks, mut columns, mut rows) =
+            (Vec::<Candidate>::new(), Vec::new(), BTreeSet::new(), 0);
+        let mut other_unit = None;
+        for row in records(text, layout.separator).filter(|row| !layout.is_header(row)) {
+            if layout.is_remark(&row, self) {
+                other_unit =
+                    other_unit.or_else(|| Some((row.number, self.check_remark(layout, &row).err()?)));
+                remarks.push(row.number);
+                continue;
+            }
+            rows += 1;
+            if rows > self.most_rows {
+                let message = format!("it has more than {} rows", self.most_rows);
+                return Err(Failure::usage("too_many_rows", message).hint("split it into several files"));
+            }
+            let unread = layout.others(&row).filter(|(column, role, cell)| {
+                matches!(role, Role::Ignored | Role::Note)
+                    && layout.note != Some(*column)
+                    && self.units.places(cell).is_none()
+            });
+            columns.extend(unread.map(|(column, ..)| column));
+            candidates.extend(self.candidate(layout, &row, table));
+        }
+        // A title cannot mislead if a column says of every row what it is.
+        let has_column = layout.has(Role::Asset) || layout.has(Role::Contract);
+        let are_stated =
+            !layout.units.is_empty() || has_column && candidates.iter().all(|row| row.amount.is_stated);
+        if let Some((number, failure)) = other_unit.filter(|_| !are_stated) {
+            table.faults.add(number, failure);
+        }
+        table.ignored = columns.into_iter().map(|column| layout.name(column)).collect();
+        table.ignored.extend((!remarks.is_empty()).then(|| ranges(remarks)));
+        Ok(candidates)
+    }
+
+    fn candidate(&self, layout: &Layout, record: &Record, table: &mut Table) -> Option<Candidate> {
+        let number = record.number;
+        if let Err(failure) = self.check_shape(layout, record) {
+            table.faults.add(number, failure);
+            return None;
+        }
+        if table.doubt.is_none() && layout.note == Some(layout.amount + 1) {
+            table.doubt = layout.split_amount(record).map(|joined| {
+                format!(
+                    "row {number} pays {}; if it means {joined}, put that in quotes",
+                    record.cell(layout.amount)
+                )
+            });
+        }
+        let to =
+            self.recipient(record.cell(layout.to)).map_err(|failure| table.faults.add(number, failure)).ok();
+        let amount = self.amount(layout, record).map_err(|failure| table.faults.add(number, failure)).ok()?;
+        let cell = record.cell(layout.amount);
+        if table.doubt.is_none() && amount.number.may_be_rounded(cell) {
+            table.doubt = Some(format!(
+                "row {number} pays exactly {}, which a spreadsheet may have rounded",
+                quote(cell)
+            ));
+        }
+        let next = layout
+            .others(record)
+            .find(|(column, role, _)| *column == layout.amount + 1 && *role == Role::Ignored);
+        if let Some((column, _, cell)) = next.filter(|(.., cell)| {
+            !amount.is_stated && is_like_a_symbol(cell) && self.units.places(cell).is_none()
+        }) {
+            table.doubt.get_or_insert_with(|| {
+                format!(
+                    "row {number} pays {}, although {} in {} may name a token",
+                    self.units.main(),
+                    quote(cell),
+                    layout.name(column)
+                )
+            });
+        }
+        let note = layout.note.map_or("", |column| record.cell(column)).to_owned();
+        Some(Candidate { number, to, amount, note })
+    }
+
+    /// Refuses a row whose cells are not where the columns are, or that is no payment.
+    fn check_shape(&self, layout: &Layout, record: &Record) -> Outcome<()> {
+        let fault = |code, message: &str, hint: &str| Err(Failure::usage(code, message).hint(hint));
+        let lines_inside = record.cells().flat_map(|cell| cell.lines().skip(1));
+        if lines_inside.into_iter().any(|line| self.is_payment(line.split(char::from(layout.separator)))) {
+            return fault(
+                "bad_row",
+                "a quote is not closed, so the next rows are inside a cell",
+                "close the quote",
+            );
+        }
+        if record.number < layout.first_row {
+            return match layout.header {
+                Some(_) => fault(
+                    "bad_row",
+                    "it looks like a payment, but is above the header",
+                    "move the header up, or delete the row",
+                ),
+                None => fault(
+                    "bad_row",
+                    "it looks like a payment, but has another form than the rows below",
+                    ONE_FORM,
+                ),
+            };
+        }
+        if layout.separator == PAIRS && !is_one_number(record.cell(layout.amount)) {
+            return fault("bad_row", "it has more than a recipient and an amount", ONE_FORM);
+        }
+        let (filled, split) = (record.filled_width(), layout.split_amount(record));
+        // In Safe's files the next cell is the number of an NFT, which other rows leave empty.
+        let is_fungible = |(_, role, cell)| {
+            role == Role::Standard && Standard::of(cell).is_some_and(|kind| kind != Standard::Nft)
+        };
+        let fills_id = layout.others(record).any(is_fungible)
+            && layout.title(layout.amount + 1).is_none_or(|title| title.eq_ignore_ascii_case("id"))
+            && record.cell(layout.amount + 1) != "0";
+        if let Some(joined) = split.filter(|_| record.width() > layout.width || fills_id) {
+            let message = format!("the comma in {joined} splits it into two cells");
+            return fault("bad_amount", &message, "put an amount with a comma in quotes");
+        }
+        if layout.header.is_some() && filled > layout.width {
+            let message = format!("it has {filled} cells, but the header has {}", layout.width);
+            return fault("bad_row", &message, "put a cell that contains the separator in quotes");
+        }
+        if record.cells().any(is_total) && !self.is_recipient(record.cell(layout.to)) {
+            return fault("total_row", "it is a row of totals, not a payment", "delete rows of totals");
+        }
+        Ok(())
+    }
+
+    fn recipient(&self, cell: &str) -> Outcome<Address> {
+        let text = as_meant(cell);
+        if text.is_empty() {
+            return Err(Failure::usage("bad_row", "it has no recipient; is it a row of totals?")
+                .hint("delete rows that are no payments"));
+        }
+        if is_mangled_address(&text) {
+            let message = format!("{} is an address that the spreadsheet turned into a number", quote(&text));
+            return Err(Failure::usage("bad_address", message).hint(
+                "format the column of addresses as text, and paste them again: their digits are lost",
+            ));
+        }
+        // Spreadsheets capitalise the first letter of a cell, and names have no capitals.
+        let name = || {
+            let mut resolved = self.resolved.borrow_mut();
+            resolved.entry(text.to_ascii_lowercase()).or_insert_with_key(|name| (self.resolve)(name)).clone()
+        };
+        address_in(&text)?.map_or_else(name, Ok)
+    }
+
+    /// Whether a cell is meant as a recipient, even if it is mistyped or mangled.
+    fn is_recipient(&self, cell: &str) -> bool {
+        is_address_like(cell)
+            || cell.starts_with(|first: char| first.is_ascii_alphabetic()) && self.recipient(cell).is_ok()
+    }
+
+    /// Whether some cells hold a recipient and an amount.
+    fn is_payment<'c>(&self, cells: impl Iterator<Item = &'c str> + Clone) -> bool {
+        let mut cells = cells.map(|cell| cell.trim().trim_matches('"'));
+        cells.clone().any(|cell| Number::is_one(cell, self.units))
+            && cells.any(|cell| self.is_recipient(cell))
+    }
+}
+
+/// Where spaces separate the cells, `12 500` may be two of them, and the comma in `,5` another separator.
+fn is_one_number(cell: &str) -> bool {
+    let numbers = cell.split_whitespace().filter(|word| word.starts_with(char::is_numeric));
+    numbers.count() <= 1 && !cell.starts_with(',')
+}
+
+fn is_address_like(cell: &str) -> bool {
+    let text = as_meant(cell);
+    text.starts_with("0x") && text.chars().all(char::is_alphanumeric) || is_mangled_address(&text)
+}
+
+/// A cell's text for a message.
+fn quote(cell: &str) -> String {
+    in_quotes(&briefly(cell))
+}

@@ -1,0 +1,182 @@
+//! Tables as people bring them.
+
+#![allow(clippy::unwrap_used)]
+
+use super::records::text_of;
+use super::*;
+use crate::names::Account;
+use crate::text::amount::decimal;
+use crate::tokens::Token;
+
+const A: &str = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
+const B: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
+/// The token `gold`, or `@g`. It has the symbol GLD, and six decimals.
+pub(super) const GOLD: Address = Address::repeat_byte(0x60);
+
+/// The rows of a table in which `@a` and `@b` stand for addresses, and `bob` is the name of the second.
+pub(super) fn read_with(text: &str, mark: Option<Mark>) -> Outcome<Vec<Row>> {
+    let table = table(text, mark)?;
+    table.faults.demand_none("list.csv").map(|()| table.rows)
+}
+
+fn table(text: &str, mark: Option<Mark>) -> Outcome<Table> {
+    let text = text_of(text.replace("@a", A).replace("@b", B).replace("@g", &GOLD.to_string()).as_bytes())?;
+    let resolve = |name: &str| match name {
+        "bob" => Ok(B.parse().unwrap()),
+        _ => Err(Failure::failed("unknown_name", format!("no account is called {name}"))),
+    };
+    let contract = Account { name: "gold".parse().ok(), address: GOLD };
+    let known = [Token { contract, symbol: "GLD".to_owned(), decimals: 6, has_decimals: true }];
+    let find = |text: &str| match text == "gold" || text == GOLD.to_string() {
+        true => Ok(known[0].clone()),
+        false => Err(Failure::usage("not_a_token", "it is no token")),
+    };
+    Reader::new(&Units::of_coin(), mark, 5, &resolve).with(&Tokens::new(None, &known, &find)).read(&text)
+}
+
+fn amounts(text: &str, mark: Option<Mark>) -> Vec<String> {
+    let rows = read_with(text, mark).unwrap_or_else(|failure| panic!("{text}: {failure}"));
+    rows.iter().map(|row| decimal(row.amount, 18)).collect()
+}
+
+#[test]
+fn every_way_to_save_a_table_gives_the_same_payments() {
+    for text in [
+        "to,amount\n@a,12.5\n@b,1234.5\n",
+        "To;Amount;Note\r\n@a;12,50;Miete, März\r\n@b;1.234,50;Gehalt\r\n",
+        "\u{feff}Salaries in March,,\n,,\nname,address,amount\nOne,@a,12.50\n,,\n\nTwo,@b,\"1,234.50\"\n",
+        "sep=;\n# exported today\nAMOUNT ; Recipient \n12,5 ; @a\n1\u{a0}234,5; Bob\n",
+        "recipient\taddress\tamount\tinvoice\nAnn Smith\t@a\t12.5 SYN\t7\nBob\t@b\tSYN 1'234.5\t8\n",
+        "recipient,address,amount\n@a,Main Street 1,12.5\n@b,,1234.5\n",
+        "\"to\",\"amount\"\r\"@a\",\"12,5\"\r\"@b\",\"1234,5\"",
+        "to,Amount (gwei),\n@a,12500000000,\n@b,1234500000000,\n",
+        "to,amount,unit\n@a,１２．５,syn\n@b,1234500000000,gwei\n",
+        "```csv\nto,amount\n@a,12.5\nto,amount\n@b,1234.5\n```\n",
+        "@a 12.5\n@b = 1234.5 SYN\n",
+        "wallet value\n@a  12,5\nbob 1234,5\n",
+        "receiver,Net amount,Business unit\n@a,125e-01,HR\n@b,1234.5,IT\n",
+        "to,Amount due,value,wallet,name\n@a,12.5,1,@b,Dai\n@b,1234.5,2,@a,Gold\n",
+        "@a,12.5\n@b,1234500000000,gwei\n",
+        "to,Amount earned 2026-04 After Tax,contract type\n@a,12.5,Gold\n@b,1234.5,full-time\n",
+        "@a,12.5\n@b,1234.5\n",
+        "Salaries 2026\n\n@a;12,5;1.3.2026;Invoice 12\nbob;1234,5;2.3.2026;total of March\n",
+        "12,5\t@a\n1.234,5\t@b\n",
+    ] {
+        assert_eq!(amounts(text, None), ["12.5", "1234.5"], "{text}");
+        let recipients: Vec<String> =
+            read_with(text, None).unwrap().iter().map(|row| row.to.to_string()).collect();
+        assert_eq!(recipients, [A, B], "{text}");
+    }
+}
+
+#[test]
+fn notes_keep_their_letters_in_every_encoding() {
+    let text = "to;amount;note\r\nbob;1;März 5 €\r\n";
+    let wide: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for bytes in [text.as_bytes(), &wide, b"to;amount;note\r\nbob;1;M\xe4rz 5 \x80\r\n"] {
+        assert_eq!(read_with(&text_of(bytes).unwrap(), None).unwrap()[0].note, "März 5 €");
+    }
+    assert_eq!(text_of(b"PK\x03\x04\0\0").unwrap_err().next_step(), Some("save the sheet as CSV"));
+}
+
+#[test]
+fn thousands_are_told_from_decimals_by_the_other_amounts_or_by_the_flag() {
+    assert_eq!(amounts("@a;1.000\n@b;2,5", None), ["1000", "2.5"]);
+    assert_eq!(amounts("@a;1.000\n@b;2.5", None), ["1", "2.5"]);
+    assert_eq!(amounts("@a;1,000\n@b;12,34,567", None), ["1000", "1234567"]);
+    assert_eq!(amounts("@a;0,125\n@b;1234,000", None), ["0.125", "1234"]);
+    assert_eq!(amounts("@a;1.000", Some(Mark::Comma)), ["1000"]);
+    assert_eq!(amounts("@a;1.000", Some(Mark::Point)), ["1"]);
+    assert!(read_with("@a;2,5", Some(Mark::Point)).is_err());
+}
+
+#[test]
+fn a_fault_is_named_with_its_row() {
+    for (text, said) in [
+        (
+            "to;amount\n@a;7\n@b;1.000",
+            "row 3: 1.000 is ambiguous: it is 1 with --decimal point, and 1000 with",
+        ),
+        ("to,amount,note\n@a,7,\"two\nlines\"\n\n\n@b,\"1,000\"", "row 5: 1,000 is ambiguous"),
+        ("to;amount\n@a;7.5\n@b;1,5", "row 3: 1,5 needs a decimal comma, but row 2"),
+        ("to,amount\n2.75917E+47,8", "row 2: \"2.75917E+47\" is an address that the spreadsheet turned"),
+        ("2,75917E+47;8\n@a;1", "row 1: \"2,75917E+47\" is an address"),
+        ("to,amount\n@a,7\nTotal:,7", "row 3: it is a row of totals"),
+        ("to,amount\n@a,7\n,7", "row 3: it has no recipient"),
+        ("to,amount\n@a,7 EUR", "row 2: \"7 EUR\" is in a foreign unit"),
+        ("to,amount\n@a,$7", "row 2: \"$7\" is in a foreign unit"),
+        ("to,Amount in €\n@a,7", "row 2: \"7\" is in a foreign unit"),
+        ("to,amount,currency\n@a,7,GLD", "row 2: \"7\" is in a foreign unit"),
+        ("@a,7,usd", "row 1: \"7\" is in a foreign unit"),
+        ("to,amount (wei)\n@a,7 SYN", "row 2: \"7 SYN\" has another unit"),
+        ("1,@a,7\n2,@b,8", "row 1: several columns (1 and 3) hold numbers"),
+        ("@a,7\n@b,8,50", "row 2: several columns (2 and 3) hold numbers"),
+        ("to,amount net,amount gross\n@a,7,8", "row 1: several columns (2 and 3) hold amounts"),
+        ("to,invoice\n@a,7", "row 1: \"to\" and \"invoice\" are neither"),
+        ("to,amount\n@a,1,234.50", "row 2: the comma in 1,234.50 splits it"),
+        ("to,amount,note\n@a,12,50,", "row 2: the comma in 12,50 splits it"),
+        ("to,note,amount\n@a,rent,3,7.5", "row 2: the comma in 3,7.5"),
+        ("to,note,amount\n@a,rent,3.5,7", "row 2: it has 4 cells"),
+        ("to,amount,note\n@a,1,\"rent\n@b,2,x", "row 2: a quote is not closed"),
+        ("@a,1\nto,amount\n@b,2", "row 1: it looks like a payment"),
+        ("bbo,1\n@b,2", "row 1: no account is called bbo"),
+        ("@a,n/a\n@b,2", "row 1: \"n/a\" is not an amount"),
+        ("to,amount\n#N/A,2", "row 2: no account is called"),
+        ("to,amount\n@a,-2", "row 2: \"-2\" is negative"),
+        ("to,amount\n@a,(2.00)", "row 2: \"(2.00)\" is negative"),
+        ("to,amount\n@a,1.25E+01", "row 2: \"1.25E+01\" has an exponent"),
+        ("to,amount\n@a,1 2", "row 2: \"1 2\" is not an amount"),
+        ("to,amount\n@a,3-4", "row 2: \"3-4\" is not an amount"),
+        ("to,amount\n@a,1.5wei", "row 2: 1.5 has more than 0 decimal places"),
+        ("to,amount\n@a,", "row 2: it has no amount"),
+        ("to,Amount (000)\n@a,7", "foreign unit, \"000\""),
+        ("to,tax amount\n@a,7", "foreign unit, \"tax\""),
+        ("All amounts in EUR\nto,amount\n@a,7", "row 1: this title may give the amounts the unit \"EUR\""),
+        ("to,amount,what\n@a,7,@g", "in column \"what\" may name another asset"),
+        ("to,amount,token\n@a,7,gold\n@b,8,", "row 3: it names no asset"),
+        ("to,amount,token,decimals\n@a,7,gold,18", "GLD does not have \"18\" decimals"),
+        ("nft,@g,@a,,7\nnative,,@b,1,", "row 1: it moves an NFT"),
+        ("erc20,,@a,7,", "the row names no token"),
+        ("native,@g,@a,7,", "\"native\" does not fit GLD"),
+        ("bob;3\n@a,1\n@b,2", "row 1: it looks like a payment"),
+        ("@a 12 500", "row 1: it has more than a recipient and an amount"),
+        ("@a,1.5e-18", "1.5e-18 has more than 18 decimal places"),
+        ("to,amount,token held\n@a,7,@g", "column \"token held\""),
+        ("to,amount,gas denomination\n@a,7,gwei", "column \"gas denomination\""),
+        ("to,amount,paid with\n@a,7,ARB", "column \"paid with\""),
+        ("native,,@a,1,500", "the comma in 1,500 splits it"),
+        ("to,SYN,value\n@a,7,700", "several columns (2 and 3) hold amounts"),
+        ("@a,7,in DAI", "may be a foreign unit"),
+        ("UNI,@a,7", "may be a foreign unit"),
+        ("Token,@g\nto,amount\n@a,7", "row 1: this title"),
+        ("USDC payouts\nto,amount\n@a,7", "row 1: this title"),
+        ("All amounts in UNI\nto,amount,currency\n@a,7,", "row 1: this title"),
+        ("to,amount\n", "no row has"),
+        ("", "no row has"),
+        (&"@a,1\n".repeat(6), "more than 5 rows"),
+    ] {
+        let message = read_with(text, None).unwrap_err().to_string();
+        assert!(message.contains(said), "{text}: {message}");
+    }
+}
+
+#[test]
+fn all_faults_are_named_at_once() {
+    let failure = read_with("to,amount\n0x12,x\n@a,1\nbbo,2", None).unwrap_err();
+    let faults = failure.to_json()["error"]["details"]["faults"].as_array().unwrap().clone();
+    assert_eq!(faults.iter().map(|fault| fault["row"].as_u64().unwrap()).collect::<Vec<_>>(), [2, 2, 4]);
+    assert_eq!(ranges([2, 2, 3, 4, 9]), "rows 2-4, 9");
+}
+
+#[test]
+fn a_file_of_safe_has_several_assets_and_ignored_parts_are_named() {
+    let rows = "erc20,@g,@a,1.5,\nnative,,@b,7.3671443180267e-05,\n";
+    for header in ["token_type,token_address,receiver,amount,id\n", ""] {
+        let read = read_with(&[header, rows].concat(), None).unwrap();
+        let read = Vec::from_iter(read.iter().map(|row| (row.token, row.amount.to::<u64>())));
+        assert_eq!(read, [(Some(GOLD), 1_500_000), (None, 73_671_443_180_267)]);
+    }
+    let table = table("March\nname,to,amount,note\nAnn,@a,1.25E-05,rent", None).unwrap();
+    assert_eq!(table.ignored, ["column \"name\"", "row 1"]);
+    assert!(table.doubt.unwrap().contains("may have rounded"));
+}

@@ -1,0 +1,53 @@
+//! Pieces of messages.
+
+pub mod amount;
+pub mod date;
+pub mod name;
+pub mod suggest;
+
+use std::borrow::Cow;
+
+pub use synod_api::shell::shell_word;
+pub use synod_files::escape::{in_quotes, shown};
+
+/// The characters of a bar.
+const BAR: u64 = 24;
+
+/// How many characters of a long name are shown.
+const BRIEF: usize = 50;
+
+/// A number with its noun: `1 node`, `4 nodes`.
+pub fn count(number: impl Into<u64>, thing: &str) -> String {
+    match number.into() {
+        1 => format!("1 {thing}"),
+        number => format!("{number} {thing}s"),
+    }
+}
+
+/// A name as [`shown`], cut to a length that fits into one line of a terminal: a name with many spaces could otherwise
+/// fill that line and forge the next one.
+pub fn briefly(text: &str) -> Cow<'_, str> {
+    let shown = shown(text);
+    match shown.char_indices().nth(BRIEF) {
+        Some((end, _)) => Cow::Owned(format!("{}…", &shown[..end])),
+        None => shown,
+    }
+}
+
+/// A message with a bar: `████░░░░ 2 of 4 rows`.
+pub fn bar(done: u64, all: u64, thing: &str) -> String {
+    let full = (done.min(all) * BAR / all.max(1)) as usize;
+    format!("{}{} {done} of {}", "█".repeat(full), "░".repeat(BAR as usize - full), count(all, thing))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_bar_fills_and_never_overflows() {
+        assert_eq!(bar(0, 4, "block"), format!("{} 0 of 4 blocks", "░".repeat(24)));
+        assert_eq!(bar(1, 4, "block"), format!("{}{} 1 of 4 blocks", "█".repeat(6), "░".repeat(18)));
+        assert_eq!(bar(7, 5, "row"), format!("{} 7 of 5 rows", "█".repeat(24)));
+    }
+}

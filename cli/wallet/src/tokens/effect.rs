@@ -1,0 +1,116 @@
+//! What a transfer of a token moved, and whether a transaction changed the committee.
+//!
+//! The result of `transfer` tells nothing: some tokens move the money and return `false`, and others return nothing and
+//! move nothing. So the token's `Transfer` events decide, and without one, the balances before and after the block.
+
+use std::collections::HashMap;
+
+use alloy_primitives::b256;
+use serde::{Deserialize, Serialize};
+use synod_api::types::{BlockReference, CallView, LogView, ReceiptView, TransactionStatusView, text};
+use synod_client::failure::Outcome;
+use synod_client::node::{Node, Settle};
+use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
+use synod_types::{Address, B256, Height, Transaction, U256};
+
+use crate::tokens::asset::Transfer;
+use crate::tokens::{balance_of, number};
+
+/// The first topic of `Transfer(address,address,uint256)`.
+const TRANSFER: B256 = b256!("ddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef");
+
+/// The effect of a transfer that is in a block.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Effect {
+    /// The recipient got this much. A token may keep a fee.
+    Arrived(#[serde(with = "text")] U256),
+    /// The token reports no transfer, and the recipient's balance stayed as it was.
+    Nothing,
+    /// Neither the events nor the balances tell.
+    Unclear,
+}
+
+/// A transfer of a token, with its block and its receipt.
+pub type Included<'a> = (Transfer, Height, &'a ReceiptView);
+
+/// The effect of each of `sender`'s transfers.
+///
+/// # Errors
+/// When the node does not answer.
+pub fn judge(node: &Node, sender: Address, all: &[Included<'_>]) -> Outcome<Vec<Effect>> {
+    let mut effects: Vec<Option<Effect>> = all.iter().map(by_receipt).collect();
+    let silent = Vec::from_iter((0..all.len()).filter(|index| effects[*index].is_none()));
+    let questions = silent.iter().flat_map(|index| {
+        let (Transfer { token, to, .. }, after, _) = all[*index];
+        let before = Height(after.0.saturating_sub(1));
+        [(to, before), (to, after), (sender, before), (sender, after)].map(|(holder, height)| {
+            (balance_of(token.unwrap_or_default(), holder), BlockReference::Height(height))
+        })
+    });
+    let answers = node.outputs(&Vec::from_iter(questions)).settle()?;
+    // Several rows in one block may pay the same recipient.
+    let mut asked: HashMap<_, U256> = HashMap::new();
+    for (transfer, height, _) in all.iter().filter(|(.., receipt)| receipt.succeeded) {
+        let sum = asked.entry((transfer.token, transfer.to, *height)).or_default();
+        *sum = sum.saturating_add(transfer.amount);
+    }
+    for (index, answers) in silent.into_iter().zip(answers.as_chunks::<4>().0) {
+        let (Transfer { token, to, amount }, height, receipt) = all[index];
+        // The balances are not proven, so they cannot overrule the output, which is.
+        let said = number(&receipt.output).filter(|_| node.checks_answers()).map(|word| !word.is_zero());
+        let balances = answers.each_ref().map(|output| number(output.as_ref()?));
+        let [Some(had), Some(has), Some(held), Some(holds)] = balances else { continue };
+        let others_paid = || {
+            all.iter().zip(&effects).any(|((other, at, _), effect)| {
+                (other.token, *at) == (token, height) && matches!(effect, Some(Effect::Arrived(_)))
+            })
+        };
+        if has.checked_sub(had) == Some(asked[&(token, to, height)]) && holds < held && said != Some(false) {
+            effects[index] = Some(Effect::Arrived(amount));
+        } else if has == had && (holds == held || others_paid()) && said != Some(true) {
+            effects[index] = Some(Effect::Nothing);
+        }
+    }
+    Ok(effects.into_iter().map(|effect| effect.unwrap_or(Effect::Unclear)).collect())
+}
+
+/// The effect that a trial promises, if it succeeded. A trial shows no balances, so a token without events is believed
+/// unless it keeps silent or returns `false`.
+pub fn foresee(transfer: &Transfer, trial: &CallView) -> Effect {
+    let says_true = number(&trial.output).is_some_and(|word| !word.is_zero());
+    by_events(transfer, &trial.logs).unwrap_or(if says_true { Effect::Unclear } else { Effect::Nothing })
+}
+
+/// The change of the committee that took effect with a final transaction.
+pub fn change_made_by(view: &TransactionStatusView) -> Option<SignedChange> {
+    let transaction = Transaction::from_bytes(&view.transaction.as_ref()?.raw).ok()?;
+    let body = transaction.body();
+    // A transaction with authorizations succeeds as a plain call, whatever its data.
+    let is_change = body.to == Some(COMMITTEE_ADDRESS) && body.authorizations.is_empty();
+    (is_change && view.settled && view.receipt.as_ref()?.succeeded)
+        .then(|| SignedChange::from_bytes(body.data).ok())?
+}
+
+fn by_receipt((transfer, _, receipt): &Included<'_>) -> Option<Effect> {
+    if receipt.succeeded { by_events(transfer, &receipt.logs) } else { Some(Effect::Nothing) }
+}
+
+/// `None` if the token reports no transfer at all.
+pub fn by_events(transfer: &Transfer, logs: &[LogView]) -> Option<Effect> {
+    let (mut arrived, mut has_moved) = (U256::ZERO, false);
+    for log in logs.iter().filter(|log| Some(log.address) == transfer.token) {
+        let ([TRANSFER, from, to], Some(value)) = (&log.topics[..], number(&log.data)) else { continue };
+        has_moved |= !value.is_zero();
+        if *to == transfer.to.into_word() {
+            arrived = arrived.saturating_add(value);
+        } else if *from == transfer.to.into_word() {
+            // Some tokens take their fee from the recipient.
+            arrived = arrived.saturating_sub(value);
+        }
+    }
+    match arrived.is_zero() && !transfer.amount.is_zero() {
+        true => has_moved.then_some(Effect::Unclear),
+        false => Some(Effect::Arrived(arrived)),
+    }
+}

@@ -1,0 +1,398 @@
+//! ERC-20 tokens.
+//!
+//! Anybody can give a token any symbol, so a token is known by its address, and by its name in the address book of
+//! contracts. A symbol never selects a token, and is a unit only if it cannot be mistaken for the coin's.
+
+pub mod asset;
+pub mod effect;
+
+use std::collections::BTreeSet;
+
+use alloy_dyn_abi::{DynSolType, DynSolValue};
+use serde::Serialize;
+use synod_api::types::{BlockReference, CallRequest, HistoryKind, HistoryKinds};
+use synod_client::failure::{Exit, Failure, Outcome};
+use synod_client::node::Settle;
+use synod_files::write::{Existing, write_private};
+use synod_types::address::format_address;
+use synod_types::{Address, Bytes, U256};
+
+use crate::home::private_folder;
+use crate::names::{Account, Name};
+use crate::session::Session;
+use crate::session::pages::{PAGE, Pages};
+use crate::session::questions;
+use crate::text::amount::{Units, decimal, is_coin_unit};
+use crate::text::{briefly, count, in_quotes};
+
+const BALANCE_OF: [u8; 4] = [0x70, 0xa0, 0x82, 0x31];
+const DECIMALS: [u8; 4] = [0x31, 0x3c, 0xe5, 0x67];
+const SYMBOL: [u8; 4] = [0x95, 0xd8, 0x9b, 0x41];
+const TRANSFER: [u8; 4] = [0xa9, 0x05, 0x9c, 0xbb];
+/// The gas for a question to a token. A stranger's contract may otherwise keep the node busy for seconds.
+const QUESTION_GAS: u64 = 300_000;
+/// With more decimal places, one whole token would not fit into 256 bits.
+const MOST_DECIMALS: usize = 77;
+/// The longest symbol that serves as a unit.
+const UNIT_LENGTH: usize = 12;
+/// How many pages of an account's transfers are searched for tokens that the wallet does not know.
+const SEARCHED_PAGES: usize = 20;
+
+/// A contract that answers as an ERC-20 token.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Token {
+    /// Its address, and the name that the user gave it.
+    pub contract: Account,
+    /// The symbol that it claims; any text.
+    pub symbol: String,
+    /// Its decimal places; 0 if it does not tell them.
+    pub decimals: usize,
+    /// Whether it tells them, which ERC-20 does not demand.
+    pub has_decimals: bool,
+}
+
+/// An amount of a token, for `--json`.
+#[derive(Debug, Clone, Serialize)]
+pub struct TokenAmount {
+    name: Option<String>,
+    address: String,
+    symbol: String,
+    decimals: usize,
+    /// In the token's smallest unit.
+    amount: String,
+}
+
+impl Token {
+    /// The token that the user names with `--token`.
+    ///
+    /// # Errors
+    /// When there is no such contract, or it is no token.
+    pub fn named(session: &Session, text: &str) -> Outcome<Self> {
+        let contract = session.names.account(text).map_err(|failure| unknown(session, text, failure))?;
+        let token = Self::ask(session, &[contract.address])?.pop().flatten().ok_or_else(|| {
+            let message =
+                format!("{} is no ERC-20 token: it tells neither decimals nor balances", contract.short());
+            Failure::usage("not_a_token", message)
+                .hint("`synod wallet balance ACCOUNT` shows an account's tokens")
+        })?;
+        Ok(Self { contract, ..token })
+    }
+
+    /// The tokens in the address book of contracts. One whose decimals have changed is left out, with a warning.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn known(session: &Session) -> Outcome<Vec<Self>> {
+        let is_unchanged = |token: &Self| {
+            token.pin_decimals(session).map_err(|failure| session.node.warn(failure.to_string())).is_ok()
+        };
+        Ok(Self::in_book(session)?.into_iter().filter(is_unchanged).collect())
+    }
+
+    /// All tokens in the address book, to recognise their names. Their decimals are the node's word.
+    pub fn in_book(session: &Session) -> Outcome<Vec<Self>> {
+        let mut seen = BTreeSet::new();
+        let addresses = session.names.book().entries().iter().map(|entry| entry.address);
+        let addresses: Vec<Address> = addresses.filter(|address| seen.insert(*address)).collect();
+        let tokens = Self::ask_by(session, &addresses, |calls| session.node.outputs(calls).settle())?;
+        Ok(tokens.into_iter().flatten().collect())
+    }
+
+    /// Asks contracts for their symbols and decimals; `None` for each that is no token.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
+        let tokens = Self::ask_by(session, addresses, |calls| session.node.outputs(calls).settle())?;
+        for (address, token) in addresses.iter().zip(&tokens) {
+            let file = session.decimals.as_ref().map(|folder| folder.join(format!("decimals-{address}")));
+            if let Some(token) = token {
+                token.pin_decimals(session)?;
+            } else if let Some(file) = file.filter(|file| file.exists()) {
+                let url = session.node.url();
+                let message = format!("the node at {url} says that {address} is no longer a token");
+                let hint =
+                    format!("ask another node with --rpc; if several agree, delete {}", file.display());
+                return Err(Failure::new(Exit::Verification, "decimals_changed", message).hint(hint));
+            }
+        }
+        Ok(tokens)
+    }
+
+    /// Stores the decimals at the token's first use, and refuses others later. Nothing proves them, and they scale every amount.
+    fn pin_decimals(&self, session: &Session) -> Outcome<()> {
+        let Some(folder) = &session.decimals else { return Ok(()) };
+        let (path, said) =
+            (folder.join(format!("decimals-{}", self.contract.address)), self.decimals.to_string());
+        if !path.exists() {
+            private_folder(folder)?;
+            match write_private(&path, said.as_bytes(), Existing::Keep) {
+                Err(error) if !path.exists() => return Err(Failure::file(&path, &error)),
+                _ => {}
+            }
+        }
+        let first = synod_files::read::read_text(&path, 16)?;
+        if first.trim() == said {
+            return Ok(());
+        }
+        let (url, name, first) = (session.node.url(), self.contract.short(), briefly(first.trim()));
+        let message = format!(
+            "the node at {url} says that {name} has {said} decimals, but it had {first} at its first use"
+        );
+        let hint =
+            format!("ask another node with --rpc; if several agree on {said}, delete {}", path.display());
+        Err(Failure::new(Exit::Verification, "decimals_changed", message).hint(hint))
+    }
+
+    /// The line that shows its decimals before a payment.
+    pub fn decimals_line(&self) -> String {
+        format!("  token    {} has {}", self.contract.short(), count(self.decimals as u64, "decimal"))
+    }
+
+    fn ask_by(
+        session: &Session,
+        addresses: &[Address],
+        ask: impl FnOnce(&[(CallRequest, BlockReference)]) -> Outcome<Vec<Option<Bytes>>>,
+    ) -> Outcome<Vec<Option<Self>>> {
+        // ERC-721 has balances, too, but refuses to tell that of the zero address.
+        let three = |to: &Address| {
+            [question(*to, DECIMALS.into()), question(*to, SYMBOL.into()), balance_of(*to, Address::ZERO)]
+        };
+        let questions = addresses.iter().flat_map(three).map(|call| (call, BlockReference::Latest));
+        let answers = ask(&Vec::from_iter(questions))?;
+        let token = |(address, [decimals, symbol, balance]): (&Address, &[Option<Bytes>; 3])| {
+            let contract = Account { name: session.names.title(*address)?, address: *address };
+            let places = decimals.as_ref().and_then(number).and_then(|places| usize::try_from(places).ok());
+            let places = places.filter(|places| *places <= MOST_DECIMALS);
+            let (decimals, has_decimals) = (places.unwrap_or_default(), places.is_some());
+            let symbol = symbol.as_ref().map(symbol_in).unwrap_or_default();
+            let is_token = has_decimals || balance.as_ref().and_then(number).is_some();
+            Ok(is_token.then_some(Self { contract, symbol, decimals, has_decimals }))
+        };
+        addresses.iter().zip(answers.as_chunks().0).map(token).collect()
+    }
+
+    /// The same for contracts that have moved tokens. The amounts of one that tells nothing are in the smallest unit.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn at(session: &Session, addresses: &[Address]) -> Outcome<Vec<Self>> {
+        let or_bare = |(address, token): (&Address, Option<Self>)| {
+            let contract = Account { name: session.names.title(*address)?, address: *address };
+            Ok(token.unwrap_or(Self { contract, symbol: String::new(), decimals: 0, has_decimals: false }))
+        };
+        let tokens = Self::ask_by(session, addresses, |calls| questions::ask(session, calls))?;
+        addresses.iter().zip(tokens).map(or_bare).collect()
+    }
+
+    /// The units in which amounts may be written: the token's symbol and its name, unless they could mean the coin.
+    pub fn units(&self) -> Units {
+        let symbol = self.unit().map(str::to_owned);
+        let name = Some(self.contract.short()).filter(|name| !is_coin_unit(name));
+        Units::named(symbol.into_iter().chain(name).chain(["tokens".to_owned()]), self.decimals)
+    }
+
+    /// The call that moves `amount` of a token to `to`.
+    pub fn transfer(to: Address, amount: U256) -> Bytes {
+        [&TRANSFER, to.into_word().as_slice(), &amount.to_be_bytes::<32>()].concat().into()
+    }
+
+    /// The recipient and the amount, if `data` is such a call.
+    pub fn transfer_in(data: &[u8]) -> Option<(Address, U256)> {
+        let words = data.strip_prefix(&TRANSFER).filter(|words| words.len() == 64)?;
+        Some((Address::from_slice(&words[12..32]), U256::from_be_slice(&words[32..])))
+    }
+
+    /// A warning if amounts may be meant in another unit.
+    pub fn doubt(&self) -> Option<String> {
+        let name = self.contract.short();
+        (!self.has_decimals)
+            .then(|| format!("{name} does not tell its decimals, so amounts count in its smallest unit"))
+    }
+
+    /// The balance of `holder`, in the token's smallest unit.
+    ///
+    /// # Errors
+    /// When the node or the token does not answer.
+    pub fn balance(&self, session: &Session, holder: Address, at: BlockReference) -> Outcome<U256> {
+        let mut outputs =
+            session.node.outputs(&[(balance_of(self.contract.address, holder), at)]).settle()?;
+        outputs.pop().flatten().as_ref().and_then(number).ok_or_else(|| {
+            let message = format!("{} is no ERC-20 token: it does not tell balances", self.contract.short());
+            Failure::usage("not_a_token", message)
+        })
+    }
+
+    /// Its symbol, if that is a plain word and not a unit of the coin.
+    pub fn unit(&self) -> Option<&str> {
+        let symbol = self.symbol.as_str();
+        let is_word = symbol.starts_with(|first: char| first.is_ascii_alphabetic())
+            && symbol.len() <= UNIT_LENGTH
+            && symbol.bytes().all(|byte| byte.is_ascii_alphanumeric());
+        (is_word && !is_coin_unit(symbol)).then_some(symbol)
+    }
+
+    /// A number with the token's unit and name: `12.5 GLD (gold)`. A token without a name is given by its address.
+    pub fn with_unit(&self, number: &str) -> String {
+        match (&self.contract.name, self.unit()) {
+            (Some(name), Some(unit)) => format!("{number} {unit} ({name})"),
+            (Some(name), None) => format!("{number} of token {name}"),
+            (None, _) => {
+                let claim = in_quotes(&briefly(&self.symbol));
+                format!("{number} of token {}, which calls itself {claim}", self.contract.short())
+            }
+        }
+    }
+
+    /// An amount in the smallest unit as text: `12.5 GLD (gold)`.
+    pub fn told(&self, amount: U256) -> String {
+        self.with_unit(&decimal(amount, self.decimals))
+    }
+
+    /// The same for programs.
+    pub fn amount(&self, amount: U256) -> TokenAmount {
+        TokenAmount {
+            name: self.contract.name.as_ref().map(Name::to_string),
+            address: format_address(&self.contract.address),
+            symbol: self.symbol.clone(),
+            decimals: self.decimals,
+            amount: amount.to_string(),
+        }
+    }
+}
+
+/// The balance of `holder` in each token; `None` where a contract does not tell it.
+///
+/// # Errors
+/// When the node does not answer.
+pub fn balances(
+    session: &Session,
+    tokens: &[Address],
+    holder: Address,
+    at: BlockReference,
+) -> Outcome<Vec<Option<U256>>> {
+    let questions = Vec::from_iter(tokens.iter().map(|token| (balance_of(*token, holder), at)));
+    Ok(questions::ask(session, &questions)?.iter().map(|output| number(output.as_ref()?)).collect())
+}
+
+/// The call that asks a token for the balance of `holder`.
+pub fn balance_of(token: Address, holder: Address) -> CallRequest {
+    question(token, [&BALANCE_OF, holder.into_word().as_slice()].concat().into())
+}
+
+/// The number that a call returns. Some proxies return more than its one word.
+pub fn number(output: &Bytes) -> Option<U256> {
+    output.get(..32).map(U256::from_be_slice)
+}
+
+/// The tokens that an account holds.
+#[derive(Debug, Default)]
+pub struct Holdings {
+    /// Those that the wallet knows, with their balances.
+    pub known: Vec<(Token, U256)>,
+    /// The addresses of the others in the account's newest transfers; `None` if the node does not list transfers.
+    pub others: Option<Vec<Address>>,
+    /// Why the search for the others failed.
+    pub failure: Option<Failure>,
+}
+
+impl Holdings {
+    /// Asks for the tokens of `holder`, of which the wallet knows `known`.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn ask(session: &Session, known: &[Token], holder: Address, at: BlockReference) -> Outcome<Self> {
+        let addresses: Vec<Address> = known.iter().map(|token| token.contract.address).collect();
+        let held = |amount: Option<U256>| amount.filter(|amount| !amount.is_zero());
+        let amounts = balances(session, &addresses, holder, at)?;
+        let known =
+            known.iter().zip(amounts).filter_map(|(token, amount)| Some((token.clone(), held(amount)?)));
+        let search = || {
+            let Some(mut others) = met(session, holder)? else { return Ok(None) };
+            others.retain(|other| !addresses.contains(other));
+            let amounts = balances(session, &others, holder, at)?;
+            let others = others.into_iter().zip(amounts).filter(|(_, amount)| held(*amount).is_some());
+            Ok(Some(others.map(|(other, _)| other).collect()))
+        };
+        let (others, failure) =
+            search().map_or_else(|failure| (None, Some(failure)), |others| (others, None));
+        Ok(Self { known: known.collect(), others, failure })
+    }
+}
+
+/// The tokens in an account's newest transfers; `None` if the node does not list transfers.
+fn met(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
+    let (mut pages, mut tokens) =
+        (Pages::new(&session.node, holder, HistoryKinds::Tokens, None), BTreeSet::new());
+    for _ in 0..SEARCHED_PAGES {
+        let Some(page) = pages.next(PAGE).settle()? else { break };
+        if !pages.is_whole() {
+            return Ok(None);
+        }
+        tokens.extend(
+            page.items.iter().filter(|item| item.kind == HistoryKind::Token).filter_map(|item| item.token),
+        );
+    }
+    Ok(Some(tokens.into_iter().collect()))
+}
+
+fn question(to: Address, data: Bytes) -> CallRequest {
+    CallRequest { to: Some(to), data, gas_limit: Some(QUESTION_GAS), ..CallRequest::default() }
+}
+
+/// A symbol is a string, or 32 bytes in early tokens.
+fn symbol_in(output: &Bytes) -> String {
+    match (output.get(..32), DynSolType::String.abi_decode(output)) {
+        (Some(word), _) if word[0] != 0 => String::from_utf8_lossy(word).trim_end_matches('\0').to_owned(),
+        (_, Ok(DynSolValue::String(symbol))) => symbol,
+        _ => String::new(),
+    }
+}
+
+/// Explains a name that is none: it may be a symbol.
+fn unknown(session: &Session, text: &str, failure: Failure) -> Failure {
+    if failure.code() != "unknown_name" {
+        return failure;
+    }
+    let known = Token::known(session).unwrap_or_default();
+    let names = |fits: &dyn Fn(&&Token) -> bool| {
+        known.iter().filter(fits).map(|token| token.contract.short()).collect::<Vec<_>>()
+    };
+    let (claimants, all) = (names(&|token| token.symbol.eq_ignore_ascii_case(text)), names(&|_| true));
+    let add = "`synod contract add NAME ADDRESS` gives a token a name";
+    let hint = match () {
+        () if is_coin_unit(text) => "leave out --token to pay SYN".to_owned(),
+        () if !claimants.is_empty() => {
+            format!(
+                "any token can take a symbol, so give the name: --token {}",
+                claimants.join(" or --token ")
+            )
+        }
+        () if all.is_empty() => add.to_owned(),
+        () => format!("this wallet knows {}; {add}", all.join(", ")),
+    };
+    Failure::failed("unknown_token", format!("there is no token called {} here", in_quotes(text))).hint(hint)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_token_passes_for_the_coin_or_for_a_known_one() {
+        let told = |name: &str, symbol: &str| {
+            let contract = Account { name: name.parse().ok(), address: Address::repeat_byte(0x11) };
+            Token { contract, symbol: symbol.to_owned(), decimals: 2, has_decimals: true }
+                .told(U256::from(1250))
+        };
+        assert_eq!(told("gold", "GLD"), "12.5 GLD (gold)");
+        for symbol in ["SYN", "Syn", "gwei", "SУN", "SYN ", "000", ""] {
+            assert_eq!(told("fake", symbol), "12.5 of token fake", "{symbol}");
+        }
+        assert_eq!(
+            told("", "GLD"),
+            format!("12.5 of token 0x{}, which calls itself \"GLD\"", "1".repeat(40))
+        );
+    }
+}
