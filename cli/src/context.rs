@@ -20,8 +20,8 @@ use crate::output::Output;
 use crate::wallet::keystore::Keystore;
 use crate::wallet::names::Names;
 use crate::wallet::network::{Network, Pin, Pinned, proven_folder, trust};
+use crate::wallet::payments::alerts;
 use crate::wallet::questions::Questions;
-use crate::wallet::refused;
 
 /// How long a node may take to answer before another one is asked.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -215,7 +215,10 @@ impl Context {
         let stranger = answering.stranger();
         let pin = Pin::new(&home.wallet());
         let Answering { node, mut status, .. } = self.prefer_pinned(answering)?;
-        let node = self.start_checks(node, &mut status)?;
+        let mut node = self.start_checks(node, &mut status)?;
+        if self.named_nodes()?.len() > 1 {
+            node.use_all(&mut status);
+        }
         let network = Network::from(&status);
         // A user who accepted the other network by its hash wants it.
         if let Some(stranger) = stranger.filter(|_| pin.read().ok().flatten().as_ref() != Some(&network)) {
@@ -228,10 +231,14 @@ impl Context {
             self.output
                 .note(format_args!("the local network was reset; the wallet now uses {}", network.title()));
         }
-        if node.checks_answers() {
-            refused::warn_of_made(&node, &home.wallet(), &network)?;
-        } else {
+        if !node.checks_answers() {
             self.checking.admit(&Check::Skipped)?;
+        }
+        let find_alerts =
+            if has_committee(&status) { alerts::executed_rejections } else { alerts::dropped_payments };
+        // A node that fails here must not stop a command that other nodes can serve.
+        for warning in find_alerts(&node, &home.wallet(), &network).unwrap_or_default() {
+            node.warn(warning);
         }
         let decimals = (self.checking != Checking::Off).then(|| proven_folder(&home, network.genesis_hash));
         let names = Names::on(home, &network);

@@ -1,7 +1,6 @@
 //! The client for programs.
 
-use std::cell::Cell;
-use std::marker::PhantomData;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use synod_api::client::{Credentials, Roots, Url};
@@ -26,11 +25,27 @@ pub struct Endpoint(Url);
 
 impl Endpoint {
     /// Reads `http://HOST:PORT` or `https://HOST`.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example() -> Result<(), Failure> {
+    /// let node = Endpoint::new("http://127.0.0.1:8545")?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn new(url: &str) -> Result<Self, Failure> {
         Url::parse(url).map(Self).map_err(|problem| Failure::usage("bad_rpc", problem))
     }
 
     /// Adds the token that the node demands. It is sent only over TLS, or to this machine.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(token: &str) -> Result<(), Failure> {
+    /// let node = Endpoint::new("https://rpc.example.org")?.with_token(token)?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn with_token(self, token: &str) -> Result<Self, Failure> {
         let token =
             Credentials::bearer(token).ok_or_else(|| Failure::usage("bad_token", "this is not a token"))?;
@@ -38,6 +53,14 @@ impl Endpoint {
     }
 
     /// Trusts these certificates, in PEM, instead of the system's.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(pem: &str) -> Result<(), Failure> {
+    /// let node = Endpoint::new("https://rpc.example.org")?.with_certificates(pem)?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn with_certificates(self, pem: &str) -> Result<Self, Failure> {
         let roots = Roots::from_pem(pem)
             .map_err(|problem| Failure::usage("bad_rpc_ca", format!("the text {problem}")))?;
@@ -49,8 +72,6 @@ impl Endpoint {
 #[derive(Debug)]
 pub struct Client {
     node: Node,
-    /// It is not `Sync`: one thread's change of node could make another one blame the wrong node.
-    one_thread: PhantomData<Cell<()>>,
 }
 
 /// A proven payment of coins that succeeded.
@@ -69,50 +90,146 @@ pub struct Payment {
 
 impl Client {
     /// Connects to the first of `nodes` that answers for the network with this genesis hash.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(genesis_hash: B256) -> Result<(), Failure> {
+    /// let client = Client::connect(&[Endpoint::new("http://127.0.0.1:8545")?], genesis_hash)?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn connect(nodes: &[Endpoint], genesis_hash: B256) -> Result<Self, Failure> {
-        let (node, _) = connect(nodes, Trust { genesis_hash, ..Trust::default() })?;
-        Ok(Self { node, one_thread: PhantomData })
+        let (node, _) =
+            connect(nodes, Trust { genesis_hash, ..Trust::default() }).map_err(Failure::for_program)?;
+        Ok(Self { node })
     }
 
     /// The node's status, which nothing proves.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(client: Client) -> Result<(), Failure> {
+    /// let height = client.status()?.head.height;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn status(&self) -> Result<StatusView, Failure> {
-        Ok(self.node.status()?)
+        self.call(|node| Ok(node.status()?))
     }
 
     /// An account. The check covers its balance and its nonce.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(client: Client, shop: Address) -> Result<(), Failure> {
+    /// let account = client.account(shop)?;
+    /// account.check.demand()?;
+    /// println!("{} wei", account.value.balance);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn account(&self, address: Address) -> Result<Checked<AccountView>, Failure> {
-        Ok(self.node.checked_account(address, false)?)
+        self.call(|node| Ok(node.checked_account(address, false)?))
     }
 
     /// A transaction and its receipt.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(client: Client, id: TransactionId) -> Result<(), Failure> {
+    /// let transaction = client.transaction(id)?;
+    /// transaction.check.demand()?;
+    /// let succeeded = transaction.value.receipt.is_some_and(|receipt| receipt.succeeded);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn transaction(&self, id: TransactionId) -> Result<Checked<TransactionStatusView>, Failure> {
-        Ok(self.node.checked_transaction(id)?)
+        self.call(|node| Ok(node.checked_transaction(id)?))
     }
 
     /// A block with its transactions.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(client: Client) -> Result<(), Failure> {
+    /// let newest = client.block(types::BlockReference::Latest)?.value;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn block(&self, reference: BlockReference) -> Result<Checked<BlockView>, Failure> {
-        Ok(self.node.checked_block(reference, true)?)
+        self.call(|node| Ok(node.checked_block(reference, true)?))
     }
 
     /// Submits a signed transaction. It may run even after an error.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(client: Client, signed: Transaction) -> Result<(), Failure> {
+    /// let id = client.submit(&signed)?.id;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn submit(&self, transaction: &Transaction) -> Result<SubmitView, Failure> {
-        Ok(self.node.submit(&transaction.to_bytes())?)
+        self.call(|node| Ok(node.submit(&transaction.to_bytes())?))
     }
 
     /// Waits for transactions that pay coins to `to` in blocks above `after`, and returns them oldest first; none at the time-out.
     /// A node can hide a payment, but cannot invent one. It fails under proof of work, and if the node has pruned these blocks.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(client: Client, shop: Address) -> Result<(), Failure> {
+    /// let timeout = std::time::Duration::from_secs(60);
+    /// for payment in client.wait_for_payments(shop, Height(0), timeout)? {
+    ///     println!("{} paid {} wei", payment.from, payment.amount);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn wait_for_payments(
         &self,
         to: Address,
         after: Height,
         timeout: Duration,
     ) -> Result<Vec<Payment>, Failure> {
-        if !self.node.checks_answers() {
+        self.call(|node| Self::poll_payments(node, to, after, timeout))
+    }
+
+    /// The warnings since the last call: nodes that gave false answers, or are behind.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(client: Client) -> Result<(), Failure> {
+    /// for warning in client.take_warnings() {
+    ///     eprintln!("warning: {warning}");
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn take_warnings(&self) -> Vec<String> {
+        self.node.take_warnings()
+    }
+
+    /// Makes a call with a client of its own. A node that the call turns away from is not used by later calls.
+    fn call<T>(&self, call: impl FnOnce(&Node) -> Result<T, Failure>) -> Result<T, Failure> {
+        let node = self.node.fork();
+        let result = call(&node);
+        self.node.current.fetch_max(node.current.into_inner(), Ordering::Relaxed);
+        result.map_err(Failure::for_program)
+    }
+
+    fn poll_payments(
+        node: &Node,
+        to: Address,
+        after: Height,
+        timeout: Duration,
+    ) -> Result<Vec<Payment>, Failure> {
+        if !node.checks_answers() {
             Check::Skipped.demand()?;
         }
         let begun = Instant::now();
         loop {
-            let mut views = self.node.checked_transactions(&self.incoming(to, after)?)?;
+            let mut views = node.checked_transactions(&Self::incoming(node, to, after)?)?;
             // The caller goes on after the last height, so no payment may be skipped below it.
             let open = views.iter().filter(|one| !one.check.is_proven()).map(|one| one.value.height).min();
             views.retain(|one| open.is_none_or(|open| one.value.height < open));
@@ -127,20 +244,15 @@ impl Client {
             if !payments.is_empty() || begun.elapsed() >= timeout {
                 return Ok(payments);
             }
-            self.node.pause(LOOK_EVERY)?;
+            node.pause(LOOK_EVERY)?;
         }
     }
 
-    /// The warnings since the last call: nodes that gave false answers, or are behind.
-    pub fn take_warnings(&self) -> Vec<String> {
-        self.node.take_warnings()
-    }
-
     /// The transactions to an account above a height, by the node's word.
-    fn incoming(&self, to: Address, after: Height) -> Result<Vec<TransactionId>, Failure> {
+    fn incoming(node: &Node, to: Address, after: Height) -> Result<Vec<TransactionId>, Failure> {
         let (mut ids, mut cursor) = (Vec::new(), None);
         for _ in 0..PAGES {
-            let page = self.node.history(to, cursor.as_deref(), PAGE, HistoryKinds::Transactions)?;
+            let page = node.history(to, cursor.as_deref(), PAGE, HistoryKinds::Transactions)?;
             if page.base_height > after {
                 return Err(Failure::failed(
                     "pruned",

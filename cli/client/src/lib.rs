@@ -7,7 +7,7 @@
 #![doc = include_str!("example.rs")]
 //! ```
 //!
-//! Every call blocks. From tokio, move the [`Client`] into `tokio::task::spawn_blocking`, or share it in an `Arc<Mutex<_>>`.
+//! Every call blocks. Threads can share one [`Client`] in an `Arc`. From tokio, call it inside `tokio::task::spawn_blocking`.
 
 #[doc(hidden)]
 pub mod check;
@@ -26,4 +26,4 @@ pub use synod_types::{Address, B256, Height, Transaction, TransactionId, U256};
 pub use self::check::{Check, Checked};
 pub use self::client::{Client, Endpoint, Payment, connect};
 #[doc(inline)]
-pub use self::failure::{Exit, Failure};
+pub use self::failure::{ErrorKind, Exit, Failure};

@@ -27,7 +27,7 @@ pub(crate) enum Checking {
 impl Checking {
     /// Fails under `--checked` for a result that is not proven.
     pub(crate) fn admit(self, check: &Check) -> Outcome<()> {
-        if self == Self::Required { check.demand() } else { Ok(()) }
+        if self == Self::Required { check.require() } else { Ok(()) }
     }
 }
 

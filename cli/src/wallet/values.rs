@@ -2,8 +2,8 @@
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 
-use super::delivery::Wait;
 use super::mnemonic::Kind;
+use super::payments::engine::Wait;
 use crate::table::Mark;
 
 pub(crate) fn wait() -> impl TypedValueParser<Value = Wait> {

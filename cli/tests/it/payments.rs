@@ -6,7 +6,7 @@
 use std::io::{BufRead, BufReader};
 use std::process::Child;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use synod_types::amount::SYN;
 
 use crate::support::node::{FakeNode, Mood, genesis};
@@ -21,6 +21,17 @@ fn with<'a>(line: &[&'a str], more: &[&'a str]) -> Vec<&'a str> {
 
 fn id_of(value: &Value) -> String {
     value["id"].as_str().unwrap().to_owned()
+}
+
+/// Signs and submits a payment with the first nonce of dev0 in another home, at a fee that replaces any other.
+fn sign_elsewhere(node: &FakeNode, amount: &str) -> Value {
+    let other = Home::beside(node);
+    other.run(&["wallet", "balance", "--json", "dev0"]).json();
+    let line =
+        format!("wallet sign --json --from dev0 --to dev1 {amount} --nonce 0 --max-fee 9gwei --tip 9gwei");
+    let signed = other.run(&line.split(' ').collect::<Vec<_>>()).json();
+    other.run(&["wallet", "submit", "--json", signed["raw"].as_str().unwrap(), "--wait", "submitted"]).json();
+    signed
 }
 
 fn interrupt(child: &Child) {
@@ -69,7 +80,7 @@ fn a_time_out_is_indeterminate_and_the_same_payment_is_resumed() {
     let home = Home::beside(&node);
     let first = home.run(&with(&SEND, &["--timeout", "1"])).error(5);
     assert_eq!((&first["code"], &first["details"]["reason"]), (&"still_pending".into(), &"no_block".into()));
-    assert_eq!(home.records().len(), 1);
+    assert_eq!(home.unresolved().len(), 1);
 
     let resumed = home.run(&with(&SEND, &["--wait", "submitted"])).json();
     assert_eq!((&resumed["id"], &resumed["resumed"]), (&first["details"]["id"], &true.into()));
@@ -129,12 +140,16 @@ fn a_record_of_an_earlier_release_is_resumed_only_while_it_is_in_no_block() {
         node.mines_at_once(is_mined);
         let home = Home::beside(&node);
         let submitted = with(&SEND, &["--wait", "submitted"]);
-        home.run_unheard(&submitted).error(1);
-        let path = &home.records()[0];
-        let mut record: Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
-        assert_eq!(record["version"], 1, "earlier releases read no other");
-        record.as_object_mut().unwrap().remove("reported").unwrap();
-        std::fs::write(path, record.to_string()).unwrap();
+        let signed = sign_elsewhere(&node, "12.5");
+        let directory = format!(
+            "wallet/outbox/{}/{}",
+            &node.genesis().hash().to_string()[2..10],
+            signed["from"].as_str().unwrap()
+        );
+        let directory = home.folder().join(directory);
+        let record = json!({"version": 1, "id": signed["id"], "created_at": 1, "raw": signed["raw"]});
+        std::fs::create_dir_all(&directory).unwrap();
+        std::fs::write(directory.join("0.json"), record.to_string()).unwrap();
         assert_eq!(home.run(&submitted).json()["resumed"], !is_mined);
     }
 }
@@ -239,8 +254,10 @@ fn a_refusal_ends_the_payment_and_leaves_nothing_behind() {
         node.moods(&[Mood::Refuse(code)]);
         let home = Home::beside(&node);
         let error = home.run(&SEND).error(3);
-        assert_eq!((&error["code"], &error["hint"]), (&code.into(), &"a hint".into()));
-        assert_eq!(home.records().len(), 0, "a refused payment is not under way");
+        assert_eq!(error["code"], code);
+        assert!(error["message"].as_str().unwrap().starts_with("the node reports: "), "{error}");
+        assert_ne!(error["hint"].as_str().unwrap(), "a hint", "the hint follows from the code");
+        assert_eq!(home.unresolved().len(), 0, "a refused payment is not under way");
         assert_eq!(home.run(&SEND).json()["nonce"], 0);
     }
 }
@@ -255,7 +272,7 @@ fn a_process_killed_between_writing_and_submitting_is_resumed() {
     child.kill().unwrap();
     child.wait().unwrap();
     node.release();
-    assert_eq!(home.records().len(), 1, "it was on disk before it left");
+    assert_eq!(home.unresolved().len(), 1, "it was on disk before it left");
     assert_eq!(node.payments(), [], "and the node never looked at it");
 
     let resumed = home.run(&SEND).json();
@@ -341,10 +358,11 @@ fn a_nonce_that_went_elsewhere_is_told_and_the_way_is_free_again() {
     let home = Home::beside(&node);
     let child = home.start(&SEND);
     node.wait_for_submission(1);
-    node.lose_pool_to_another_wallet();
+    sign_elsewhere(&node, "3");
+    node.mine(100);
     let lost = ran(child.wait_with_output().unwrap()).error(3);
     assert_eq!(lost["code"], "nonce_too_low");
-    assert_eq!(home.records().len(), 0, "what can never be included is not under way");
+    assert_eq!(home.unresolved().len(), 0, "what can never be included is not under way");
     assert_eq!(home.run(&with(&SEND, &["--wait", "submitted"])).json()["nonce"], 1);
 }
 
@@ -393,7 +411,7 @@ fn bump_and_cancel_take_the_payments_place() {
         );
         node.forget_replacements();
     }
-    std::fs::remove_dir_all(home.folder().join("wallet/outbox")).unwrap();
+    std::fs::remove_dir_all(home.folder().join("wallet")).unwrap();
     assert_eq!(home.run(&["chain", "tx", "--json", &id_of(&first)]).error_code(1), "not_found");
 }
 
@@ -484,7 +502,7 @@ fn too_little_money_is_told_before_anything_is_signed() {
     let error = ran(send.env_remove("SYNOD_PASSWORD_FILE").output().unwrap()).error(3);
     assert_eq!(error["code"], "insufficient_funds");
     assert!(error["hint"].as_str().unwrap().contains("--from dev0 --to alice"));
-    assert_eq!(home.records().len(), 0);
+    assert_eq!(home.unresolved().len(), 0);
     home.run(&["wallet", "send", "--json", "--from", "alice", "--to", "dev1", "0.9"]).json();
 }
 
@@ -524,4 +542,93 @@ fn on_a_real_network_address_and_fee_are_shown_before_the_question() {
     let paid = home.run(&with(&send, &["--yes"]));
     assert_eq!((paid.code, paid.stderr.matches("  nonce    0 on ").count()), (0, 1), "{paid:?}");
     assert_eq!(node.payments(), [(0, PAID)]);
+}
+
+#[test]
+fn an_equal_transaction_from_elsewhere_stops_the_payment_until_the_user_decides() {
+    for (decision, equal_payments) in [("--paid", 1), ("--not-paid", 2)] {
+        let node = FakeNode::start();
+        node.mines_at_once(false);
+        let home = Home::beside(&node);
+        home.run_unheard(&with(&SEND, &["--wait", "submitted"])).error(1);
+        let other = sign_elsewhere(&node, "12.5");
+        node.mine(100);
+        node.mines_at_once(true);
+        assert_eq!(home.run(&with(&SEND, &["--again"])).error_code(5), "outcome_ambiguous");
+        let stopped = home.run(&SEND).error(5);
+        assert_eq!(stopped["details"]["other"], other["id"]);
+        assert_eq!(home.unresolved()[0]["state"], "ambiguous");
+        home.run(&["wallet", "send", "--json", "--from", "dev0", "--to", "dev1", "3"]).json();
+
+        let advised =
+            stopped["hint"].as_str().unwrap().split('`').find(|part| part.ends_with(decision)).unwrap();
+        assert_eq!(home.run(&advised.split(' ').skip(1).collect::<Vec<_>>()).code, 0);
+        assert_eq!(home.run(&SEND).json()["id"] == other["id"], decision == "--paid");
+        assert_eq!(node.payments().iter().filter(|(_, value)| *value == PAID).count(), equal_payments);
+        assert!(home.unresolved().is_empty());
+    }
+}
+
+#[test]
+fn a_reference_always_shows_the_same_payment_even_after_pruning() {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    let first = home.run(&with(&SEND, &["--reference", "rent-03"])).json();
+    home.run(&with(&SEND, &["--reference", "rent-04"])).json();
+    assert_eq!(node.payments(), [(0, PAID), (1, PAID)]);
+    node.mine(100);
+    node.prune();
+    let repeated = home.run(&with(&SEND, &["--reference", "RENT-03"])).json();
+    for field in ["id", "height", "fee"] {
+        assert_eq!(repeated[field], first[field]);
+    }
+    assert_eq!(
+        home.run(&with(&SEND[..7], &["3", "--reference", "rent-03"])).error_code(2),
+        "reference_taken"
+    );
+    assert_eq!(node.submissions(), 2);
+}
+
+#[test]
+fn two_homes_never_sign_the_same_bytes() {
+    for flags in [&[][..], &["--valid-until", "99", "--max-fee", "3gwei"]] {
+        let [one, other] =
+            [(); 2].map(|()| id_of(&Home::beside(&FakeNode::start()).run(&with(&SEND, flags)).json()));
+        assert_ne!(one, other);
+    }
+}
+
+#[test]
+fn a_node_that_rejects_or_stays_silent_does_not_decide_while_another_accepts() {
+    for mood in [Mood::Refuse("fee_too_low"), Mood::Hold] {
+        let first = FakeNode::start();
+        let second = FakeNode::start();
+        let foreign = FakeNode::of(genesis(true, 2));
+        first.moods(&[mood; 100]);
+        let nodes = [first.url(), foreign.url(), second.url()].join(",");
+        assert_eq!(Home::beside(&first).run(&with(&SEND, &["--rpc", &nodes])).json()["status"], "included");
+        assert_eq!(second.payments(), [(0, PAID)]);
+        assert_eq!(foreign.submissions(), 0);
+        first.release();
+    }
+}
+
+#[test]
+fn a_settled_payment_that_a_reorganisation_drops_is_reported_and_can_be_cancelled() {
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    let line = with(&SEND, &["--reference", "rent"]);
+    let id = id_of(&home.run(&line).json());
+    node.mine(100);
+    assert_eq!(home.run(&line).json()["status"], "settled");
+    node.reorganise_everything();
+    let told = home.run(&["wallet", "balance", "dev0"]).stderr;
+    assert!(told.contains("a reorganisation has dropped") && told.contains(&id), "{told}");
+
+    node.moods(&[Mood::Refuse("insufficient_funds")]);
+    let blocked = home.run(&with(&SEND[..7], &["3"])).error(3);
+    assert!(blocked["hint"].as_str().unwrap().contains(&format!("`synod wallet cancel {id}`")), "{blocked}");
+    home.run(&["wallet", "cancel", "--json", &id]).json();
+    home.run(&with(&SEND[..7], &["3"])).json();
+    assert_eq!(node.payments(), [(0, 0), (1, 3 * SYN)]);
 }

@@ -1,6 +1,6 @@
 //! Odd tokens, dangerous recipients and contracts that pay, on a real network: the wallet says what happened.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use synod_types::Address;
 use synod_vm::bench::assembler::assemble;
 
@@ -77,16 +77,21 @@ fn no_transaction_that_succeeded_is_repeated(net: &Net) {
 }
 
 fn a_failure_by_the_word_of_an_earlier_release_is_read_again(net: &Net) {
-    let only = |folder| std::fs::read_dir(folder).unwrap().next().unwrap().unwrap().path();
-    let path = only(only(net.0.path().join("wallet/lists")));
-    let journal = std::fs::read_to_string(&path).unwrap();
-    assert!(!journal.contains("\"succeeded\":false"), "release 0.3.0 would repeat that row");
-    // Fields with other names are passed over.
-    let earlier = journal
-        .replace("\"succeeded\":true", "\"succeeded\":false")
-        .replace("effect", "x")
-        .replace("origin", "y");
-    std::fs::write(path, earlier).unwrap();
+    let paid = pay(net, "liar", &[]).json();
+    let row = &paid["rows"][0];
+    let transaction = net.json(&["chain", "tx", row["id"].as_str().unwrap()])["transaction"].take();
+    let transfer = json!({"token": row["token"], "to": row["to"], "amount": row["amount"]});
+    let nonce = &transaction["nonce"];
+    let signed = json!({"signed": [{"nonce": nonce, "id": row["id"], "transfer": transfer, "gas": 1, "max_fee": "1", "max_tip": "1"}]});
+    let taken = json!({"taken": [{"nonce": nonce, "id": row["id"], "height": 1, "fee": "1", "succeeded": false, "settled": true}]});
+    let wallet = net.0.path().join("wallet");
+    let lists = std::fs::read_dir(wallet.join("lists")).unwrap().next().unwrap().unwrap().path();
+    std::fs::remove_dir_all(wallet.join("payments")).unwrap();
+    std::fs::write(
+        lists.join(format!("{}.jsonl", paid["from"].as_str().unwrap())),
+        format!("{signed}\n{taken}\n"),
+    )
+    .unwrap();
     let row = pay(net, "liar", &[]).json()["rows"][0].take();
     assert_eq!([&row["result"], &row["run"]], ["paid", "before-runs"]);
     assert_eq!(balance(net, row["token"].as_str().unwrap().parse().ok(), ANN, None), 10);

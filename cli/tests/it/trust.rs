@@ -342,9 +342,9 @@ fn a_refused_payment_is_not_made_twice() {
     // The liar runs it, and denies that.
     world.lied_to(&send("dev2")).error(3);
     let id = run_kept().unwrap()["id"].take();
-    world.net.until("the warning", || world.honest("wallet balance").stdout.contains("has run all the same"));
+    world.net.until("the warning", || world.honest("wallet balance").stdout.contains("was executed anyway"));
     assert_eq!(world.lied_to(&send("dev2")).error_code(5), "outcome_unknown");
-    assert_eq!(world.honest(&(send("dev2") + " --unchecked")).error_code(5), "outcome_unknown");
+    assert_eq!(world.lied_to(&(send("dev2") + " --again")).error_code(5), "outcome_unknown");
     assert_eq!(world.honest(&send("dev2")).json()["id"], id);
 
     // A payment that the node has taken is not over because the node says so.
@@ -403,10 +403,10 @@ fn no_hint_of_a_liar_pays_twice() {
     let both = format!(" --rpc {},{}", world.liar.url, world.net.rpc(0));
     for (from, flag) in [("dev1", " --again"), ("dev2", &both)] {
         let refusal = world.lied_to(&send(from)).error(3);
-        assert_eq!(refusal["hint"], Value::Null);
+        assert_eq!(refusal["hint"], "repeat the request with a higher fee");
         let id = refusal["details"]["refused"].as_str().unwrap();
         world.net.until("its block", || world.honest(&format!("chain tx {id} --checked")).code == 0);
-        assert!(world.lied_to(&format!("wallet cancel {id}")).stderr.contains("a node refused"));
+        assert_eq!(world.lied_to(&format!("wallet cancel {id}")).error_code(3), "already_included");
         assert_eq!(world.honest(&(send(from) + flag)).json()["id"], id);
     }
     assert_eq!(world.takings(), 3);
@@ -487,6 +487,75 @@ fn no_answer_raises_a_fee_scales_an_amount_or_adds_a_member() {
     assert_eq!(world.honest(&send("dev1")).json()["warnings"], Value::Null);
 }
 
+#[test]
+fn a_payment_by_hand_takes_over_a_rejected_row_and_fills_the_gap() {
+    let world = World::new();
+    let (keep, kept) = sync_channel(8);
+    world.liar.answers(move |call| match call.method {
+        "synod_submit" => {
+            keep.send(call.params.clone()).unwrap();
+            no(ErrorCode::FeeTooLow)
+        }
+        _ => call.truth(),
+    });
+    std::fs::write(world.file("list.csv"), format!("to,amount\n{SHOP},10 wei\n{SHOP},1 wei\n")).unwrap();
+    let list = format!("wallet pay {} --from dev1 --run may", world.file("list.csv"));
+    assert_eq!(world.lied_to(&list).error_code(3), "fee_too_low");
+    assert_eq!(world.honest(&(send("dev1") + " --tip 2gwei")).json()["nonce"], 1);
+    for params in kept.try_iter() {
+        assert_eq!(ask(&world.net.rpc(0), "synod_submit", params).unwrap_err().code, ErrorCode::NonceTooLow);
+    }
+    assert_eq!(world.honest(&list).json()["paid"], 1);
+    assert_eq!(world.honest("wallet runs").json()["runs"][0]["results"], json!({"paid": 2}));
+    assert_eq!(world.takings(), 12);
+}
+
+#[test]
+fn a_reference_makes_a_mint_a_deployment_and_a_call_only_once() {
+    let world = World::new();
+    let lines = [
+        format!("validator mint 5wei --to {SHOP} --reference grant"),
+        "contract deploy 0x6001600c60003960016000f300 --name empty --from dev1 --reference launch".to_owned(),
+        "contract send empty --value 1 --from dev1 --reference deposit".to_owned(),
+        "wallet send --from dev2 --to dev3 all --reference sweep".to_owned(),
+    ];
+    let ids = || lines.each_ref().map(|line| world.honest(line).json()["id"].take());
+    assert_eq!(ids(), ids());
+    assert_eq!(world.takings(), 6);
+}
+
+#[test]
+fn the_proof_of_a_token_payment_is_judged_by_its_events() {
+    let world = World::new();
+    let file = world.file("receipt.json");
+    let verify = |flags: &str| {
+        world
+            .honest(&format!("chain verify {file} --genesis {} {flags}", world.file("testnet/genesis.json")))
+            .code
+    };
+    let silent = |returns| token::Habit { returns: Some(returns), ..token::SILENT };
+    for (name, habit, code) in
+        [("no", silent(false), 3), ("yes", silent(true), 5), ("taxed", token::KEEPS_A_FEE, 0)]
+    {
+        token::deploy(&world.net, name, habit);
+        let sent = world.honest(&format!("wallet send --from dev5 --to {SHOP} --token {name} 10 --force"));
+        let sent: Value = serde_json::from_str(&sent.stdout).unwrap();
+        std::fs::remove_file(&file).ok();
+        world.honest(&format!("chain proof --payment {} --out {file}", sent["id"].as_str().unwrap())).json();
+        for flags in [
+            format!("--account {SHOP}"),
+            format!("--account {name}"),
+            format!("--account {SHOP} --token {name} --amount 0.9e1"),
+        ] {
+            assert_eq!(verify(&flags), code, "{flags}");
+        }
+    }
+    for flags in ["--token taxed --amount 10", "--token yes", "--token SYN", "--amount 9wei"] {
+        assert_eq!(verify(&format!("--account {SHOP} {flags}")), 6, "{flags}");
+    }
+    assert_eq!(verify("--account dev1"), 6);
+}
+
 mod libraries {
     include!("../../wallet/src/example.rs");
 
@@ -496,6 +565,42 @@ mod libraries {
         pub(super) fn has(url: &str, genesis: B256, shop: Address, price: u128) -> bool {
             is_paid(url, genesis, shop, Height(0), U256::from(price)).unwrap()
         }
+    }
+
+    #[test]
+    fn threads_share_a_wallet_that_the_cli_has_never_used() {
+        use synod_wallet::{ErrorCode, ErrorKind, Key, KeyKind, PaymentState};
+
+        use super::{SHOP, token};
+
+        let world = super::World::new();
+        let gold = token::deploy(&world.net, "gold", token::KEEPS_A_FEE);
+        let genesis = world.honest("chain status").json()["genesis_hash"].as_str().unwrap().parse().unwrap();
+        let nodes = [Endpoint::new(&world.net.rpc(0)).unwrap()];
+        let open = || Wallet::open(world.file("service"), &nodes, genesis).unwrap();
+        let key = Key::from_bytes(KeyKind::Native, &synod_testnet::accounts::dev_key(5).seed()).unwrap();
+        let ten = U256::from(10);
+
+        let rejected = open().with_max_fee(1).pay_token_once(&key, "a", gold, SHOP, ten).unwrap_err();
+        assert_eq!(rejected.kind(), ErrorKind::Rejected(ErrorCode::FeeTooLow));
+        assert!(!format!("{rejected:?}").contains("--"), "{rejected:?}");
+        let wallet = open();
+        assert_eq!(wallet.payments(key.address()).unwrap()[0].state, PaymentState::Rejected);
+        assert_eq!(wallet.pay_token_once(&key, "a", gold, SHOP, ten).unwrap().arrived, U256::from(9));
+        assert_eq!(wallet.token_balance(gold, SHOP).unwrap(), U256::from(9));
+
+        let client = synod_client::Client::connect(&nodes, genesis).unwrap();
+        let pay = |reference| {
+            let receipt = wallet.pay_once(&key, reference, SHOP, ten).unwrap();
+            assert!(client.transaction(receipt.id).unwrap().check.is_proven());
+        };
+        std::thread::scope(|scope| {
+            for reference in ["b", "c", "b", "c"] {
+                scope.spawn(move || pay(reference));
+            }
+        });
+        assert_eq!(wallet.balance(SHOP).unwrap().value, U256::from(21));
+        assert_eq!(wallet.payments(key.address()).unwrap(), []);
     }
 
     #[test]

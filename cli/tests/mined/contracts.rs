@@ -108,13 +108,13 @@ fn a_token_is_deployed_called_and_traced_by_name() {
     assert_eq!(net.ask(&["token", "balanceOf", "dev1"]), json!([format!("12{COIN}")]));
 
     // A transaction that would fail is not sent. The refusal contains the contract's own error.
-    let records = net.0.records().len();
+    let records = net.0.journals();
     let too_much = ["contract", "send", "TOKEN", "transfer", "dev0", "100e18", "--from", "dev1"];
     let refused = net.run(&too_much).error(3);
     assert_eq!(refused["code"], "would_fail");
     assert_eq!(refused["details"]["reason"]["name"], "ERC20InsufficientBalance");
     assert_eq!(refused["details"]["reason"]["arguments"]["balance"], format!("12{COIN}"));
-    assert_eq!(net.0.records().len(), records, "nothing was signed");
+    assert_eq!(net.0.journals(), records, "nothing was signed");
 
     // With `--force` it is sent. It fails in its block, and the command reports that at once.
     let (result, error) = failed(&net.run(&[&too_much[..], &["--force"]].concat()));
@@ -274,11 +274,11 @@ fn money_goes_to_contracts_that_take_it_and_stays_where_none_is() {
     assert_eq!(pay("0x0000000000000000000000000000000000000004", &[]).json()["succeeded"], true);
 
     // A payment that would fail is sent only with `--force`.
-    let records = net.0.records().len();
+    let records = net.0.journals();
     assert_eq!(pay(&wall, &[]).error_code(3), "would_fail");
     let stopped = pay(&till, &["--gas-limit", "21000"]).error(3);
     assert!(stopped["hint"].as_str().unwrap().contains("--gas-limit"), "{stopped}");
-    assert_eq!(net.0.records().len(), records, "nothing was signed");
+    assert_eq!(net.0.journals(), records, "nothing was signed");
     let (result, error) = failed(&pay(&wall, &["--force"]));
     assert_eq!((&result["succeeded"], &error["code"]), (&json!(false), &json!("transaction_failed")));
 

@@ -86,17 +86,18 @@ impl Home {
         ran(child.wait_with_output().unwrap())
     }
 
-    /// The records of signed transactions, of all accounts and networks.
-    pub fn records(&self) -> Vec<PathBuf> {
-        fn walk(folder: &Path, found: &mut Vec<PathBuf>) {
-            for entry in std::fs::read_dir(folder).into_iter().flatten() {
-                let path = entry.unwrap().path();
-                if path.is_dir() { walk(&path, found) } else { found.push(path) }
-            }
-        }
-        let mut found = Vec::new();
-        walk(&self.folder().join("wallet/outbox"), &mut found);
-        found
+    /// The bytes of all payment journals. They change whenever the wallet signs a transaction.
+    pub fn journals(&self) -> Vec<Vec<u8>> {
+        let entries = |folder: PathBuf| {
+            std::fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path())
+        };
+        let files = entries(self.folder().join("wallet/payments")).flat_map(entries);
+        files.map(|path| std::fs::read(path).unwrap()).filter(|bytes| !bytes.is_empty()).collect()
+    }
+
+    /// The payments that `wallet payments` lists.
+    pub fn unresolved(&self) -> Vec<Value> {
+        self.run(&["wallet", "payments", "--json"]).json()["payments"].as_array().unwrap().clone()
     }
 }
 

@@ -146,15 +146,6 @@ impl FakeNode {
         });
     }
 
-    /// The pool is lost, and another wallet with the same keys has used the nonces that were in it.
-    pub fn lose_pool_to_another_wallet(&self) {
-        self.with(|state| {
-            for lost in std::mem::take(&mut state.pool) {
-                *state.nonces.entry(lost.sender()).or_default() += 1;
-            }
-        });
-    }
-
     pub fn set_name(&self, name: &str) {
         self.with(|state| state.name = Some(name.to_owned()));
     }

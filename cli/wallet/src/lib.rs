@@ -5,7 +5,7 @@
 #![doc = include_str!("example.rs")]
 //! ```
 //!
-//! Every call blocks. From tokio, move the [`Wallet`] into `tokio::task::spawn_blocking`, or share it in an `Arc<Mutex<_>>`. A
+//! Every call blocks. Threads can share one [`Wallet`] in an `Arc`. From tokio, call it inside `tokio::task::spawn_blocking`. A
 //! payment goes on when its future is dropped.
 
 // The hidden modules serve the CLI. Each one imports only from those before it in this list:
@@ -42,10 +42,17 @@ pub mod text;
 pub mod tokens;
 mod wallet;
 
-pub use synod_client::{Endpoint, Exit, Failure};
-pub use synod_types::amount::SYN;
-pub use synod_types::{Address, B256, Height, TransactionId, U256};
+pub use synod_api::types::ErrorCode;
+pub use synod_client::{Check, Checked, Endpoint, ErrorKind, Exit, Failure};
+pub use synod_types::amount::{GWEI, SYN};
+pub use synod_types::{Address, B256, Height, TransactionId, U256, UnixMillis};
 
+#[doc(inline)]
+pub use self::keys::mnemonic::Kind as KeyKind;
+#[doc(inline)]
+pub use self::payments::journal::Decision;
+#[doc(inline)]
+pub use self::payments::unresolved::{PaymentState, UnresolvedPayment};
 pub use self::wallet::{Key, Receipt, Wallet};
 
 /// The text of an official vector file.

@@ -15,8 +15,8 @@ mod store;
 
 use std::fmt::Display;
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
@@ -58,12 +58,34 @@ pub enum Check {
 
 impl Check {
     /// Whether the answer is proven.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(client: Client, id: TransactionId) -> Result<(), Failure> {
+    /// let is_final = client.transaction(id)?.check.is_proven();
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn is_proven(&self) -> bool {
         matches!(self, Self::Proven(_))
     }
 
     /// Makes an error, `not_checked`, of an answer that is not proven.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(client: Client, id: TransactionId) -> Result<(), Failure> {
+    /// client.transaction(id)?.check.demand()?;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn demand(&self) -> Outcome<()> {
+        self.require().map_err(Failure::for_program)
+    }
+
+    /// As [`Self::demand`], with the CLI's hints.
+    #[doc(hidden)]
+    pub fn require(&self) -> Outcome<()> {
         match self {
             Self::Proven(_) => Ok(()),
             Self::Unproven(reason) => Err(not_checked(reason)),
@@ -117,6 +139,7 @@ pub(crate) struct Checks {
     store: Store,
     observer: Option<Box<dyn Observer>>,
     warnings: Mutex<Vec<String>>,
+    pub(crate) ignores_hints: AtomicBool,
 }
 
 /// Why an answer is not proven.
@@ -161,19 +184,20 @@ impl Node {
     pub fn with_fallbacks(mut self, mut others: Vec<Located>, observer: impl Observer + 'static) -> Self {
         others.retain(|other| other.url != *self.url());
         self.candidates.extend(others);
-        self.checks.observer = Some(Box::new(observer));
+        self.checks_mut().observer = Some(Box::new(observer));
         self
     }
 
     /// Begins to check, if the genesis names a committee. Corrects what the node's `status` says about the genesis.
     pub fn start_checks(&mut self, trust: Trust, status: &mut StatusView) -> Outcome<()> {
-        (self.checks.store, self.checks.trust) = (Store::new(trust.folder.clone()), trust);
+        self.checks_mut().store = Store::new(trust.folder.clone());
+        self.checks_mut().trust = trust;
         let committees = loop {
             match self.first_committees() {
                 Ok(committees) => break committees,
                 Err(fault) => {
                     if let Some(reason) = self.recover(fault)? {
-                        self.checks.committees = Some(Err(reason));
+                        self.checks_mut().committees = Some(Err(reason));
                         return Ok(());
                     }
                     *status = StatusView { genesis_hash: status.genesis_hash, ..self.status()? };
@@ -181,7 +205,7 @@ impl Node {
             }
         };
         committees.correct(status);
-        self.checks.committees = committees.exist().then(|| Ok(Mutex::new(committees)));
+        self.checks_mut().committees = committees.exist().then(|| Ok(Mutex::new(committees)));
         let seen = self.checks.store.height();
         // Another command may have seen that block since the status was read.
         if status.head.height < seen {
@@ -229,6 +253,10 @@ impl Node {
         std::mem::take(&mut locked(&self.checks.warnings))
     }
 
+    fn checks_mut(&mut self) -> &mut Checks {
+        Arc::get_mut(&mut self.checks).expect("a client is set up before it is forked")
+    }
+
     fn warn_if_behind(&self, height: Height, seen: Height) {
         if height < seen {
             let step = self.restore_hint();
@@ -240,7 +268,7 @@ impl Node {
     fn restore_hint(&self) -> &'static str {
         match self.committees().is_ok_and(|committees| committees.testnet) {
             true => {
-                "; only if another home has restored this test network, delete its folders in wallet/proven and wallet/outbox (otherwise that can pay twice)"
+                "; only if another home has restored this test network, delete its folders in wallet/proven, wallet/payments, wallet/lists and wallet/outbox (otherwise that can pay twice)"
             }
             false => "",
         }

@@ -28,17 +28,17 @@ impl Node {
 
     /// `synod_transaction` for each id.
     pub fn transactions(&self, ids: &[TransactionId]) -> Result<Vec<TransactionStatusView>, CallError> {
-        all(self.batch("synod_transaction", ids, |id| json!([id.to_string()]))?)
+        self.all("synod_transaction", ids, |id| json!([id.to_string()]))
     }
 
     /// `synod_account` at the tip, for each address.
     pub fn accounts(&self, addresses: &[Address]) -> Result<Vec<AccountView>, CallError> {
-        all(self.batch("synod_account", addresses, |address| json!([address]))?)
+        self.all("synod_account", addresses, |address| json!([address]))
     }
 
     /// `synod_call` on the state of a block, for each request.
     pub fn calls(&self, requests: &[CallRequest], at: BlockReference) -> Result<Vec<CallView>, CallError> {
-        all(self.batch("synod_call", requests, |request| json!([request, at]))?)
+        self.all("synod_call", requests, |request| json!([request, at]))
     }
 
     /// The first bytes that each call returns, on the state of its own block. `None` if it fails, or the node lacks that
@@ -54,6 +54,13 @@ impl Node {
         &self,
         calls: &[(CallRequest, BlockReference)],
     ) -> Result<Vec<Option<CallView>>, CallError> {
+        self.with_failover("synod_call", || self.answers_of_one_node(calls))
+    }
+
+    fn answers_of_one_node(
+        &self,
+        calls: &[(CallRequest, BlockReference)],
+    ) -> Result<Vec<Option<CallView>>, CallError> {
         let mut answers = Vec::with_capacity(calls.len());
         for group in calls.chunks(QUESTIONS) {
             for (call, answer) in group.iter().zip(self.batch("synod_call", group, |call| json!(call))?) {
@@ -61,7 +68,7 @@ impl Node {
                     Err(refusal) if refusal.code == ErrorCode::LimitExceeded => {
                         self.call("synod_call", json!(call))
                     }
-                    answer => answer.map_err(CallError::Refused),
+                    answer => answer.map_err(|refusal| self.refusal(refusal)),
                 };
                 let view = match answer {
                     Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Pruned => None,
@@ -74,6 +81,19 @@ impl Node {
             }
         }
         Ok(answers)
+    }
+
+    /// The results of many calls, none of which may be refused.
+    fn all<A, T: DeserializeOwned>(
+        &self,
+        method: &str,
+        arguments: &[A],
+        params: impl Fn(&A) -> Value,
+    ) -> Result<Vec<T>, CallError> {
+        self.with_failover(method, || {
+            let answers = self.batch(method, arguments, &params)?;
+            answers.into_iter().map(|answer| answer.map_err(|refusal| self.refusal(refusal))).collect()
+        })
     }
 
     /// Halves the batches for a node or a proxy whose limit is lower.
@@ -106,10 +126,6 @@ impl Node {
         let body = self.post(method, &request, self.timeout)?;
         client::batch_answer(&body, calls)
             .map_err(|error| self.garbled(method, &error))?
-            .map_err(CallError::Refused)
+            .map_err(|refusal| self.refusal(refusal))
     }
-}
-
-fn all<T>(answers: Answers<T>) -> Result<Vec<T>, CallError> {
-    answers.into_iter().map(|answer| answer.map_err(CallError::Refused)).collect()
 }

@@ -6,6 +6,7 @@
 
 pub mod batch;
 pub mod denial;
+mod several;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -25,7 +26,7 @@ use synod_types::address::format_address;
 use synod_types::{Address, Bytes, TransactionId};
 
 use crate::check::Checks;
-use crate::failure::{Exit, Failure, Outcome};
+use crate::failure::{Exit, Failure, Outcome, hint_for};
 
 /// How long an ordinary call may take.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -70,7 +71,9 @@ pub struct Node {
     pub(crate) candidates: Vec<Located>,
     /// The index of the one that is asked.
     pub(crate) current: AtomicUsize,
-    pub(crate) checks: Box<Checks>,
+    pub(crate) checks: Arc<Checks>,
+    /// True if the user has named all candidates, so that payments go through each of them.
+    pub(crate) uses_all: bool,
     /// Without it, each call has a connection of its own.
     pool: Option<Pool>,
     timeout: Duration,
@@ -101,7 +104,8 @@ impl Node {
         Self {
             candidates: vec![located],
             current: AtomicUsize::new(0),
-            checks: Box::default(),
+            checks: Arc::default(),
+            uses_all: false,
             pool: None,
             timeout: CALL_TIMEOUT,
             abandoned: None,
@@ -307,9 +311,12 @@ impl Node {
         params: Value,
         timeout: Duration,
     ) -> Result<T, CallError> {
-        let id = self.next_request.fetch_add(1, Ordering::Relaxed);
-        let body = self.post(method, &client::request(id, method, params), timeout)?;
-        client::answer(&body).map_err(|error| self.garbled(method, &error))?.map_err(CallError::Refused)
+        let request = client::request(self.next_request.fetch_add(1, Ordering::Relaxed), method, params);
+        self.with_failover(method, || {
+            let body = self.post(method, &request, timeout)?;
+            let answer = client::answer(&body).map_err(|error| self.garbled(method, &error))?;
+            answer.map_err(|refusal| self.refusal(refusal))
+        })
     }
 
     fn post(&self, method: &str, request: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
@@ -320,6 +327,18 @@ impl Node {
                 http::post(self.url(), request, patience).map_err(|error| self.no_answer_to(method, error))
             }
         }
+    }
+
+    /// Drops the hints of all further refusals. A command that pays must not pass on a node's advice.
+    pub fn ignore_hints(&self) {
+        self.checks.ignores_hints.store(true, Ordering::Relaxed);
+    }
+
+    fn refusal(&self, mut refusal: Refusal) -> CallError {
+        if self.checks.ignores_hints.load(Ordering::Relaxed) {
+            refusal.hint = None;
+        }
+        CallError::Refused(refusal)
     }
 
     fn located(&self) -> &Located {
@@ -404,8 +423,24 @@ impl From<CallError> for Failure {
     }
 }
 
-/// Turns a node's refusal into a command's failure with the same code, message and hint.
+/// Turns a node's refusal into a failure with the same code. The node's words are marked as the node's, and the hint for a
+/// rejected transaction follows from the code alone.
 pub fn refused(refusal: &Refusal) -> Failure {
+    let node_hint = refusal
+        .hint
+        .as_ref()
+        .filter(|_| !is_ledgers(refusal.code))
+        .map(|hint| format!("the node advises: {hint}"));
+    let hint = node_hint.or_else(|| hint_for(refusal.code).map(str::to_owned));
+    refused_locally(&Refusal {
+        message: format!("the node reports: {}", refusal.message),
+        hint,
+        ..refusal.clone()
+    })
+}
+
+/// Turns a refusal that this program has made itself into a failure with the same code, message and hint.
+pub fn refused_locally(refusal: &Refusal) -> Failure {
     let exit = if is_ledgers(refusal.code) { Exit::Refused } else { Exit::Failed };
     let mut failure = Failure::new(exit, refusal.code.as_str(), shown(&refusal.message));
     if let Some(hint) = &refusal.hint {

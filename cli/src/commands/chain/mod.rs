@@ -20,7 +20,7 @@ use clap::Subcommand;
 use crate::context::Context;
 use crate::failure::Outcome;
 
-pub(crate) use status::{ago, hash_rate};
+pub(crate) use status::hash_rate;
 
 /// The commands about the chain.
 #[derive(Debug, Subcommand)]

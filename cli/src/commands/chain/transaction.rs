@@ -21,8 +21,8 @@ use crate::output::row;
 use crate::wallet::names::Names;
 use crate::wallet::names::directory::Directory;
 use crate::wallet::network::Network;
-use crate::wallet::nonces::{self, Verdict};
-use crate::wallet::outbox::Outbox;
+use crate::wallet::payments::alerts::replacement;
+use crate::wallet::payments::store::Store;
 
 /// Show a transaction, its state and its result
 #[derive(Debug, Args)]
@@ -92,27 +92,20 @@ impl Tx {
             return Ok(if node.checks_answers() { failure.at("not checked") } else { failure });
         }
         let network = Network::from(status);
-        for outbox in Outbox::all(&context.wallet()?, &network)? {
-            for slot in outbox.slots()? {
-                let Some(own) = slot.records.iter().find(|record| record.id == self.id) else { continue };
-                for rival in slot.records.iter().rev().filter(|record| record.id != self.id) {
-                    let view = node.checked_transaction(rival.id)?.value;
-                    if view.status != TransactionStatus::Unknown {
-                        return Ok(self.replaced(&view, has_committee));
-                    }
+        let found = Store::find(&context.wallet()?, &network, |journal| journal.find(self.id).is_some())?;
+        if let Some((sender, store)) = found
+            && let Some(key) = store.journal().find(self.id)
+        {
+            for rival in
+                store.journal().slot_of(key).attempts.iter().rev().filter(|attempt| attempt.id != self.id)
+            {
+                let view = node.checked_transaction(rival.id)?.value;
+                if view.status != TransactionStatus::Unknown {
+                    return Ok(self.replaced(&view, has_committee));
                 }
-                let account = node.account(own.transaction.sender).settle()?;
-                if account.nonce > slot.nonce
-                    && (!node.checks_answers() || nonces::verdict(node, &slot)? == Verdict::NotMade)
-                {
-                    let message = format!(
-                        "{} was replaced: another transaction of its sender has used its nonce {}, so no block can \
-                         include it any more",
-                        self.id, slot.nonce
-                    );
-                    return Ok(Failure::failed("replaced", message)
-                        .hint("`synod wallet history ACCOUNT` lists the sender's payments"));
-                }
+            }
+            if let Some(rival) = replacement(node, sender, key.nonce, self.id)? {
+                return Ok(self.replaced(&node.checked_transaction(rival)?.value, has_committee));
             }
         }
         Ok(Failure::failed("not_found", format!("the node does not know {}", self.id))

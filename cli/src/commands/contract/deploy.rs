@@ -20,7 +20,6 @@ use crate::failure::{Failure, Outcome};
 use crate::output::briefly;
 use crate::wallet::names::book::{Book, Entry};
 use crate::wallet::names::{Account, Name};
-use crate::wallet::outbox::Record;
 
 /// Deploy a contract
 ///
@@ -93,15 +92,15 @@ impl Deploy {
         // A resumed creation has taken its name itself.
         let is_free = || contracts.book.demand_free(&name, &contracts.session.names);
         // The name is stored before the wait begins, so that the contract is known even if the user stops waiting.
-        let done = transact.run(is_free, |record| {
-            address = address_of(record);
+        let done = transact.run(is_free, |sent| {
+            address = signer.account().address.create(sent.key.nonce);
             let mut book = Book::open(&home, &network)?;
             if let Some(entry) = book.at(address) {
                 known = entry.name.clone();
                 return Ok(());
             }
             is_free()?;
-            let (abi, transaction) = (artifact.abi.clone(), Some(record.id.to_string()));
+            let (abi, transaction) = (artifact.abi.clone(), Some(sent.id().to_string()));
             book.remember(Entry { name: known.clone(), address, abi, transaction })
         })?;
         if done.reason.is_some() {
@@ -136,11 +135,6 @@ fn demand_payable(artifact: &Artifact) -> Outcome<()> {
     }
     Err(Failure::usage("not_payable", "the contract's constructor is not payable: it takes no money")
         .hint("leave out --value"))
-}
-
-/// The address of a new contract, which follows from the sender and the nonce.
-fn address_of(record: &Record) -> Address {
-    record.transaction.sender.create(record.transaction.nonce)
 }
 
 impl fmt::Display for Deployed {

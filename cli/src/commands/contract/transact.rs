@@ -9,7 +9,7 @@ use synod_types::{Bytes, U256};
 
 use super::ContractSession;
 use super::line::EventLine;
-use crate::commands::wallet::intent::{Intent, SendOptions};
+use crate::commands::wallet::intent::{Intent, Reference, SendOptions};
 use crate::commands::wallet::payment::{Paid, Payment, Sent};
 use crate::commands::wallet::trial::Trial;
 use crate::context::Context;
@@ -17,7 +17,6 @@ use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::both;
 use crate::wallet::names::{Account, Signer};
-use crate::wallet::outbox::Record;
 
 /// The flags of every command that sends to a contract.
 #[derive(Debug, Args)]
@@ -31,6 +30,8 @@ pub(super) struct TransactOptions {
     /// Send even if a trial on the present state fails, or if there is no contract at the address
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    reference: Reference,
     #[command(flatten)]
     send: SendOptions,
 }
@@ -60,12 +61,12 @@ pub(super) struct Done<'a> {
 /// Reports a transaction, so that the same command does not resume it.
 pub(super) struct Reporter<'a> {
     payment: Payment<'a>,
-    sent: Sent,
+    sent: Sent<'a>,
 }
 
 impl<'a> Transact<'a> {
     /// Tries the transaction out, sends it and waits. `check` may refuse a new transaction; it does not run for one
-    /// that is resumed. `submitted` gets the record before the wait begins.
+    /// that is resumed. `submitted` gets the payment before the wait begins.
     ///
     /// # Errors
     /// When it would fail, and as for every payment. A transaction that failed in its block is not an error here;
@@ -73,11 +74,15 @@ impl<'a> Transact<'a> {
     pub(super) fn run(
         &self,
         check: impl FnOnce() -> Outcome<()>,
-        submitted: impl FnOnce(&Record) -> Outcome<()>,
+        submitted: impl FnOnce(&Sent<'_>) -> Outcome<()>,
     ) -> Outcome<Done<'a>> {
         let (context, session) = (self.context, &self.contracts.session);
         let from = self.signer.account();
-        let payment = self.options.send.payment(context, session, from.address)?;
+        let payment = self
+            .options
+            .send
+            .payment(context, session, from.address)?
+            .with_reference(&self.options.reference);
         let question = self.question();
         let intent = Intent {
             signer: self.signer,
@@ -86,11 +91,12 @@ impl<'a> Transact<'a> {
             data: self.data,
             action: Some(self.action),
             request: None,
+            fees: None,
             question: &question,
             options: &self.options.send,
         };
         let mut sent = payment.make(&intent, || check().and_then(|()| self.gas(&from)))?;
-        submitted(sent.slot.latest())?;
+        submitted(&sent)?;
         let (view, paid) = payment.watch(&mut sent)?;
         let paid = paid.titled(self.title(&format!("{} SYN", format_syn(self.options.value))));
         let receipt = view.receipt.as_ref();
@@ -169,8 +175,8 @@ impl Reporter<'_> {
     ///
     /// # Errors
     /// As [`Payment::report`].
-    pub(super) fn report(&self, result: &(impl serde::Serialize + std::fmt::Display)) -> Outcome<()> {
-        self.payment.report(&self.sent, result)
+    pub(super) fn report(mut self, result: &(impl serde::Serialize + std::fmt::Display)) -> Outcome<()> {
+        self.payment.report(&mut self.sent, result)
     }
 }
 

@@ -11,19 +11,21 @@ use serde::Serialize;
 use synod_api::types::{AccountView, StatusView, TransactionStatus};
 use synod_node::keyfile::AccountKey;
 use synod_testnet::accounts::{DEV_ACCOUNTS, dev_key};
+use synod_types::U256;
 use synod_types::address::address_of;
 use synod_types::amount::SYN;
-use synod_types::{Bytes, U256};
 
 use super::payer::payer;
 use crate::client::{Settle, interrupt};
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, shown};
-use crate::wallet::draft;
+use crate::wallet::draft::Unsigned;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::locks;
-use crate::wallet::outbox::Record;
+use crate::wallet::payments::engine::Signed;
+use crate::wallet::payments::record::Call;
+use crate::wallet::payments::signing;
 use crate::wallet::text::bar;
 
 /// The most blocks of one command.
@@ -79,8 +81,8 @@ fn order(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
             break;
         }
         let fees = FeeOptions::default().decide(Some(&session.node.fees().settle()?), TRANSFER_GAS)?;
-        let payment = draft::transaction(address, nonce, Some(address), U256::ZERO, Bytes::new(), &fees);
-        let record = Record::new(&payment.sign(&session.network, &key)?, &session.network)?;
+        let payment = Unsigned::new(address, nonce, Call::empty(address), &fees);
+        let record = signing::sign(payment, &session.network, &key)?;
         session.node.submit(&record.raw).settle()?;
         height = included(session, &record)?;
         progress.say(bar(height.saturating_sub(begin), blocks, "block"));
@@ -89,7 +91,7 @@ fn order(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
 }
 
 /// Waits until a payment is final. Returns the height of its block.
-fn included(session: &Session, record: &Record) -> Outcome<u64> {
+fn included(session: &Session, record: &Signed) -> Outcome<u64> {
     let begun = Instant::now();
     loop {
         let view = session.node.transaction(record.id).settle()?;

@@ -20,7 +20,8 @@ use crate::wallet::draft::Wei;
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Account;
 use crate::wallet::names::book::Book;
-use crate::wallet::outbox::{Outbox, Slot};
+use crate::wallet::payments::record::{Call, Reporting};
+use crate::wallet::payments::store::Store;
 
 /// Get test money for an account
 ///
@@ -63,13 +64,14 @@ impl Faucet {
             data: &Bytes::new(),
             action: None,
             request: None,
+            fees: None,
             question: "",
             options: &options,
         };
         let mut sent = payment.make(&intent, || gas(&payment, &signer.account(), &to, self.amount))?;
         let (view, paid) = payment.watch(&mut sent)?;
         let balance = Wei(session.node.account(to.address).settle()?.balance);
-        payment.report(&sent, &Given { paid, balance })?;
+        payment.report(&mut sent, &Given { paid, balance })?;
         match view.receipt {
             Some(receipt) if !receipt.succeeded => Err(Failure::new(
                 Exit::Refused,
@@ -83,14 +85,13 @@ impl Faucet {
     /// The account from which an earlier command sent the same payment without reporting it. That account may have too
     /// little money by now to be chosen again.
     fn earlier_payer(&self, context: &Context, session: &Session, to: &Account) -> Outcome<Option<u8>> {
-        if self.again {
-            return Ok(None);
-        }
-        let is_same = |slot: &Slot| {
-            slot.reported() == Some(false) && slot.latest().does(Some(to.address), self.amount, &Bytes::new())
-        };
+        let call = Call { to: Some(to.address), value: self.amount, data: Bytes::new() };
         for (number, (_, address)) in (0..).zip(dev_accounts()) {
-            if Outbox::new(&context.wallet()?, &session.network, address).slots()?.iter().any(is_same) {
+            let store = Store::read_quickly(&context.wallet()?, &session.network, address)?;
+            let journal = store.journal();
+            let candidates = journal.unresolved().filter(|key| !self.again || journal.is_rejected(*key));
+            let mut payments = candidates.map(|key| journal.payment(key));
+            if payments.any(|payment| payment.call == call && payment.reporting == Reporting::Awaited) {
                 return Ok(Some(number));
             }
         }

@@ -21,10 +21,9 @@ use crate::commands::chain::status::ago;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::output::count;
-use crate::wallet::list::journal::Journal;
 use crate::wallet::names::book::Book;
 use crate::wallet::network::{Network, proven_folder};
-use crate::wallet::outbox::Outbox;
+use crate::wallet::payments::store::Store;
 
 /// Save the chain of all nodes, or list what is saved
 ///
@@ -104,12 +103,8 @@ pub(super) fn beside(testnet: &Testnet, context: &Context) -> Outcome<Vec<PathBu
     })?;
     let network = Network { chain_id: endpoints.chain_id, genesis_hash, testnet: true };
     let home = context.home()?;
-    let folders = [
-        Outbox::folder(&home.wallet(), &network),
-        Journal::folder(&home.wallet(), &network),
-        Book::folder(&home, &network),
-        proven_folder(&home, genesis_hash),
-    ];
+    let mut folders = Store::directories(&home.wallet(), &network).to_vec();
+    folders.extend([Book::folder(&home, &network), proven_folder(&home, genesis_hash)]);
     let around = testnet.root().parent().unwrap_or(testnet.root());
     let relative =
         |folder: &PathBuf| std::path::absolute(folder).ok()?.strip_prefix(around).ok().map(PathBuf::from);

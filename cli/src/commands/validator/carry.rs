@@ -20,16 +20,16 @@ use super::fate::unless_pending;
 use super::mints::{SentMint, mints};
 use crate::client::Settle;
 use crate::commands::chain::peers::members_that_stay_apart;
-use crate::commands::wallet::intent::{Intent, SendOptions};
+use crate::commands::wallet::intent::{Intent, Reference, SendOptions};
 use crate::commands::wallet::payment::{Paid, Payment, Sent};
 use crate::context::Context;
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::quoted;
-use crate::wallet::delivery::Wait;
 use crate::wallet::fees::TRANSFER_GAS;
 use crate::wallet::names::{Account, Signer};
-use crate::wallet::outbox::Record;
+use crate::wallet::payments::engine::Wait;
+use crate::wallet::payments::record::PaymentKey;
 
 /// How long members may take to connect to a new one.
 const ACQUAINTANCE: Duration = Duration::from_secs(10);
@@ -47,6 +47,12 @@ pub(super) struct CarryOptions {
     /// The command's arguments, by which a later run recognises its transaction.
     #[arg(skip)]
     request: Option<String>,
+    /// The reference of a mint.
+    #[arg(skip)]
+    pub(super) reference: Reference,
+    /// True if the nodes rejected an earlier transaction for the same request.
+    #[arg(skip)]
+    was_rejected: bool,
 }
 
 /// The result.
@@ -70,34 +76,49 @@ impl CarryOptions {
     /// Resumes the change that an earlier command with the same `request` sent and did not report. Returns whether there
     /// is one. This must come first: a change that has taken effect cannot be built again.
     pub(super) fn resume(&mut self, context: &Context, request: String) -> Outcome<bool> {
-        self.request = Some(request);
+        self.request = Some(request.clone());
         // Only the receipt shows that this change began the next epoch, and not a rival.
         self.send.waiting.wait = self.send.waiting.wait.max(Wait::Included);
-        if self.send.again {
-            return Ok(false);
-        }
         let standing = Standing::ask(context)?;
         // The command reports a missing payer later, after the problems of the change itself.
         let Ok(signer) = self.signer(&standing) else { return Ok(false) };
         let from = signer.account().address;
-        let payment = self.send.payment(context, &standing.session, from)?;
-        let read = |record: &Record| {
-            let purpose =
-                record.purpose.clone().filter(|purpose| Some(&purpose.request) == self.request.as_ref())?;
-            let signed = SignedChange::from_bytes(&record.transaction.data).ok()?;
-            // A later change may have undone this one. None undoes a mint.
-            (mints(&signed) || standing.record.epoch.0 <= signed.change.epoch.0.saturating_add(1))
-                .then_some((signed, purpose.action))
+        let payment = self.send.payment(context, &standing.session, from)?.with_reference(&self.reference);
+        let mut payer = payment.payer()?;
+        let journal = payer.journal();
+        let has_request = |key: &PaymentKey| {
+            journal.payment(*key).purpose.as_ref().is_some_and(|purpose| purpose.request == request)
         };
-        let Some(sent) = payment.resume(from, |record| read(record).is_some())? else { return Ok(false) };
-        let (signed, what) = sent.slot.records.iter().find_map(read).expect("one of its records was read");
+        self.was_rejected = journal.unresolved().filter(has_request).any(|key| journal.is_rejected(key));
+        // A later change may have undone an old one, which must not be resumed then. Nothing undoes a mint.
+        let is_outdated = |key: &PaymentKey| {
+            let signed = journal.payment(*key).call.committee_change();
+            signed.is_some_and(|signed| {
+                !mints(&signed) && standing.record.epoch.0 > signed.change.epoch.0.saturating_add(1)
+            })
+        };
+        let outdated: Vec<_> = journal.unresolved().filter(has_request).filter(is_outdated).collect();
+        payer.mark_reported(outdated)?;
+        drop(payer);
+
+        let Some(sent) = payment.resume(&request)? else { return Ok(false) };
+        let (Some(signed), Some(purpose)) = (sent.record().call.committee_change(), &sent.record().purpose)
+        else {
+            return Ok(false);
+        };
+        let what = purpose.action.clone();
         self.sent_mint(context, &standing)?
             .reported(self.finish(&payment, &standing, sent, &signed, &what))
             .map(|()| true)
     }
 
     fn sent_mint(&self, context: &Context, standing: &Standing) -> Outcome<SentMint> {
-        SentMint::of(context, standing, self.request.as_deref().unwrap_or_default())
+        SentMint::of(
+            context,
+            standing,
+            self.request.as_deref().unwrap_or_default(),
+            self.reference.name.as_deref(),
+        )
     }
 
     /// Submits a change that a quorum has approved, and waits until its epoch begins.
@@ -125,7 +146,10 @@ impl CarryOptions {
         }
         let data = Bytes::from(signed.to_bytes());
         let to = Account { name: None, address: COMMITTEE_ADDRESS };
-        let payment = self.send.payment(context, &standing.session, signer.account().address)?;
+        let payment = self
+            .send
+            .payment(context, &standing.session, signer.account().address)?
+            .with_reference(&self.reference);
         let question = format!("Let the committee {what}?");
         let intent = Intent {
             signer: &signer,
@@ -134,12 +158,13 @@ impl CarryOptions {
             data: &data,
             action: Some(what),
             request: self.request.as_deref(),
+            fees: None,
             question: &question,
             options: &self.send,
         };
         let mint = self.sent_mint(context, standing)?;
         if mints(signed) {
-            if !self.send.again {
+            if !self.send.again || self.was_rejected {
                 mint.demand_no_effect(standing).or_else(|fate| mint.reported(Err(fate)))?;
             }
             mint.write(signed)?;
@@ -171,7 +196,7 @@ impl CarryOptions {
         &self,
         payment: &Payment<'_>,
         standing: &Standing,
-        mut sent: Sent,
+        mut sent: Sent<'_>,
         signed: &SignedChange,
         what: &str,
     ) -> Outcome<()> {
@@ -179,7 +204,7 @@ impl CarryOptions {
         let (view, paid) = payment.watch(&mut sent).map_err(|failure| explained(context, signed, failure))?;
         let paid = paid.titled("the change".to_owned()).without_assumption();
         if let Some(receipt) = view.receipt.as_ref().filter(|receipt| !receipt.succeeded) {
-            payment.outbox.mark(&sent.slot, true)?;
+            sent.mark_reported()?;
             let fee = "the transaction's fee was still paid";
             let failed = |message| Failure::new(Exit::Refused, "transaction_failed", message);
             return Err(match unless_pending(&Standing::ask(context)?, signed)? {
@@ -206,8 +231,12 @@ impl CarryOptions {
                 .and_then(fault_model)
                 .and_then(FaultModel::assumption),
         };
-        payment.report(&sent, &changed)?;
-        if brings_votes(&standing.record, &signed.change) { self.tell_apart(context) } else { Ok(()) }
+        payment.report(&mut sent, &changed)?;
+        if !mints(signed) && brings_votes(&standing.record, &signed.change) {
+            self.tell_apart(context)
+        } else {
+            Ok(())
+        }
     }
 
     /// Warns about members that are not connected to each other, after all had time to dial the new one.

@@ -1,31 +1,37 @@
-//! The steps that all commands which sign and send share, so that a transaction is sent only once.
+//! The flags and prompts that all commands which sign and send share.
 //!
-//! The order of the steps keeps money safe: look for the same transaction among those that no command has reported;
-//! check the balance; open the key; show the transaction and ask for confirmation; lock the account; bring the outbox up
-//! to date and look again; sign; write to disk; submit; unlock the account; wait; report.
-
-use std::time::{Duration, Instant};
+//! The payment engine first runs without a key, so that resuming a payment needs no simulation, password or confirmation. Only if
+//! the engine must sign does the command check the balance, open the key, show the transaction and ask.
 
 use clap::Args;
 use synod_api::types::AccountView;
 use synod_client::{Check, Checked};
 use synod_types::amount::format_syn;
-use synod_types::{Address, Bytes, Height, U256, UnixMillis};
+use synod_types::{Address, Bytes, Gas, U256};
 
+use super::hints::Rerun;
 use super::payment::{Payment, Sent, WaitOptions, open};
-use crate::client::{Settle, interrupt};
-use crate::commands::chain::ago;
+use crate::client::interrupt;
 use crate::context::{Context, Session};
+use crate::date;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::delivery::{Open, Rerun, Unreported, outcome_unknown};
-use crate::wallet::draft::{self, Draft, Unsigned};
-use crate::wallet::fees::{FeeOptions, suggested};
-use crate::wallet::locks;
+use crate::wallet::draft::{Draft, Unsigned};
+use crate::wallet::fees::{FeeOptions, Fees, random_salt, suggested};
+use crate::wallet::list::runs;
 use crate::wallet::maturity::Maturity;
 use crate::wallet::names::{Account, Signer};
-use crate::wallet::nonces;
-use crate::wallet::outbox::{Purpose, Record, Slot};
 use crate::wallet::password::PasswordSource;
+use crate::wallet::payments::engine::{Request, RequestKind, Settings, filler_recipient};
+use crate::wallet::payments::payer::Payer;
+use crate::wallet::payments::record::{self, Call, PaymentKey, Purpose, Reporting};
+
+// The flag of the commands that take an idempotency key.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct Reference {
+    /// Pay only once under this name, such as invoice-17: repeating the command resumes the payment or shows its receipt
+    #[arg(id = "reference", long, value_name = "NAME", value_parser = runs::parse_name, conflicts_with = "again")]
+    pub(crate) name: Option<String>,
+}
 
 /// The flags of every command that signs and sends.
 #[derive(Debug, Clone, Args)]
@@ -85,190 +91,136 @@ pub(crate) struct Intent<'a> {
     pub(crate) action: Option<&'a str>,
     /// The command's request, if its transaction will differ once this one has taken effect.
     pub(crate) request: Option<&'a str>,
+    /// The salted fees, if the amount depends on them.
+    pub(crate) fees: Option<Fees>,
     /// The question to confirm on networks with real money.
     pub(crate) question: &'a str,
     /// The flags.
     pub(crate) options: &'a SendOptions,
 }
 
-impl Payment<'_> {
-    /// Submits an intent, or resumes the same transaction of an earlier command. `prepare` runs only for a new
-    /// transaction, and returns its gas limit.
+impl<'a> Payment<'a> {
+    /// Makes the payment the only one with this reference.
+    pub(crate) fn with_reference(mut self, reference: &Reference) -> Self {
+        self.reference.clone_from(&reference.name);
+        self
+    }
+
+    /// Submits an intent, or resumes the same payment of an earlier command. `prepare` runs only if a transaction must be signed,
+    /// and returns its gas limit.
     ///
     /// # Errors
     /// When nothing was sent; or the failure says that something may have been sent.
-    pub(crate) fn make(&self, intent: &Intent<'_>, prepare: impl FnOnce() -> Outcome<u64>) -> Outcome<Sent> {
-        let from = intent.signer.account().address;
-        // This comes before any trial, and any question for a password.
-        if !intent.options.again
-            && let Some(sent) = self.resume(from, |record| intent.is_done_by(record))?
-        {
-            return Ok(sent);
-        }
-        self.carry_out(intent, prepare()?)
-    }
-
-    /// Finds the newest transaction that `fits` and that no command has reported, and tells the user about it.
-    ///
-    /// # Errors
-    /// As [`crate::wallet::delivery::Delivery::reconcile`], and when the node cannot tell its outcome.
-    pub(crate) fn resume(&self, from: Address, fits: impl Fn(&Record) -> bool) -> Outcome<Option<Sent>> {
-        if self.outbox.slots()?.is_empty() && self.outbox.refused().slots()?.is_empty() {
-            return Ok(None);
-        }
-        interrupt::arm();
-        let (wallet, session) = (self.context.wallet()?, self.session);
-        let _lock = locks::lock(&wallet, &session.network, from, &session.node, &self.context.output)?;
-        self.take_over(self.delivery().reconcile()?, fits)
-    }
-
-    fn take_over(&self, open: Open, fits: impl Fn(&Record) -> bool) -> Outcome<Option<Sent>> {
-        let found =
-            self.abandoned(open.unreported.into_iter().rev().filter(|earlier| fits(&earlier.record)))?;
-        let Some(Unreported { slot, record, doubt }) = found else { return Ok(None) };
-        let (id, when) = (record.id, ago(UnixMillis(record.created_at)));
-        if let Some(base) = doubt {
-            return Err(outcome_unknown(id, base)
-                .at(&format!("the same payment was sent {when}"))
-                .hint("ask a node that has all blocks with --rpc; --again pays even if this one was made"));
-        }
-        if slot.reported().is_none() {
-            self.outbox.mark(&slot, false)?;
-        }
-        self.context.output.note(format_args!(
-            "resuming the same payment, which was sent {when} and not reported; nothing new is sent (--again makes a second \
-             one): {id}"
-        ));
-        Ok(Some(Sent { slot, resumed: true }))
-    }
-
-    /// Claims the first of some `equal` payments whose command has ended. It is an error if all their commands still run.
-    fn abandoned(&self, equal: impl Iterator<Item = Unreported>) -> Outcome<Option<Unreported>> {
-        let mut running = None;
-        for earlier in equal {
-            // Its command may have reported it and ended since the outbox was read.
-            let is_reported = |slot: &Slot| slot.nonce == earlier.slot.nonce && slot.reported() == Some(true);
-            if self.claim(&earlier.slot.records[0])? && !self.outbox.slots()?.iter().any(is_reported) {
-                return Ok(Some(earlier));
-            }
-            running.get_or_insert(earlier.record.id);
-        }
-        let Some(id) = running else { return Ok(None) };
-        Err(locks::in_progress(&format!("the same payment, {id}"))
-            .hint(format!("`synod chain tx {id}` shows where it stands; for a second payment, add --again"))
-            .details(serde_json::json!({"id": id.to_string()})))
-    }
-
-    /// Signs an intent with at most `gas_limit` gas, and submits it.
-    fn carry_out(&self, intent: &Intent<'_>, gas_limit: u64) -> Outcome<Sent> {
-        let (context, session, options) = (self.context, self.session, intent.options);
-        let from = intent.signer.account();
-        let fees = options.fees.decide(Some(&suggested(&session.node)?), gas_limit)?;
-        let account = session.node.account(from.address).settle()?;
-        demand_funds(session, &from, intent.value.saturating_add(fees.most()), &account)?;
-        let key = open(context, intent.signer, &options.password)?;
-        let draft = |nonce: u64| {
-            let (to, data) = (intent.to.map(|account| account.address), intent.data.clone());
-            draft::transaction(from.address, nonce, to, intent.value, data, &fees)
-        };
-        let approved =
-            if session.network.testnet { None } else { Some(self.approve(intent, &account, draft)?) };
-        interrupt::arm();
-        let wallet = context.wallet()?;
-        let _lock = locks::lock(&wallet, &session.network, from.address, &session.node, &context.output)?;
-        let refused =
-            Vec::from_iter(self.outbox.refused().slots()?.into_iter().flat_map(|slot| slot.records));
-        let open = self.delivery().reconcile()?;
-        let account = self.account(from.address, &open)?;
-        let nonce = account.pending_nonce.max(open.next_nonce);
-        // With the same nonce, only one of the two can run.
-        let is_twin = |record: &&Record| {
-            record.transaction.nonce != nonce && (intent.is_done_by(record) || intent.has_request_of(record))
-        };
-        let twins = Vec::from_iter(open.refused.iter().filter(is_twin).cloned());
-        if options.again {
-            // Nobody will learn the outcome of these, and the user has answered the question that they raise.
-            let doubtful =
-                open.unreported.iter().filter(|one| one.doubt.is_some() && intent.is_done_by(&one.record));
-            self.outbox.remove(doubtful.flat_map(|one| &one.slot.records))?;
-            let proven = session.node.proven_nonce(from.address);
-            self.outbox.refused().remove(twins.iter().filter(|twin| twin.transaction.nonce < proven))?;
-            // The user has asked for another one in the belief that the node's refusal was true.
-            let has_run = |record: &Record| {
-                record.transaction.nonce < proven
-                    && refused.iter().any(|one| one.id == record.id)
-                    && intent.is_done_by(record)
-            };
-            if let Some(sent) = self.take_over(open, has_run)? {
-                return Ok(sent);
-            }
-        } else if let Some(sent) = self.take_over(open, |record| intent.is_done_by(record))? {
-            return Ok(sent);
-        } else if let Some(twin) = twins.first() {
-            return Err(outcome_unknown(twin.id, Height(0))
-                .at("the same payment was sent before")
-                .hint("try again, or ask another node with --rpc; --again pays even if this one was made"));
-        }
-        demand_funds(session, &from, intent.value.saturating_add(fees.most()), &account)?;
-        let transaction = draft(nonce);
-        // Another payment may have taken the nonce while the user read.
-        if approved.as_ref() != Some(&transaction) {
-            self.show(intent, &transaction);
-        }
-        let record = self.record(transaction, &key, intent.purpose())?;
-        self.claim(&record)?;
-        self.delivery().submit(&record)?;
-        Ok(Sent { slot: Slot { nonce, records: vec![record] }, resumed: false })
-    }
-
-    /// Waits until the account's nonce is proven.
-    fn account(&self, address: Address, open: &Open) -> Outcome<AccountView> {
-        let (node, begun) = (&self.session.node, Instant::now());
-        loop {
-            match nonces::account(node, address, |nonce| nonce < open.next_nonce, &open.refused) {
-                Err(failure)
-                    if failure.code() == "not_checked" && begun.elapsed() < self.delivery().timeout =>
-                {
-                    node.pause(Duration::from_millis(200))?;
-                }
-                account => return account.map_err(|failure| failure.at("nothing was sent")),
-            }
-        }
-    }
-
-    /// Shows the transaction and asks for confirmation. The account is not locked meanwhile, so the nonce may change.
-    fn approve(
+    pub(crate) fn make(
         &self,
         intent: &Intent<'_>,
-        account: &AccountView,
-        draft: impl Fn(u64) -> Unsigned,
-    ) -> Outcome<Unsigned> {
-        let context = self.context;
-        let promised = self.outbox.slots()?.last().map_or(0, |slot| slot.nonce.saturating_add(1));
-        let transaction = draft(account.pending_nonce.max(promised));
-        self.show(intent, &transaction);
-        context.confirm(intent.question, intent.options.is_confirmed(context))?;
-        Ok(transaction)
+        prepare: impl FnOnce() -> Outcome<u64>,
+    ) -> Outcome<Sent<'a>> {
+        let mut payer = self.payer()?;
+        let request = self.request(intent.call(), intent.purpose());
+        let key = match self.try_without_key(&mut payer, request.clone())? {
+            Some(key) => key,
+            None => self.sign_and_submit(&mut payer, intent, request, prepare()?)?,
+        };
+        Ok(Sent { payer, key })
     }
 
-    fn show(&self, intent: &Intent<'_>, transaction: &Unsigned) {
+    /// Resumes the payment of an earlier command with the same `request`, whose call cannot be built again.
+    pub(crate) fn resume(&self, request: &str) -> Outcome<Option<Sent<'a>>> {
+        let mut payer = self.payer()?;
+        let purpose = Purpose { request: request.to_owned(), action: String::new() };
+        let key = self.try_without_key(&mut payer, self.request(Call::default(), Some(purpose)))?;
+        Ok(key.map(|key| Sent { payer, key }))
+    }
+
+    fn request(&self, call: Call, purpose: Option<Purpose>) -> Request {
+        let (kind, reporting) = match self.reference {
+            Some(_) => (RequestKind::Reference, Reporting::ByName),
+            None if self.rerun == Rerun::PaysAgain => (RequestKind::SendAgain, Reporting::Awaited),
+            None => (RequestKind::Send, Reporting::Awaited),
+        };
+        let origin = self.reference.as_deref().map(runs::origin_of_reference);
+        let note = self.reference.clone().unwrap_or_default();
+        let payment = record::Payment {
+            call,
+            purpose,
+            origin,
+            note,
+            reporting,
+            created_at: date::now(),
+            ..record::Payment::default()
+        };
+        Request { payment, gas_limit: Gas::default(), kind }
+    }
+
+    fn try_without_key(&self, payer: &mut Payer<'_>, request: Request) -> Outcome<Option<PaymentKey>> {
+        let is_plain = request.kind == RequestKind::Send;
+        let key = payer.pay(request, Settings::default(), None).map_err(|error| self.rerun.explain(error))?;
+        if key.is_some() {
+            interrupt::arm();
+            if is_plain {
+                self.context
+                    .output
+                    .note("no command has reported that payment yet; --again makes a second one");
+            }
+        }
+        Ok(key)
+    }
+
+    fn sign_and_submit(
+        &self,
+        payer: &mut Payer<'_>,
+        intent: &Intent<'_>,
+        request: Request,
+        gas_limit: u64,
+    ) -> Outcome<PaymentKey> {
+        let Self { context, session, .. } = *self;
+        let options = intent.options;
+        let seen = suggested(&session.node)?;
+        let fees = intent.fees.map_or_else(|| options.fees.decide(Some(&seen), gas_limit), Ok)?;
+        let account = session.node.account(self.sender)?;
+        demand_funds(
+            session,
+            &intent.signer.account(),
+            intent.value.saturating_add(fees.most_at(&seen)),
+            &account,
+        )?;
+        let key = open(context, intent.signer, &options.password)?;
+
+        // The account is not locked while the user reads, so the nonce may still change.
+        let expected_nonce = payer.engine().payment(0).map_or(account.pending_nonce, |earlier| earlier.nonce);
+        self.show(intent, expected_nonce, &fees);
+        context.confirm(intent.question, session.network.testnet || options.is_confirmed(context))?;
+
+        interrupt::arm();
+        let salted = fees.salted(random_salt()?, !intent.signer.signs_as_ethereum(), seen.next_base_fee);
+        let settings = Settings {
+            fees: intent.fees.unwrap_or(salted),
+            filler_recipient: filler_recipient(&account),
+            ..Settings::default()
+        };
+        let paid = payer.pay(Request { gas_limit: fees.gas_limit, ..request }, settings, Some(&key));
+        let payment = paid.map_err(|error| self.rerun.explain(error))?.expect("the engine has a key");
+        if payment.nonce != expected_nonce {
+            context.output.note(format_args!("the payment has the nonce {} instead", payment.nonce));
+        }
+        Ok(payment)
+    }
+
+    fn show(&self, intent: &Intent<'_>, nonce: u64, fees: &Fees) {
         self.context.output.note(Draft {
             network: &self.session.network,
             from: &intent.signer.account(),
             to: intent.to,
             action: intent.action,
-            transaction,
+            transaction: &Unsigned::new(self.sender, nonce, intent.call(), fees),
         });
     }
 }
 
 impl Intent<'_> {
-    fn is_done_by(&self, record: &Record) -> bool {
-        record.does(self.to.map(|account| account.address), self.value, self.data)
-    }
-
-    fn has_request_of(&self, record: &Record) -> bool {
-        record.purpose.as_ref().is_some_and(|purpose| Some(&*purpose.request) == self.request)
+    fn call(&self) -> Call {
+        Call { to: self.to.map(|account| account.address), value: self.value, data: self.data.clone() }
     }
 
     fn purpose(&self) -> Option<Purpose> {

@@ -3,6 +3,7 @@
 mod balance;
 mod contact;
 mod export;
+mod hints;
 mod history;
 mod import;
 pub(crate) mod intent;
@@ -13,9 +14,11 @@ mod new;
 mod password;
 mod pay;
 pub(crate) mod payment;
+mod payments;
 mod remove;
 mod rename;
 mod replace;
+mod resolve;
 mod runs;
 mod send;
 mod sign;
@@ -44,6 +47,8 @@ pub(crate) enum Wallet {
     Send(send::Send),
     Pay(pay::Pay),
     Runs(runs::Runs),
+    Payments(payments::Payments),
+    Resolve(resolve::Resolve),
     Bump(replace::Bump),
     Cancel(replace::Cancel),
     Sign(sign::Sign),
@@ -69,6 +74,8 @@ impl Wallet {
             Self::Send(command) => command.run(context),
             Self::Pay(command) => command.run(context),
             Self::Runs(command) => command.run(context),
+            Self::Payments(command) => command.run(context),
+            Self::Resolve(command) => command.run(context),
             Self::Bump(command) => command.run(context),
             Self::Cancel(command) => command.run(context),
             Self::Sign(command) => command.run(context),

@@ -1,6 +1,5 @@
 //! Shared by all paying commands: the flags for waiting, and the output.
 
-use std::cell::RefCell;
 use std::fmt;
 use std::time::Duration;
 
@@ -13,18 +12,25 @@ use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{Address, TransactionId, U256};
 
+use super::hints::Rerun;
 use crate::client::checks::{CheckFlags, remark};
+use crate::client::interrupt;
 use crate::context::{Context, Session};
+use crate::date;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::asset::Transfer;
-use crate::wallet::delivery::{Delivery, Rerun, SAFE_DEPTH, Wait};
-use crate::wallet::draft::{Unsigned, Wei};
-use crate::wallet::effect::{self, Effect};
-use crate::wallet::locks::Claim;
+use crate::wallet::draft::Wei;
+use crate::wallet::effect::Effect;
 use crate::wallet::names::{Signer, as_meant};
-use crate::wallet::outbox::{Outbox, Purpose, Record, Slot};
 use crate::wallet::password::PasswordSource;
+use crate::wallet::payments::engine::{Request, RequestKind, Settings, Signed, Wait};
+use crate::wallet::payments::payer::Payer;
+use crate::wallet::payments::record::{self, Call, PaymentKey};
+use crate::wallet::payments::store::Store;
 use crate::wallet::tokens::{Token, TokenAmount};
+
+/// The depth at which a block is called safe.
+const SAFE_DEPTH: u64 = 6;
 
 /// The flags for waiting.
 #[derive(Debug, Clone, Args)]
@@ -39,30 +45,52 @@ pub(crate) struct WaitOptions {
     checks: CheckFlags,
 }
 
-/// An account's outbox, and the node to submit to.
+/// A command that pays from one account.
 pub(crate) struct Payment<'a> {
     pub(crate) context: &'a Context,
     pub(crate) session: &'a Session,
-    pub(crate) outbox: Outbox,
+    pub(super) sender: Address,
+    pub(super) rerun: Rerun,
+    pub(super) reference: Option<String>,
     options: &'a WaitOptions,
-    rerun: Rerun,
-    /// The claim on the transaction that this command reports.
-    claim: RefCell<Option<Claim>>,
 }
 
-/// A submitted transaction.
-pub(crate) struct Sent {
-    /// The records of its nonce.
-    pub(crate) slot: Slot,
-    /// Whether an earlier command sent it.
-    pub(crate) resumed: bool,
+/// A submitted payment.
+pub(crate) struct Sent<'a> {
+    pub(super) payer: Payer<'a>,
+    pub(crate) key: PaymentKey,
+}
+
+impl Sent<'_> {
+    /// The payment's record in the journal.
+    pub(crate) fn record(&self) -> &record::Payment {
+        self.payer.journal().payment(self.key)
+    }
+
+    /// The payment's transaction.
+    pub(crate) fn id(&self) -> TransactionId {
+        self.payer.journal().id(self.key)
+    }
+
+    /// Records that the user has seen the result. From then on, the same command makes a new payment.
+    pub(crate) fn mark_reported(&mut self) -> Outcome<()> {
+        self.payer.mark_reported([self.key])
+    }
+
+    /// The call that was executed, or else the one that is pending.
+    fn call(&self, view: &TransactionStatusView) -> Call {
+        match &view.transaction {
+            Some(executed) => Call { to: executed.to, value: executed.value, data: executed.data.clone() },
+            None => self.record().call.clone(),
+        }
+    }
 }
 
 impl<'a> Payment<'a> {
     /// Prepares to pay from `sender`'s account.
     ///
     /// # Errors
-    /// When there is no home.
+    /// When responses must be checked, and no node gives the genesis.
     pub(super) fn new(
         context: &'a Context,
         session: &'a Session,
@@ -71,19 +99,24 @@ impl<'a> Payment<'a> {
         rerun: Rerun,
     ) -> Outcome<Self> {
         session.node.demand_genesis()?;
-        let outbox = Outbox::new(&context.wallet()?, &session.network, sender);
-        Ok(Self { context, session, outbox, options, rerun, claim: RefCell::default() })
+        session.node.ignore_hints();
+        Ok(Self { context, session, sender, options, rerun, reference: None })
     }
 
-    /// Delivers the outbox's transactions to the chain.
-    pub(crate) fn delivery(&self) -> Delivery<'_> {
-        Delivery {
-            node: &self.session.node,
-            outbox: &self.outbox,
-            output: &self.context.output,
-            timeout: Duration::from_secs(self.options.timeout),
-            rerun: self.rerun,
-        }
+    /// Locks the account, and opens its journal.
+    pub(crate) fn payer(&self) -> Outcome<Payer<'a>> {
+        let mut payer =
+            Payer::open(self.session, &self.context.wallet()?, self.sender, &self.context.output)?;
+        payer.timeout = Duration::from_secs(self.options.timeout);
+        Ok(payer)
+    }
+
+    /// A payer that changes no file.
+    pub(super) fn reader(&self) -> Outcome<Payer<'a>> {
+        let store = Store::read(&self.context.wallet()?, &self.session.network, self.sender)?;
+        let mut payer = Payer::reader(self.session, store, self.sender, &self.context.output);
+        payer.timeout = Duration::from_secs(self.options.timeout);
+        Ok(payer)
     }
 
     /// Shows a warning, and keeps it for the result.
@@ -91,67 +124,62 @@ impl<'a> Payment<'a> {
         self.session.node.warn(warning);
     }
 
-    /// Makes this command the one that reports the slot whose `first` record this is. False if a running command does.
-    ///
-    /// # Errors
-    /// When the disk fails.
-    pub(super) fn claim(&self, first: &Record) -> Outcome<bool> {
-        let mut claim = self.claim.borrow_mut();
-        *claim = None;
-        *claim = Claim::take(&self.context.wallet()?, &first.id.to_string())?;
-        Ok(claim.is_some())
-    }
-
-    /// Signs a transaction and writes it to the outbox.
-    ///
-    /// # Errors
-    /// When the disk fails; then nothing was sent.
-    pub(super) fn record(
+    /// Submits a transaction that is already signed. With a `key`, gaps that the wallet has left below it are filled.
+    pub(super) fn submit(
         &self,
-        transaction: Unsigned,
-        key: &AccountKey,
-        purpose: Option<Purpose>,
-    ) -> Outcome<Record> {
-        let network = &self.session.network;
-        let record = Record { purpose, ..Record::new(&transaction.sign(network, key)?, network)? };
-        self.outbox.write(&record)?;
-        Ok(record)
+        payer: &mut Payer<'_>,
+        transaction: Signed,
+        replaces: Option<Signed>,
+        settings: Settings,
+        key: Option<&AccountKey>,
+    ) -> Outcome<PaymentKey> {
+        interrupt::arm();
+        let payment = record::Payment {
+            call: transaction.call.clone(),
+            created_at: date::now(),
+            ..record::Payment::default()
+        };
+        let gas_limit = transaction.fees.gas_limit;
+        let kind =
+            RequestKind::Signed { transaction: Box::new(transaction), replaces: replaces.map(Box::new) };
+        let submitted = payer.pay(Request { payment, gas_limit, kind }, settings, key);
+        Ok(submitted.map_err(|error| self.rerun.explain(error))?.expect("a signed transaction needs no key"))
     }
 
-    /// Waits for a submitted slot, and prints the outcome. Returns the id of the transaction that the chain included.
+    /// Waits for a submitted payment, and prints the outcome.
     ///
     /// # Errors
-    /// As [`Delivery::watch`], and when the transaction is in a block but failed.
-    pub(super) fn finish(&self, mut sent: Sent) -> Outcome<TransactionId> {
-        let (view, paid) = self.watch(&mut sent)?;
-        let transaction = &sent.slot.record(view.id).transaction;
-        if let Some((contract, (to, amount))) = transaction.to.zip(Token::transfer_in(&transaction.data))
+    /// As [`Self::watch`], and when the transaction is in a block but failed.
+    pub(super) fn finish(&self, sent: &mut Sent<'_>) -> Outcome<()> {
+        self.wait(sent)?;
+        self.print_receipt(sent)
+    }
+
+    /// Prints the outcome of a payment as the journal has it now.
+    pub(super) fn print_receipt(&self, sent: &mut Sent<'_>) -> Outcome<()> {
+        let (view, paid) = self.receipt(sent)?;
+        if let Some(transfer @ Transfer { token: Some(contract), .. }) = sent.call(&view).transfer()
             && let Some(token) = Token::ask(self.session, &[contract])
-                .map_err(|failure| self.after(&sent, failure))?
+                .map_err(|failure| self.after(sent, failure))?
                 .pop()
                 .flatten()
         {
-            let transfer = Transfer { token: Some(contract), to, amount };
-            return self.report_transfer(&sent, &view, paid, &token, transfer).map(|()| view.id);
+            return self.report_transfer(sent, &view, paid, &token, transfer);
         }
-        self.report(&sent, &paid)?;
-        verdict(&view).map(|()| view.id)
+        self.report(sent, &paid)?;
+        verdict(&view)
     }
 
     /// Prints what a transfer of a token moved.
     fn report_transfer(
         &self,
-        sent: &Sent,
+        sent: &mut Sent<'_>,
         view: &TransactionStatusView,
         paid: Paid,
         token: &Token,
         transfer: Transfer,
     ) -> Outcome<()> {
-        let included =
-            view.height.zip(view.receipt.as_ref()).map(|(height, receipt)| (transfer, height, receipt));
-        let judged =
-            effect::judge(&self.session.node, sent.slot.latest().transaction.sender, included.as_slice());
-        let effect = judged.map_err(|failure| self.after(sent, failure))?.pop();
+        let effect = sent.payer.journal().status(sent.key).inclusion().and_then(|own| own.effect);
         let (succeeded, arrived) = match effect {
             Some(Effect::Arrived(amount)) => (Some(true), Some(amount)),
             Some(Effect::Nothing) => (Some(false), None),
@@ -179,31 +207,37 @@ impl<'a> Payment<'a> {
             ),
             _ => return Ok(()),
         };
+        let repeat = if self.reference.is_some() { "a new reference" } else { "the same command" };
         Err(failure.hint(format!(
-            "`synod contract trace {}` shows what the token did; the same command would pay once more",
+            "`synod contract trace {}` shows what the token did; {repeat} would pay once more",
             view.id
         )))
     }
 
-    /// Waits for a submitted slot. Returns the transaction's status, and its outcome for the user.
+    /// Waits for a submitted payment. Returns the transaction's status, and its outcome for the user.
     ///
     /// # Errors
-    /// As [`Delivery::watch`].
-    pub(crate) fn watch(&self, sent: &mut Sent) -> Outcome<(TransactionStatusView, Paid)> {
-        let has_committee = self.session.network_has_committee();
-        // Under a committee, a block is final within milliseconds. If not, something is wrong, and the user should
-        // know.
-        let wait = match self.options.wait {
-            Wait::Included if has_committee => Wait::Final,
-            wait => wait,
-        };
-        let settled_depth = match wait {
-            _ if has_committee => 1,
-            Wait::Final => self.session.genesis()?.pow.settled_depth,
-            _ => SAFE_DEPTH,
-        };
-        let Checked { value: view, check } = self.delivery().watch(&mut sent.slot, wait, settled_depth)?;
-        let paid = Paid::new(self.session, sent.slot.record(view.id), &view, sent.resumed)?;
+    /// Exit code 5 at the timeout, 3 when another transaction used the nonce, and 130 at Ctrl-C.
+    pub(crate) fn watch(&self, sent: &mut Sent<'_>) -> Outcome<(TransactionStatusView, Paid)> {
+        self.wait(sent)?;
+        self.receipt(sent)
+    }
+
+    fn wait(&self, sent: &mut Sent<'_>) -> Outcome<()> {
+        if self.options.wait == Wait::Final && !self.session.network_has_committee() {
+            sent.payer.wanted_depth =
+                self.session.genesis().map_err(|failure| self.after(sent, failure))?.pow.settled_depth;
+        }
+        sent.payer.watch(self.options.wait).map(drop).map_err(|error| self.rerun.explain(error))
+    }
+
+    fn receipt(&self, sent: &Sent<'_>) -> Outcome<(TransactionStatusView, Paid)> {
+        let Checked { value: view, check } = sent.payer.receipt(sent.key);
+        if view.receipt.is_some() {
+            self.context.checking.admit(&check)?;
+        }
+        self.session.warn_if_isolated();
+        let paid = Paid::new(self, sent, &view)?;
         Ok((view, Paid { check, warnings: self.session.node.take_warnings(), ..paid }))
     }
 
@@ -211,15 +245,14 @@ impl<'a> Payment<'a> {
     ///
     /// # Errors
     /// When the result or the record cannot be written. Then the same command resumes this payment.
-    pub(crate) fn report<T: Serialize + fmt::Display>(&self, sent: &Sent, result: &T) -> Outcome<()> {
-        let reported =
-            self.context.output.result_and_stay(result).and_then(|()| self.outbox.mark(&sent.slot, true));
+    pub(crate) fn report<T: Serialize + fmt::Display>(&self, sent: &mut Sent<'_>, result: &T) -> Outcome<()> {
+        let reported = self.context.output.result_and_stay(result).and_then(|()| sent.mark_reported());
         reported.map_err(|failure| self.after(sent, failure))
     }
 
     /// Adds to a failure that the payment was sent before it.
-    fn after(&self, sent: &Sent, failure: Failure) -> Failure {
-        let id = sent.slot.latest().id;
+    fn after(&self, sent: &Sent<'_>, failure: Failure) -> Failure {
+        let id = sent.id();
         failure
             .with_payment_in_flight()
             .hint(format!("the payment was sent; {}", self.rerun.advice(id)))
@@ -266,6 +299,8 @@ pub(crate) struct Paid {
     id: String,
     status: &'static str,
     resumed: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reference: Option<String>,
     from: String,
     to: Option<String>,
     value: Wei,
@@ -300,25 +335,27 @@ struct TokenPaid {
 }
 
 impl Paid {
-    /// The outcome of a record, from the transaction's status.
+    /// The outcome of a payment, from the transaction's status.
     ///
     /// # Errors
     /// When the names of this home cannot be read.
-    fn new(session: &Session, record: &Record, view: &TransactionStatusView, resumed: bool) -> Outcome<Self> {
-        let transaction = &record.transaction;
+    fn new(payment: &Payment<'_>, sent: &Sent<'_>, view: &TransactionStatusView) -> Outcome<Self> {
+        let session = payment.session;
+        let transaction = sent.call(view);
         let to_name = match transaction.to {
             Some(to) => session.names.title(to)?.map_or_else(|| format_address(&to), |name| name.to_string()),
             None => "a new contract".to_owned(),
         };
         let receipt = view.receipt.as_ref();
         Ok(Self {
-            id: record.id.to_string(),
+            id: view.id.to_string(),
             status: status_word(view),
-            resumed,
-            from: format_address(&transaction.sender),
+            resumed: sent.payer.engine().is_resumed(0),
+            reference: payment.reference.clone(),
+            from: format_address(&payment.sender),
             to: transaction.to.map(|to| format_address(&to)),
             value: Wei(transaction.value),
-            nonce: transaction.nonce,
+            nonce: sent.key.nonce,
             succeeded: receipt.map(|receipt| receipt.succeeded),
             fee: receipt.map(|receipt| Wei(receipt.fee)),
             gas_used: receipt.map(|receipt| receipt.gas_used.0),

@@ -5,21 +5,23 @@
 //! original payment was faster than its cancellation, the command says that it was made.
 
 use clap::Args;
-use synod_api::types::TransactionStatus;
 use synod_types::address::format_address;
-use synod_types::{Bytes, Gas, Transaction, TransactionId, U256};
+use synod_types::{Address, Bytes, Gas, TransactionId};
 
+use super::hints::Rerun;
 use super::payment::{Payment, Sent, WaitOptions, open, parse_id};
-use super::trial::{renew_gas, runs_code};
-use crate::client::{Settle, interrupt};
+use super::trial::renew_gas;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::delivery::Rerun;
 use crate::wallet::draft::Unsigned;
-use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, suggested};
-use crate::wallet::locks;
-use crate::wallet::outbox::{Outbox, Record, Slot};
+use crate::wallet::fees::{FeeOptions, Fees, TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::password::PasswordSource;
+use crate::wallet::payments::engine::{Settings, Signed, filler_recipient};
+use crate::wallet::payments::error::PaymentError;
+use crate::wallet::payments::payer::Payer;
+use crate::wallet::payments::record::{Attempt, Call, Slot, Status};
+use crate::wallet::payments::signing;
+use crate::wallet::payments::store::Store;
 
 /// Raise the fee of a waiting payment
 ///
@@ -64,139 +66,152 @@ struct Replacement {
     password: PasswordSource,
 }
 
+/// What a replacement does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Change {
+    Bump { force: bool },
+    Cancel,
+}
+
 impl Bump {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let fees = &self.replacement.fees;
-        let renew = |session: &Session, transaction: &mut Unsigned| {
-            renew_gas(context, session, transaction, fees, self.force)
-        };
-        self.replacement.run(context, renew).map(drop)
+        self.replacement.run(context, Change::Bump { force: self.force })
     }
 }
 
 impl Cancel {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let taken = self.replacement.run(context, |session, transaction| {
-            // A payment to an account that delegates would run its code.
-            let delegates = runs_code(session, transaction.sender)?;
-            transaction.to = Some(if delegates { synod_types::Address::ZERO } else { transaction.sender });
-            transaction.value = U256::ZERO;
-            transaction.data = Bytes::new();
-            transaction.access_list = Vec::new();
-            transaction.gas_limit = Gas(TRANSFER_GAS);
-            Ok(())
-        })?;
-        match taken {
-            Taken::Replacement => Ok(()),
-            Taken::Original => Err(Failure::new(
-                Exit::Refused,
-                "too_late",
-                "too late: the payment was made before it could be cancelled",
-            )),
-        }
+        self.replacement.run(context, Change::Cancel)
     }
-}
-
-/// The transaction that the chain included.
-#[derive(Debug, PartialEq, Eq)]
-enum Taken {
-    Replacement,
-    Original,
 }
 
 impl Replacement {
-    /// Replaces the payment by a copy with a higher fee, changed by `change`.
-    fn run(
-        &self,
-        context: &Context,
-        change: impl FnOnce(&Session, &mut Unsigned) -> Outcome<()>,
-    ) -> Outcome<Taken> {
+    fn run(&self, context: &Context, change: Change) -> Outcome<()> {
         let session = context.session()?;
-        let original = find(context, &session, self.id)?;
-        let sender = original.transaction.sender;
-        let signer = session.names.signer(&format_address(&sender))?;
-        let payment = Payment::new(context, &session, sender, &self.waiting, Rerun::Replaces)?;
-        // Checked before the question for a password, and again under the lock.
-        demand_open(&payment, &Slot { nonce: original.transaction.nonce, records: vec![original.clone()] })?;
-        let key = open(context, &signer, &self.password)?;
-        interrupt::arm();
-        let lock = locks::lock(&context.wallet()?, &session.network, sender, &session.node, &context.output)?;
-        let mut slot = slot_of(&payment, original)?;
-        demand_open(&payment, &slot)?;
-        let offer = self.fees.decide(Some(&suggested(&session.node)?), TRANSFER_GAS)?;
-        let mut transaction = slot.latest().transaction.clone();
-        change(&session, &mut transaction)?;
-        let fees = Fees::of(&slot.latest().transaction).raised(&offer);
-        (transaction.max_fee, transaction.max_tip) = (fees.max_fee, fees.max_tip);
-        transaction.valid_until = offer.valid_until.or(transaction.valid_until);
-        if transaction == slot.latest().transaction {
+        let (original, content) = find(context, &session, self.id)?;
+        let signer = session.names.signer(&format_address(&content.sender))?;
+        let payment = Payment::new(context, &session, content.sender, &self.waiting, Rerun::Replaces)?;
+        let account = session.node.checked_account(content.sender, false)?.value;
+        if account.nonce > content.nonce {
             let message =
-                "the replacement would be the same transaction: without fees, there is no fee to raise";
-            return Err(Failure::new(Exit::Refused, "no_fees", message)
-                .hint("`synod wallet history ACCOUNT` says why it waits"));
+                format!("{} cannot be replaced, because a block has already used its nonce", self.id);
+            return Err(Failure::new(Exit::Refused, "already_included", message)
+                .hint(format!("`synod chain tx {}` shows its status", self.id)));
         }
-        super::submit::show(context, &session, &transaction)?;
-        let earlier = slot.latest();
-        let purpose = earlier.purpose.clone().filter(|_| earlier.transaction.data == transaction.data);
-        let record = payment.record(transaction, &key, purpose)?;
-        payment.delivery().submit(&record)?;
-        payment.claim(&slot.records[0])?;
-        drop(lock);
-        let replacement = record.id;
-        slot.records.push(record);
-        let told = payment.finish(Sent { slot, resumed: false })?;
-        Ok(if told == replacement { Taken::Replacement } else { Taken::Original })
-    }
-}
-
-/// Finds the payment with this id in this wallet's records, else in the node's pool.
-fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<Record> {
-    let mut refused = Vec::new();
-    for outbox in Outbox::all(&context.wallet()?, &session.network)? {
-        let records = outbox.slots()?.into_iter().flat_map(|slot| slot.records);
-        if let Some(record) = records.into_iter().find(|record| record.id == id) {
-            return Ok(record);
-        }
-        refused.extend(outbox.refused().slots()?.into_iter().flat_map(|slot| slot.records));
-    }
-    let unknown = || {
-        if let Some(record) = refused.iter().find(|record| record.id == id) {
-            let sender = format_address(&record.transaction.sender);
-            return Failure::failed("unknown_transaction", format!("a node refused this transaction, and this one does not know it: {id}"))
-                .hint(format!("the account's next payment makes it void, also an empty one: synod wallet send --from {sender} --to {sender} 0"));
-        }
-        Failure::failed("unknown_transaction", format!("neither this wallet nor the node knows {id}"))
-            .hint("`synod wallet history ACCOUNT` lists the waiting payments")
-    };
-    let view = session.node.checked_transaction(id)?.value.transaction.ok_or_else(unknown)?;
-    let transaction = Transaction::from_bytes(&view.raw).map_err(|_| unknown())?;
-    Record::new(&transaction, &session.network)
-}
-
-/// All records of the payment's nonce. If only the node knew the payment, it is added to the records.
-fn slot_of(payment: &Payment<'_>, original: Record) -> Outcome<Slot> {
-    let nonce = original.transaction.nonce;
-    let slots = payment.outbox.slots()?;
-    let mut slot =
-        slots.into_iter().find(|slot| slot.nonce == nonce).unwrap_or(Slot { nonce, records: Vec::new() });
-    if slot.records.iter().all(|record| record.id != original.id) {
-        payment.outbox.write(&original)?;
-        slot.records.insert(0, original);
-    }
-    Ok(slot)
-}
-
-fn demand_open(payment: &Payment<'_>, slot: &Slot) -> Outcome<()> {
-    let view = payment.delivery().look(slot).settle()?.value;
-    let account = payment.session.node.checked_account(slot.latest().transaction.sender, false)?.value;
-    if view.status == TransactionStatus::Included || account.nonce > slot.nonce {
-        let what = match view.status {
-            TransactionStatus::Included => "is already in a block",
-            _ => "has a nonce that a block has used already,",
+        let key = open(context, &signer, &self.password)?;
+        let mut payer = payment.payer()?;
+        let seen = suggested(&session.node)?;
+        let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
+        let current = self.current_transaction(&session, &payer, content, change)?;
+        let fees =
+            Fees { valid_until: offer.valid_until.or(current.valid_until), ..current.fees().raised(&offer) };
+        let transaction = match change {
+            Change::Bump { force } => {
+                let mut bumped = Unsigned { valid_until: fees.valid_until, ..current.clone() };
+                renew_gas(context, &session, &mut bumped, &self.fees, force)?;
+                if fees.max_fee == 0 && bumped == current {
+                    let message = "the replacement would be the same transaction: without fees, there is no fee to raise";
+                    return Err(Failure::new(Exit::Refused, "no_fees", message)
+                        .hint("`synod wallet history ACCOUNT` says why it waits"));
+                }
+                Unsigned { max_fee: fees.max_fee, max_tip: fees.max_tip, ..bumped }
+            }
+            Change::Cancel => {
+                let fees = Fees { gas_limit: Gas(TRANSFER_GAS), valid_until: offer.valid_until, ..fees };
+                Unsigned::new(current.sender, current.nonce, Call::empty(filler_recipient(&account)), &fees)
+            }
         };
-        let message = format!("{} {what} and cannot be replaced", view.id);
-        return Err(Failure::new(Exit::Refused, "already_included", message)
-            .hint(format!("`synod chain tx {}` shows it", view.id)));
+        super::submit::show(context, &session, &transaction)?;
+        let replacement = signing::sign(transaction, &session.network, &key)?;
+        let settings = Settings {
+            fees: offer.salted(random_salt()?, !signer.signs_as_ethereum(), seen.next_base_fee),
+            filler_recipient: filler_recipient(&account),
+            ..Settings::default()
+        };
+        let submitted = payment.submit(&mut payer, replacement, Some(original), settings, Some(&key));
+        let Some(key) = payer.engine().payment(0) else { return submitted.map(drop) };
+        let mut sent = Sent { payer, key };
+        let finished = submitted.and_then(|_| payment.finish(&mut sent));
+        finished.or_else(|failure| self.explain_loss(&payment, sent, failure))
     }
-    Ok(())
+
+    /// The transaction to outbid: the given one, or a later fee bump or cancellation of it.
+    fn current_transaction(
+        &self,
+        session: &Session,
+        payer: &Payer<'_>,
+        given: Unsigned,
+        change: Change,
+    ) -> Outcome<Unsigned> {
+        let Some(slot) = payer.journal().slot(given.nonce) else { return Ok(given) };
+        let Some(offer) = slot.offer().filter(|offer| offer.fees.max_fee >= given.max_fee) else {
+            return Ok(given);
+        };
+        let (_, offered) = stored(session, given.sender, slot, offer)?;
+        if offered.call() == given.call() || offered.call().is_empty() {
+            return Ok(offered);
+        }
+        let verb = if change == Change::Cancel { "cancelling" } else { "raising the fee of" };
+        let message = format!(
+            "the later payment {} is pending with the same nonce, and {verb} {} would replace it",
+            offer.id, self.id
+        );
+        Err(Failure::failed("nonce_shared", message)
+            .hint("wait for that payment; once it is final, this one can no longer execute"))
+    }
+
+    /// Shows what became of the original payment when its cancellation has ended with `failure`.
+    fn explain_loss(&self, payment: &Payment<'_>, mut sent: Sent<'_>, failure: Failure) -> Outcome<()> {
+        let journal = sent.payer.journal();
+        let Some(original) = journal.find(self.id).filter(|original| *original != sent.key) else {
+            return Err(failure);
+        };
+        let status = journal.status(original);
+        if status.inclusion().is_some() {
+            sent.key = original;
+            payment.print_receipt(&mut sent)?;
+            return Err(failure);
+        }
+        let needs_decision = matches!(status, Status::Ambiguous(_) | Status::Unknown);
+        let error = PaymentError::of_status(journal, original).filter(|_| needs_decision);
+        Err(error.map_or(failure, |error| Rerun::Replaces.explain(error)))
+    }
+}
+
+/// Finds the transaction with this id in the wallet's journals, or else at a node.
+fn find(context: &Context, session: &Session, id: TransactionId) -> Outcome<(Signed, Unsigned)> {
+    if let Some((sender, store)) =
+        Store::find(&context.wallet()?, &session.network, |journal| journal.find(id).is_some())?
+    {
+        let found = store.journal().slots().find_map(|slot| Some((slot, slot.attempt_with_id(id)?)));
+        let (slot, attempt) = found.expect("the journal has the transaction");
+        return stored(session, sender, slot, attempt);
+    }
+    let mut failure =
+        Failure::failed("unknown_transaction", format!("neither this wallet nor a node knows {id}"))
+            .hint("`synod wallet payments` and `synod wallet history ACCOUNT` list the pending payments");
+    for node in session.node.each() {
+        match node.checked_transaction(id).map(|view| view.value.transaction) {
+            Ok(Some(transaction)) => return signing::verify(&transaction.raw, &session.network),
+            Ok(None) => {}
+            Err(error) => failure = error.into(),
+        }
+    }
+    Err(failure)
+}
+
+/// A transaction in the journal. The journal has no bytes for a row, and the engine needs none for a transaction that it knows.
+fn stored(session: &Session, sender: Address, slot: &Slot, attempt: &Attempt) -> Outcome<(Signed, Unsigned)> {
+    if let Some(raw) = &attempt.raw {
+        return signing::verify(raw, &session.network);
+    }
+    let call = &slot.payments[attempt.payment].call;
+    let signed = Signed {
+        id: attempt.id,
+        nonce: slot.nonce,
+        call: call.clone(),
+        fees: attempt.fees,
+        raw: Bytes::new(),
+    };
+    Ok((signed, Unsigned::new(sender, slot.nonce, call.clone(), &attempt.fees)))
 }

@@ -1,6 +1,6 @@
 //! `synod wallet runs`: lists the runs of `synod wallet pay`, or shows one with its rows.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use clap::Args;
@@ -8,21 +8,22 @@ use serde::Serialize;
 use synod_types::address::format_address;
 use synod_types::{Address, UnixMillis};
 
-use crate::client::Settle;
 use crate::context::{Context, Session};
 use crate::date;
 use crate::failure::{Failure, Outcome};
 use crate::output::{briefly, in_quotes, quoted};
-use crate::wallet::asset::{Assets, Total, sums};
-use crate::wallet::list::journal::{Attempt, Journal, Standing, Taken};
-use crate::wallet::list::outcomes;
-use crate::wallet::list::runs::is_same_name;
+use crate::wallet::asset::{Assets, Sums, Total};
+use crate::wallet::list::RunPayment;
 use crate::wallet::names::Account;
+use crate::wallet::payments::payer::Payer;
+use crate::wallet::payments::record::{Inclusion, is_same_name};
+use crate::wallet::payments::store::{Key, RunSummary, Store};
 use crate::wallet::tokens::Token;
 
 /// List the runs of `wallet pay`, or show one with its rows
 ///
-/// A run holds the rows that were signed in it. After an interruption, its file may have more.
+/// A run holds the rows that were signed in it. After an interruption, its file may have more. A payment with
+/// --reference is a run with one row.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  synod wallet runs\n  synod wallet runs 2026-04 --from alice")]
 pub(crate) struct Runs {
@@ -45,7 +46,7 @@ struct Run {
     from: String,
     began: Option<UnixMillis>,
     /// How many rows have each result.
-    results: BTreeMap<&'static str, usize>,
+    results: BTreeMap<String, usize>,
     /// The sums of the paid rows.
     totals: Vec<Total>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -71,17 +72,13 @@ struct Row {
 
 impl Runs {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let (session, wallet) = (context.session()?, context.wallet()?);
-        let senders = match &self.from {
-            Some(from) => vec![session.names.account(from)?.address],
-            None => Journal::senders(&wallet, &session.network)?,
-        };
+        let session = context.session()?;
         let mut runs = Vec::new();
-        for sender in senders {
-            let mut journal = Journal::read(&wallet, &session.network, sender)?;
-            let nonces = Vec::from_iter(journal.bound().map(|attempt| attempt.nonce));
-            outcomes::update(&session.node, &mut journal, &session.node.account(sender).settle()?, &nonces)?;
-            runs.extend(self.runs_in(&session, &journal, sender)?);
+        for sender in senders(context, &session, self.from.as_deref())? {
+            let store = Store::read(&context.wallet()?, &session.network, sender)?;
+            let mut payer = Payer::reader(&session, store, sender, &context.output);
+            payer.synchronise()?;
+            runs.extend(self.runs_in(&session, &mut payer.store, sender)?);
         }
         if let Some(name) = self.name.filter(|_| runs.is_empty()) {
             return Err(Failure::failed(
@@ -96,64 +93,68 @@ impl Runs {
         Ok(())
     }
 
-    fn runs_in(&self, session: &Session, journal: &Journal, sender: Address) -> Outcome<Vec<Run>> {
-        let mut all = rows_by_run(journal, sender);
-        all.retain(|run, _| self.name.as_ref().is_none_or(|name| is_same_name(name, run)));
-        let tokens: BTreeSet<Address> = all.values().flatten().filter_map(|one| one.transfer.token).collect();
-        let (assets, from) =
-            (Assets::new(Token::at(session, &Vec::from_iter(tokens))?), title(session, sender)?);
-        let run = |(name, attempts): (&str, Vec<&Attempt>)| {
-            let mut results = BTreeMap::new();
-            for attempt in &attempts {
-                *results.entry(journal.standing_of(attempt).word()).or_default() += 1;
-            }
-            let paid = attempts.iter().filter(|one| matches!(journal.standing_of(one), Standing::Paid(_)));
-            let paid = sums(paid.map(|one| one.transfer));
-            let began = attempts.iter().filter_map(|one| one.origin.time).min();
-            let when = began.map(|time| date::brief(time) + " UTC").unwrap_or_default();
-            let counts =
-                Vec::from_iter(results.iter().map(|(result, rows)| format!("{rows} {result}"))).join(", ");
-            let line = format!(
-                "{when:<20}  {:<20}  {} from {from}; rows: {counts}",
-                quoted(name),
-                assets.told(&paid)
+    fn runs_in(&self, session: &Session, store: &mut Store, sender: Address) -> Outcome<Vec<Run>> {
+        let mut summaries = store.run_summaries()?;
+        let mut payments = Vec::new();
+        if let Some(name) = &self.name {
+            summaries.retain(|run, _| is_same_name(name, run));
+            store.load_matching(Key::run(name), |_| false)?;
+            let all = RunPayment::all(store.journal());
+            payments.extend(
+                all.filter(|payment| payment.record.is_in_run(name) && !payment.record.is_superseded),
             );
-            let shown = attempts.iter().filter(|_| self.name.is_some());
-            let rows = shown
-                .map(|one| Row::new(session, &assets, one, journal.standing_of(one)))
-                .collect::<Outcome<_>>()?;
-            let (name, from) = (name.to_owned(), format_address(&sender));
-            Ok(Run { name, from, began, results, totals: assets.totals(&paid), rows, line })
-        };
-        all.into_iter().map(run).collect()
+        }
+        let paid_tokens = summaries.values().flat_map(|run| &run.paid).map(|(token, _)| *token);
+        let tokens: BTreeSet<Address> =
+            paid_tokens.chain(payments.iter().map(|payment| payment.transfer.token)).flatten().collect();
+        let assets = Assets::new(Token::at(session, &Vec::from_iter(tokens))?);
+        let from = title(session, sender)?;
+        let mut runs = Vec::new();
+        for (name, RunSummary { began, results, paid }) in summaries {
+            let paid = Sums::from_iter(paid);
+            let when = began.map(|time| date::brief(time) + " UTC").unwrap_or_default();
+            let counts: Vec<_> = results.iter().map(|(result, rows)| format!("{rows} {result}")).collect();
+            let line = format!(
+                "{when:<20}  {:<20}  {} from {from}; rows: {}",
+                quoted(&name),
+                assets.told(&paid),
+                counts.join(", ")
+            );
+            let rows =
+                payments.iter().map(|payment| Row::new(session, &assets, payment)).collect::<Outcome<_>>()?;
+            runs.push(Run {
+                name,
+                from: format_address(&sender),
+                began,
+                results,
+                totals: assets.totals(&paid),
+                rows,
+                line,
+            });
+        }
+        Ok(runs)
     }
 }
 
-/// The payments of each run, without the empty ones that filled a nonce. A second try takes the place of the first.
-fn rows_by_run(journal: &Journal, sender: Address) -> BTreeMap<&str, Vec<&Attempt>> {
-    let (mut runs, mut unmade) = (BTreeMap::<_, Vec<_>>::new(), HashMap::new());
-    for attempt in
-        journal.payments().filter(|one| one.transfer.to != sender || !one.transfer.amount.is_zero())
-    {
-        let rows = runs.entry(attempt.origin.run.as_str()).or_default();
-        let key = (&attempt.origin.run, attempt.origin.row, attempt.transfer);
-        let place = unmade.remove(&key).unwrap_or(rows.len());
-        match rows.get_mut(place) {
-            Some(first) => *first = attempt,
-            None => rows.push(attempt),
-        }
-        if matches!(journal.standing_of(attempt), Standing::Due | Standing::Failed(_)) {
-            unmade.insert(key, place);
-        }
+/// The account that `--from` names, or else all accounts that have payments.
+pub(super) fn senders(
+    context: &Context,
+    session: &Session,
+    from: Option<&str>,
+) -> Outcome<BTreeSet<Address>> {
+    match from {
+        Some(from) => Ok([session.names.account(from)?.address].into()),
+        None => Store::accounts(&context.wallet()?, &session.network),
     }
-    runs
 }
 
 impl Row {
-    fn new(session: &Session, assets: &Assets, attempt: &Attempt, standing: Standing) -> Outcome<Self> {
-        let Attempt { transfer, note, origin, .. } = attempt;
-        let (asset, taken, result) = (assets.of(transfer.token), standing.taken(), standing.word());
-        let (id, arrived) = (taken.map_or(attempt.id, |taken| taken.id), taken.and_then(Taken::arrived));
+    fn new(session: &Session, assets: &Assets, payment: &RunPayment<'_>) -> Outcome<Self> {
+        let RunPayment { id, transfer, origin, record, status, .. } = payment;
+        let asset = assets.of(transfer.token);
+        let note = &record.note;
+        let result = status.word();
+        let arrived = status.inclusion().and_then(Inclusion::arrived);
         let mut payment = format!("{} to {}", asset.told(transfer.amount), title(session, transfer.to)?);
         if let Some(arrived) = arrived.filter(|arrived| *arrived != transfer.amount) {
             payment += &format!(", of which {} arrived", asset.number(arrived));
@@ -168,13 +169,14 @@ impl Row {
             note: note.clone(),
             result,
             id: id.to_string(),
-            height: taken.map(|taken| taken.height.0),
+            height: status.inclusion().map(|own| own.height.0),
             line: format!("  row {row:<4} {result:<7}  {payment}  {id}  {}", briefly(note)),
         })
     }
 }
 
-fn title(session: &Session, address: Address) -> Outcome<String> {
+/// An account's name, or else its address.
+pub(super) fn title(session: &Session, address: Address) -> Outcome<String> {
     Ok(Account { name: session.names.title(address)?, address }.short())
 }
 

@@ -10,17 +10,17 @@ use synod_client::Checked;
 use synod_types::amount::{format_syn, parse_amount};
 use synod_types::{Bytes, U256};
 
-use super::intent::{Intent, SendOptions, lack_of_funds};
+use super::intent::{Intent, Reference, SendOptions, lack_of_funds};
 use super::payment::{Paid, Payment, Sent, verdict};
 use super::trial::{payment_gas, request_for, token_gas, token_warning};
 use crate::client::Settle;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
+use crate::wallet::asset::Transfer;
 use crate::wallet::draft::{Wei, both};
-use crate::wallet::fees::{TRANSFER_GAS, suggested};
-use crate::wallet::list::journal::{Journal, Transfer};
+use crate::wallet::fees::{TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::names::{Account, Signer};
-use crate::wallet::outbox::Record;
+use crate::wallet::payments::store::Store;
 use crate::wallet::recipients::Recipients;
 use crate::wallet::tokens::Token;
 
@@ -28,13 +28,13 @@ use crate::wallet::tokens::Token;
 ///
 /// Signs the payment on this machine, writes it to disk, submits it and waits. If an earlier command for the same
 /// payment timed out or was interrupted, this one resumes it instead of paying twice; --again makes a second payment.
-/// While that command still runs, this one sends nothing, and fails.
+/// While that command still runs, this one sends nothing, and fails. Scripts should pass --reference.
 ///
 /// A payment to a contract runs the contract's code. So it is tried out first, and if it would fail, the command
 /// stops with the contract's reason.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  synod wallet send --from dev0 --to alice 12.5\n  synod wallet send --from alice --to 0x305498f8e08BC65DBacb4514475E01AFbE03f575 3gwei --wait final\n  synod wallet send --from alice --to bob --token gold 12.5\n  synod wallet send --from alice --to savings all"
+    after_help = "Examples:\n  synod wallet send --from dev0 --to alice 12.5\n  synod wallet send --from alice --to landlord 800 --reference rent-2027-03\n  synod wallet send --from alice --to 0x305498f8e08BC65DBacb4514475E01AFbE03f575 3gwei --wait final\n  synod wallet send --from alice --to bob --token gold 12.5\n  synod wallet send --from alice --to savings all"
 )]
 pub(crate) struct Send {
     /// The account that pays: the name or the address of a key in this wallet
@@ -52,6 +52,8 @@ pub(crate) struct Send {
     /// Send even if the contract refuses the money in a trial on the present state
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    reference: Reference,
     #[command(flatten)]
     options: SendOptions,
 }
@@ -85,7 +87,7 @@ impl Send {
         let session = context.session()?;
         let signer = session.names.signer(&self.from)?;
         let (from, to) = (signer.account(), session.names.account(&self.to)?);
-        let payment = self.options.payment(context, &session, from.address)?;
+        let payment = self.options.payment(context, &session, from.address)?.with_reference(&self.reference);
         let sending = Sending { command: &self, payment, signer, from, to };
         match (&self.token, wei) {
             (None, Some(wei)) => sending.coins(wei),
@@ -102,13 +104,13 @@ impl Send {
 impl Sending<'_> {
     fn coins(&self, amount: U256) -> Outcome<()> {
         let (question, data) = (format!("Pay {} to {}?", both(amount), self.to.short()), Bytes::new());
-        let sent = self.payment.make(&self.intent(amount, &data, &question), || self.gas(amount))?;
-        self.payment.finish(sent).map(drop)
+        let mut sent = self.payment.make(&self.intent(amount, &data, &question), || self.gas(amount))?;
+        self.payment.finish(&mut sent)
     }
 
     fn all_coins(&self) -> Outcome<()> {
         let request = format!("all to {}", self.to.address);
-        let mut sent = match self.resume(&request)? {
+        let mut sent = match self.payment.resume(&request)? {
             Some(sent) => sent,
             None => self.empty_the_account(&request)?,
         };
@@ -121,19 +123,26 @@ impl Sending<'_> {
             .filter(|account| !matches!(account.check, Check::Unproven(_)));
         let account = account.map(|account| account.value);
         let left = account.as_ref().map(|account| Wei(account.balance.saturating_add(account.immature)));
-        let reasons = account.map(|account| reasons(&account, sent.slot.record(view.id), &view));
-        self.payment.report(&sent, &Emptied { paid, left, reasons: reasons.unwrap_or_default() })?;
+        let reasons = account.map(|account| reasons(&account, &view));
+        self.payment.report(&mut sent, &Emptied { paid, left, reasons: reasons.unwrap_or_default() })?;
         verdict(&view)
     }
 
     /// Sends the balance, less the fee. The fee is known beforehand if the tip may take the whole price of gas: then
     /// nothing of that price comes back, whatever the base fee is.
-    fn empty_the_account(&self, request: &str) -> Outcome<Sent> {
-        let (node, mut options) = (&self.payment.session.node, self.command.options.clone());
+    fn empty_the_account(&self, request: &str) -> Outcome<Sent<'_>> {
+        let node = &self.payment.session.node;
+        let flags = &self.command.options.fees;
         let Checked { value: account, check } = node.checked_account(self.from.address, false)?;
         let (spendable, seen) = (account.balance.saturating_sub(account.pending_out), suggested(node)?);
+        let salt = random_salt()?;
+        let fees_for = |gas: u64| {
+            let mut fees = flags.decide(Some(&seen), gas)?;
+            fees.max_tip = flags.tip.unwrap_or(fees.max_fee);
+            Ok::<_, Failure>(fees.salted(salt, !self.signer.signs_as_ethereum(), seen.next_base_fee))
+        };
         let after_fee = |gas: u64| {
-            let fee = self.command.options.fees.decide(Some(&seen), gas)?.most();
+            let fee = fees_for(gas)?.most_at(&seen);
             spendable.checked_sub(fee).filter(|rest| !rest.is_zero()).ok_or_else(|| {
                 let (name, has, fee) = (self.from.short(), format_syn(spendable), format_syn(fee));
                 let message =
@@ -142,26 +151,26 @@ impl Sending<'_> {
             })
         };
         let gas = self.gas(after_fee(TRANSFER_GAS)?)?;
-        let (amount, price) = (after_fee(gas)?, options.fees.decide(Some(&seen), gas)?.max_fee);
-        (options.fees.max_fee, options.fees.tip) = (Some(price), options.fees.tip.or(Some(price)));
+        let amount = after_fee(gas)?;
         let (question, data) = (format!("Pay all, {}, to {}?", both(amount), self.to.short()), Bytes::new());
         let (action, request) = (Some("send all that the account can spend"), Some(request));
-        let intent = Intent { action, request, options: &options, ..self.intent(amount, &data, &question) };
+        let intent =
+            Intent { action, request, fees: Some(fees_for(gas)?), ..self.intent(amount, &data, &question) };
         self.payment.make(&intent, || Ok(gas))
     }
 
     /// Sends `amount` of a token, or all of it.
     fn tokens(&self, token: &Token, amount: Option<U256>) -> Outcome<()> {
         let request = format!("all of {} to {}", token.contract.address, self.to.address);
-        let earlier = if amount.is_none() { self.resume(&request)? } else { None };
-        let sent = match earlier {
+        let earlier = if amount.is_none() { self.payment.resume(&request)? } else { None };
+        let mut sent = match earlier {
             Some(sent) => sent,
             None => self.transfer(token, amount, &request)?,
         };
-        self.payment.finish(sent).map(drop)
+        self.payment.finish(&mut sent)
     }
 
-    fn transfer(&self, token: &Token, asked: Option<U256>, request_for_all: &str) -> Outcome<Sent> {
+    fn transfer(&self, token: &Token, asked: Option<U256>, request_for_all: &str) -> Outcome<Sent<'_>> {
         let held = token.balance(self.payment.session, self.from.address, BlockReference::Latest)?;
         let amount = asked.unwrap_or(held);
         let data = Token::transfer(self.to.address, amount);
@@ -194,16 +203,9 @@ impl Sending<'_> {
         })
     }
 
-    /// Resumes an earlier command that sent all. Its amount cannot be compared: the account no longer has it.
-    fn resume(&self, request: &str) -> Outcome<Option<Sent>> {
-        let fits =
-            |record: &Record| record.purpose.as_ref().is_some_and(|purpose| purpose.request == request);
-        if self.command.options.again { Ok(None) } else { self.payment.resume(self.from.address, fits) }
-    }
-
     fn intent<'a>(&'a self, value: U256, data: &'a Bytes, question: &'a str) -> Intent<'a> {
         let (signer, to, options) = (&self.signer, Some(&self.to), &self.command.options);
-        Intent { signer, to, value, data, action: None, request: None, question, options }
+        Intent { signer, to, value, data, action: None, request: None, fees: None, question, options }
     }
 
     fn check_recipient(&self, token: Option<&Token>) -> Outcome<()> {
@@ -211,10 +213,8 @@ impl Sending<'_> {
         if session.names.name_of(to)?.is_some() {
             return Ok(());
         }
-        // A damaged journal stops only lists.
-        let journal =
-            Journal::read(&self.payment.context.wallet()?, &session.network, from).unwrap_or_default();
-        let known = Recipients::ask(&session.node, from, &journal, &[to])?;
+        let mut store = Store::read(&self.payment.context.wallet()?, &session.network, from)?;
+        let known = Recipients::ask(&session.node, from, &mut store, &[to])?;
         let warning = known.warning(token.map(|token| token.contract.address), to);
         warning.into_iter().for_each(|warning| self.payment.warn(warning));
         Ok(())
@@ -228,9 +228,11 @@ impl Sending<'_> {
 }
 
 /// Why an account still has money after it sent all.
-fn reasons(account: &AccountView, record: &Record, view: &TransactionStatusView) -> Vec<String> {
-    let offered =
-        U256::from(record.transaction.max_fee).saturating_mul(U256::from(record.transaction.gas_limit.0));
+fn reasons(account: &AccountView, view: &TransactionStatusView) -> Vec<String> {
+    let offered = view
+        .transaction
+        .as_ref()
+        .map_or(U256::ZERO, |sent| U256::from(sent.max_fee).saturating_mul(U256::from(sent.gas_limit)));
     let unused = offered.saturating_sub(view.receipt.as_ref().map_or(offered, |receipt| receipt.fee));
     let unused = unused.min(account.balance);
     let parts = [

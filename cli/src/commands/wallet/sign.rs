@@ -16,12 +16,13 @@ use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::output::shell_word;
-use crate::wallet::draft::{self, Draft, Wei};
+use crate::wallet::draft::{Draft, Unsigned, Wei};
 use crate::wallet::fees::{FeeOptions, TRANSFER_GAS};
 use crate::wallet::names::Names;
 use crate::wallet::network::{Network, Pin};
-use crate::wallet::outbox::Record;
 use crate::wallet::password::PasswordSource;
+use crate::wallet::payments::record::Call;
+use crate::wallet::payments::signing;
 use crate::wallet::recipients::Recipients;
 
 /// Sign a payment without a node
@@ -86,8 +87,8 @@ impl Sign {
             .into_iter()
             .for_each(|warning| context.output.warning(warning));
         let key = open(context, &signer, &self.password)?;
-        let transaction =
-            draft::transaction(from.address, self.nonce, Some(to.address), self.amount, Bytes::new(), &fees);
+        let call = Call { to: Some(to.address), value: self.amount, data: Bytes::new() };
+        let transaction = Unsigned::new(from.address, self.nonce, call, &fees);
         context.output.note(Draft {
             network: &network,
             from: &from,
@@ -95,7 +96,7 @@ impl Sign {
             action: None,
             transaction: &transaction,
         });
-        let record = Record::new(&transaction.sign(&network, &key)?, &network)?;
+        let record = signing::sign(transaction, &network, &key)?;
         if let Some(path) = &self.out {
             let text = format!("{}\n", record.raw);
             write_private(path, text.as_bytes(), Existing::Keep).map_err(|error| match error.kind() {

@@ -7,15 +7,14 @@ use synod_node::files;
 use synod_types::Transaction;
 use synod_types::address::format_address;
 
+use super::hints::Rerun;
 use super::payment::{Payment, Sent, WaitOptions};
 use super::trial::demand_success;
-use crate::client::interrupt;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::wallet::delivery::Rerun;
 use crate::wallet::draft::{Draft, Unsigned};
-use crate::wallet::locks;
-use crate::wallet::outbox::{Record, Slot};
+use crate::wallet::payments::engine::{Settings, Signed};
+use crate::wallet::payments::signing;
 
 /// The longest input that is read. A transaction has at most 128 KiB, which is twice as much in hex, and four times
 /// in UTF-16.
@@ -42,41 +41,15 @@ impl Submit {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let transaction = decode(&read(&self.transaction)?)?;
         let session = context.session()?;
-        let record = verify(&transaction, &session)?;
-        let sender = record.transaction.sender;
-        let payment = Payment::new(context, &session, sender, &self.waiting, Rerun::Resumes)?;
-        show(context, &session, &record.transaction)?;
-        demand_success(context, &session, &record, self.force)?;
-        interrupt::arm();
-        let slot = if session.names.signer(&format_address(&sender)).is_ok() {
-            self.submit_own(&payment, record)?
-        } else {
-            payment.delivery().submit(&record)?;
-            Slot { nonce: record.transaction.nonce, records: vec![record] }
-        };
-        payment.finish(Sent { slot, resumed: false }).map(drop)
-    }
-
-    /// Submits a transaction of this wallet's own account, which goes through the outbox like any other.
-    fn submit_own(&self, payment: &Payment<'_>, record: Record) -> Outcome<Slot> {
-        let (context, session) = (payment.context, payment.session);
-        let sender = record.transaction.sender;
-        let _lock =
-            locks::lock(&context.wallet()?, &session.network, sender, &session.node, &context.output)?;
-        let nonce = record.transaction.nonce;
-        let slots = payment.outbox.slots()?;
-        let mut slot =
-            slots.into_iter().find(|slot| slot.nonce == nonce).unwrap_or(Slot { nonce, records: Vec::new() });
-        let known = slot.records.iter().any(|known| known.id == record.id);
-        if !known {
-            payment.outbox.write(&record)?;
-        }
-        payment.delivery().submit(&record)?;
-        if !known {
-            slot.records.push(record);
-        }
-        payment.claim(&slot.records[0])?;
-        Ok(slot)
+        let (signed, content) = verify(&transaction, &session)?;
+        let payment = Payment::new(context, &session, content.sender, &self.waiting, Rerun::Resumes)?;
+        show(context, &session, &content)?;
+        demand_success(context, &session, signed.id, &content, self.force)?;
+        // This wallet chooses no nonces for an account whose key it lacks, so it keeps no journal for that account.
+        let has_key = session.names.signer(&format_address(&content.sender)).is_ok();
+        let mut payer = if has_key { payment.payer()? } else { payment.reader()? };
+        let key = payment.submit(&mut payer, signed, None, Settings::default(), None)?;
+        payment.finish(&mut Sent { payer, key })
     }
 }
 
@@ -118,8 +91,8 @@ fn decode(text: &str) -> Outcome<Transaction> {
     Transaction::from_bytes(&bytes).map_err(|error| malformed(error.to_string()))
 }
 
-fn verify(transaction: &Transaction, session: &Session) -> Outcome<Record> {
-    Record::new(transaction, &session.network).map_err(|error| {
+fn verify(transaction: &Transaction, session: &Session) -> Outcome<(Signed, Unsigned)> {
+    signing::verify(&transaction.to_bytes(), &session.network).map_err(|error| {
         Failure::new(
             Exit::Refused,
             "bad_signature",

@@ -10,7 +10,7 @@ use synod_vm::Halt;
 use synod_vm::fork::Fork;
 
 use super::payment::Payment;
-use crate::client::{CallError, Settle};
+use crate::client::{Settle, refused_locally};
 use crate::context::{Context, Session};
 use crate::contract::reason::Reason;
 use crate::failure::{Exit, Failure, Outcome};
@@ -23,7 +23,6 @@ use crate::wallet::names::Account;
 use crate::wallet::names::book::Book;
 use crate::wallet::names::directory::Directory;
 use crate::wallet::network::Network;
-use crate::wallet::outbox::Record;
 use crate::wallet::tokens::Token;
 
 /// The context for trying out a transaction.
@@ -77,7 +76,7 @@ impl Trial<'_> {
             return Ok(Some(view));
         }
         if let Some(sender) = request.from.filter(|_| view.reason == Some(Halt::MayNotDeploy.to_string())) {
-            return Err(CallError::Refused((&Rejection::MayNotDeploy(sender)).into())).settle();
+            return Err(refused_locally(&(&Rejection::MayNotDeploy(sender)).into()));
         }
         let directory = Directory { names: &self.session.names, book: self.book };
         let reason = directory.reason(&view.output, view.reason.as_deref(), request.to, self.abi);
@@ -204,12 +203,12 @@ pub(super) fn token_warning(
 pub(crate) fn demand_success(
     context: &Context,
     session: &Session,
-    record: &Record,
+    id: TransactionId,
+    transaction: &Unsigned,
     force: bool,
 ) -> Outcome<()> {
-    let transaction = &record.transaction;
     let is_new = || {
-        let view = session.node.transaction(record.id).settle()?;
+        let view = session.node.transaction(id).settle()?;
         Ok::<_, Failure>(view.status == TransactionStatus::Unknown)
     };
     if !is_call(session, transaction)? || !is_new()? {

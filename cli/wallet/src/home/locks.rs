@@ -99,3 +99,9 @@ pub(crate) fn lock_file(wallet: &Path, name: &str) -> Outcome<(File, PathBuf)> {
     let opened = File::options().create(true).truncate(false).write(true).open(&path);
     Ok((opened.map_err(|error| Failure::file(&path, &error))?, path))
 }
+
+/// An account lock for a test that has its home directory to itself.
+#[cfg(test)]
+pub(crate) fn unshared_lock(wallet: &Path) -> NonceLock {
+    NonceLock(lock_file(wallet, "unshared").expect("the directory is writable").0)
+}

@@ -100,3 +100,12 @@ pub fn private_folder(path: &Path) -> Outcome<()> {
     }
     Ok(())
 }
+
+/// The paths in a directory; none if the directory does not exist.
+pub(crate) fn directory_entries(directory: &Path) -> Outcome<Vec<PathBuf>> {
+    let paths = match std::fs::read_dir(directory) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
+        entries => entries.and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect()),
+    };
+    paths.map_err(|error| Failure::file(directory, &error))
+}

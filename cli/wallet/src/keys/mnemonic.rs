@@ -23,6 +23,7 @@ pub enum Kind {
 
 impl Kind {
     /// The path of account number `index`.
+    #[doc(hidden)]
     pub fn path(self, index: u32) -> String {
         match self {
             Self::Native => format!("m/44'/501'/{index}'"),

@@ -10,9 +10,10 @@ use synod_types::ethereum::{EthereumKind, EthereumRequest};
 use synod_types::transaction::AccessListItem;
 use synod_types::{Address, Bytes, Gas, Height, NativeTransaction, Transaction, U256, VerifiedTransaction};
 
+use super::fees::Fees;
+use super::record::Call;
 use crate::home::network::Network;
 use crate::names::Account;
-use crate::payments::fees::Fees;
 use crate::text::count;
 
 /// A transaction before it is signed, with the names of its accounts.
@@ -57,10 +58,44 @@ pub struct Unsigned {
 
 /// The failure for `--valid-until` with an Ethereum account.
 pub fn no_expiry() -> Failure {
-    Failure::usage("no_expiry", "transactions of Ethereum accounts cannot expire: leave out --valid-until")
+    Failure::usage("no_expiry", "transactions of Ethereum accounts cannot expire")
+        .hint("leave out --valid-until")
 }
 
 impl Unsigned {
+    /// A transaction from the account of `sender`.
+    pub fn new(sender: Address, nonce: u64, call: Call, fees: &Fees) -> Self {
+        let Call { to, value, data } = call;
+        let Fees { max_fee, max_tip, gas_limit, valid_until } = *fees;
+        Self {
+            sender,
+            nonce,
+            max_fee,
+            max_tip,
+            gas_limit,
+            to,
+            value,
+            data,
+            access_list: Vec::new(),
+            valid_until,
+        }
+    }
+
+    /// What the transaction does.
+    pub fn call(&self) -> Call {
+        Call { to: self.to, value: self.value, data: self.data.clone() }
+    }
+
+    /// What the transaction offers.
+    pub fn fees(&self) -> Fees {
+        Fees {
+            max_fee: self.max_fee,
+            max_tip: self.max_tip,
+            gas_limit: self.gas_limit,
+            valid_until: self.valid_until,
+        }
+    }
+
     /// The content of a signed transaction.
     pub fn of(transaction: &VerifiedTransaction) -> Self {
         let body = transaction.body();
@@ -125,33 +160,10 @@ impl Unsigned {
     }
 }
 
-/// Builds a transaction from `sender`'s account: a payment, a call, or (without `to`) a creation.
-pub fn transaction(
-    sender: Address,
-    nonce: u64,
-    to: Option<Address>,
-    value: U256,
-    data: Bytes,
-    fees: &Fees,
-) -> Unsigned {
-    Unsigned {
-        sender,
-        nonce,
-        max_fee: fees.max_fee,
-        max_tip: fees.max_tip,
-        gas_limit: fees.gas_limit,
-        to,
-        value,
-        data,
-        access_list: Vec::new(),
-        valid_until: fees.valid_until,
-    }
-}
-
 impl fmt::Display for Draft<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let transaction = self.transaction;
-        let fees = Fees::of(transaction);
+        let fees = transaction.fees();
         let gwei = |wei: u128| format_gwei(U256::from(wei));
         writeln!(formatter, "  amount   {}", both(transaction.value))?;
         writeln!(formatter, "  from     {}", self.from)?;
@@ -171,7 +183,7 @@ impl fmt::Display for Draft<'_> {
             "           {} gas, at most {max_fee} gwei each, {tip} of it a tip",
             fees.gas_limit
         )?;
-        if let Some(height) = fees.valid_until {
+        if let Some(height) = fees.expiry() {
             writeln!(formatter, "  until    block {height}")?;
         }
         write!(formatter, "  nonce    {} on {}", transaction.nonce, self.network.title())

@@ -4,7 +4,8 @@
 //! before a block includes the transaction; only the actual fee is charged. Under a committee the node's figures are capped,
 //! because the tip goes to a member.
 
-use synod_api::types::{BlockReference, BlockTransactions, FeesView};
+use serde::{Deserialize, Serialize};
+use synod_api::types::{BlockReference, BlockTransactions, FeesView, text};
 use synod_client::failure::{Failure, Outcome};
 use synod_client::node::Node;
 use synod_types::amount::{GWEI, format_gwei, parse_amount};
@@ -12,7 +13,7 @@ use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::rules::{Amendment, Setting};
 use synod_types::{Gas, Height, U256};
 
-use crate::payments::draft::Unsigned;
+use super::mutants::{Mutant, is_broken};
 use crate::tokens::effect::change_made_by;
 
 /// The gas of a plain transfer.
@@ -21,6 +22,10 @@ pub const TRANSFER_GAS: u64 = 21_000;
 const MOST_SENSIBLE_FEE: u128 = 1_000_000_000_000_000;
 /// The suggested tip and next base fee are each at most this many times the proven base fee, or one gwei if that is more.
 const CAP: u128 = 4;
+/// No chain reaches this height, so a `valid_until` from here on is a salt. Twice this value is still exact in JavaScript.
+const UNREACHABLE_HEIGHT: u64 = 1 << 52;
+/// A salt changes a price by less than this many wei, which is a thousandth of a gwei.
+const PRICE_SALT: u128 = 1_000_000;
 
 /// The parts of [`Fees`] that the user has set.
 #[derive(Debug, Clone, Default)]
@@ -32,11 +37,13 @@ pub struct FeeChoice {
 }
 
 /// The fees that a transaction will carry.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fees {
     /// The most to pay per unit of gas, in wei, tip included.
+    #[serde(with = "text")]
     pub max_fee: u128,
     /// The tip per unit of gas, in wei.
+    #[serde(with = "text")]
     pub max_tip: u128,
     /// The most gas.
     pub gas_limit: Gas,
@@ -45,15 +52,53 @@ pub struct Fees {
 }
 
 impl Fees {
-    /// The fees of an existing transaction.
-    pub fn of(transaction: &Unsigned) -> Self {
-        let Unsigned { max_fee, max_tip, gas_limit, valid_until, .. } = transaction;
-        Self { max_fee: *max_fee, max_tip: *max_tip, gas_limit: *gas_limit, valid_until: *valid_until }
+    /// Makes the transactions with these fees differ from all that another command signs.
+    ///
+    /// The salt goes into an unreachable `valid_until`. If that field is in use, or the account's transactions cannot expire, the
+    /// salt lowers the last digits of a price. It raises the fee cap only if neither price can be lowered.
+    #[must_use]
+    pub fn salted(mut self, salt: u64, can_expire: bool, base_fee: u128) -> Self {
+        if is_broken(Mutant::NoSalt) {
+            return self;
+        }
+        let digits = u128::from(salt) % PRICE_SALT;
+        if can_expire && self.valid_until.is_none() {
+            self.valid_until = Some(Height(UNREACHABLE_HEIGHT + salt % UNREACHABLE_HEIGHT));
+        } else if self.max_fee >= base_fee.saturating_add(PRICE_SALT) {
+            self.max_fee -= digits;
+            self.max_tip = self.max_tip.min(self.max_fee);
+        } else if self.max_tip >= PRICE_SALT {
+            self.max_tip -= digits;
+        } else {
+            self.max_fee = self.max_fee.saturating_add(digits);
+        }
+        self
+    }
+
+    /// The last height at which a block may include the transaction, unless that height is only a salt.
+    pub fn expiry(&self) -> Option<Height> {
+        self.valid_until.filter(|height| height.0 < UNREACHABLE_HEIGHT)
+    }
+
+    /// Whether no block above `height` may include the transaction.
+    pub fn has_expired_at(&self, height: Height) -> bool {
+        self.expiry().is_some_and(|last| last <= height)
+    }
+
+    /// Whether both make the same offer, and have a salt in `valid_until`.
+    pub(super) fn differs_only_in_salt(&self, other: &Self) -> bool {
+        let is_salted = |fees: &Self| fees.valid_until != fees.expiry();
+        is_salted(self) && is_salted(other) && *self == Self { valid_until: self.valid_until, ..*other }
     }
 
     /// The most that the whole transaction can cost in fees, in wei.
     pub fn most(&self) -> U256 {
         U256::from(self.max_fee).saturating_mul(U256::from(self.gas_limit.0))
+    }
+
+    /// As [`Self::most`], but 0 on a network without fees, where a fee cap is only a salt.
+    pub fn most_at(&self, seen: &FeesView) -> U256 {
+        if seen.next_base_fee == 0 && self.max_fee < PRICE_SALT { U256::ZERO } else { self.most() }
     }
 
     /// The lowest fees that replace a transaction with these: an eighth more (pools demand a tenth), and at least as
@@ -113,6 +158,15 @@ impl FeeChoice {
     }
 }
 
+/// A new salt for [`Fees::salted`].
+///
+/// # Errors
+/// When the system has no randomness.
+pub fn random_salt() -> Outcome<u64> {
+    getrandom::u64()
+        .map_err(|error| Failure::failed("randomness", format!("the system has no random numbers: {error}")))
+}
+
 /// The node's figures, capped.
 ///
 /// # Errors
@@ -126,7 +180,7 @@ pub fn suggested(node: &Node) -> Outcome<FeesView> {
     let cap = proven_base_fee(node)?.max(GWEI).saturating_mul(CAP);
     if highest > cap {
         let [highest, cap] = [highest, cap].map(|wei| format_gwei(U256::from(wei)));
-        node.warn(format!("the node at {url} suggests {highest} gwei for each gas, which is capped at {cap} gwei; --max-fee and --tip set other prices"));
+        node.warn(format!("the node at {url} suggests {highest} gwei for each gas, which is capped at {cap} gwei; set the fees yourself to pay another price"));
     }
     Ok(FeesView {
         suggested_tip: said.suggested_tip.min(cap),
@@ -210,6 +264,25 @@ mod tests {
         assert_eq!(options().decide(None, TRANSFER_GAS).unwrap_err().code(), "fee_needed");
         assert!(parse_fee("3").is_err() && parse_fee("x").is_err());
         assert_eq!(parse_fee("3gwei"), Ok(3 * GWEI));
+    }
+
+    #[test]
+    fn a_salt_changes_any_transaction_and_keeps_the_users_limits() {
+        let base_fee = seen().next_base_fee;
+        for max_fee in [None, Some(base_fee), Some(9 * GWEI)] {
+            for (valid_until, can_expire) in [(None, true), (Some(7), true), (None, false)] {
+                let choice = FeeChoice { max_fee, valid_until, ..options() };
+                let plain = choice.decide(Some(&seen()), TRANSFER_GAS).unwrap();
+                let [one, other] = [5, u64::MAX].map(|salt| plain.salted(salt, can_expire, base_fee));
+                assert_ne!(one, other);
+                assert_eq!(other.expiry(), plain.valid_until);
+                assert!(can_expire || other.valid_until.is_none());
+                assert!(
+                    (base_fee..=max_fee.unwrap_or(u128::MAX)).contains(&other.max_fee)
+                        && other.max_tip <= plain.max_tip
+                );
+            }
+        }
     }
 
     #[test]

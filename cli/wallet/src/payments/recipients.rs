@@ -11,11 +11,14 @@ use synod_client::node::{CallError, Node, Settle};
 use synod_types::Address;
 use synod_types::address::format_address;
 
-use crate::payments::list::journal::Journal;
+use super::list::RunPayment;
+use super::store::{Key, Store};
 use crate::session::pages::{PAGE, Pages};
 
 /// The sizes of the pages of the history that are searched. Most recipients are among the newest.
 const SEARCHED: [u32; 3] = [50, PAGE - 50, PAGE];
+/// How many finished rows are loaded for each recipient and its look-alikes.
+const NEWEST_ROWS: usize = 8;
 
 /// The addresses that an account has paid, each after its first and last four digits.
 #[derive(Debug, Default)]
@@ -26,8 +29,19 @@ impl Recipients {
     ///
     /// # Errors
     /// When the node does not answer.
-    pub fn ask(node: &Node, sender: Address, journal: &Journal, wanted: &[Address]) -> Outcome<Self> {
-        let mut known = Self(journal.payments().map(|attempt| key(attempt.transfer.to)).collect());
+    pub fn ask(node: &Node, sender: Address, store: &mut Store, wanted: &[Address]) -> Outcome<Self> {
+        if store.has_index() {
+            let keys: BTreeSet<_> = wanted.iter().map(|to| Key::recipient(*to)).collect();
+            for key in keys {
+                let mut loaded = 0;
+                store.load_matching(key, |_| {
+                    loaded += 1;
+                    loaded == NEWEST_ROWS
+                })?;
+            }
+        }
+        let mut known =
+            Self(RunPayment::all(store.journal()).map(|payment| key(payment.transfer.to)).collect());
         let (mut pages, mut items) = (Pages::new(node, sender, HistoryKinds::All, None), Vec::new());
         for size in SEARCHED {
             if wanted.iter().all(|to| known.0.contains(&key(*to))) {
@@ -35,7 +49,7 @@ impl Recipients {
             }
             let page = match pages.next(size) {
                 // A node that is too busy for the history may still take the payment.
-                Err(CallError::Refused(_)) => None,
+                Err(CallError::Refused(_) | CallError::Silent(_)) => None,
                 page => page.settle()?,
             };
             let Some(page) = page else { break };

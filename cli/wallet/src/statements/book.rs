@@ -10,7 +10,7 @@ use synod_types::{Address, TransactionId};
 
 use crate::names::Account;
 use crate::names::labels::Labels;
-use crate::payments::list::journal::Journal;
+use crate::payments::store::Store;
 use crate::session::Session;
 use crate::tokens::Token;
 
@@ -32,15 +32,16 @@ impl<'a> Book<'a> {
         session: &'a Session,
         of: Account,
     ) -> Outcome<Self> {
-        let journal = Journal::read(wallet, &session.network, of.address).unwrap_or_else(|failure| {
-            output.warning(&format_args!("the notes are missing: {failure}"));
-            Journal::default()
-        });
+        let notes =
+            Store::read(wallet, &session.network, of.address).and_then(notes).unwrap_or_else(|failure| {
+                output.warning(&format_args!("the notes are missing: {failure}"));
+                HashMap::new()
+            });
         Ok(Self {
             session,
             of,
             labels: Labels::read(wallet)?,
-            notes: journal.into_notes(),
+            notes,
             tokens: BTreeMap::new(),
             unasked: BTreeSet::new(),
         })
@@ -124,4 +125,19 @@ impl<'a> Book<'a> {
 
 fn is_empty(item: &HistoryItem) -> bool {
     item.kind == HistoryKind::Token && item.value.is_zero()
+}
+
+/// The notes of an account's payments, by transaction.
+fn notes(mut store: Store) -> Outcome<HashMap<TransactionId, String>> {
+    store.load_from(0)?;
+    let mut notes = HashMap::new();
+    for slot in store.journal().slots() {
+        for attempt in &slot.attempts {
+            let note = &slot.payments[attempt.payment].note;
+            if !note.is_empty() {
+                notes.insert(attempt.id, note.clone());
+            }
+        }
+    }
+    Ok(notes)
 }

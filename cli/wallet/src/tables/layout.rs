@@ -38,6 +38,8 @@ pub(super) struct Layout {
     roles: Vec<Role>,
     /// The units in the title of the amounts, as in `Amount (gwei)`.
     pub(super) units: Vec<String>,
+    /// True if the column after the amounts numbers the rows, so that its digits are no decimal places.
+    pub(super) has_row_numbers: bool,
 }
 
 impl Layout {
@@ -145,6 +147,7 @@ impl Layout {
             note: roles.iter().position(|role| *role == Role::Note),
             roles,
             units: units_in(header.cell(amount), reader.units),
+            has_row_numbers: numbers_rows(header, below, amount),
         })
     }
 
@@ -170,7 +173,8 @@ impl Layout {
         let addresses = Some(columns(&is_address_like)).filter(|found| !found.is_empty());
         let recipients = addresses.unwrap_or_else(|| columns(&|cell| reader.is_recipient(cell)));
         let [to] = recipients[..] else {
-            return Err(several(first, &recipients, "recipients").hint(ADD_A_HEADER));
+            let without_header = || several(first, &recipients, "recipients").hint(ADD_A_HEADER);
+            return Err(unknown_header(sample, first, reader).unwrap_or_else(without_header));
         };
         let (mut numbers, mut texts) = (BTreeSet::new(), BTreeSet::new());
         for row in records(text, separator).skip_while(|row| row.number < first.number).take(reader.most_rows)
@@ -184,7 +188,9 @@ impl Layout {
             }
             if numbers.len() > 1 {
                 let columns = Vec::from_iter(numbers);
-                return Err(several(&row, &columns, "numbers, and there is no header").hint(ADD_A_HEADER));
+                let without_header =
+                    || several(&row, &columns, "numbers, and there is no header").hint(ADD_A_HEADER);
+                return Err(unknown_header(sample, first, reader).unwrap_or_else(without_header));
             }
         }
         let amount = numbers.first().copied().ok_or_else(no_rows)?;
@@ -215,6 +221,39 @@ pub(super) fn is_total(cell: &str) -> bool {
 pub(super) fn no_rows() -> Failure {
     Failure::usage("bad_table", "no row has a recipient and an amount")
         .hint("write a header with the titles to, amount and, if you like, note; and one payment in each row below it")
+}
+
+/// Whether the column after the amounts is filled in every row, and either counts up or stands beside a decimal point.
+fn numbers_rows(header: &Record, rows: &[Record], amount: usize) -> bool {
+    let number =
+        |row: &Record| row.cell(amount + 1).parse::<u32>().ok().filter(|_| row.width() == header.width());
+    let Some(numbers) = rows.iter().map(number).collect::<Option<Vec<_>>>() else { return false };
+    let counts_up = numbers.windows(2).all(|pair| pair[0].checked_add(1) == Some(pair[1]));
+    let has_decimal_point = rows.iter().any(|row| row.cell(amount).contains('.'));
+    numbers.len() > 1 && (has_decimal_point || counts_up && numbers[0] <= 1)
+}
+
+/// The failure for a table whose `first` payment has a row of titles above it, if it has one.
+fn unknown_header(sample: &[Record], first: &Record, reader: &Reader<'_>) -> Option<Failure> {
+    /// How many titles the message names.
+    const NAMED: usize = 12;
+    let header = sample.iter().rfind(|row| row.number < first.number)?;
+    let titles: Vec<&str> = header.cells().filter(|cell| !cell.is_empty()).collect();
+    if titles.len() < 2
+        || titles.iter().any(|cell| is_address_like(cell) || Number::is_one(cell, reader.units))
+    {
+        return None;
+    }
+    let found: Vec<String> = titles.into_iter().take(NAMED).map(quote).collect();
+    let message = format!(
+        "row {}: the header has the titles {}, but it needs \"to\" (or \"address\", \"recipient\") and \"amount\"",
+        header.number,
+        found.join(", ")
+    );
+    Some(
+        Failure::usage("bad_table", message)
+            .hint("give the recipients' column the title to, and the column to pay the title amount"),
+    )
 }
 
 fn has_address_and_number(row: &Record) -> bool {

@@ -243,11 +243,12 @@ impl<'a> Reader<'a> {
             return fault("bad_row", "it has more than a recipient and an amount", ONE_FORM);
         }
         let (filled, split) = (record.filled_width(), layout.split_amount(record));
-        // In Safe's files the next cell is the number of an NFT, which other rows leave empty.
+        // In Safe's files the next cell is the number of an NFT, which other rows leave empty unless the file numbers its rows.
         let is_fungible = |(_, role, cell)| {
             role == Role::Standard && Standard::of(cell).is_some_and(|kind| kind != Standard::Nft)
         };
-        let fills_id = layout.others(record).any(is_fungible)
+        let fills_id = !layout.has_row_numbers
+            && layout.others(record).any(is_fungible)
             && layout.title(layout.amount + 1).is_none_or(|title| title.eq_ignore_ascii_case("id"))
             && record.cell(layout.amount + 1) != "0";
         if let Some(joined) = split.filter(|_| record.width() > layout.width || fills_id) {

@@ -180,3 +180,27 @@ fn a_file_of_safe_has_several_assets_and_ignored_parts_are_named() {
     assert_eq!(table.ignored, ["column \"name\"", "row 1"]);
     assert!(table.doubt.unwrap().contains("may have rounded"));
 }
+
+#[test]
+fn a_numbered_id_column_is_no_decimal_comma() {
+    let file = |first: &str, second: &str| {
+        format!("token_type,token_address,receiver,amount,id\nnative,,@a,{first}\nnative,,@b,{second}\n")
+    };
+    assert_eq!(amounts(&file("12,1", "700,2"), None), ["12", "700"]);
+    assert_eq!(amounts(&file("12.25,41", "700,17"), None), ["12.25", "700"]);
+    for (first, second) in [("12,50", "700,25"), ("12,5", "700,6"), ("12.5,", "700,1")] {
+        assert!(
+            read_with(&file(first, second), None).unwrap_err().to_string().contains("splits it"),
+            "{first}"
+        );
+    }
+}
+
+#[test]
+fn unknown_titles_are_named_beside_the_expected_ones() {
+    let message = read_with("payee,share,points\n@a,1,2\n", None).unwrap_err().to_string();
+    assert!(
+        ["payee", "points", "\"to\"", "\"amount\""].iter().all(|title| message.contains(title)),
+        "{message}"
+    );
+}

@@ -20,7 +20,7 @@ impl Units {
     }
 
     /// Several names for one unit with this number of decimal places.
-    pub(crate) fn named(names: impl Iterator<Item = String>, decimals: usize) -> Self {
+    pub fn named(names: impl Iterator<Item = String>, decimals: usize) -> Self {
         Self(names.map(|name| (name, decimals)).collect())
     }
 

@@ -8,8 +8,7 @@ use std::collections::HashMap;
 use alloy_primitives::b256;
 use serde::{Deserialize, Serialize};
 use synod_api::types::{BlockReference, CallView, LogView, ReceiptView, TransactionStatusView, text};
-use synod_client::failure::Outcome;
-use synod_client::node::{Node, Settle};
+use synod_client::node::{CallError, Node};
 use synod_types::committee::{COMMITTEE_ADDRESS, SignedChange};
 use synod_types::{Address, B256, Height, Transaction, U256};
 
@@ -17,7 +16,7 @@ use crate::tokens::asset::Transfer;
 use crate::tokens::{balance_of, number};
 
 /// The first topic of `Transfer(address,address,uint256)`.
-const TRANSFER: B256 = b256!("ddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef");
+pub const TRANSFER: B256 = b256!("ddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef");
 
 /// The effect of a transfer that is in a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -38,7 +37,7 @@ pub type Included<'a> = (Transfer, Height, &'a ReceiptView);
 ///
 /// # Errors
 /// When the node does not answer.
-pub fn judge(node: &Node, sender: Address, all: &[Included<'_>]) -> Outcome<Vec<Effect>> {
+pub fn judge(node: &Node, sender: Address, all: &[Included<'_>]) -> Result<Vec<Effect>, CallError> {
     let mut effects: Vec<Option<Effect>> = all.iter().map(by_receipt).collect();
     let silent = Vec::from_iter((0..all.len()).filter(|index| effects[*index].is_none()));
     let questions = silent.iter().flat_map(|index| {
@@ -48,7 +47,7 @@ pub fn judge(node: &Node, sender: Address, all: &[Included<'_>]) -> Outcome<Vec<
             (balance_of(token.unwrap_or_default(), holder), BlockReference::Height(height))
         })
     });
-    let answers = node.outputs(&Vec::from_iter(questions)).settle()?;
+    let answers = node.outputs(&Vec::from_iter(questions))?;
     // Several rows in one block may pay the same recipient.
     let mut asked: HashMap<_, U256> = HashMap::new();
     for (transfer, height, _) in all.iter().filter(|(.., receipt)| receipt.succeeded) {

@@ -15,6 +15,7 @@ use synod_types::{Address, U256};
 
 use super::ChangeOptions;
 use super::change::{Standing, full_name};
+use crate::commands::wallet::intent::Reference;
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::shown;
@@ -110,6 +111,8 @@ pub(crate) struct Mint {
     #[arg(long, value_name = "ACCOUNT")]
     to: String,
     #[command(flatten)]
+    reference: Reference,
+    #[command(flatten)]
     options: ChangeOptions,
 }
 
@@ -152,7 +155,15 @@ impl Deny {
 }
 
 impl Mint {
-    pub(super) fn run(self, context: &Context) -> Outcome<()> {
+    pub(super) fn run(mut self, context: &Context) -> Outcome<()> {
+        if self.reference.name.is_some() && self.options.out.is_some() {
+            return Err(Failure::usage(
+                "usage",
+                "--reference names a mint that this command sends, but --out only writes a file",
+            )
+            .hint("leave out --reference: a file can take effect only once, however often it is submitted"));
+        }
+        self.options.carry.reference = self.reference;
         Request::Mint(self.amount, self.to).run(context, self.options)
     }
 }

@@ -9,8 +9,9 @@ use super::Paying;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{quoted, shell_word};
 use crate::table::ranges;
-use crate::wallet::list::journal::{Attempt, Standing};
+use crate::wallet::list::RunPayment;
 use crate::wallet::list::{Entry, List};
+use crate::wallet::payments::record::Status;
 use crate::wallet::recipients::Recipients;
 
 /// How many runs are named in one sentence.
@@ -27,14 +28,13 @@ pub(super) struct Skipped {
 
 impl Paying<'_> {
     /// Stops a new run while equal rows of another one are pending: its name may be mistyped.
-    pub(super) fn demand_no_pending_twin(&self, list: &List, account: &AccountView) -> Outcome<()> {
-        let Some(name) = self.command.run.as_ref().filter(|name| list.run_named(name).is_none()) else {
+    pub(super) fn demand_no_pending_twin(&self, list: &List<'_>, account: &AccountView) -> Outcome<()> {
+        let Some(name) = self.command.run.as_ref().filter(|_| list.is_new_run) else {
             return Ok(());
         };
-        let is_held = |attempt: &Attempt| attempt.nonce < account.pending_nonce;
-        let twins = twins(list, |attempt| {
-            list.journal.standing_of(attempt) == Standing::Pending
-                && (is_held(attempt) || !self.command.force)
+        let is_held = |payment: &RunPayment<'_>| payment.key.nonce < account.pending_nonce;
+        let twins = twins(list, |payment| {
+            payment.status == Status::Pending && (is_held(payment) || !self.command.force)
         });
         let Some((_, first)) = twins.first() else { return Ok(()) };
         let (run, rows) = (&first.origin.run, Vec::from_iter(twins.iter().map(|(row, _)| *row)));
@@ -64,10 +64,12 @@ impl Paying<'_> {
     }
 
     /// The warnings about the rows' recipients, amounts and runs.
-    pub(super) fn doubts(&self, list: &List, account: &AccountView) -> Outcome<Vec<String>> {
-        let (session, due) = (self.payment.session, list.that_are(|standing| standing == Standing::Due));
-        let wanted = Vec::from_iter(due.iter().map(|entry| entry.transfer.to));
-        let known = Recipients::ask(&session.node, account.address, &list.journal, &wanted)?;
+    pub(super) fn doubts(&self, list: &mut List<'_>, account: &AccountView) -> Outcome<Vec<String>> {
+        let session = self.payment.session;
+        let is_unpaid = |status| status == Status::Unpaid;
+        let wanted = Vec::from_iter(list.that_are(is_unpaid).iter().map(|entry| entry.transfer.to));
+        let known = Recipients::ask(&session.node, account.address, &mut list.payer.store, &wanted)?;
+        let due = list.that_are(is_unpaid);
         let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for Entry { row, transfer, .. } in &due {
             if let Some(warning) = known.warning(transfer.token, transfer.to) {
@@ -77,7 +79,7 @@ impl Paying<'_> {
         let mut warnings =
             Vec::from_iter(rows.into_iter().map(|(warning, rows)| format!("{}: {warning}", ranges(rows))));
         warnings.extend(changed_amounts(list, &due));
-        let begun = list.that_are(|standing| standing != Standing::Due);
+        let begun = list.that_are(|status| status != Status::Unpaid);
         if self.command.options.again && !begun.is_empty() {
             warnings.push(format!(
                 "{}: this command only finishes {}, and makes no new payment for them; a new name after --run pays every row",
@@ -89,8 +91,10 @@ impl Paying<'_> {
     }
 
     /// Says which rows were not paid now, and how to pay only them.
-    pub(super) fn skipped(&self, list: &List) -> Skipped {
-        let is_made = |entry: &&Entry| matches!(list.standing(entry), Standing::Paid(_) | Standing::Pending);
+    pub(super) fn skipped(&self, list: &List<'_>) -> Skipped {
+        let is_made = |entry: &&Entry| {
+            matches!(list.status(entry), Status::Paid(_) | Status::AssumedPaid | Status::Pending)
+        };
         let (others, mut own): (Vec<_>, Vec<_>) =
             list.entries.iter().partition(|entry| list.other_run(entry).is_some());
         own.retain(|entry| entry.is_skipped && is_made(entry));
@@ -109,7 +113,7 @@ impl Paying<'_> {
         }
         let rows = |entries: &[&Entry]| entries.iter().map(|entry| entry.row).collect();
         if self.command.run.is_none() && own.len() == list.entries.len() {
-            skipped.remedy = Some((this_command_with(&list.unused_name(&self.command.file)), rows(&own)));
+            skipped.remedy = Some((this_command_with(&list.unused_name), rows(&own)));
         } else if !others.is_empty() && others.iter().all(is_made) {
             skipped.remedy = Some((this_command_with(&list.origin.run), rows(&others)));
         }
@@ -118,9 +122,9 @@ impl Paying<'_> {
 }
 
 /// The rows to pay that other runs have paid, too, by the last run that did.
-pub(super) fn equal_payments(list: &List) -> BTreeMap<String, Vec<usize>> {
+pub(super) fn equal_payments(list: &List<'_>) -> BTreeMap<String, Vec<usize>> {
     let mut rows: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-    for (row, twin) in twins(list, |attempt| attempt.origin.run != list.origin.run) {
+    for (row, twin) in twins(list, |payment| payment.origin.run != list.origin.run) {
         rows.entry(twin.origin.run.clone()).or_default().push(row);
     }
     rows
@@ -132,12 +136,12 @@ pub(super) fn numbers(entries: &[&Entry]) -> String {
 }
 
 /// `run march`, or `runs april, march`.
-pub(super) fn runs_of(list: &List, entries: &[&Entry]) -> String {
-    runs(entries.iter().filter_map(|entry| list.attempt(entry)))
+pub(super) fn runs_of(list: &List<'_>, entries: &[&Entry]) -> String {
+    runs(entries.iter().filter_map(|entry| list.payment(entry)))
 }
 
-fn runs<'a>(attempts: impl Iterator<Item = &'a Attempt>) -> String {
-    let all: BTreeSet<&str> = attempts.map(|attempt| attempt.origin.run.as_str()).collect();
+fn runs<'a>(payments: impl Iterator<Item = RunPayment<'a>>) -> String {
+    let all: BTreeSet<&str> = payments.map(|payment| payment.origin.run.as_str()).collect();
     let named = Vec::from_iter(all.iter().copied().take(NAMED_RUNS).map(quoted)).join(", ");
     match all.len() {
         1 => format!("run {named}"),
@@ -147,36 +151,31 @@ fn runs<'a>(attempts: impl Iterator<Item = &'a Attempt>) -> String {
 }
 
 /// Each row to pay, with the newest equal payment that `fits`.
-fn twins(list: &List, fits: impl Fn(&Attempt) -> bool) -> Vec<(usize, &Attempt)> {
-    let newest: HashMap<_, _> =
-        list.journal.bound().filter(|one| fits(one)).map(|one| (one.transfer, one)).collect();
-    let due = list.entries.iter().filter(|entry| entry.nonce.is_none());
+fn twins<'a>(list: &'a List<'_>, fits: impl Fn(&RunPayment<'_>) -> bool) -> Vec<(usize, RunPayment<'a>)> {
+    let newest: HashMap<_, _> = list.bound().filter(|one| fits(one)).map(|one| (one.transfer, one)).collect();
+    let due = list.entries.iter().filter(|entry| entry.payment.is_none());
     due.filter_map(|entry| Some((entry.row, *newest.get(&entry.transfer)?))).collect()
 }
 
 /// A warning for rows that may be meant to correct an amount: they are new payments. A payment may have been corrected
 /// if no row stands for it, and it is pending, or in this run, or in the last run that paid its recipient.
-fn changed_amounts(list: &List, due: &[&Entry]) -> Option<String> {
-    let payee = |attempt: &Attempt| (attempt.transfer.token, attempt.transfer.to);
-    let claimed: HashSet<_> = list.entries.iter().map(|entry| (entry.transfer, entry.nonce)).collect();
-    let is_listed =
-        |one: &Attempt| [None, Some(one.nonce)].iter().any(|nonce| claimed.contains(&(one.transfer, *nonce)));
-    let last: HashMap<_, _> = list.journal.bound().map(|one| (payee(one), &one.origin.run)).collect();
-    let is_recent = |one: &Attempt| {
-        [last[&payee(one)], &list.origin.run].contains(&&one.origin.run)
-            || list.journal.standing_of(one) == Standing::Pending
+fn changed_amounts(list: &List<'_>, due: &[&Entry]) -> Option<String> {
+    let payee = |payment: &RunPayment<'_>| (payment.transfer.token, payment.transfer.to);
+    let claimed: HashSet<_> = list.entries.iter().map(|entry| (entry.transfer, entry.payment)).collect();
+    let is_listed = |one: &RunPayment<'_>| {
+        [None, Some(one.key)].iter().any(|key| claimed.contains(&(one.transfer, *key)))
     };
-    let unlisted: HashMap<_, _> = list
-        .journal
-        .bound()
-        .filter(|one| !is_listed(one) && is_recent(one))
-        .map(|one| (payee(one), one))
-        .collect();
+    let last: HashMap<_, _> = list.bound().map(|one| (payee(&one), &one.origin.run)).collect();
+    let is_recent = |one: &RunPayment<'_>| {
+        [last[&payee(one)], &list.origin.run].contains(&&one.origin.run) || one.status == Status::Pending
+    };
+    let unlisted: HashMap<_, _> =
+        list.bound().filter(|one| !is_listed(one) && is_recent(one)).map(|one| (payee(&one), one)).collect();
     let changed = due
         .iter()
         .filter_map(|entry| Some((entry.row, *unlisted.get(&(entry.transfer.token, entry.transfer.to))?)));
-    let (rows, earlier): (Vec<usize>, Vec<&Attempt>) = changed.unzip();
-    let waits = earlier.iter().any(|one| list.journal.standing_of(one) == Standing::Pending);
+    let (rows, earlier): (Vec<usize>, Vec<RunPayment<'_>>) = changed.unzip();
+    let waits = earlier.iter().any(|one| one.status == Status::Pending);
     (!rows.is_empty()).then(|| {
         let (rows, runs, paid) = (ranges(rows), runs(earlier.into_iter()), if waits { "may still pay" } else { "paid" });
         format!("{rows}: an earlier list {paid} the same recipient another amount, in {runs}; this one is paid in full, too")

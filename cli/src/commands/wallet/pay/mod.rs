@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use clap::Args;
+use synod_api::types::AccountView;
 use synod_node::keyfile::AccountKey;
 use synod_types::Address;
 use synod_types::hash::sha256;
@@ -20,6 +21,7 @@ use synod_types::hash::sha256;
 use self::out::ResultsFile;
 use self::results::Results;
 use self::summary::Summary;
+use super::hints::first_step;
 use super::intent::{SendOptions, demand_funds};
 use super::payment::{Payment, open};
 use crate::client::{Settle, interrupt};
@@ -27,15 +29,16 @@ use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{count, in_quotes};
 use crate::table::{self, Mark, Reader, Row, Table, Tokens};
+use crate::wallet::asset::Transfer;
 use crate::wallet::asset::{Asset, Assets};
-use crate::wallet::delivery::Wait;
-use crate::wallet::fees::{Fees, TRANSFER_GAS, suggested};
-use crate::wallet::list::journal::{Journal, Origin, Standing, Transfer};
+use crate::wallet::fees::{Fees, TRANSFER_GAS, random_salt, suggested};
 use crate::wallet::list::runs::{self, Scope};
-use crate::wallet::list::sending::{Sending, Terms};
 use crate::wallet::list::{Entry, List};
 use crate::wallet::locks::{self, Claim};
 use crate::wallet::names::Signer;
+use crate::wallet::payments::engine::{Settings, Wait, filler_recipient};
+use crate::wallet::payments::error::PaymentError;
+use crate::wallet::payments::record::{Origin, Status};
 use crate::wallet::tokens::Token;
 
 /// The most rows of a list.
@@ -104,6 +107,7 @@ impl Pay {
         let text = table::read_text(&self.file, FILE_LIMIT)?;
         let out = self.out.as_deref().map(|path| ResultsFile::at(path, &self.file)).transpose()?;
         let session = context.session()?;
+        session.node.ignore_hints();
         let signer = session.names.signer(&self.from)?;
         let asset = Asset::named(&session, self.token.as_deref())?;
         let (table, assets) = self.read(context, &session, &asset, &text)?;
@@ -147,23 +151,20 @@ impl Pay {
 impl Paying<'_> {
     fn run(&self, Table { rows, mut faults, doubt, ignored }: Table) -> Outcome<()> {
         let (context, session, command) = (self.payment.context, self.payment.session, self.command);
-        let (wallet, from) = (context.wallet()?, self.signer.account());
+        let from = self.signer.account();
         let entries: Vec<Entry> = rows.into_iter().map(|row| self.entry(row)).collect();
         let time = Some(session.status.clock).filter(|time| time.0 > 0);
         let origin = Origin { list: runs::digest(&command.file, &entries), time, ..Origin::default() };
         let is_real = !command.dry_run && faults.is_empty();
         let _claim = is_real.then(|| self.claim(&origin.list)).transpose()?;
-        let lock = || locks::lock(&wallet, &session.network, from.address, &session.node, &context.output);
-        let _lock = is_real.then(lock).transpose()?;
-        let journal =
-            if is_real { Journal::open } else { Journal::read }(&wallet, &session.network, from.address)?;
-        let mut list = List { entries, journal, origin };
+        let payer = if is_real { self.payment.payer()? } else { self.payment.reader()? };
+        let mut list = List::new(entries, payer, origin);
 
         let progress = context.output.progress("checking the rows");
         let account = session.node.account(from.address).settle()?;
-        let repeated = list.recognise(&session.node, &account, command.scope(), &command.file)?;
+        let repeated = list.recognise(command.scope(), &command.file)?;
         let mut summary = Summary::new(self, &list, &account, repeated, ignored)?;
-        summary.warnings.extend(doubt.into_iter().chain(self.doubts(&list, &account)?));
+        summary.warnings.extend(doubt.into_iter().chain(self.doubts(&mut list, &account)?));
         drop(progress);
         // Without enough money every trial fails, and the summary has the better message.
         if summary.shortfall().is_none() {
@@ -182,7 +183,7 @@ impl Paying<'_> {
         summary.shortfall().map_or(Ok(()), Err)?;
         demand_funds(session, &from, summary.coins_needed(), &account)?;
         let key = self.has_work(&list).then(|| self.approve(&summary)).transpose()?;
-        let paid = key.map_or(Ok(()), |key| self.pay(&mut list, &key));
+        let paid = key.map_or(Ok(()), |key| self.pay(&mut list, &account, &key));
         let written = self.out.as_ref().map_or(Ok(()), |out| out.write(self, &list));
         paid.and(written)?;
         self.report(&mut list, &summary)
@@ -208,16 +209,16 @@ impl Paying<'_> {
 
     fn entry(&self, Row { number, to, token, amount, note }: Row) -> Entry {
         let transfer = Transfer { token, to, amount };
-        Entry { row: number, transfer, note, gas: self.fees.gas_limit.0, nonce: None, is_skipped: false }
+        Entry { row: number, transfer, note, gas: self.fees.gas_limit.0, payment: None, is_skipped: false }
     }
 
     /// Whether any row is still to be paid, or to be waited for.
-    fn has_work(&self, list: &List) -> bool {
+    fn has_work(&self, list: &List<'_>) -> bool {
         let needs_settling =
             self.command.options.waiting.wait == Wait::Final || self.payment.session.network_has_committee();
-        list.entries.iter().any(|entry| match list.standing(entry) {
-            Standing::Due | Standing::Pending => true,
-            standing => needs_settling && standing.taken().is_some_and(|taken| !taken.is_settled()),
+        list.entries.iter().any(|entry| match list.status(entry) {
+            Status::Unpaid | Status::Pending => true,
+            status => needs_settling && status.inclusion().is_some_and(|inclusion| !inclusion.settled),
         })
     }
 
@@ -228,30 +229,26 @@ impl Paying<'_> {
         open(context, &self.signer, &options.password)
     }
 
-    fn pay(&self, list: &mut List, key: &AccountKey) -> Outcome<()> {
-        let (context, session, options) = (self.payment.context, self.payment.session, &self.command.options);
+    fn pay(&self, list: &mut List<'_>, account: &AccountView, key: &AccountKey) -> Outcome<()> {
+        let options = &self.command.options;
         interrupt::arm();
-        let refused = self.payment.delivery().reconcile()?.refused;
         if options.again {
-            list.journal.repeat(list.transfers())?;
+            list.payer.store.begin_repeat(list.entries.iter().map(|entry| entry.transfer))?;
         }
         let has_fee_flag = options.fees.max_fee.or(options.fees.tip).is_some();
-        let terms = Terms {
-            session,
-            sender: self.signer.account().address,
-            key,
-            fees: self.fees,
-            raise_below: if has_fee_flag { self.fees.max_fee } else { self.base_fee },
-            reserved: self.payment.outbox.slots()?.iter().map(|slot| slot.nonce).collect::<BTreeSet<_>>(),
-            refused,
+        let settings = Settings {
             wait: options.waiting.wait,
-            timeout: std::time::Duration::from_secs(options.waiting.timeout),
+            fees: self.fees.salted(random_salt()?, !self.signer.signs_as_ethereum(), self.base_fee),
+            filler_recipient: filler_recipient(account),
+            raise_below: if has_fee_flag { self.fees.max_fee } else { self.base_fee },
+            takes_abandoned_rows: self.command.force,
+            ..Settings::default()
         };
-        let progress = context.output.progress("paying");
-        Sending::new(terms, list).finish(&progress).map_err(|failure| unfinished(failure, list))
+        list.pay(settings, key).map_err(|error| unfinished(error, list))
     }
 
-    fn report(&self, list: &mut List, summary: &Summary<'_>) -> Outcome<()> {
+    fn report(&self, list: &mut List<'_>, summary: &Summary<'_>) -> Outcome<()> {
+        self.payment.session.warn_if_isolated();
         let results = Results::new(self, list, summary);
         if self.command.options.waiting.wait != Wait::Submitted && results::verdict(list).is_ok() {
             let hint =
@@ -259,26 +256,31 @@ impl Paying<'_> {
             self.payment.context.checking.admit(&results.check).map_err(|failure| failure.hint(hint))?;
         }
         self.payment.context.output.result_and_stay(&results)?;
+        let executed = list.that_are(|status| status.inclusion().is_some());
+        let executed: Vec<_> = executed.iter().filter_map(|entry| entry.payment).collect();
+        list.payer.mark_reported(executed)?;
         let verdict = results::verdict(list);
         // After a failure the user runs the same command again, and its --again must not begin anew.
         if self.command.scope() == Scope::All || self.command.options.again && verdict.is_ok() {
-            list.journal.finish(list.transfers())?;
+            list.payer.store.finish_repeat(list.entries.iter().map(|entry| entry.transfer))?;
         }
         verdict
     }
 }
 
 /// Adds to a failure in the middle of a list how far it has come, and how to go on.
-fn unfinished(failure: Failure, list: &List) -> Failure {
-    let paid = list.that_are(|standing| matches!(standing, Standing::Paid(_))).len();
-    let pending = match list.that_are(|standing| standing == Standing::Pending).len() {
+fn unfinished(error: PaymentError, list: &List<'_>) -> Failure {
+    let paid = list.that_are(Status::is_paid).len();
+    let pending = match list.that_are(|status| status == Status::Pending).len() {
         0 => String::new(),
         rows => format!(", and {} on the way may still be paid", count(rows as u64, "row")),
     };
     let go_on = "run the same command again to go on (no row is paid twice)";
-    let hint = match failure.next_step() {
+    let step = first_step(&error);
+    let failure = error.failure;
+    let hint = match step {
         Some(step) if failure.exit() != Exit::Failed => format!("{step}; then {go_on}"),
-        Some(step) => step.to_owned(),
+        Some(step) => step,
         None => go_on.to_owned(),
     };
     failure.at(&format!("{paid} of {} rows are paid{pending}", list.entries.len())).hint(hint)

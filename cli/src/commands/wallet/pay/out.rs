@@ -12,8 +12,8 @@ use super::Paying;
 use crate::failure::{Failure, Outcome};
 use crate::table::Mark;
 use crate::table::write::{Cell, file, line};
-use crate::wallet::list::journal::{Standing, Taken};
 use crate::wallet::list::{Entry, List};
+use crate::wallet::payments::record::Inclusion;
 
 /// The titles of release 0.3.0, and those that follow them now.
 const FIRST_TITLES: &str = "row,to,name,amount,note,result,transaction,block,fee";
@@ -44,7 +44,7 @@ impl ResultsFile {
     }
 
     /// Writes the rows before any is paid. If the file records payments, it stays, and a warning is returned.
-    pub(super) fn write_preview(&self, paying: &Paying<'_>, list: &List) -> Outcome<Option<String>> {
+    pub(super) fn write_preview(&self, paying: &Paying<'_>, list: &List<'_>) -> Outcome<Option<String>> {
         let mut rows = csv::Reader::from_path(&self.0).into_iter().flat_map(csv::Reader::into_records);
         if rows.all(|row| row.is_ok_and(|row| row.get(TRANSACTION) == Some(""))) {
             return self.write(paying, list).map(|()| None);
@@ -53,7 +53,7 @@ impl ResultsFile {
     }
 
     /// Writes every row as it stands.
-    pub(super) fn write(&self, paying: &Paying<'_>, list: &List) -> Outcome<()> {
+    pub(super) fn write(&self, paying: &Paying<'_>, list: &List<'_>) -> Outcome<()> {
         let mut text = format!("{FIRST_TITLES}{MORE_TITLES}\n");
         text.extend(list.entries.iter().map(|entry| row(paying, list, entry)));
         write_private(&self.0, file(text).as_bytes(), Existing::Replace)
@@ -61,25 +61,27 @@ impl ResultsFile {
     }
 }
 
-fn row(paying: &Paying<'_>, list: &List, entry: &Entry) -> String {
-    let (standing, transfer, other_run) = (list.standing(entry), entry.transfer, list.other_run(entry));
-    let (asset, taken) = (paying.assets.of(transfer.token), standing.taken());
+fn row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> String {
+    let (status, transfer, other_run) = (list.status(entry), entry.transfer, list.other_run(entry));
+    let (asset, inclusion) = (paying.assets.of(transfer.token), status.inclusion());
     let name = paying.payment.session.names.title(transfer.to).ok().flatten();
-    let id = taken.map(|taken| taken.id).or(list.attempt(entry).map(|attempt| attempt.id));
+    let id = list.payment(entry).map(|payment| payment.id);
     // The file is the record of one run, however many commands that took.
-    let is_of_another = entry.is_skipped && other_run.is_some() && matches!(standing, Standing::Paid(_));
+    let is_of_another = entry.is_skipped && other_run.is_some() && status.is_paid();
     let cells = [
         Cell::Number(&entry.row.to_string()),
         Cell::Own(&format_address(&transfer.to)),
         Cell::Text(name.as_ref().map_or("", AsRef::as_ref)),
         Cell::Number(&asset.number(transfer.amount)),
         Cell::Text(&entry.note),
-        Cell::Own(if is_of_another { "skipped" } else { standing.word() }),
+        Cell::Own(if is_of_another { "skipped" } else { status.word() }),
         Cell::Own(&id.map(|id| id.to_string()).unwrap_or_default()),
-        Cell::Number(&taken.map(|taken| taken.height.to_string()).unwrap_or_default()),
-        Cell::Number(&taken.map(|taken| format_syn(taken.fee)).unwrap_or_default()),
+        Cell::Number(&inclusion.map(|inclusion| inclusion.height.to_string()).unwrap_or_default()),
+        Cell::Number(&inclusion.map(|inclusion| format_syn(inclusion.fee)).unwrap_or_default()),
         Cell::Own(&transfer.token.as_ref().map_or_else(|| "SYN".to_owned(), format_address)),
-        Cell::Number(&taken.and_then(Taken::arrived).map(|amount| asset.number(amount)).unwrap_or_default()),
+        Cell::Number(
+            &inclusion.and_then(Inclusion::arrived).map(|amount| asset.number(amount)).unwrap_or_default(),
+        ),
         Cell::Text(other_run.unwrap_or(&list.origin.run)),
         Cell::Own(if entry.is_skipped { "yes" } else { "no" }),
     ];

@@ -12,14 +12,17 @@ use super::Paying;
 use super::earlier::{Skipped, numbers};
 use super::summary::Summary;
 use crate::client::checks::remark;
+use crate::commands::wallet::hints::first_step;
 use crate::commands::wallet::payment::finality_words;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::count;
 use crate::table::ranges;
+use crate::wallet::asset::Transfer;
 use crate::wallet::asset::{Total, sums};
 use crate::wallet::draft::Wei;
-use crate::wallet::list::journal::{Standing, Taken, Transfer};
 use crate::wallet::list::{Entry, List};
+use crate::wallet::payments::error::PaymentError;
+use crate::wallet::payments::record::{Inclusion, Status};
 use crate::wallet::tokens::TokenAmount;
 
 /// A row with its result.
@@ -35,7 +38,7 @@ struct Line<'a> {
     /// What the recipient of a token got.
     arrived: Option<String>,
     note: &'a str,
-    /// `unpaid`, `pending`, `paid`, `failed`, `unclear` or `unknown`.
+    /// `unpaid`, `pending`, `paid`, `failed`, `unclear`, `ambiguous` or `unknown`.
     result: &'static str,
     /// Whether an earlier command has dealt with it.
     skipped: bool,
@@ -94,9 +97,9 @@ struct Remedy {
 }
 
 impl<'a> Line<'a> {
-    fn new(paying: &Paying<'_>, list: &'a List, entry: &'a Entry) -> Self {
-        let (standing, attempt) = (list.standing(entry), list.attempt(entry));
-        let taken = standing.taken();
+    fn new(paying: &Paying<'_>, list: &'a List<'_>, entry: &'a Entry) -> Self {
+        let (status, payment) = (list.status(entry), list.payment(entry));
+        let inclusion = status.inclusion();
         let name = paying.payment.session.names.title(entry.transfer.to).ok().flatten();
         Self {
             row: entry.row,
@@ -104,20 +107,20 @@ impl<'a> Line<'a> {
             name: name.map(|name| name.to_string()),
             amount: entry.transfer.amount.to_string(),
             note: &entry.note,
-            result: standing.word(),
+            result: status.word(),
             token: entry.transfer.token.as_ref().map(format_address),
-            arrived: taken.and_then(Taken::arrived).map(|amount| amount.to_string()),
-            run: &attempt.map_or(&list.origin, |attempt| &attempt.origin).run,
+            arrived: inclusion.and_then(Inclusion::arrived).map(|amount| amount.to_string()),
+            run: &payment.map_or(&list.origin, |payment| payment.origin).run,
             skipped: entry.is_skipped,
-            id: taken.map(|taken| taken.id).or(attempt.map(|attempt| attempt.id)).map(|id| id.to_string()),
-            height: taken.map(|taken| taken.height.0),
-            fee: taken.map(|taken| Wei(taken.fee)),
+            id: payment.map(|payment| payment.id.to_string()),
+            height: inclusion.map(|inclusion| inclusion.height.0),
+            fee: inclusion.map(|inclusion| Wei(inclusion.fee)),
         }
     }
 }
 
 impl<'a> Overview<'a> {
-    pub(super) fn new(paying: &Paying<'_>, list: &'a List, summary: &'a Summary<'_>) -> Self {
+    pub(super) fn new(paying: &Paying<'_>, list: &'a List<'_>, summary: &'a Summary<'_>) -> Self {
         let all = sums(list.entries.iter().map(|entry| entry.transfer));
         let total = all.get(&paying.main).copied().unwrap_or_default();
         let shown = list.entries.iter().filter(|_| paying.payment.context.output.is_json());
@@ -137,17 +140,17 @@ impl<'a> Overview<'a> {
 }
 
 impl<'a> Results<'a> {
-    pub(super) fn new(paying: &Paying<'_>, list: &'a List, summary: &'a Summary<'_>) -> Self {
-        let mut sent = list.that_are(|standing| matches!(standing, Standing::Paid(_) | Standing::Pending));
+    pub(super) fn new(paying: &Paying<'_>, list: &'a List<'_>, summary: &'a Summary<'_>) -> Self {
+        let mut sent = list.that_are(|status| matches!(status, Status::Paid(_) | Status::Pending));
         sent.retain(|entry| !entry.is_skipped);
-        let own = || list.entries.iter().filter(|entry| !entry.is_skipped).map(|entry| list.standing(entry));
+        let own = || list.entries.iter().filter(|entry| !entry.is_skipped).map(|entry| list.status(entry));
         let Skipped { lines, remedy } = paying.skipped(list);
         Self {
             overview: Overview::new(paying, list, summary),
             check: check(paying, list),
-            paid: own().filter(|standing| matches!(standing, Standing::Paid(_))).count(),
+            paid: own().filter(|status| status.is_paid()).count(),
             skipped: list.entries.len() - own().count(),
-            fee: Wei(own().filter_map(Standing::taken).map(|taken| taken.fee).sum()),
+            fee: Wei(own().filter_map(Status::inclusion).map(|inclusion| inclusion.fee).sum()),
             pay_skipped: remedy.map(|(command, rows)| Remedy { command, rows }),
             headline: headline(paying, list, &sent),
             arrivals: arrivals(paying, list),
@@ -157,19 +160,30 @@ impl<'a> Results<'a> {
 }
 
 /// The error for rows that failed, or whose outcome is not known. It names all, and has the code of the first kind.
-pub(super) fn verdict(list: &List) -> Outcome<()> {
+pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
     const BY_HAND: &str = "no transaction that succeeded is sent again: if such a row is still owed, \
                            pay it from a file with only that row, with a new name after --run";
-    let unknown = list.that_are(|standing| standing == Standing::Unknown);
-    let unclear = list.that_are(|standing| matches!(standing, Standing::Unclear(_)));
-    let unmoved = list.that_are(|standing| matches!(standing, Standing::Unmoved(_)));
-    let failed = list.that_are(|standing| matches!(standing, Standing::Failed(_)));
-    let unpaid = list.that_are(|standing| standing == Standing::Due);
+    let ambiguous = list.that_are(|status| matches!(status, Status::Ambiguous(_)));
+    let unknown = list.that_are(|status| status == Status::Unknown);
+    let unclear = list.that_are(|status| matches!(status, Status::Unclear(_)));
+    let unmoved = list.that_are(|status| matches!(status, Status::Unmoved(_)));
+    let failed = list.that_are(|status| matches!(status, Status::Failed(_)));
+    let unpaid = list.that_are(|status| status == Status::Unpaid);
     let traced = |entry: &Entry, next: &str| {
-        let id = list.standing(entry).taken().map(|taken| taken.id.to_string()).unwrap_or_default();
+        let id = list.status(entry).inclusion().map(|inclusion| inclusion.id.to_string()).unwrap_or_default();
         format!("`synod contract trace {id}` shows why; {next}")
     };
+    let first_ambiguous =
+        ambiguous.first().and_then(|entry| PaymentError::of_status(list.payer.journal(), entry.payment?));
     let (exit, code, hint) = match [&unknown, &unclear, &unmoved, &failed].map(|rows| rows.first()) {
+        _ if first_ambiguous.is_some() => {
+            let step = first_ambiguous.as_ref().and_then(first_step).unwrap_or_default();
+            (
+                Exit::Indeterminate,
+                "outcome_ambiguous",
+                format!("row {}: {step}; then run the same command again", ambiguous[0].row),
+            )
+        }
         [Some(_), ..] => (
             Exit::Indeterminate,
             "outcome_unknown",
@@ -185,6 +199,7 @@ pub(super) fn verdict(list: &List) -> Outcome<()> {
         _ => return Ok(()),
     };
     let parts = [
+        (ambiguous, "may have been paid: an equal transaction that was signed elsewhere has used the nonce"),
         (unknown, "may have been paid, in blocks that this node has pruned"),
         (
             unclear,
@@ -198,18 +213,16 @@ pub(super) fn verdict(list: &List) -> Outcome<()> {
         .iter()
         .filter(|(rows, _)| !rows.is_empty())
         .map(|(rows, what)| format!("{} {what}", numbers(rows)));
-    let rows = |word| {
-        Vec::from_iter(list.that_are(|standing| standing.word() == word).iter().map(|entry| entry.row))
-    };
-    let details =
-        serde_json::json!({"failed": rows("failed"), "unknown": rows("unknown"), "unclear": rows("unclear")});
+    let rows =
+        |word| Vec::from_iter(list.that_are(|status| status.word() == word).iter().map(|entry| entry.row));
+    let details = serde_json::json!({"failed": rows("failed"), "unknown": rows("unknown"), "unclear": rows("unclear"), "ambiguous": rows("ambiguous")});
     Err(Failure::new(exit, code, Vec::from_iter(parts).join("; ")).hint(hint).details(details))
 }
 
 /// `9 GLD of 10 GLD, in row 2`, for the rows whose recipients got another amount.
-fn arrivals(paying: &Paying<'_>, list: &List) -> Option<String> {
+fn arrivals(paying: &Paying<'_>, list: &List<'_>) -> Option<String> {
     let differing = list.entries.iter().filter_map(|entry| {
-        let amount = list.standing(entry).taken()?.arrived()?;
+        let amount = list.status(entry).inclusion()?.arrived()?;
         (amount != entry.transfer.amount).then_some((entry, Transfer { amount, ..entry.transfer }))
     });
     let (entries, arrived): (Vec<&Entry>, Vec<Transfer>) = differing.unzip();
@@ -219,11 +232,12 @@ fn arrivals(paying: &Paying<'_>, list: &List) -> Option<String> {
 }
 
 /// `12.5 SYN in 3 rows, in blocks 4 to 5, final`.
-fn headline(paying: &Paying<'_>, list: &List, sent: &[&Entry]) -> String {
+fn headline(paying: &Paying<'_>, list: &List<'_>, sent: &[&Entry]) -> String {
     let amount = paying.assets.told(&sums(sent.iter().map(|entry| entry.transfer)));
-    let taken =
-        |entry: &&Entry| if let Standing::Paid(taken) = list.standing(entry) { Some(taken) } else { None };
-    let Some(all) = sent.iter().map(taken).collect::<Option<Vec<_>>>() else {
+    let inclusion = |entry: &&Entry| {
+        if let Status::Paid(inclusion) = list.status(entry) { Some(inclusion) } else { None }
+    };
+    let Some(all) = sent.iter().map(inclusion).collect::<Option<Vec<_>>>() else {
         return format!("✓ {amount} in {}, submitted", count(sent.len() as u64, "row"));
     };
     let (Some(first), Some(last)) =
@@ -237,14 +251,18 @@ fn headline(paying: &Paying<'_>, list: &List, sent: &[&Entry]) -> String {
     };
     let session = paying.payment.session;
     let depth = session.node.transaction(last.id).ok().and_then(|view| view.depth).unwrap_or(1);
-    let finality = finality_words(depth, last.is_settled(), session.network_has_committee());
+    let finality = finality_words(depth, last.settled, session.network_has_committee());
     format!("✓ {amount} in {}, in {blocks}, {finality}", count(sent.len() as u64, "row"))
 }
 
 /// Whether the outcomes of all rows are proven.
-fn check(paying: &Paying<'_>, list: &List) -> Check {
+fn check(paying: &Paying<'_>, list: &List<'_>) -> Check {
     let node = &paying.payment.session.node;
-    match list.entries.iter().find(|entry| !list.standing(entry).taken().is_some_and(|taken| taken.checked)) {
+    match list
+        .entries
+        .iter()
+        .find(|entry| !list.status(entry).inclusion().is_some_and(|inclusion| inclusion.checked))
+    {
         Some(entry) if node.checks_answers() => {
             Check::Unproven(format!("row {} has no outcome yet, or was paid without checks", entry.row))
         }

@@ -19,25 +19,25 @@ use crate::output::{briefly, count, quoted};
 use crate::table::ranges;
 use crate::wallet::asset::{Sums, sums};
 use crate::wallet::draft::Wei;
-use crate::wallet::list::journal::Standing;
 use crate::wallet::list::{Entry, List};
 use crate::wallet::names::Account;
+use crate::wallet::payments::record::Status;
 
 /// How many rows of each kind are shown one by one.
 const SHOWN: usize = 20;
 /// The kinds of row, with their titles.
 const SECTIONS: [(&str, Fits); 6] = [
-    ("paid before, and skipped", |standing| matches!(standing, Standing::Paid(_))),
-    ("perhaps paid before, and skipped", |standing| {
-        matches!(standing, Standing::Unknown | Standing::Unclear(_))
+    ("paid before, and skipped", Status::is_paid),
+    ("perhaps paid before, and skipped", |status| {
+        matches!(status, Status::Unknown | Status::Ambiguous(_) | Status::Unclear(_))
     }),
-    ("sent before without moving tokens, and skipped", |standing| matches!(standing, Standing::Unmoved(_))),
-    ("failed before, and skipped until that is settled", |standing| matches!(standing, Standing::Failed(_))),
-    ("begun before, and now finished", |standing| standing == Standing::Pending),
-    ("to pay", |standing| standing == Standing::Due),
+    ("sent before without moving tokens, and skipped", |status| matches!(status, Status::Unmoved(_))),
+    ("failed before, and skipped until that is settled", |status| matches!(status, Status::Failed(_))),
+    ("begun before, and now finished", |status| status == Status::Pending),
+    ("to pay", |status| status == Status::Unpaid),
 ];
 
-type Fits = fn(Standing) -> bool;
+type Fits = fn(Status) -> bool;
 
 /// The figures of a list.
 pub(super) struct Summary<'a> {
@@ -77,7 +77,7 @@ impl<'a> Summary<'a> {
     /// Sums up a list, as it stands for `account`.
     pub(super) fn new(
         paying: &'a Paying<'a>,
-        list: &List,
+        list: &List<'_>,
         account: &AccountView,
         repeated: usize,
         ignored: Vec<String>,
@@ -113,7 +113,7 @@ impl<'a> Summary<'a> {
     }
 
     /// Adds the fees, once the entries have their gas limits.
-    pub(super) fn add_fees(&mut self, list: &List, account: &AccountView) {
+    pub(super) fn add_fees(&mut self, list: &List<'_>, account: &AccountView) {
         let gas: U256 = unspent(list, account).map(|entry| U256::from(entry.gas)).sum();
         self.highest_fee = gas.saturating_mul(U256::from(self.paying.fees.max_fee));
         if self.due.0 > 0 && self.paying.fees.max_fee < self.paying.base_fee {
@@ -123,7 +123,7 @@ impl<'a> Summary<'a> {
         let (free, needed) = (account.balance.saturating_sub(account.pending_out), self.coins_needed());
         if free < needed
             && needed <= account.balance
-            && unspent(list, account).all(|entry| entry.nonce.is_none())
+            && unspent(list, account).all(|entry| entry.payment.is_none())
         {
             self.warnings
                 .push(format!("after the account's waiting payments, it may lack {}", Wei(needed - free)));
@@ -153,7 +153,7 @@ impl<'a> Summary<'a> {
     }
 
     /// Shows the summary beside the command's result.
-    pub(super) fn show(&self, list: &List) -> Outcome<()> {
+    pub(super) fn show(&self, list: &List<'_>) -> Outcome<()> {
         let output = &self.paying.payment.context.output;
         output.note(self.text(list)?);
         self.warnings.iter().for_each(|warning| output.warning(warning));
@@ -161,7 +161,7 @@ impl<'a> Summary<'a> {
     }
 
     /// Prints the summary as the command's result.
-    pub(super) fn print(mut self, list: &List) -> Outcome<()> {
+    pub(super) fn print(mut self, list: &List<'_>) -> Outcome<()> {
         let lacking = self.coins_needed().saturating_sub(self.held[&None]);
         let for_fees = || format!("with the fees, the account lacks {} SYN", format_syn(lacking));
         let shortfall = self.shortfall().map(|failure| failure.to_string());
@@ -186,17 +186,17 @@ impl<'a> Summary<'a> {
         Ok(())
     }
 
-    fn text(&self, list: &List) -> Outcome<String> {
+    fn text(&self, list: &List<'_>) -> Outcome<String> {
         let Paying { assets, signer, fees, payment, .. } = self.paying;
         let mut text = String::new();
         for (title, fits) in SECTIONS {
             let entries = list.that_are(fits);
-            let has_runs = entries.iter().any(|entry| entry.nonce.is_some());
+            let has_runs = entries.iter().any(|entry| entry.payment.is_some());
             let runs = if has_runs { format!(" ({})", runs_of(list, &entries)) } else { String::new() };
             text += &self.rows(&format!("{title}{runs}"), &entries)?;
         }
         let mut line = |title: &str, value: String| text += &format!("  {title:<8} {value}\n");
-        let age = if list.run_named(&list.origin.run).is_some() { "begun before" } else { "new" };
+        let age = if list.is_new_run { "new" } else { "begun before" };
         line("run", format!("{}, {age}", quoted(&list.origin.run)));
         line("rows", format!("{} to pay, of {}", self.due.0, list.entries.len()));
         let all = sum(list.entries.iter());
@@ -278,15 +278,15 @@ impl<'a> Summary<'a> {
     }
 }
 
-fn is_due(list: &List, entry: &Entry) -> bool {
-    matches!(list.standing(entry), Standing::Due | Standing::Pending)
+fn is_due(list: &List<'_>, entry: &Entry) -> bool {
+    matches!(list.status(entry), Status::Unpaid | Status::Pending)
 }
 
 /// The entries that had not left the balance of `account` when it was read.
-fn unspent<'a>(list: &'a List, account: &'a AccountView) -> impl Iterator<Item = &'a Entry> {
+fn unspent<'a>(list: &'a List<'_>, account: &'a AccountView) -> impl Iterator<Item = &'a Entry> {
     list.entries
         .iter()
-        .filter(|entry| is_due(list, entry) || entry.nonce.is_some_and(|nonce| nonce >= account.nonce))
+        .filter(|entry| is_due(list, entry) || entry.payment.is_some_and(|key| key.nonce >= account.nonce))
 }
 
 fn sum<'a>(entries: impl Iterator<Item = &'a Entry>) -> Sums {
@@ -298,7 +298,7 @@ fn were(rows: usize) -> String {
 }
 
 /// Each row that has the same payment as an earlier one, with the first of those.
-fn equal_rows(list: &List) -> Vec<(usize, usize)> {
+fn equal_rows(list: &List<'_>) -> Vec<(usize, usize)> {
     let mut firsts = HashMap::new();
     let pairs =
         list.entries.iter().map(|entry| (entry.row, *firsts.entry(entry.transfer).or_insert(entry.row)));

@@ -10,7 +10,7 @@ use synod_vm::fork::Fork;
 
 use super::Paying;
 use crate::client::batch::BATCH;
-use crate::client::{CallError, Settle, refused};
+use crate::client::{CallError, Settle, refused_locally};
 use crate::commands::wallet::trial::{payment_gas, request_for, token_gas, token_warning};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::table::{Faults, ranges};
@@ -23,22 +23,16 @@ use crate::wallet::tokens::Token;
 
 impl Paying<'_> {
     /// Sets the gas limit of each entry, and adds a fault for each that would fail. Returns warnings.
-    pub(super) fn try_out(&self, list: &mut List, faults: &mut Faults) -> Outcome<Vec<String>> {
+    pub(super) fn try_out(&self, list: &mut List<'_>, faults: &mut Faults) -> Outcome<Vec<String>> {
         let mut due: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for entry in &mut list.entries {
-            let Some(nonce) = entry.nonce else {
+            let Some(key) = entry.payment else {
                 due.entry(entry.transfer.token).or_default().push(entry);
                 continue;
             };
             // An earlier command has tried it out. A block may have made it since, and then a second trial could fail.
-            let earlier = list.journal.slot(nonce).and_then(|slot| slot.attempt(&entry.transfer));
-            entry.gas = self
-                .command
-                .options
-                .fees
-                .gas_limit
-                .or(earlier.map(|attempt| attempt.gas))
-                .unwrap_or(entry.gas);
+            let earlier = list.payer.journal().latest_attempt(key).fees.gas_limit;
+            entry.gas = self.command.options.fees.gas_limit.unwrap_or(earlier.0);
         }
         let mut warnings = Vec::new();
         for (asset, mut due) in due {
@@ -52,8 +46,8 @@ impl Paying<'_> {
     }
 
     /// Refuses what the node's pool would, before anything is signed.
-    pub(super) fn demand_admission(&self, list: &List, account: &AccountView) -> Outcome<()> {
-        let due = list.entries.iter().filter(|entry| entry.nonce.is_none());
+    pub(super) fn demand_admission(&self, list: &List<'_>, account: &AccountView) -> Outcome<()> {
+        let due = list.entries.iter().filter(|entry| entry.payment.is_none());
         let Some(limit) = due.map(|entry| Gas(entry.gas)).max() else { return Ok(()) };
         if self.signer.signs_as_ethereum() && self.fees.valid_until.is_some() {
             return Err(no_expiry());
@@ -86,7 +80,7 @@ impl Paying<'_> {
                 .filter(|cap| limit > *cap)
                 .map(|cap| Rejection::GasAboveCap { limit, cap }),
         ];
-        rejections.iter().flatten().next().map_or(Ok(()), |rejection| Err(refused(&rejection.into())))
+        rejections.iter().flatten().next().map_or(Ok(()), |rejection| Err(refused_locally(&rejection.into())))
     }
 
     fn try_payments(&self, due: &mut [&mut Entry], faults: &mut Faults) -> Outcome<()> {

@@ -6,15 +6,15 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::path::Path;
 
-use synod_api::types::AccountView;
 use synod_client::failure::Outcome;
-use synod_client::node::Node;
 use synod_types::hash::sha256;
 
-use super::journal::{Attempt, Standing, Transfer};
-use super::{Entry, List, outcomes};
+use super::{Entry, List, RunPayment};
 use crate::names::as_meant;
-use crate::text::shown;
+use crate::payments::record::{Call, Origin, PaymentKey, Slot, Status};
+use crate::payments::store::Key;
+use crate::text::{date, shown};
+use crate::tokens::asset::Transfer;
 
 /// The most characters in the name of a run, and of a file's name in an automatic one.
 const NAME_LENGTH: usize = 64;
@@ -45,14 +45,14 @@ pub fn parse_name(text: &str) -> Result<String, String> {
     {
         true => Ok(name),
         false => Err(format!(
-            "a run's name begins with a letter or a digit, and has at most {NAME_LENGTH} characters"
+            "the name of a run or a reference begins with a letter or a digit, and has at most {NAME_LENGTH} characters"
         )),
     }
 }
 
-/// Whether two names mean one run. Letter case does not count.
-pub fn is_same_name(one: &str, other: &str) -> bool {
-    one.to_lowercase() == other.to_lowercase()
+/// The origin of the payment with a reference, which is a run with one row.
+pub fn origin_of_reference(reference: &str) -> Origin {
+    Origin { run: reference.to_owned(), list: String::new(), row: Some(1), time: Some(date::now()) }
 }
 
 /// Identifies a list by its file's name, its payments and their notes.
@@ -79,123 +79,153 @@ fn name_prefix(file: &Path) -> String {
     words.flat_map(|word| [word, "-"]).collect()
 }
 
-impl List {
-    /// Brings the journal up to date with `account`, chooses the run, and gives each entry the earlier payment that it
-    /// stands for. Returns how many entries are repeated because of `--again`.
+impl List<'_> {
+    /// Brings the journal up to date, chooses the run, and gives each row the earlier payment that stands for it. Returns how many
+    /// rows are paid once more under [`Scope::Again`].
     ///
     /// # Errors
-    /// When the node does not answer, or the disk fails.
-    pub fn recognise(
-        &mut self,
-        node: &Node,
-        account: &AccountView,
-        scope: Scope<'_>,
-        file: &Path,
-    ) -> Outcome<usize> {
-        let recipients: HashSet<_> = self.entries.iter().map(|entry| entry.transfer.to).collect();
-        let related = self.journal.bound().filter(|attempt| recipients.contains(&attempt.transfer.to));
-        let nonces: Vec<u64> = related.map(|attempt| attempt.nonce).collect();
-        outcomes::update(node, &mut self.journal, account, &nonces)?;
-        self.origin.run = match scope {
-            Scope::Run(name) => self.run_named(name).unwrap_or(name).to_owned(),
-            _ => self
-                .run_of_file(scope)
-                .or_else(|| self.run_before_edit(scope, file))
-                .map_or_else(|| self.unused_name(file), str::to_owned),
+    /// When no node responds, or the disk fails.
+    pub fn recognise(&mut self, scope: Scope<'_>, file: &Path) -> Outcome<usize> {
+        self.payer.synchronise()?;
+        self.load_equal_payments(None)?;
+        self.unused_name = self.find_unused_name(file)?;
+        let name = match scope {
+            Scope::Run(name) => name.to_owned(),
+            _ => match self.run_of_file(scope)? {
+                Some(name) => name,
+                None => self.run_before_edit(scope, file)?.unwrap_or_else(|| self.unused_name.clone()),
+            },
         };
-        let earlier = if scope == Scope::Again { self.claim(Scope::All) } else { 0 };
-        Ok(earlier.saturating_sub(self.claim(scope)))
+        let known = self.payer.store.run_named(&name)?;
+        self.is_new_run = known.is_none();
+        if let Some(run) = &known {
+            self.load_equal_payments(Some(run))?;
+        }
+        self.origin.run = known.unwrap_or(name);
+        let earlier = if scope == Scope::Again { self.assign_payments(Scope::All) } else { 0 };
+        Ok(earlier.saturating_sub(self.assign_payments(scope)))
     }
 
-    /// The run of this name, as the journal spells it.
-    pub fn run_named(&self, name: &str) -> Option<&str> {
-        let mut names: Vec<&str> =
-            self.journal.payments().map(|attempt| attempt.origin.run.as_str()).collect();
-        names.dedup();
-        names.into_iter().find(|run| is_same_name(run, name))
+    /// Loads as many equal payments as the list has rows for, newest first, from one run or from all.
+    fn load_equal_payments(&mut self, run: Option<&str>) -> Outcome<()> {
+        if !self.payer.store.has_index() {
+            return Ok(());
+        }
+        let mut row_counts: HashMap<Transfer, usize> = HashMap::new();
+        for entry in &self.entries {
+            *row_counts.entry(entry.transfer).or_default() += 1;
+        }
+        for (transfer, row_count) in row_counts {
+            let call = Call::from(transfer);
+            let key = run.map_or(Key::call(&call), |run| Key::both(Key::run(run), Key::call(&call)));
+            let mut found = 0;
+            self.payer.store.load_matching(key, |slot| {
+                for (index, payment) in slot.payments.iter().enumerate() {
+                    let counts = run.map_or(payment.origin.is_some() && !payment.is_repeated, |run| {
+                        payment.is_in_run(run)
+                    });
+                    if counts && payment.call == call && slot.status(index).is_paid() {
+                        found += 1;
+                    }
+                }
+                found >= row_count
+            })?;
+        }
+        Ok(())
     }
 
-    /// A name for a new run of this list: `salaries-3fa9c1`. The digest keeps other lists from taking it.
-    pub fn unused_name(&self, file: &Path) -> String {
+    /// A name for a new run of this list. The digest in it keeps other lists from taking the name.
+    fn find_unused_name(&mut self, file: &Path) -> Outcome<String> {
         let first = name_prefix(file) + &self.origin.list[..DIGEST_LENGTH];
-        let mut names =
-            [first.clone()].into_iter().chain((2_u64..).map(|number| format!("{first}-{number}")));
-        names.find(|name| self.run_named(name).is_none()).expect("the numbers do not end")
+        let mut name = first.clone();
+        let mut number = 1_u64;
+        while self.payer.store.run_named(&name)?.is_some() {
+            number += 1;
+            name = format!("{first}-{number}");
+        }
+        Ok(name)
     }
 
     /// The newest run of the same list, if all its payments count.
-    fn run_of_file(&self, scope: Scope<'_>) -> Option<&str> {
-        let run =
-            &self.journal.payments().rfind(|attempt| attempt.origin.list == self.origin.list)?.origin.run;
-        let mut rows = self
-            .journal
-            .payments()
-            .filter(|attempt| attempt.origin.run == *run && attempt.origin.row.is_some());
-        rows.all(|attempt| self.counts(attempt, scope)).then_some(run)
+    fn run_of_file(&mut self, scope: Scope<'_>) -> Outcome<Option<String>> {
+        let digest = &self.origin.list;
+        let is_of_file = |slot: &Slot| {
+            slot.payments.iter().flat_map(|payment| &payment.origin).any(|origin| origin.list == *digest)
+        };
+        self.payer.store.load_matching(Key::list(digest), is_of_file)?;
+        let newest = RunPayment::all(self.payer.journal()).rfind(|payment| payment.origin.list == *digest);
+        let Some(run) = newest.map(|payment| payment.origin.run.clone()) else { return Ok(None) };
+        self.payer.store.load_matching(Key::run(&run), |_| false)?;
+        let all_count = RunPayment::all(self.payer.journal())
+            .all(|payment| payment.origin.run != run || self.counts(&payment, scope));
+        Ok(all_count.then_some(run))
     }
 
     /// The file's last automatic run, if that has paid some of these rows, and others are still skipped for older runs. In
     /// a new run, the command that pays the skipped rows would repeat the paid ones.
-    fn run_before_edit(&self, scope: Scope<'_>, file: &Path) -> Option<&str> {
-        let listed: HashSet<Transfer> = self.transfers().into_iter().collect();
-        let equal = Vec::from_iter(self.journal.bound().filter(|attempt| listed.contains(&attempt.transfer)));
-        let run = &equal.last()?.origin.run;
-        let digest = run.strip_prefix(&name_prefix(file))?.get(..DIGEST_LENGTH)?;
-        let is_automatic =
-            self.journal.payments().any(|one| one.origin.run == *run && one.origin.list.starts_with(digest));
-        let (own, older): (Vec<&Attempt>, Vec<_>) =
-            equal.iter().partition(|attempt| attempt.origin.run == *run);
-        let paid: HashSet<Transfer> = own.iter().map(|attempt| attempt.transfer).collect();
+    fn run_before_edit(&mut self, scope: Scope<'_>, file: &Path) -> Outcome<Option<String>> {
+        let listed: HashSet<Transfer> = self.entries.iter().map(|entry| entry.transfer).collect();
+        let equal: Vec<_> = self.bound().filter(|payment| listed.contains(&payment.transfer)).collect();
+        let Some(run) = equal.last().map(|payment| payment.origin.run.clone()) else { return Ok(None) };
+        let Some(digest) = run.strip_prefix(&name_prefix(file)).and_then(|rest| rest.get(..DIGEST_LENGTH))
+        else {
+            return Ok(None);
+        };
+        let (own, older): (Vec<_>, Vec<_>) = equal.into_iter().partition(|payment| payment.origin.run == run);
+        let paid: HashSet<Transfer> = own.iter().map(|payment| payment.transfer).collect();
         let has_skipped =
-            older.iter().any(|attempt| self.counts(attempt, scope) && !paid.contains(&attempt.transfer));
-        let all_count = scope == Scope::All && own.iter().all(|attempt| self.counts(attempt, scope));
-        (is_automatic && has_skipped && all_count).then_some(run)
+            older.iter().any(|payment| self.counts(payment, scope) && !paid.contains(&payment.transfer));
+        if !has_skipped || scope != Scope::All || !own.iter().all(|payment| self.counts(payment, scope)) {
+            return Ok(None);
+        }
+        self.payer.store.load_matching(Key::run(&run), |_| false)?;
+        let is_automatic = RunPayment::all(self.payer.journal())
+            .any(|payment| payment.origin.run == run && payment.origin.list.starts_with(digest));
+        Ok(is_automatic.then_some(run))
     }
 
-    fn counts(&self, attempt: &Attempt, scope: Scope<'_>) -> bool {
+    fn counts(&self, payment: &RunPayment<'_>, scope: Scope<'_>) -> bool {
         match scope {
-            Scope::Run(_) => attempt.origin.run == self.origin.run,
-            Scope::All => !attempt.is_repeated,
-            Scope::Again => !attempt.is_repeated && self.journal.is_repeating(&attempt.transfer),
+            Scope::Run(_) => payment.origin.run == self.origin.run,
+            Scope::All => !payment.record.is_repeated,
+            Scope::Again => !payment.record.is_repeated && self.payer.store.is_repeating(&payment.transfer),
         }
     }
 
-    /// Gives the entries the payments that count, and returns how many got one.
-    fn claim(&mut self, scope: Scope<'_>) -> usize {
-        let mut equal: HashMap<Transfer, (Vec<&Attempt>, Vec<usize>)> = HashMap::new();
-        for attempt in self.journal.bound().rev().filter(|attempt| self.counts(attempt, scope)) {
-            equal.entry(attempt.transfer).or_default().0.push(attempt);
+    /// Gives the rows the payments that count, and returns how many rows got one.
+    fn assign_payments(&mut self, scope: Scope<'_>) -> usize {
+        let mut equal: HashMap<Transfer, (Vec<RunPayment<'_>>, Vec<usize>)> = HashMap::new();
+        for payment in self.bound().rev().filter(|payment| self.counts(payment, scope)) {
+            equal.entry(payment.transfer).or_default().0.push(payment);
         }
         for (index, entry) in self.entries.iter().enumerate() {
             equal.entry(entry.transfer).and_modify(|(_, indexes)| indexes.push(index));
         }
         let pairs: Vec<_> =
-            equal.into_values().flat_map(|(attempts, indexes)| self.pair(attempts, indexes, scope)).collect();
+            equal.into_values().flat_map(|(payments, indexes)| self.pair(payments, indexes, scope)).collect();
         for entry in &mut self.entries {
-            (entry.nonce, entry.is_skipped) = (None, false);
+            entry.payment = None;
+            entry.is_skipped = false;
         }
-        for (index, nonce) in &pairs {
+        for (index, key) in &pairs {
             let entry = &mut self.entries[*index];
-            entry.nonce = Some(*nonce);
-            entry.is_skipped = !matches!(
-                self.journal.standing(*nonce, &entry.transfer),
-                Standing::Pending | Standing::Failed(_)
-            );
+            entry.payment = Some(*key);
+            entry.is_skipped =
+                !matches!(self.payer.journal().status(*key), Status::Pending | Status::Failed(_));
         }
         pairs.len()
     }
 
-    /// Pairs equal entries with the nonces of equal `attempts`, which come newest first.
+    /// Pairs equal rows with equal `payments`, which come newest first.
     fn pair(
         &self,
-        mut attempts: Vec<&Attempt>,
+        mut payments: Vec<RunPayment<'_>>,
         mut indexes: Vec<usize>,
         scope: Scope<'_>,
-    ) -> Vec<(usize, u64)> {
-        let is_paid = |attempt: &Attempt| matches!(self.journal.standing_of(attempt), Standing::Paid(_));
-        attempts.sort_by_key(|attempt| (attempt.origin.run != self.origin.run, !is_paid(attempt)));
-        attempts.truncate(indexes.len());
-        attempts.sort_by_key(|attempt| attempt.nonce);
+    ) -> Vec<(usize, PaymentKey)> {
+        payments.sort_by_key(|payment| (payment.origin.run != self.origin.run, !payment.status.is_paid()));
+        payments.truncate(indexes.len());
+        payments.sort_by_key(|payment| payment.key);
         let mut pairs = HashMap::new();
         // The notes tell which of several equal invoices a run has paid.
         if indexes.len() > 1 && matches!(scope, Scope::Run(_)) {
@@ -203,13 +233,15 @@ impl List {
             for index in &indexes {
                 by_note.entry(&self.entries[*index].note).or_default().push_back(*index);
             }
-            attempts.retain(|attempt| {
-                let index = by_note.get_mut(attempt.note.as_str()).and_then(VecDeque::pop_front);
-                pairs.extend(index.map(|index| (index, attempt.nonce)));
+            payments.retain(|payment| {
+                let index = by_note.get_mut(payment.record.note.as_str()).and_then(VecDeque::pop_front);
+                if let Some(index) = index {
+                    pairs.insert(index, payment.key);
+                }
                 index.is_none()
             });
             indexes.retain(|index| !pairs.contains_key(index));
         }
-        indexes.into_iter().zip(attempts.iter().map(|attempt| attempt.nonce)).chain(pairs).collect()
+        indexes.into_iter().zip(payments.iter().map(|payment| payment.key)).chain(pairs).collect()
     }
 }

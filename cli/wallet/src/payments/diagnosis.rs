@@ -4,40 +4,25 @@ use std::time::Duration;
 
 use synod_api::types::{AccountView, PoolEntry, StatusView};
 use synod_client::node::Node;
-use synod_types::address::format_address;
 use synod_types::amount::{format_gwei, format_syn};
 use synod_types::{TransactionId, U256};
 
 use crate::payments::draft::Unsigned;
-use crate::payments::fees::Fees;
-use crate::session::has_committee;
+use crate::payments::error::Remedy;
+use crate::session::{has_committee, is_isolated};
 
 /// How long the node may take to say whether it is there at all.
-const PATIENCE: Duration = Duration::from_secs(2);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why a payment is stuck.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Obstacle {
+pub(super) struct Diagnosis {
     /// The stable name for programs.
-    pub(crate) code: String,
+    pub(super) code: String,
     /// The reason, in one sentence.
-    pub(crate) reason: String,
+    pub(super) reason: String,
     /// What helps.
-    pub(crate) advice: Advice,
-}
-
-/// What helps a stuck payment.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Advice {
-    /// A higher fee.
-    Bump,
-    /// This step.
-    First(String),
-}
-
-/// Marks a node's hint, so that nobody takes it for the wallet's.
-pub(crate) fn as_advice(hint: &str) -> String {
-    format!("the node advises: {hint}")
+    pub(super) remedy: Remedy,
 }
 
 /// What the node knows about a sender.
@@ -49,29 +34,33 @@ struct Queue {
     base_fee: u128,
 }
 
-impl Obstacle {
+impl Diagnosis {
     /// Asks the node. `ids` are the payment's own. `has_grown` tells whether blocks came while the payment waited.
-    pub(crate) fn ask(
+    pub(super) fn ask(
         node: &Node,
         transaction: &Unsigned,
         ids: &[TransactionId],
         is_included: bool,
         has_grown: bool,
     ) -> Self {
-        let Ok(status) = node.status_within(PATIENCE) else {
+        let Ok(status) = node.status_within(STATUS_TIMEOUT) else {
             let reason = format!("the node at {} does not answer", node.url());
-            return Self::new("node_unreachable", reason, "start it, or name another one with --rpc");
+            return Self::new("node_unreachable", reason, Remedy::StartNode);
         };
+        if !has_committee(&status) && is_isolated(&status) {
+            let reason = "the node has no peer, so the rest of the network has not confirmed the payment";
+            return Self::new("isolated", reason, Remedy::CheckNetwork);
+        }
         let queue = || {
             let sender = transaction.sender;
             let (account, mut waiting) = (node.account(sender).ok()?, node.pool(Some(sender)).ok()?.entries);
-            // A liar could list it as an earlier payment. Bumping that one and sending this one again would pay twice.
+            // A Byzantine node could list the payment as an earlier payment. Bumping that one and sending this one again would pay twice.
             waiting.retain(|entry| !ids.contains(&entry.id));
             Some(Queue { account, waiting, base_fee: node.fees().ok()?.next_base_fee })
         };
         // The nonces and balances of a node that lags are out of date.
         let asks_queue = !is_included && status.syncing.is_none();
-        let own = asks_queue.then(queue).flatten().and_then(|queue| queue.obstacle(transaction));
+        let own = asks_queue.then(queue).flatten().and_then(|queue| queue.diagnose(transaction));
         match (own, Self::of_network(&status)) {
             (Some(own), Some(stop)) => {
                 Self { reason: format!("{}; also, {}", own.reason, stop.reason), ..own }
@@ -81,61 +70,53 @@ impl Obstacle {
         }
     }
 
-    fn new(code: &str, reason: impl Into<String>, step: impl Into<String>) -> Self {
-        Self { code: code.to_owned(), reason: reason.into(), advice: Advice::First(step.into()) }
+    pub(super) fn new(code: &str, reason: impl Into<String>, remedy: Remedy) -> Self {
+        Self { code: code.to_owned(), reason: reason.into(), remedy }
     }
 
     /// A problem that stops every payment.
     fn of_network(status: &StatusView) -> Option<Self> {
         if let Some(concern) = status.concerns.iter().find(|concern| concern.stops) {
-            let start = if concern.code == "no_quorum" { "the committee has no quorum: " } else { "" };
+            let start = if concern.code == "no_quorum" { "the committee has no quorum; " } else { "" };
+            let remedy = if has_committee(status) { Remedy::CheckNetwork } else { Remedy::Mine };
             return Some(Self::new(
                 &concern.code,
-                format!("{start}{}", concern.sentence),
-                as_advice(&concern.hint),
+                format!("{start}the node reports: {}", concern.sentence),
+                remedy,
             ));
         }
         let sync = status.syncing.as_ref()?;
         let reason =
             format!("the node is catching up, at block {} of {}", sync.current_height, sync.target_height);
-        Some(Self::new("syncing", reason, "wait until `synod chain status` says that it is ready"))
+        Some(Self::new("syncing", reason, Remedy::Wait))
     }
 
     /// Neither the payment nor the node shows a problem.
     fn of_last_resort(status: &StatusView, is_passed_over: bool) -> Self {
-        match (has_committee(status), is_passed_over) {
-            (true, _) => {
-                let reason =
-                    format!("the committee has not decided on it, and waits for {}", status.waits_for);
-                Self::new("undecided", reason, "`synod doctor` says whether a member is missing")
-            }
-            (false, true) => Self {
-                code: "passed_over".to_owned(),
-                reason: "blocks were mined without it".to_owned(),
-                advice: Advice::Bump,
-            },
-            (false, false) => {
-                let step = "`synod doctor` says why, and `synod mine --to ACCOUNT` mines";
-                Self::new("no_block", "no block was mined", step)
-            }
+        if has_committee(status) {
+            let reason = format!(
+                "the committee has not decided on it; the node reports that it waits for {}",
+                status.waits_for
+            );
+            Self::new("undecided", reason, Remedy::CheckNetwork)
+        } else if is_passed_over {
+            Self::new("passed_over", "blocks were mined without it", Remedy::Bump)
+        } else {
+            Self::new("no_block", "no block was mined", Remedy::Mine)
         }
     }
 }
 
 impl Queue {
     /// Finds why no block takes a transaction: a missing nonce, or the fee or cost of it or of an earlier one.
-    fn obstacle(&self, own: &Unsigned) -> Option<Obstacle> {
-        let sender = format_address(&own.sender);
+    fn diagnose(&self, own: &Unsigned) -> Option<Diagnosis> {
+        let sender = own.sender;
         let gwei = |wei: u128| format_gwei(U256::from(wei));
         let missing = self.account.pending_nonce;
         if missing < own.nonce {
-            let step = format!(
-                "submit the transaction with nonce {missing}, or fill the gap with an empty payment: `synod wallet sign \
-                 --from {sender} --to {sender} 0 --nonce {missing} --max-fee {}gwei --tip 0gwei | synod wallet submit -`",
-                gwei(self.base_fee.saturating_mul(2))
-            );
+            let step = Remedy::FillGap { sender, nonce: missing, max_fee: self.base_fee.saturating_mul(2) };
             let reason = format!("nonce {missing} of the same account is missing, and must come first");
-            return Some(Obstacle::new("nonce_missing", reason, step));
+            return Some(Diagnosis::new("nonce_missing", reason, step));
         }
         let too_low = |fee: u128| {
             format!(
@@ -148,23 +129,27 @@ impl Queue {
         if let Some(first) = earlier().find(|entry| entry.max_fee < self.base_fee) {
             let reason =
                 format!("the payment with nonce {} comes first, and {}", first.nonce, too_low(first.max_fee));
-            let step = format!("raise that payment's fee with `synod wallet bump {}`", first.id);
-            return Some(Obstacle::new("earlier_fee_too_low", reason, step));
+            let step = Remedy::BumpEarlier(first.id);
+            return Some(Diagnosis::new("earlier_fee_too_low", reason, step));
         }
         if own.max_fee < self.base_fee {
             let reason = format!("it {}", too_low(own.max_fee));
-            return Some(Obstacle { code: "fee_too_low".to_owned(), reason, advice: Advice::Bump });
+            return Some(Diagnosis { code: "fee_too_low".to_owned(), reason, remedy: Remedy::Bump });
         }
         let cost = |entry: &PoolEntry| {
             entry.value.saturating_add(U256::from(entry.max_fee).saturating_mul(U256::from(entry.gas_limit)))
         };
         let needed =
-            earlier().map(cost).fold(own.value.saturating_add(Fees::of(own).most()), U256::saturating_add);
+            earlier().map(cost).fold(own.value.saturating_add(own.fees().most()), U256::saturating_add);
         // A block may have included it just now.
         (self.account.nonce <= own.nonce && needed > self.account.balance).then(|| {
-            let (has, lacks) = (format_syn(self.account.balance), format_syn(needed - self.account.balance));
+            let has = format_syn(self.account.balance);
             let reason = format!("the account has {has} SYN, too little for it and its earlier payments");
-            Obstacle::new("insufficient_funds", reason, format!("pay at least {lacks} SYN to {sender}"))
+            Diagnosis::new(
+                "insufficient_funds",
+                reason,
+                Remedy::Fund { sender, amount: needed - self.account.balance },
+            )
         })
     }
 }
@@ -176,10 +161,11 @@ mod tests {
     use synod_types::{Address, B256, BlockHash, Bytes, Gas, Height};
 
     use super::*;
-    use crate::payments::draft;
+    use crate::payments::fees::Fees;
+    use crate::payments::record::Call;
 
-    /// The obstacle of a payment of 1 SYN with nonce 1, behind one of 1 SYN with nonce 0, at a base fee of 2 gwei.
-    fn obstacle(earlier_fee: Option<u128>, own_fee: u128, balance: u128) -> Option<Obstacle> {
+    /// The diagnosis of a payment of 1 SYN with nonce 1, behind one of 1 SYN with nonce 0, at a base fee of 2 gwei.
+    fn diagnose(earlier_fee: Option<u128>, own_fee: u128, balance: u128) -> Option<Diagnosis> {
         let (sender, value) = (Address::repeat_byte(1), U256::from(SYN));
         let earlier = earlier_fee.map(|fee| PoolEntry {
             id: TransactionId(B256::repeat_byte(0xee)),
@@ -208,22 +194,30 @@ mod tests {
             block_hash: BlockHash::default(),
         };
         let fees = Fees { max_fee: own_fee * GWEI, max_tip: 0, gas_limit: Gas(21_000), valid_until: None };
-        let own = draft::transaction(sender, 1, None, value, Bytes::new(), &fees);
-        Queue { account, waiting: earlier.into_iter().collect(), base_fee: 2 * GWEI }.obstacle(&own)
+        let own = Unsigned::new(sender, 1, Call { to: None, value, data: Bytes::new() }, &fees);
+        Queue { account, waiting: earlier.into_iter().collect(), base_fee: 2 * GWEI }.diagnose(&own)
     }
 
     #[test]
-    fn each_reason_gets_the_advice_that_fits_it() {
-        assert_eq!(obstacle(Some(2), 2, 3), None);
-        assert_eq!(obstacle(Some(2), 1, 3).unwrap().advice, Advice::Bump);
-        for (found, code, advised) in [
-            (obstacle(None, 1, 3), "nonce_missing", "--nonce 0 --max-fee 4gwei"),
-            (obstacle(Some(1), 2, 3), "earlier_fee_too_low", "wallet bump 0xeeee"),
-            (obstacle(Some(2), 2, 2), "insufficient_funds", "at least 0.000084 SYN"),
+    fn each_reason_gets_the_remedy_that_fits_it() {
+        assert_eq!(diagnose(Some(2), 2, 3), None);
+        assert_eq!(diagnose(Some(2), 1, 3).unwrap().remedy, Remedy::Bump);
+        let sender = Address::repeat_byte(1);
+        for (found, code, remedy) in [
+            (diagnose(None, 1, 3), "nonce_missing", Remedy::FillGap { sender, nonce: 0, max_fee: 4 * GWEI }),
+            (
+                diagnose(Some(1), 2, 3),
+                "earlier_fee_too_low",
+                Remedy::BumpEarlier(TransactionId(B256::repeat_byte(0xee))),
+            ),
+            (
+                diagnose(Some(2), 2, 2),
+                "insufficient_funds",
+                Remedy::Fund { sender, amount: U256::from(84_000 * GWEI) },
+            ),
         ] {
             let found = found.unwrap();
-            let fits = matches!(&found.advice, Advice::First(step) if step.contains(advised));
-            assert!(found.code == code && fits, "{found:?}");
+            assert_eq!((found.code.as_str(), found.remedy), (code, remedy));
         }
     }
 }

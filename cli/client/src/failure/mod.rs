@@ -4,6 +4,8 @@
 //! The exit codes are fixed. With `--json` a failure is one object on stderr, `{"error": {"code", "message", "hint",
 //! "details"}}`.
 
+mod kind;
+
 use std::borrow::Cow;
 use std::fmt;
 use std::path::Path;
@@ -12,6 +14,9 @@ use std::process::ExitCode;
 use serde_json::{Value, json};
 use synod_api::token::redacted;
 use synod_files::read::FileError;
+
+pub use self::kind::ErrorKind;
+pub(crate) use self::kind::hint_for;
 
 /// A command's result.
 pub type Outcome<T> = Result<T, Failure>;
@@ -57,16 +62,53 @@ struct Parts {
 
 impl Failure {
     /// The stable code.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(failure: Failure) -> Result<(), Failure> {
+    /// eprintln!("{}: {failure}", failure.code());
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn code(&self) -> &str {
         &self.0.code
     }
 
-    /// Its kind.
+    /// What went wrong, for a caller that handles some failures itself.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(failure: Failure) -> Result<(), Failure> {
+    /// let should_retry = matches!(failure.kind(), ErrorKind::Pending | ErrorKind::Unreachable);
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn kind(&self) -> ErrorKind {
+        ErrorKind::of(self.exit(), self.code())
+    }
+
+    /// The class of the failure, which is the CLI's exit code.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(failure: Failure) -> Result<(), Failure> {
+    /// let code = std::process::ExitCode::from(failure.exit());
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn exit(&self) -> Exit {
         self.0.exit
     }
 
     /// The hint: the next step.
+    ///
+    /// ```
+    /// # use synod_client::*;
+    /// # fn example(failure: Failure) -> Result<(), Failure> {
+    /// eprintln!("{}", failure.next_step().unwrap_or_default());
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn next_step(&self) -> Option<&str> {
         self.0.hint.as_deref()
     }
@@ -106,7 +148,14 @@ impl Failure {
     /// The same with a hint: the next step.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
-        self.0.hint = Some(shortened(&hint.into()));
+        self.0.hint = Some(shortened(&hint.into())).filter(|hint| !hint.is_empty());
+        self
+    }
+
+    /// The same for the caller of a library: the hint follows from the kind, and names no command and no flag.
+    #[must_use]
+    pub fn for_program(mut self) -> Self {
+        self.0.hint = self.kind().next_step().map(str::to_owned);
         self
     }
 

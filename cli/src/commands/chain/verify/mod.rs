@@ -10,12 +10,15 @@
 //! genesis document (`--genesis`), or follows from it epoch by epoch. So that document is all that needs to be
 //! trusted.
 
+mod payment;
+
 use std::fmt;
 use std::path::PathBuf;
 
 use clap::Args;
-use serde::Serialize;
-use synod_api::types::{ProofView, ReceiptView, TransactionView};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use synod_api::types::{ProofView, TransactionView};
 use synod_client::check::proofs::{self, Entry, PaymentProof};
 use synod_consensus::committee::succession::follow_all;
 use synod_consensus::committee::{Certificate, Committee, EpochRecord, Succession};
@@ -24,29 +27,28 @@ use synod_node::files;
 use synod_types::address::format_address;
 use synod_types::{Address, B256, BlockHash, Bytes, Genesis, Header, Height, U256};
 
-use crate::commands::wallet::payment::verdict_of;
+use self::payment::{Expected, ProvenPayment, parse_expected_amount};
 use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::genesis::read_genesis;
 use crate::output::count;
-use crate::wallet::asset::Transfer;
 use crate::wallet::draft::{Wei, both};
-use crate::wallet::effect::{Effect, by_events};
 use crate::wallet::names::{Names, address_in};
-use crate::wallet::tokens::Token;
 
 /// The longest proof that is read. A proof has a few kilobytes, 17 at most, and 2 to 20 more for each epoch.
 const LENGTH_LIMIT: usize = 32 * 1024 * 1024;
+/// The most values in a proof. It has up to 100,000 headers, and one value for each epoch.
+const VALUES_LIMIT: usize = 400_000;
 
 /// Check the proof of a balance or of a payment without any node
 ///
-/// Exit code 6 means that the proof does not hold. Under proof of work, without --block, the check shows how much
-/// work was spent on this block, but not that it is on the best chain. Under a committee, --genesis also checks the
-/// block's certificate: then the balance is final. The proof of a transaction that failed ends
-/// with exit code 3.
+/// Under a committee, --genesis checks the block's certificate. Under proof of work, a payment needs --block; for a balance
+/// without it, the check shows only how much work the block has. A shop should pass --account, --token and --amount.
+///
+/// Exit code 6 means that the proof does not hold, 3 that the payment failed, and 5 that the proof does not show whether tokens moved.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Example:\n  synod chain proof alice --out alice.proof.json\n  synod chain verify alice.proof.json --block 0x0000…\n  synod chain verify alice.proof.json --genesis genesis.json --account alice"
+    after_help = "Example:\n  synod chain proof alice --out alice.proof.json\n  synod chain verify alice.proof.json --block 0x0000…\n  synod chain verify alice.proof.json --genesis genesis.json --account alice\n  synod chain verify receipt.json --genesis genesis.json --account shop --token gold --amount 12.5e18"
 )]
 pub(crate) struct Verify {
     /// A file made by `synod chain proof`, or - for standard input
@@ -60,6 +62,23 @@ pub(crate) struct Verify {
     /// The account that the proof must be about, or the payment's recipient: a name or an address
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
+    /// The ERC-20 token that the payment must be in, or SYN; any contract can claim to have moved tokens
+    #[arg(long, value_name = "TOKEN")]
+    token: Option<String>,
+    /// The exact amount that --account must have received: 12.5 (SYN); with --token, in its smallest unit, such as 12.5e18
+    #[arg(long, value_name = "AMOUNT", requires = "account")]
+    amount: Option<String>,
+}
+
+/// The part of a proof that tells its kind, and the fields of a payment's proof that are not about its block. Reading only known
+/// fields keeps the memory in proportion to the file.
+#[derive(Deserialize)]
+struct Outline {
+    receipts: Option<IgnoredAny>,
+    #[serde(default)]
+    headers: Vec<Bytes>,
+    #[serde(default)]
+    epochs: Vec<Bytes>,
 }
 
 /// The reason to trust the block.
@@ -110,13 +129,13 @@ struct Verified {
 #[serde(untagged)]
 enum Subject {
     Account { address: String, exists: bool, balance: Wei, nonce: u64 },
-    Payment { id: String, transaction: Box<TransactionView>, receipt: ReceiptView },
+    Payment(Box<ProvenPayment>),
 }
 
 /// A proof whose subject matches its header.
 struct Claim {
     subject: Subject,
-    /// The account, or the payment's recipient.
+    /// The account whose balance is proven.
     about: Option<Address>,
     header: Header,
     height: Height,
@@ -139,32 +158,60 @@ impl Verify {
                 .hint("make a proof with `synod chain proof ACCOUNT --out FILE`")
         };
         let text = files::json(&text);
-        let claim = match serde_json::from_str::<serde_json::Value>(&text).map_err(malformed)?.get("receipts")
-        {
-            Some(_) => payment(serde_json::from_str(&text).map_err(malformed)?),
+        if text.matches(',').count() > VALUES_LIMIT {
+            return Err(malformed(serde::de::Error::custom(format!(
+                "it has more than {VALUES_LIMIT} values"
+            ))));
+        }
+        let Outline { receipts, headers, epochs } = serde_json::from_str(&text).map_err(malformed)?;
+        let claim = match receipts {
+            Some(_) => payment(PaymentProof {
+                inclusion: serde_json::from_str(&text).map_err(malformed)?,
+                headers,
+                epochs,
+            }),
             None => account(serde_json::from_str(&text).map_err(malformed)?),
         };
         let claim = claim.map_err(refuted)?;
         let genesis = self.genesis.as_ref().map(|path| read_genesis(path, bad_genesis)).transpose()?;
-        self.check_account(&claim, context)?;
+        self.check_subject(&claim, context)?;
         let verified = check(claim, self.block, genesis.as_ref()).map_err(refuted)?;
         context.output.result(&verified);
-        match &verified.subject {
-            Subject::Payment { receipt, .. } => verdict_of(receipt),
-            Subject::Account { .. } => Ok(()),
+        let Subject::Payment(payment) = &verified.subject else { return Ok(()) };
+        if payment.has_token_transfers() && self.token.is_none() {
+            context.output.warning(
+                "any contract can report a transfer of tokens; name the token that you accept with --token",
+            );
         }
+        payment.verdict()
     }
 
-    fn check_account(&self, claim: &Claim, context: &Context) -> Outcome<()> {
-        let Some(account) = &self.account else { return Ok(()) };
-        let meant = match address_in(account)? {
-            Some(address) => address,
-            None => Names::offline(context.home()?).account(account)?.address,
+    /// Compares what the proof is about with the flags.
+    fn check_subject(&self, claim: &Claim, context: &Context) -> Outcome<()> {
+        let resolve = |text: &str| match address_in(text)? {
+            Some(address) => Ok::<_, Failure>(address),
+            None => Ok(Names::offline(context.home()?).account(text)?.address),
         };
-        if Some(meant) == claim.about {
-            return Ok(());
-        }
-        Err(refuted(format!("it is about {}, not about {account}", recipient(claim.about))))
+        let account = self.account.as_deref().map(resolve).transpose()?;
+        let names_asset = self.token.is_some() || self.amount.is_some();
+        let Subject::Payment(payment) = &claim.subject else {
+            return match &self.account {
+                _ if names_asset => Err(refuted("it shows a balance, not a payment".to_owned())),
+                Some(name) if account != claim.about => {
+                    Err(refuted(format!("it is about {}, not about {name}", recipient(claim.about))))
+                }
+                _ => Ok(()),
+            };
+        };
+        let token = self
+            .token
+            .as_deref()
+            .filter(|name| !name.trim().eq_ignore_ascii_case("syn"))
+            .map(resolve)
+            .transpose()?;
+        let amount =
+            self.amount.as_deref().map(|text| parse_expected_amount(text, token.is_some())).transpose()?;
+        payment.check(&Expected { account, token, amount, names_asset }).map_err(refuted)
     }
 }
 
@@ -198,10 +245,18 @@ fn payment(PaymentProof { inclusion, headers, epochs }: PaymentProof) -> Result<
     let [Entry { transaction, receipt, .. }] = &block.entries[..] else {
         return Err("it is not about one transaction".to_owned());
     };
-    let transaction = Box::new(TransactionView::new(transaction, receipt.transaction, transaction.sender()));
-    let (about, header, height) = (transaction.to, block.header, block.commitment.height);
-    let subject = Subject::Payment { id: transaction.id.to_string(), transaction, receipt: receipt.into() };
-    Ok(Claim { subject, about, header, height, headers, certificate: inclusion.certificate, epochs })
+    let transaction = TransactionView::new(transaction, receipt.transaction, transaction.sender());
+    let subject = Subject::Payment(Box::new(ProvenPayment::new(transaction, receipt.into())));
+    let height = block.commitment.height;
+    Ok(Claim {
+        subject,
+        about: None,
+        header: block.header,
+        height,
+        headers,
+        certificate: inclusion.certificate,
+        epochs,
+    })
 }
 
 fn recipient(to: Option<Address>) -> String {
@@ -234,6 +289,12 @@ fn ground(claim: &Claim, is_trusted: bool, genesis: Option<&Genesis>) -> Result<
         (None, 0) => {
             Err("a committee made the block, so its certificate must be checked: give --genesis genesis.json, or --block HASH".to_owned())
         }
+        // Anybody can mine a chain of their own, and pay any address there.
+        (None, _) if !is_trusted && matches!(claim.subject, Subject::Payment(_)) => Err(format!(
+            "nothing in it shows that its mined block belongs to your network: get the hash from your own node with \
+             `synod chain block {}`, and give it with --block",
+            claim.height
+        )),
         (None, _) => {
             let work = if claim.height.0 == 0 { U256::ZERO } else { work_of(&claim.header, claim.header.hash())? };
             Ok(Ground::Work { work: work.to_string() })
@@ -289,21 +350,7 @@ impl fmt::Display for Subject {
             Self::Account { address, balance, nonce, .. } => {
                 writeln!(formatter, "✓ {address} holds {}, nonce {nonce}", both(balance.0))
             }
-            Self::Payment { id, transaction, receipt } => {
-                let (mark, verb) = if receipt.succeeded { ("✓", "paid") } else { ("✗", "FAILED to pay") };
-                let (from, to) = (format_address(&transaction.sender), recipient(transaction.to));
-                writeln!(formatter, "{mark} {from} {verb} {} to {to}", both(transaction.value))?;
-                if let Some((holder, amount)) = Token::transfer_in(&transaction.data)
-                    && let Some(Effect::Arrived(arrived)) =
-                        by_events(&Transfer { token: transaction.to, to: holder, amount }, &receipt.logs)
-                {
-                    writeln!(
-                        formatter,
-                        "  this token reports that {holder} got {arrived} of its smallest unit"
-                    )?;
-                }
-                writeln!(formatter, "  in transaction {id}, for a fee of {}", Wei(receipt.fee))
-            }
+            Self::Payment(payment) => payment.fmt(formatter),
         }
     }
 }

@@ -1,0 +1,114 @@
+//! The kinds of failure that a program can match on, and the hints that follow from them.
+
+use synod_api::types::ErrorCode;
+
+use super::Exit;
+
+/// What went wrong. [`Failure::code`](super::Failure::code) tells finer cases apart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// An argument is not valid.
+    InvalidInput,
+    /// The reference belongs to a different payment.
+    ReferenceTaken,
+    /// The request was rejected with this code. A rejected payment can still execute, so repeat it with the same reference.
+    Rejected(ErrorCode),
+    /// The transaction fails in a simulation, so nothing was sent.
+    WouldFail,
+    /// The transaction is in a block, but failed or moved no tokens. Its fee was paid.
+    TransactionFailed,
+    /// The payment is still pending.
+    Pending,
+    /// An equal transaction that was signed elsewhere has used the payment's nonce, and a person must decide what it was.
+    Ambiguous,
+    /// The payment may have been made, and no node shows its outcome.
+    OutcomeUnknown,
+    /// The transaction succeeded, and nothing shows whether the tokens arrived.
+    OutcomeUnclear,
+    /// No node can prove the result at the moment.
+    NotProven,
+    /// No node responds.
+    Unreachable,
+    /// The node demands a token, or does not accept the given one.
+    Unauthorized,
+    /// The node or the home directory belongs to another network.
+    WrongNetwork,
+    /// A node's response contradicts a proof.
+    FalseResponse,
+    /// A file cannot be read or written, or is damaged.
+    Storage,
+    /// Any other failure.
+    Other,
+}
+
+impl ErrorKind {
+    pub(super) fn of(exit: Exit, code: &str) -> Self {
+        let rejection = ErrorCode::ALL.iter().find(|known| known.as_str() == code);
+        match (code, exit) {
+            ("reference_taken", _) => Self::ReferenceTaken,
+            ("would_fail", _) => Self::WouldFail,
+            ("transaction_failed", _) => Self::TransactionFailed,
+            ("still_pending" | "payment_in_progress", _) => Self::Pending,
+            ("outcome_ambiguous", _) => Self::Ambiguous,
+            ("outcome_unknown", _) => Self::OutcomeUnknown,
+            ("outcome_unclear", _) => Self::OutcomeUnclear,
+            ("not_checked", _) => Self::NotProven,
+            ("unauthorized", _) => Self::Unauthorized,
+            ("wrong_network", _) => Self::WrongNetwork,
+            ("answer_refuted", _) | (_, Exit::Verification) => Self::FalseResponse,
+            ("file" | "journal_damaged" | "record_damaged" | "pin_damaged", _) => Self::Storage,
+            (_, Exit::Usage) => Self::InvalidInput,
+            (_, Exit::Unreachable) => Self::Unreachable,
+            _ => rejection.map_or(Self::Other, |code| Self::Rejected(*code)),
+        }
+    }
+
+    pub(super) fn next_step(self) -> Option<&'static str> {
+        Some(match self {
+            Self::Rejected(code) => return hint_for(code),
+            Self::ReferenceTaken => "use a new reference for a new payment",
+            Self::Pending => "call again with the same reference to wait for this payment",
+            Self::Ambiguous => {
+                "find out whether the other transaction made this payment, and record that with Wallet::resolve"
+            }
+            Self::OutcomeUnknown => "call again with the same reference and a node that has all blocks",
+            Self::OutcomeUnclear => "check the recipient's balance before you pay with a new reference",
+            Self::NotProven | Self::FalseResponse => "try again, or use another node",
+            Self::Unreachable => "check the node's address and certificate, and that the node runs",
+            Self::Unauthorized => "get a token from the node's operator, and pass it to Endpoint::with_token",
+            Self::WrongNetwork => "check the genesis hash, and use one home directory for each network",
+            Self::Storage => "repair the disk, or restore the file from a backup",
+            Self::InvalidInput | Self::WouldFail | Self::TransactionFailed | Self::Other => return None,
+        })
+    }
+}
+
+/// The next step after a refusal with this code.
+pub(crate) fn hint_for(code: ErrorCode) -> Option<&'static str> {
+    Some(match code {
+        ErrorCode::NonceTooLow => "repeat the request, which finds out what has used the nonce",
+        ErrorCode::NonceTooHigh => "wait until the account's earlier transactions are in a block",
+        ErrorCode::InsufficientFunds => "pay into the account or lower the fee, and repeat the request",
+        ErrorCode::FeeTooLow => "repeat the request with a higher fee",
+        ErrorCode::ReplacementUnderpriced => {
+            "another transaction is pending with this nonce; wait for it, or offer a higher fee"
+        }
+        ErrorCode::PoolFull => "repeat the request later, or with a higher fee",
+        ErrorCode::NotPermitted => {
+            "the network's rules forbid this transaction, and only the committee can change them"
+        }
+        ErrorCode::BadSignature | ErrorCode::WrongChain => {
+            "check that the transaction is signed for the node's network"
+        }
+        ErrorCode::WeakKey => "use another account",
+        ErrorCode::Expired => "repeat the request with a later expiry, or without one",
+        ErrorCode::GasTooLow => "raise the gas limit",
+        ErrorCode::TooLarge => "lower the gas limit, or split the work into smaller transactions",
+        ErrorCode::Pruned => "use a node that has all blocks",
+        ErrorCode::Busy | ErrorCode::Internal | ErrorCode::LimitExceeded | ErrorCode::NotReady => {
+            "try again shortly, or use another node"
+        }
+        _ => return None,
+    })
+}

@@ -1,0 +1,216 @@
+//! What a proven transaction has paid: its value, and the tokens that its `Transfer` events report.
+
+use std::fmt;
+
+use serde::Serialize;
+use synod_api::types::{LogView, ReceiptView, TransactionView, text};
+use synod_types::address::format_address;
+use synod_types::amount::parse_amount;
+use synod_types::{Address, U256};
+
+use super::recipient;
+use crate::amount::Units;
+use crate::commands::wallet::payment::verdict_of;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::wallet::draft::{Wei, both};
+use crate::wallet::effect::TRANSFER;
+use crate::wallet::tokens::number;
+
+/// The selectors of ERC-20's `transfer` and `transferFrom`, with the position of the recipient among their arguments.
+const TRANSFER_FUNCTIONS: [([u8; 4], usize); 2] =
+    [([0xa9, 0x05, 0x9c, 0xbb], 0), ([0x23, 0xb8, 0x72, 0xdd], 1)];
+/// The largest power of ten that an amount can have.
+const MOST_DECIMALS: usize = 77;
+
+/// A transaction and its receipt, both proven to be in a block.
+#[derive(Debug, Serialize)]
+pub(super) struct ProvenPayment {
+    id: String,
+    transaction: TransactionView,
+    receipt: ReceiptView,
+    token_transfers: Vec<TokenTransfer>,
+}
+
+/// A `Transfer` event of an ERC-20 token that moves more than nothing.
+#[derive(Debug, Serialize)]
+struct TokenTransfer {
+    #[serde(with = "text::checksummed")]
+    token: Address,
+    #[serde(with = "text::checksummed")]
+    from: Address,
+    #[serde(with = "text::checksummed")]
+    to: Address,
+    #[serde(with = "text")]
+    amount: U256,
+}
+
+/// What the user demands of a payment.
+pub(super) struct Expected {
+    pub(super) account: Option<Address>,
+    /// True if the payment must be in `token`, or in SYN if that is `None`.
+    pub(super) names_asset: bool,
+    pub(super) token: Option<Address>,
+    pub(super) amount: Option<U256>,
+}
+
+impl ProvenPayment {
+    pub(super) fn new(transaction: TransactionView, receipt: ReceiptView) -> Self {
+        let token_transfers = receipt.logs.iter().filter_map(TokenTransfer::in_log).collect();
+        Self { id: transaction.id.to_string(), transaction, receipt, token_transfers }
+    }
+
+    pub(super) fn has_token_transfers(&self) -> bool {
+        !self.token_transfers.is_empty()
+    }
+
+    /// Says how the payment differs from the expected one. A payment that went wrong passes if it was meant for the expected
+    /// account, so that [`Self::verdict`] can say why.
+    pub(super) fn check(&self, expected: &Expected) -> Result<(), String> {
+        let called = self.transaction.to;
+        let is_addressed = expected.account.is_none() || expected.account == called;
+        if self.verdict().is_err() && (is_addressed || expected.account == self.intended_recipient()) {
+            return Ok(());
+        }
+        let Some(account) = expected.account else {
+            let moves_asset = match expected.token {
+                Some(token) => self.token_transfers.iter().any(|transfer| transfer.token == token),
+                None => !expected.names_asset || !self.transaction.value.is_zero(),
+            };
+            return if moves_asset {
+                Ok(())
+            } else {
+                Err(format!("it shows no payment of {}", asset_name(expected.token)))
+            };
+        };
+        let name = format_address(&account);
+        if !expected.names_asset {
+            let mut incoming = self.token_transfers.iter().filter(|transfer| transfer.to == account);
+            if is_addressed
+                || incoming.any(|transfer| !self.received(account, Some(transfer.token)).is_zero())
+            {
+                return Ok(());
+            }
+            return Err(format!(
+                "it is about {}, not about {name}",
+                recipient(self.intended_recipient().or(called))
+            ));
+        }
+        let received = self.received(account, expected.token);
+        match (expected.amount, expected.token) {
+            _ if received.is_zero() => {
+                Err(format!("it shows no payment of {} to {name}", asset_name(expected.token)))
+            }
+            (Some(amount), None) if amount != received => {
+                Err(format!("{name} received {}, not {}", Wei(received), Wei(amount)))
+            }
+            (Some(amount), Some(_)) if amount != received => {
+                Err(format!("{name} received {received} of the token's smallest unit, not {amount}"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The error for a transaction that failed, and for a token transfer without an event.
+    pub(super) fn verdict(&self) -> Outcome<()> {
+        verdict_of(&self.receipt)?;
+        let Some(to) = self.intended_recipient() else { return Ok(()) };
+        // An NFT has the same functions, and an event with one more topic.
+        let is_nft_event = |log: &LogView| matches!(log.topics[..], [TRANSFER, _, _, _]);
+        let has_event = self
+            .token_transfers
+            .iter()
+            .any(|transfer| Some(transfer.token) == self.transaction.to && transfer.to == to);
+        if has_event || self.receipt.logs.iter().any(is_nft_event) {
+            return Ok(());
+        }
+        if number(&self.receipt.output) == Some(U256::ZERO) {
+            let message =
+                "the token returned false and reports no transfer to the recipient, so this is not a payment";
+            return Err(Failure::new(Exit::Refused, "transaction_failed", message));
+        }
+        let message =
+            "the token reports no transfer to the recipient, so the proof does not show that tokens arrived";
+        Err(Failure::new(Exit::Indeterminate, "outcome_unclear", message)
+            .hint("check the recipient's balance at your own node"))
+    }
+
+    /// The recipient that the transaction's call of a token names. Tokens ignore bytes after the arguments.
+    fn intended_recipient(&self) -> Option<Address> {
+        TRANSFER_FUNCTIONS.iter().find_map(|(selector, position)| {
+            let arguments = self.transaction.data.strip_prefix(selector)?;
+            Some(Address::from_slice(&arguments.chunks_exact(32).nth(*position)?[12..]))
+        })
+    }
+
+    /// How much of a token, or of SYN, an account has gained. Some tokens take a fee back from the recipient.
+    fn received(&self, account: Address, token: Option<Address>) -> U256 {
+        let Some(token) = token else {
+            return if self.transaction.to == Some(account) { self.transaction.value } else { U256::ZERO };
+        };
+        let sum = |side: fn(&TokenTransfer) -> Address| {
+            let transfers = self
+                .token_transfers
+                .iter()
+                .filter(|transfer| transfer.token == token && side(transfer) == account);
+            transfers.map(|transfer| transfer.amount).fold(U256::ZERO, U256::saturating_add)
+        };
+        sum(|transfer| transfer.to).saturating_sub(sum(|transfer| transfer.from))
+    }
+}
+
+impl TokenTransfer {
+    fn in_log(log: &LogView) -> Option<Self> {
+        let [TRANSFER, from, to] = log.topics[..] else { return None };
+        let amount = number(&log.data).filter(|amount| !amount.is_zero())?;
+        Some(Self { token: log.address, from: Address::from_word(from), to: Address::from_word(to), amount })
+    }
+}
+
+/// Reads `--amount`. No proof shows a token's decimals, so its amount is in the smallest unit, with an optional exponent.
+pub(super) fn parse_expected_amount(text: &str, is_token: bool) -> Outcome<U256> {
+    if !is_token {
+        return parse_amount(text).map_err(|error| Failure::usage("bad_amount", error.to_string()));
+    }
+    let (digits, exponent) = text.trim().split_once(['e', 'E']).unwrap_or((text, "0"));
+    let decimals = exponent.parse().ok().filter(|decimals| *decimals <= MOST_DECIMALS);
+    let amount = decimals
+        .and_then(|decimals| Units::named(std::iter::once("units".to_owned()), decimals).read(digits).ok());
+    amount.ok_or_else(|| {
+        Failure::usage(
+            "bad_amount",
+            "with --token, --amount must be a whole number of the token's smallest unit",
+        )
+        .hint("for 12.5 tokens with 18 decimals, write 12.5e18")
+    })
+}
+
+fn asset_name(token: Option<Address>) -> String {
+    token.map_or_else(|| "SYN".to_owned(), |token| format!("the token {}", format_address(&token)))
+}
+
+impl fmt::Display for ProvenPayment {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (mark, verb) = match self.verdict().map_err(|failure| failure.exit()) {
+            Ok(()) => ("✓", "paid"),
+            Err(Exit::Refused) => ("✗", "FAILED to pay"),
+            Err(_) => ("?", "tried to pay"),
+        };
+        let from = format_address(&self.transaction.sender);
+        let called = recipient(self.transaction.to);
+        match self.intended_recipient().filter(|_| self.transaction.value.is_zero()) {
+            Some(to) => {
+                writeln!(formatter, "{mark} {from} {verb} {} in the token {called}", format_address(&to))?
+            }
+            None => writeln!(formatter, "{mark} {from} {verb} {} to {called}", both(self.transaction.value))?,
+        }
+        for TokenTransfer { token, to, amount, .. } in &self.token_transfers {
+            writeln!(
+                formatter,
+                "  the token {} reports that {} received {amount} of its smallest unit",
+                format_address(token),
+                format_address(to)
+            )?;
+        }
+        writeln!(formatter, "  in transaction {}, for a fee of {}", self.id, Wei(self.receipt.fee))
+    }
+}

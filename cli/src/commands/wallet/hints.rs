@@ -1,0 +1,105 @@
+//! Turns the remedy of a payment's error into a hint with commands and flags.
+
+use synod_types::address::format_address;
+use synod_types::amount::{format_gwei, format_syn};
+use synod_types::{TransactionId, U256};
+
+use crate::failure::Failure;
+use crate::wallet::payments::error::{PaymentError, Remedy};
+
+/// What happens if the command runs again after a timeout or Ctrl-C.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Rerun {
+    /// The command resumes the payment.
+    Resumes,
+    /// The command has `--again`, so it would pay once more.
+    PaysAgain,
+    /// The command would replace the payment once more.
+    Replaces,
+}
+
+impl Rerun {
+    /// How to wait for the payment with this id.
+    pub(super) fn advice(self, id: TransactionId) -> String {
+        match self {
+            Self::Resumes => {
+                "run the same command again to wait for this payment (it does not pay twice)".to_owned()
+            }
+            Self::PaysAgain => {
+                "run the command without --again to wait for this payment (with --again it pays once more)"
+                    .to_owned()
+            }
+            Self::Replaces => format!("see its status with `synod chain tx {id}`"),
+        }
+    }
+
+    /// The failure of a single payment, with its hint.
+    pub(super) fn explain(self, error: PaymentError) -> Failure {
+        let hint = match (first_step(&error), error.pending) {
+            (_, Some(id)) if *error.remedy == Remedy::Bump => {
+                format!("either offer a higher fee with `synod wallet bump {id}`, or {}", self.advice(id))
+            }
+            (Some(step), Some(id)) => format!("{step}; then {}", self.advice(id)),
+            (None, Some(id)) => self.advice(id),
+            (Some(step), None) => match *error.remedy {
+                Remedy::SendAgain if self == Self::Replaces => {
+                    "`synod wallet payments` lists what is still unresolved".to_owned()
+                }
+                Remedy::Resolve { .. } | Remedy::UseArchiveNode(_) if self == Self::PaysAgain => {
+                    format!("{step}; leave out --again when you repeat the command")
+                }
+                _ => step,
+            },
+            (None, None) => return error.failure,
+        };
+        error.failure.hint(hint)
+    }
+}
+
+/// What to do before the command is repeated.
+pub(super) fn first_step(error: &PaymentError) -> Option<String> {
+    Some(match *error.remedy {
+        Remedy::AsHinted => return error.failure.next_step().map(str::to_owned),
+        Remedy::Wait => "wait a while".to_owned(),
+        Remedy::AwaitCommand(id) => {
+            format!("`synod chain tx {id}` shows its status; for a second payment, add --again")
+        }
+        Remedy::SendAgain => {
+            "this transaction can never execute; if the payment is still wanted, send it again".to_owned()
+        }
+        Remedy::Resolve { id, other } => format!(
+            "`synod chain tx {other}` shows that transaction; if it made this payment, run `synod wallet resolve {id} --paid`; \
+             if it was a separate payment, run `synod wallet resolve {id} --not-paid`"
+        ),
+        Remedy::UseArchiveNode(id) => format!(
+            "repeat the command with --rpc and a node that has all blocks; if there is none, ask the recipient, and record the \
+             answer with `synod wallet resolve {id} --paid` or --not-paid"
+        ),
+        Remedy::CancelEarlier(id) => format!(
+            "cancel the earlier payment with `synod wallet cancel {id}`; to keep it, pay into the account, or raise its fee with \
+             `synod wallet bump {id}`"
+        ),
+        Remedy::Bump => "wait, or offer more with --max-fee and --tip".to_owned(),
+        Remedy::BumpEarlier(id) => format!("raise that transaction's fee with `synod wallet bump {id}`"),
+        Remedy::FillGap { sender, nonce, max_fee } => {
+            let sender = format_address(&sender);
+            format!(
+                "submit the transaction with nonce {nonce}, or fill the gap with an empty payment: `synod wallet sign \
+                 --from {sender} --to {sender} 0 --nonce {nonce} --max-fee {}gwei --tip 0gwei | synod wallet submit -`",
+                format_gwei(U256::from(max_fee))
+            )
+        }
+        Remedy::Fund { sender, amount } => {
+            format!("pay at least {} SYN to {}", format_syn(amount), format_address(&sender))
+        }
+        Remedy::AllowAccount { sender, deploys } => {
+            let flag = if deploys { " --deploy" } else { "" };
+            format!(
+                "if the network's rules require it, the committee can list the account: synod validator allow account {sender}{flag}"
+            )
+        }
+        Remedy::StartNode => "start the node, or name another one with --rpc".to_owned(),
+        Remedy::CheckNetwork => "run `synod doctor`, which says what the network needs".to_owned(),
+        Remedy::Mine => "`synod doctor` says why, and `synod mine --to ACCOUNT` mines".to_owned(),
+    })
+}

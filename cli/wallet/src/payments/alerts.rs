@@ -1,0 +1,92 @@
+//! Warnings about earlier payments, which any command may show. Finding them changes no file and needs no lock.
+
+use std::path::Path;
+
+use synod_api::types::TransactionStatus;
+use synod_client::failure::Outcome;
+use synod_client::node::Node;
+use synod_types::address::format_address;
+use synod_types::{Address, TransactionId};
+
+use super::draft::Wei;
+use super::engine::{Query, Wanted};
+use super::journal::Journal;
+use super::observe::observe;
+use super::record::{PaymentKey, Slot};
+use super::store::Store;
+use crate::home::network::Network;
+
+/// The most transactions of one account that are looked up.
+const MOST_CHECKED: usize = 20;
+
+/// A warning for each rejected transaction that has executed anyway.
+pub fn executed_rejections(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
+    let mut ids = Vec::new();
+    for (_, store) in stores(wallet, network)? {
+        let journal = store.journal();
+        let rejected = journal.unresolved().filter(|key| journal.is_rejected(*key));
+        let attempts = rejected.flat_map(|key| journal.slot_of(key).attempts_of(key.index));
+        ids.extend(attempts.take(MOST_CHECKED).map(|attempt| attempt.id));
+    }
+    let views = node.checked_transactions(&ids)?;
+    let executed = views.iter().filter(|view| view.check.is_proven()).map(|view| view.value.id);
+    Ok(executed
+        .map(|id| {
+            format!("a rejected transaction was executed anyway; repeat its command to see the receipt: {id}")
+        })
+        .collect())
+}
+
+/// A warning for each payment that the wallet has seen in a block, and that a reorganisation has dropped since.
+pub fn dropped_payments(node: &Node, wallet: &Path, network: &Network) -> Outcome<Vec<String>> {
+    let mut warnings = Vec::new();
+    for (sender, mut store) in stores(wallet, network)? {
+        let status = node.status()?;
+        if status.syncing.is_some() {
+            break;
+        }
+        store.load_from(node.account(sender)?.nonce)?;
+        let journal = store.journal();
+        let should_be_known = |key: &PaymentKey| {
+            let inclusion = journal.status(*key).inclusion();
+            inclusion.is_some_and(|own| status.base_height < own.height && own.height <= status.head.height)
+        };
+        let keys: Vec<_> =
+            journal.slots().rev().flat_map(Slot::keys).filter(should_be_known).take(MOST_CHECKED).collect();
+        let ids: Vec<_> = keys.iter().map(|key| journal.id(*key)).collect();
+        for (key, view) in keys.into_iter().zip(node.transactions(&ids)?).rev() {
+            if view.status != TransactionStatus::Included {
+                warnings.push(dropped_message(journal, key));
+            }
+        }
+    }
+    Ok(warnings)
+}
+
+/// The transaction that has used a nonce in the place of the transaction `id`, if the node shows one.
+pub fn replacement(
+    node: &Node,
+    sender: Address,
+    nonce: u64,
+    id: TransactionId,
+) -> Outcome<Option<TransactionId>> {
+    let query = Query { nonces: [(nonce, Wanted::default())].into(), needs_free_nonce: false };
+    let inclusions = observe(node, sender, &query)?.observation.inclusions;
+    Ok(inclusions.get(&nonce).map(|inclusion| inclusion.id).filter(|other| *other != id))
+}
+
+pub(super) fn dropped_message(journal: &Journal, key: PaymentKey) -> String {
+    let sent = journal.payment(key).call.amount_sent();
+    let amount = if sent.token.is_some() { "tokens".to_owned() } else { Wei(sent.amount).to_string() };
+    let to = format_address(&sent.to);
+    format!(
+        "a reorganisation has dropped the payment of {amount} to {to}, which is in no block now: {}",
+        journal.id(key)
+    )
+}
+
+/// The journals of all accounts. A damaged journal stops only its own account's payments, so it is left out.
+fn stores(wallet: &Path, network: &Network) -> Outcome<impl Iterator<Item = (Address, Store)>> {
+    let accounts = Store::accounts(wallet, network)?.into_iter();
+    Ok(accounts.filter_map(|sender| Some((sender, Store::read_quickly(wallet, network, sender).ok()?))))
+}

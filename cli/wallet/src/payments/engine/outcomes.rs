@@ -1,0 +1,211 @@
+//! Records what the nodes show about the account's nonces (rules 1 and 5).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Engine, Notice, Observation, Query, SettledAccount, View, Wanted};
+use crate::payments::journal::Journal;
+use crate::payments::mutants::{Mutant, is_broken};
+use crate::payments::record::{Ending, Inclusion, PaymentKey, Reporting, Slot, Status};
+
+impl Engine {
+    /// The query for all nonces whose outcomes are not settled.
+    pub(super) fn query(&self, journal: &Journal) -> Query {
+        let own_slots = self.active.keys().map(|key| journal.slot_of(*key));
+        let mut nonces = BTreeMap::new();
+        for slot in journal.open_slots().chain(own_slots) {
+            let is_settled = slot.inclusion.is_some_and(|inclusion| inclusion.settled);
+            let is_given_up = self.has_observed && journal.hidden.contains(&slot.nonce);
+            if !is_settled && !is_given_up {
+                nonces.entry(slot.nonce).or_insert_with(|| self.wanted(slot));
+            }
+        }
+        Query { nonces, needs_free_nonce: !self.jobs.is_empty() && !self.is_watching }
+    }
+
+    fn wanted(&self, slot: &Slot) -> Wanted {
+        let attempts = slot.attempts.iter().map(|attempt| attempt.id);
+        let ids: BTreeSet<_> = attempts.chain(slot.inclusion.map(|inclusion| inclusion.id)).collect();
+        // An unsettled block is looked up again only if this command may report it, because lists have many.
+        let may_be_reported = match &self.jobs[..] {
+            [] => true,
+            [job] => {
+                slot.payments
+                    .iter()
+                    .any(|payment| !payment.is_forgotten() && payment.is_equal_to(&job.request.payment))
+                    || job.payment.is_some_and(|key| key.nonce == slot.nonce)
+            }
+            _ => false,
+        };
+        Wanted {
+            ids: ids.into_iter().collect(),
+            is_plain: slot.payments.iter().all(|payment| payment.call.data.is_empty()),
+            skip_until_settled: slot.inclusion.map(|inclusion| inclusion.height).filter(|_| !may_be_reported),
+            valid_until: slot.attempts.iter().filter_map(|attempt| attempt.fees.expiry()).min(),
+            has_committee_change: slot
+                .payments
+                .iter()
+                .any(|payment| payment.call.committee_change().is_some()),
+        }
+    }
+
+    pub(super) fn record_outcomes(
+        &mut self,
+        journal: &mut Journal,
+        mut observations: Vec<Observation>,
+        is_complete: bool,
+    ) {
+        if !self.settings.has_committee {
+            // Without certificates, nodes may be on different branches. The highest one speaks for the chain.
+            let highest = observations.iter().map(|observation| observation.height).max();
+            observations.retain(|observation| Some(observation.height) == highest);
+        }
+        self.view = View::of(&observations);
+        if !self.settings.has_committee {
+            self.record_reorganisation(journal);
+        }
+        for observation in &observations {
+            for (nonce, inclusion) in &observation.inclusions {
+                self.record_inclusion(journal, *nonce, *inclusion);
+            }
+        }
+        for account in observations.iter().filter_map(|observation| observation.settled) {
+            self.record_expiry(journal, account);
+        }
+        self.forget_executed_import(journal);
+        if !is_complete {
+            return;
+        }
+        for observation in &observations {
+            let is_shown =
+                |nonce: &u64| observations.iter().any(|other| other.inclusions.contains_key(nonce));
+            for nonce in observation.hidden.iter().filter(|nonce| !is_shown(nonce)) {
+                record_hidden(journal, *nonce, observation);
+            }
+        }
+    }
+
+    /// Reopens the slots whose nonces are unused again.
+    fn record_reorganisation(&mut self, journal: &mut Journal) {
+        let unused = journal.slots().rev().take_while(|slot| slot.nonce >= self.view.nonce);
+        let included: Vec<_> = unused.filter_map(|slot| Some((slot.nonce, slot.inclusion?))).collect();
+        for (nonce, inclusion) in included {
+            let node_is_behind = self.view.height < inclusion.height;
+            if node_is_behind && inclusion.settled {
+                continue;
+            }
+            journal.edit(nonce, |slot| {
+                for key in slot.keys() {
+                    let status = slot.status(key.index);
+                    if status.allows_retry() {
+                        // The request may have another nonce by now, so this transaction is never submitted again.
+                        slot.payments[key.index].ending = Some(Ending::Withdrawn);
+                    } else if status.inclusion().is_some() && !node_is_behind {
+                        self.notices.push(Notice::Dropped(key));
+                    }
+                }
+                slot.inclusion = None;
+            });
+        }
+    }
+
+    fn record_inclusion(&mut self, journal: &mut Journal, nonce: u64, inclusion: Inclusion) {
+        let Some(slot) = journal.slot(nonce) else { return };
+        if slot.inclusion.is_some_and(|known| known.settled || known == inclusion) {
+            return;
+        }
+        let before: Vec<_> = slot.keys().map(|key| (key, slot.status(key.index))).collect();
+        journal.hidden.remove(&nonce);
+        journal.edit(nonce, |slot| {
+            slot.inclusion = Some(inclusion);
+            if inclusion.checked {
+                // A certified block is never replaced, so the bytes are not needed any more.
+                slot.attempts.iter_mut().for_each(|attempt| attempt.raw = None);
+            }
+        });
+        for (key, earlier) in before {
+            let status = journal.status(key);
+            if earlier.inclusion().is_some() && status.inclusion().is_none() {
+                self.notices.push(Notice::Dropped(key));
+            } else if earlier == Status::Pending && status == Status::Unpaid {
+                self.notice_not_made(journal, key);
+            }
+        }
+    }
+
+    /// Ends the payments whose transactions have all expired while their nonce was unused.
+    fn record_expiry(&mut self, journal: &mut Journal, account: SettledAccount) {
+        let has_expired = |key: &PaymentKey| {
+            let mut attempts = journal.slot_of(*key).attempts_of(key.index);
+            let change = journal.payment(*key).call.committee_change();
+            attempts.all(|attempt| attempt.fees.has_expired_at(account.height))
+                || change.is_some_and(|signed| signed.change.epoch.0 < account.epoch)
+        };
+        let is_unused =
+            |key: &PaymentKey| key.nonce >= account.nonce || is_broken(Mutant::ExpiryIgnoresNonce);
+        let pending = journal.unresolved().filter(|key| journal.status(*key) == Status::Pending);
+        let expired: Vec<_> = pending.filter(is_unused).filter(has_expired).collect();
+        for key in expired {
+            journal.end(key, Ending::Expired);
+            self.offered.remove(&key.nonce);
+            self.notice_not_made(journal, key);
+        }
+    }
+
+    /// Submitting an old transaction again only shows its status. Such a transaction must not satisfy a later equal request.
+    fn forget_executed_import(&self, journal: &mut Journal) {
+        if let [job] = &self.jobs[..]
+            && let Some(key) = job.payment
+            && job.is_signed()
+            && job.is_first_submission
+            && key.nonce < self.view.nonce
+            && journal.slot_of(key).attempts_of(key.index).count() == 1
+        {
+            journal.edit_payment(key, |payment| payment.reporting = Reporting::Reported);
+        }
+    }
+
+    fn notice_not_made(&mut self, journal: &Journal, key: PaymentKey) {
+        let is_own_nonce = self.job_at(key.nonce).next().is_some();
+        if !is_own_nonce && !journal.is_rejected(key) && !journal.payment(key).call.is_empty() {
+            self.notices.push(Notice::NotMade(key));
+        }
+    }
+}
+
+/// Handles a used nonce whose transaction no node shows.
+fn record_hidden(journal: &mut Journal, nonce: u64, observation: &Observation) {
+    let Some(slot) = journal.slot(nonce) else { return };
+    let seen = slot.inclusion.filter(|seen| seen.height <= observation.pruned_height);
+    if let Some(seen) = seen
+        .filter(|seen| seen.succeeded && slot.payments.len() == 1 && slot.attempt_with_id(seen.id).is_some())
+    {
+        // The wallet saw the payment in a block that has been pruned since.
+        journal.edit(nonce, |slot| slot.inclusion = Some(Inclusion { settled: true, ..seen }));
+        return;
+    }
+    if slot.inclusion.is_some_and(|inclusion| inclusion.settled) {
+        return;
+    }
+    journal.hidden.insert(nonce);
+    journal.edit(nonce, |slot| {
+        slot.inclusion = None;
+        for payment in slot.payments.iter_mut().filter(|payment| payment.is_forgotten()) {
+            payment.ending.get_or_insert(Ending::AssumedPaid);
+        }
+    });
+}
+
+impl View {
+    fn of(observations: &[Observation]) -> Self {
+        let mut view = Self { missing_from: u64::MAX, ..Self::default() };
+        for observation in observations {
+            view.height = view.height.max(observation.height);
+            view.nonce = view.nonce.max(observation.nonce);
+            view.held_below = view.held_below.max(observation.pending_nonce);
+            view.missing_from = view.missing_from.min(observation.pending_nonce);
+            view.pending.extend(&observation.pending);
+            view.can_choose_nonce |= !observation.has_unproven_nonces;
+        }
+        view
+    }
+}

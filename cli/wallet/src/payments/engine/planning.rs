@@ -1,0 +1,237 @@
+//! Decides which transaction each unused nonce gets, and signs it.
+//!
+//! Signing a payment again for its own nonce is always safe, because the chain executes only one of the transactions. So the same
+//! walk over the nonces begins a payment, resumes it, and refills a mempool that has lost it.
+
+use synod_client::node::batch::BATCH;
+use synod_types::{Bytes, Gas, TransactionId};
+
+use super::{Engine, RequestKind, Sign, Stop};
+use crate::payments::fees::{Fees, TRANSFER_GAS};
+use crate::payments::journal::Journal;
+use crate::payments::mutants::{Mutant, is_broken};
+use crate::payments::record::{Attempt, Call, Payment, PaymentKey, Reporting, Slot, Status};
+
+/// What to do for one nonce.
+enum Plan {
+    Skip,
+    /// Submit stored bytes.
+    Resubmit(Planned),
+    Sign(Signing),
+}
+
+enum Signing {
+    /// Sign the payment of this job again, with these fees.
+    Renew(usize, PaymentKey, Fees),
+    /// Give the nonce to the next job that needs one.
+    Bind,
+    /// Use up the nonce with an empty transaction.
+    Fill,
+}
+
+/// A transaction to submit.
+struct Planned {
+    payment: PaymentKey,
+    id: TransactionId,
+    raw: Bytes,
+}
+
+impl Engine {
+    /// The next transactions to submit. They are in the journal when this returns.
+    pub(super) fn plan(
+        &mut self,
+        journal: &mut Journal,
+        signer: Option<&dyn Sign>,
+    ) -> Result<Vec<Bytes>, Stop> {
+        let mut batch = Vec::new();
+        let mut has_earlier_payment = false;
+        let mut nonce = self.view.nonce;
+        while nonce - self.view.nonce < self.window && batch.len() < BATCH {
+            let planned = match (self.plan_nonce(journal, nonce), signer) {
+                (Plan::Skip, _) => None,
+                (Plan::Resubmit(planned), _) => {
+                    has_earlier_payment |= !self.active.contains_key(&planned.payment);
+                    Some(planned)
+                }
+                // The nodes may reject an earlier payment. Then nothing should be signed behind it.
+                (Plan::Sign(_), _) if has_earlier_payment => break,
+                (Plan::Sign(Signing::Bind | Signing::Fill), _)
+                    if !self.view.can_choose_nonce && !self.unbound.is_empty() =>
+                {
+                    break;
+                }
+                (Plan::Sign(signing), Some(signer)) => Some(self.sign(journal, nonce, signing, signer)),
+                (Plan::Sign(_), None) if self.is_watching || self.jobs[0].is_signed() => None,
+                (Plan::Sign(_), None) => return Err(Stop::NeedsKey),
+            };
+            if let Some(Planned { payment, id, raw }) = planned {
+                self.offered.insert(nonce);
+                self.in_flight.push((payment, id));
+                batch.push(raw);
+            }
+            let Some(next) = self.next_nonce(journal, nonce) else { break };
+            nonce = next;
+        }
+        Ok(batch)
+    }
+
+    /// The active jobs that are bound to a nonce.
+    pub(super) fn job_at(&self, nonce: u64) -> impl Iterator<Item = (PaymentKey, usize)> {
+        let keys = PaymentKey { nonce, index: 0 }..=PaymentKey { nonce, index: usize::MAX };
+        self.active.range(keys).map(|(key, index)| (*key, *index))
+    }
+
+    /// The next nonce that matters to this command. An imported transaction can be far ahead, so a wide gap is jumped over.
+    fn next_nonce(&self, journal: &Journal, nonce: u64) -> Option<u64> {
+        let next = nonce.checked_add(1)?;
+        if !self.unbound.is_empty() {
+            return Some(next);
+        }
+        let own = self.next_own_nonce(journal, next)?;
+        Some(if own - next > super::WINDOW && journal.slot(next).is_none() { own } else { next })
+    }
+
+    /// The lowest nonce from `first` on that a pending payment of this command has.
+    fn next_own_nonce(&self, journal: &Journal, first: u64) -> Option<u64> {
+        let mut later = self.active.range(PaymentKey { nonce: first, index: 0 }..);
+        later.find(|(key, _)| journal.status(**key) == Status::Pending).map(|(key, _)| key.nonce)
+    }
+
+    fn plan_nonce(&self, journal: &Journal, nonce: u64) -> Plan {
+        let slot = journal.slot(nonce);
+        let next_own = self.next_own_nonce(journal, nonce);
+        let is_needed = next_own.is_some() || !self.unbound.is_empty();
+        if !is_needed || self.offered.contains(&nonce) || slot.is_some_and(|slot| slot.inclusion.is_some()) {
+            return Plan::Skip;
+        }
+        if let Some(plan) = slot.and_then(|slot| self.plan_slot(slot)) {
+            return plan;
+        }
+        let is_held = self.view.pending.contains(&nonce) || slot.is_some() && nonce < self.view.held_below;
+        if is_held {
+            return Plan::Skip;
+        }
+        if !self.unbound.is_empty() {
+            return Plan::Sign(Signing::Bind);
+        }
+        // A gap below a transaction that was signed elsewhere belongs to another such transaction.
+        let is_near = next_own.is_some_and(|own| own - nonce <= super::WINDOW);
+        let is_own_gap = slot.is_some() || !self.jobs[0].is_signed() && is_near && self.view.can_choose_nonce;
+        if is_own_gap && !is_broken(Mutant::NoGapFilling) { Plan::Sign(Signing::Fill) } else { Plan::Skip }
+    }
+
+    /// The plan for a nonce that a stored transaction or a job of this command occupies.
+    fn plan_slot(&self, slot: &Slot) -> Option<Plan> {
+        let nonce = slot.nonce;
+        let is_missing = nonce >= self.view.missing_from;
+        let is_on_offer = |key: &PaymentKey| slot.offer().is_some_and(|offer| offer.payment == key.index);
+        let pending_jobs = self.job_at(nonce).filter(|(key, _)| slot.status(key.index) == Status::Pending);
+        let own = pending_jobs.max_by_key(|(key, _)| is_on_offer(key));
+        let offering_job = own.filter(|(key, _)| is_on_offer(key)).map(|(_, index)| &self.jobs[index]);
+
+        if let Some((key, index)) = own.filter(|_| offering_job.is_some())
+            && let Some(raised) =
+                self.raised_fees(slot.latest_attempt(key.index), self.jobs[index].request.gas_limit)
+        {
+            return Some(Plan::Sign(Signing::Renew(index, key, raised)));
+        }
+
+        // An expired transaction of an earlier command gives way, even before its expiry is settled.
+        let is_current = offering_job.is_some_and(|job| !job.is_resumed || self.is_watching);
+        let offer = slot.offer().filter(|offer| is_current || !self.has_lapsed(offer));
+        if let Some(Attempt { payment, id, raw: Some(raw), .. }) = offer {
+            if !is_missing && offering_job.is_none_or(|job| job.is_accepted) {
+                return Some(Plan::Skip);
+            }
+            let payment = PaymentKey { nonce, index: *payment };
+            return Some(Plan::Resubmit(Planned { payment, id: *id, raw: raw.clone() }));
+        }
+
+        let (key, index) = own?;
+        let job = &self.jobs[index];
+        if job.is_signed() {
+            return Some(Plan::Skip);
+        }
+        let current = Fees { gas_limit: job.request.gas_limit, ..self.settings.fees };
+        let earlier = slot.latest_attempt(key.index).fees;
+        let is_unconfirmed = !job.is_accepted && (!job.is_row() || !job.is_resumed);
+        if is_missing || offer.is_none() || is_unconfirmed && offering_job.is_some() {
+            let fees = if earlier.differs_only_in_salt(&current) { earlier } else { current };
+            return Some(Plan::Sign(Signing::Renew(index, key, fees)));
+        }
+        Some(Plan::Skip)
+    }
+
+    /// The fees that replace a transaction which offers too little, if the command's fee cap allows a replacement.
+    fn raised_fees(&self, attempt: &Attempt, gas_limit: Gas) -> Option<Fees> {
+        let current = Fees { gas_limit, ..self.settings.fees };
+        let Fees { max_fee, max_tip, .. } = attempt.fees;
+        let raised = Fees { max_fee, max_tip, ..current }.raised(&current);
+        (max_fee < self.settings.raise_below.min(current.max_fee) && raised.max_fee == current.max_fee)
+            .then_some(raised)
+    }
+
+    /// Whether a transaction has expired at the tip of a mined chain. A reorganisation could still execute it.
+    pub(super) fn has_lapsed(&self, attempt: &Attempt) -> bool {
+        !self.settings.has_committee && attempt.fees.has_expired_at(self.view.height)
+    }
+
+    fn sign(&mut self, journal: &mut Journal, nonce: u64, signing: Signing, signer: &dyn Sign) -> Planned {
+        match signing {
+            Signing::Renew(index, key, fees) => {
+                let job = &mut self.jobs[index];
+                let call = &job.request.payment.call;
+                if !job.is_row() {
+                    job.is_resumed = false;
+                }
+                journal.edit(nonce, |slot| {
+                    let payment = &mut slot.payments[key.index];
+                    if payment.call != *call {
+                        payment.earlier_calls.push(payment.call.digest());
+                        payment.call = call.clone();
+                    }
+                    add_transaction(slot, key, &fees, !job.is_row(), signer)
+                })
+            }
+            Signing::Bind => {
+                let index = self.unbound.pop_front().expect("a job needs a nonce");
+                for failed in std::mem::take(&mut self.jobs[index].failed) {
+                    journal.edit_payment(failed, |payment| payment.is_superseded = payment.origin.is_some());
+                }
+                let request = &self.jobs[index].request;
+                let fees = Fees { gas_limit: request.gas_limit, ..self.settings.fees };
+                let keeps_bytes = !matches!(request.kind, RequestKind::Row(_));
+                let planned = journal.edit(nonce, |slot| {
+                    let key = slot.add_payment(request.payment.clone());
+                    add_transaction(slot, key, &fees, keeps_bytes, signer)
+                });
+                self.bind(index, planned.payment, false);
+                planned
+            }
+            Signing::Fill => {
+                let call = Call::empty(self.settings.filler_recipient);
+                let filler = Payment { call, reporting: Reporting::Reported, ..Payment::default() };
+                let fees = Fees { gas_limit: Gas(TRANSFER_GAS), ..self.settings.fees };
+                journal.edit(nonce, |slot| {
+                    let known = slot.keys().find(|key| slot.payments[key.index] == filler);
+                    let key = known.unwrap_or_else(|| slot.add_payment(filler));
+                    add_transaction(slot, key, &fees, false, signer)
+                })
+            }
+        }
+    }
+}
+
+/// Signs a payment, and makes the transaction its slot's offer.
+fn add_transaction(
+    slot: &mut Slot,
+    key: PaymentKey,
+    fees: &Fees,
+    keeps_bytes: bool,
+    signer: &dyn Sign,
+) -> Planned {
+    let signed = signer.sign(key.nonce, &slot.payments[key.index].call, fees);
+    let raw = keeps_bytes.then(|| signed.raw.clone());
+    slot.add_attempt(Attempt { payment: key.index, id: signed.id, fees: *fees, raw, is_rejected: false });
+    Planned { payment: key, id: signed.id, raw: signed.raw }
+}

@@ -1,0 +1,145 @@
+//! Handles the nodes' responses to a submission (rules 2, 5 and 6).
+
+use synod_api::types::ErrorCode;
+use synod_client::node::is_passing;
+use synod_types::TransactionId;
+
+use super::{Engine, Notice, Response, Stop};
+use crate::payments::journal::Journal;
+use crate::payments::mutants::{Mutant, is_broken};
+use crate::payments::record::{Ending, PaymentKey, Reporting};
+
+impl Engine {
+    /// Records all responses, and then returns the first reason to stop.
+    pub(super) fn record_responses(
+        &mut self,
+        journal: &mut Journal,
+        responses: &[Vec<Response>],
+    ) -> Result<(), Stop> {
+        let mut result = Ok(());
+        let submitted = std::mem::take(&mut self.in_flight);
+        for (position, ((payment, id), responses)) in submitted.iter().copied().zip(responses).enumerate() {
+            let response = combine(responses);
+            let stop = match self.active.get(&payment).copied() {
+                Some(index) => {
+                    let is_rejected = self.record_own_response(journal, index, payment, id, response);
+                    is_rejected.then_some(Stop::Rejected { payment, id, position })
+                }
+                None => {
+                    self.is_blocked_by(journal, payment, response).then_some(Stop::Blocked { id, position })
+                }
+            };
+            if let Some(stop) = stop {
+                result = result.and(Err(stop));
+            }
+        }
+        if let Err(Stop::Rejected { payment, .. }) = result {
+            // The later rows cannot execute before the rejected one, so the user takes them for rejected, too.
+            for key in self.active.range(payment..).skip(1).map(|(key, _)| *key) {
+                mark_rejected(journal, key);
+            }
+        }
+        result
+    }
+
+    /// Handles the response to a job's transaction. Returns whether the command ends with a rejection.
+    fn record_own_response(
+        &mut self,
+        journal: &mut Journal,
+        index: usize,
+        key: PaymentKey,
+        id: TransactionId,
+        response: Response,
+    ) -> bool {
+        let job = &mut self.jobs[index];
+        let code = match response {
+            Response::Rejected(code) => code,
+            Response::Unreachable => return false,
+            Response::Accepted | Response::Silent => {
+                job.is_accepted |= response == Response::Accepted;
+                job.is_first_submission = false;
+                return false;
+            }
+        };
+        if code == ErrorCode::NonceTooLow && is_broken(Mutant::NodeIsBelieved) {
+            journal.end(key, Ending::Withdrawn);
+        }
+        let job = &self.jobs[index];
+        let is_persistent = self.settings.is_persistent;
+        let keeps_waiting = match code {
+            // These codes may mean that the payment itself has executed or is pending. Only an observation can tell.
+            ErrorCode::NonceTooLow | ErrorCode::ReplacementUnderpriced => {
+                is_persistent || !job.is_first_submission
+            }
+            ErrorCode::Expired => !job.is_first_submission && !self.has_lapsed(journal.latest_attempt(key)),
+            ErrorCode::NonceTooHigh | ErrorCode::PoolFull => is_persistent,
+            _ => false,
+        };
+        if keeps_waiting {
+            if code == ErrorCode::NonceTooHigh {
+                self.window = self.window.min(key.nonce.saturating_sub(self.view.nonce).max(1));
+            }
+            return false;
+        }
+        if job.is_signed() {
+            // A rejected fee bump leaves the original transaction on offer.
+            journal.edit(key.nonce, |slot| {
+                slot.attempts.iter_mut().for_each(|attempt| attempt.is_rejected |= attempt.id == id)
+            });
+        } else {
+            mark_rejected(journal, key);
+        }
+        let trusts_nodes = !self.settings.has_committee || is_broken(Mutant::RejectionEndsPayment);
+        let is_only_transaction = journal.slot_of(key).attempts_of(key.index).count() == 1;
+        if trusts_nodes && job.is_first_submission && is_only_transaction {
+            journal.end(key, Ending::Withdrawn);
+        }
+        true
+    }
+
+    /// Handles the response to an earlier payment or a filler. Returns whether the command should stop before it signs anything.
+    fn is_blocked_by(&mut self, journal: &Journal, key: PaymentKey, response: Response) -> bool {
+        match response {
+            Response::Accepted
+                if journal.latest_attempt(key).raw.is_some() && key.nonce >= self.view.held_below =>
+            {
+                self.notices.push(Notice::Resubmitted(key));
+                false
+            }
+            Response::Rejected(
+                ErrorCode::NonceTooLow | ErrorCode::ReplacementUnderpriced | ErrorCode::Expired,
+            ) => false,
+            Response::Rejected(_) => self.active.is_empty(),
+            _ => false,
+        }
+    }
+}
+
+fn mark_rejected(journal: &mut Journal, key: PaymentKey) {
+    journal.edit(key.nonce, |slot| {
+        for attempt in slot.attempts.iter_mut().filter(|attempt| attempt.payment == key.index) {
+            attempt.is_rejected = true;
+        }
+        let payment = &mut slot.payments[key.index];
+        if payment.reporting == Reporting::Reported && payment.origin.is_some() {
+            payment.reporting = Reporting::ByName;
+        }
+    });
+}
+
+/// The result of all nodes together. A transaction counts as rejected only if no node has accepted it or may still do so.
+fn combine(mut responses: &[Response]) -> Response {
+    if is_broken(Mutant::FirstNodeDecides) {
+        responses = &responses[..1];
+    }
+    for decisive in [Response::Accepted, Response::Silent] {
+        if responses.contains(&decisive) {
+            return decisive;
+        }
+    }
+    if responses.iter().any(|response| matches!(response, Response::Rejected(code) if is_passing(*code))) {
+        return Response::Unreachable;
+    }
+    let rejection = responses.iter().find(|response| matches!(response, Response::Rejected(_)));
+    rejection.copied().unwrap_or(Response::Unreachable)
+}

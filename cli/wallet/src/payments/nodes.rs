@@ -1,0 +1,123 @@
+//! Sends the same request to all nodes at once, so that a slow or silent node does not hold up the others.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::time::{Duration, Instant};
+
+use synod_client::failure::{Exit, Failure};
+use synod_client::node::{CallError, Node};
+use synod_types::B256;
+
+/// How long the other nodes may take once one node has given a sufficient response.
+const GRACE: Duration = Duration::from_millis(300);
+
+/// One node's response.
+pub(super) struct Reply<T> {
+    /// The node's position in the list of nodes.
+    pub(super) node: usize,
+    /// False for a late response to an earlier request.
+    pub(super) is_current: bool,
+    pub(super) result: Result<T, CallError>,
+}
+
+/// The nodes of a command. Each has at most one request of this kind outstanding.
+pub(super) struct Broadcast<T> {
+    peers: Vec<Arc<Peer>>,
+    is_busy: Vec<bool>,
+    sender: SyncSender<(usize, Result<T, CallError>)>,
+    receiver: Receiver<(usize, Result<T, CallError>)>,
+}
+
+/// A node that must belong to the wallet's network.
+pub(super) struct Peer {
+    pub(super) node: Node,
+    genesis_hash: B256,
+    is_verified: AtomicBool,
+}
+
+/// The nodes that payments go through. The first is `current`, whose network is known.
+pub(super) fn peers(current: &Node, genesis_hash: B256) -> Vec<Arc<Peer>> {
+    let peer = |node: Node| {
+        let is_verified = AtomicBool::new(node.url() == current.url());
+        Arc::new(Peer { node, genesis_hash, is_verified })
+    };
+    current.each().into_iter().map(peer).collect()
+}
+
+impl Peer {
+    /// An Ethereum transaction is valid on any network with the same chain id, so no request goes to another network's node.
+    fn verified(&self) -> Result<&Node, CallError> {
+        if !self.is_verified.load(Ordering::Relaxed) {
+            let status = self.node.status().map_err(|error| match error {
+                CallError::Silent(failure) => CallError::Unreachable(failure),
+                error => error,
+            })?;
+            if status.genesis_hash != self.genesis_hash {
+                let message = format!("the node at {} belongs to another network", self.node.url());
+                return Err(CallError::Denied(Failure::new(Exit::Verification, "wrong_network", message)));
+            }
+            self.is_verified.store(true, Ordering::Relaxed);
+        }
+        Ok(&self.node)
+    }
+}
+
+impl<T: Send + 'static> Broadcast<T> {
+    pub(super) fn new(peers: Vec<Arc<Peer>>) -> Self {
+        let (sender, receiver) = sync_channel(peers.len());
+        Self { is_busy: vec![false; peers.len()], peers, sender, receiver }
+    }
+
+    /// Sends a request to each idle node. Returns when all have responded, or shortly after a response that `is_sufficient`.
+    pub(super) fn ask(
+        &mut self,
+        request: impl Fn(&Node) -> Result<T, CallError> + Send + Sync + 'static,
+        is_sufficient: impl Fn(&T) -> bool,
+    ) -> Vec<Reply<T>> {
+        if let [only] = &self.peers[..] {
+            return vec![Reply { node: 0, is_current: true, result: request(&only.node) }];
+        }
+        let mut replies = Vec::new();
+        for (node, result) in self.receiver.try_iter() {
+            self.is_busy[node] = false;
+            replies.push(Reply { node, is_current: false, result });
+        }
+        let request = Arc::new(request);
+        let mut awaited: Vec<usize> = (0..self.peers.len()).filter(|node| !self.is_busy[*node]).collect();
+        for node in awaited.iter().copied() {
+            self.is_busy[node] = true;
+            let peer = self.peers[node].clone();
+            let request = request.clone();
+            let sender = self.sender.clone();
+            std::thread::spawn(move || {
+                // The command may have ended meanwhile.
+                let _ = sender.send((node, peer.verified().and_then(|node| request(node))));
+            });
+        }
+        let mut deadline: Option<Instant> = None;
+        while !awaited.is_empty() {
+            let received = match deadline {
+                Some(deadline) => {
+                    self.receiver.recv_timeout(deadline.saturating_duration_since(Instant::now())).ok()
+                }
+                None => self.receiver.recv().ok(),
+            };
+            let Some((node, result)) = received else { break };
+            let is_current = awaited.contains(&node);
+            awaited.retain(|other| *other != node);
+            self.is_busy[node] = false;
+            if is_current && result.as_ref().is_ok_and(&is_sufficient) {
+                deadline.get_or_insert(Instant::now() + GRACE);
+            }
+            replies.push(Reply { node, is_current, result });
+        }
+        replies.sort_by_key(|reply| reply.node);
+        replies
+    }
+
+    /// Whether each node has one of these replies.
+    pub(super) fn is_complete(&self, replies: &[Reply<T>]) -> bool {
+        (0..self.peers.len()).all(|node| replies.iter().any(|reply| reply.node == node))
+    }
+}

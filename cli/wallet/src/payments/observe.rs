@@ -1,0 +1,355 @@
+//! Turns one node's responses into an [`Observation`] for the payment engine.
+//!
+//! Under a committee, only what the light client has proven goes into the observation's facts. This module draws no conclusion
+//! about any payment.
+
+use std::collections::{BTreeSet, HashMap};
+
+use synod_api::types::{
+    AccountView, BlockReference, HistoryItem, HistoryKinds, StatusView, TransactionStatusView,
+};
+use synod_client::check::Place;
+use synod_client::node::{CallError, Node};
+use synod_client::{Check, Checked};
+use synod_types::{Address, Bytes, TransactionId};
+
+use super::engine::{Observation, Query, SettledAccount};
+use super::record::{Call, Inclusion};
+use crate::session::has_committee;
+use crate::session::pages::{PAGE, Pages};
+use crate::tokens::effect;
+
+/// The size and the greatest number of the history pages in which a nonce is searched.
+const SEARCH_PAGE: u32 = 200;
+const SEARCHED_PAGES: usize = 500;
+/// How many transactions are fetched and proven at once.
+const GROUP: usize = 5_000;
+/// Up to this many transactions are looked up one by one, and their receipts are kept.
+const FEW: usize = 8;
+/// No mempool holds more transactions of one account.
+const MOST_PENDING: u64 = 100_000;
+
+/// An observation, with the details that only messages need.
+#[derive(Debug, Default)]
+pub(super) struct Report {
+    pub(super) observation: Observation,
+    /// Some of the transactions that the observation has found in blocks.
+    pub(super) receipts: Vec<Checked<TransactionStatusView>>,
+    /// Why a claim of the node is not proven.
+    pub(super) unproven: Option<String>,
+}
+
+struct Observer<'a> {
+    node: &'a Node,
+    sender: Address,
+    query: &'a Query,
+    account: AccountView,
+    status: Option<StatusView>,
+    /// The used nonces whose transactions are not found yet.
+    missing: BTreeSet<u64>,
+    report: Report,
+}
+
+/// Queries one node.
+pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Report, CallError> {
+    loop {
+        let url = node.url();
+        let account = node.account(sender)?;
+        let mut observer = Observer {
+            node,
+            sender,
+            query,
+            account,
+            status: None,
+            missing: BTreeSet::new(),
+            report: Report::default(),
+        };
+        observer.find_inclusions()?;
+        observer.read_settled_account()?;
+        observer.read_nonces()?;
+        if !observer.report.observation.hidden.is_empty() {
+            node.ask_next("does not show which transaction has used a nonce");
+        }
+        // The client may have turned to another node. The claims of two nodes must not be mixed.
+        if node.url() == url {
+            return Ok(observer.report);
+        }
+    }
+}
+
+impl Observer<'_> {
+    fn find_inclusions(&mut self) -> Result<(), CallError> {
+        let query = self.query;
+        for (nonce, wanted) in query.nonces.range(..self.account.nonce) {
+            if wanted.skip_until_settled.is_none()
+                || wanted.skip_until_settled <= Some(self.status()?.settled_height)
+            {
+                self.missing.insert(*nonce);
+            }
+        }
+        self.skim_history()?;
+        let ids: Vec<_> = self.missing.iter().flat_map(|nonce| &query.nonces[nonce].ids).copied().collect();
+        for group in ids.chunks(GROUP) {
+            self.record(self.node.checked_transactions(group)?)?;
+        }
+        self.search_history()?;
+        if self.missing.is_empty() {
+            return Ok(());
+        }
+        let pruned_height = self.node.status()?.base_height;
+        let used_below = match self.node.checks_answers() {
+            true => self.proven_account()?.map_or(0, |account| account.nonce),
+            // A node with all blocks misses a transaction only because of a reorganisation during the search.
+            false if pruned_height.0 == 0 => 0,
+            false => self.account.nonce,
+        };
+        self.report.observation.pruned_height = pruned_height;
+        self.report.observation.hidden = self.missing.range(..used_below).copied().collect();
+        Ok(())
+    }
+
+    /// Finds many coin transfers in the newest items of the account's history. The node then reads each block only once.
+    fn skim_history(&mut self) -> Result<(), CallError> {
+        let plain = self
+            .missing
+            .iter()
+            .map(|nonce| (*nonce, &self.query.nonces[nonce]))
+            .filter(|(_, wanted)| wanted.is_plain);
+        let mut nonces: HashMap<TransactionId, u64> =
+            plain.flat_map(|(nonce, wanted)| wanted.ids.iter().map(move |id| (*id, nonce))).collect();
+        if nonces.len() <= FEW {
+            return Ok(());
+        }
+        // The height is read first, so that it holds for the blocks of the pages.
+        let settled_height = self.status()?.settled_height;
+        let can_settle = self.can_settle()?;
+        // More blocks may come meanwhile. Older transactions are cheaper to find by their ids.
+        let mut budget = nonces.len() as u64 + u64::from(PAGE);
+        let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
+        let mut places = Vec::new();
+        while !nonces.is_empty() && budget > 0 {
+            let limit = u32::try_from(nonces.len()).unwrap_or(PAGE).clamp(SEARCH_PAGE, PAGE);
+            let Some(page) = pages.next(limit)? else { break };
+            budget = budget.saturating_sub(limit.into());
+            for HistoryItem { id, height, index, to, value, fee, succeeded, .. } in page.items {
+                let Some((id, nonce)) = id.and_then(|id| nonces.remove_entry(&id)) else { continue };
+                let settled = can_settle && height <= settled_height;
+                if self.node.checks_answers() && settled {
+                    places.push(Place { id, height, index });
+                    continue;
+                }
+                self.missing.remove(&nonce);
+                if !self.node.checks_answers() {
+                    let call = Call { to, value, data: Bytes::new() }.digest();
+                    let inclusion =
+                        Inclusion { id, call, height, fee, succeeded, settled, ..Inclusion::default() };
+                    self.report.observation.inclusions.insert(nonce, inclusion);
+                }
+            }
+        }
+        places.chunks(GROUP).try_for_each(|group| self.record(self.node.proven_at(group)?))
+    }
+
+    /// Looks for unknown transactions with the missing nonces, from the account's newest transaction down.
+    fn search_history(&mut self) -> Result<(), CallError> {
+        let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
+        for _ in 0..SEARCHED_PAGES {
+            let Some(lowest) = self.missing.first().copied() else { break };
+            let Some(ids) = self.sent_ids(&mut pages)? else { break };
+            let views = self.node.transactions(&ids)?;
+            let nonces: Vec<_> =
+                views.iter().filter_map(|view| Some((self.nonce_in(view)?, view.id))).collect();
+            let wanted: Vec<_> =
+                nonces.iter().filter(|(nonce, _)| self.missing.contains(nonce)).map(|(_, id)| *id).collect();
+            self.record(self.node.checked_transactions(&wanted)?)?;
+            if nonces.iter().any(|(nonce, _)| *nonce < lowest) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds those of `views` that are in blocks and have missing nonces.
+    fn record(&mut self, mut views: Vec<Checked<TransactionStatusView>>) -> Result<(), CallError> {
+        if views.iter().any(|view| view.value.settled) && !self.can_settle()? {
+            views.iter_mut().for_each(|view| view.value.settled = false);
+        }
+        let mut token_nonces = Vec::new();
+        let mut token_transfers = Vec::new();
+        let mut proven_nonce = 0;
+        for Checked { value: view, check } in &views {
+            let (Some(transaction), Some(receipt), Some(height)) =
+                (&view.transaction, &view.receipt, view.height)
+            else {
+                continue;
+            };
+            let Some(nonce) = self.nonce_in(view) else { continue };
+            if let Check::Unproven(reason) = check {
+                self.report.unproven = Some(reason.clone());
+                self.missing.remove(&nonce);
+                continue;
+            }
+            if !self.missing.remove(&nonce) {
+                continue;
+            }
+            if check.is_proven() {
+                proven_nonce = proven_nonce.max(nonce.saturating_add(1));
+            }
+            let call = Call { to: transaction.to, value: transaction.value, data: transaction.data.clone() };
+            if let Some(transfer) = call.transfer().filter(|transfer| transfer.token.is_some()) {
+                token_nonces.push(nonce);
+                token_transfers.push((transfer, height, receipt));
+            }
+            let inclusion = Inclusion {
+                id: view.id,
+                call: call.digest(),
+                height,
+                block_hash: view.block_hash,
+                fee: receipt.fee,
+                gas_used: Some(receipt.gas_used.0),
+                succeeded: receipt.succeeded,
+                settled: view.settled,
+                effect: None,
+                checked: check.is_proven(),
+            };
+            self.report.observation.inclusions.insert(nonce, inclusion);
+        }
+        let effects = effect::judge(self.node, self.sender, &token_transfers)?;
+        for (nonce, effect) in token_nonces.into_iter().zip(effects) {
+            self.report
+                .observation
+                .inclusions
+                .entry(nonce)
+                .and_modify(|inclusion| inclusion.effect = Some(effect));
+        }
+        self.node.keep_nonce(self.sender, proven_nonce);
+        if views.len() <= FEW {
+            self.report.receipts.extend(views);
+        }
+        Ok(())
+    }
+
+    /// Reads the account in a settled block, if that may show that a transaction has expired.
+    fn read_settled_account(&mut self) -> Result<(), CallError> {
+        let mut unused = self.query.nonces.range(self.account.nonce..);
+        let may_have_expired =
+            unused.any(|(_, wanted)| wanted.valid_until.is_some_and(|last| last <= self.account.height));
+        let has_change = self
+            .query
+            .nonces
+            .range(self.account.pending_nonce..)
+            .any(|(_, wanted)| wanted.has_committee_change);
+        if !may_have_expired && !has_change {
+            return Ok(());
+        }
+        let account = if self.node.checks_answers() {
+            self.proven_account()?
+        } else if self.can_settle()? {
+            let height = self.status()?.settled_height;
+            match self.node.account_at(self.sender, BlockReference::Height(height)) {
+                Err(CallError::Refused(_)) => None,
+                account => Some(AccountView { height, ..account? }),
+            }
+        } else {
+            None
+        };
+        let Some(AccountView { height, nonce, .. }) = account else { return Ok(()) };
+        let mut epoch = 0;
+        if has_change && has_committee(self.status()?) {
+            let Checked { value: committee, check } = self.node.checked_validators()?;
+            if !matches!(check, Check::Unproven(_)) && committee.base <= height {
+                epoch = committee.epoch;
+            }
+        }
+        self.report.observation.settled = Some(SettledAccount { height, nonce, epoch });
+        Ok(())
+    }
+
+    /// Reads which nonces are used or pending. Proofs are fetched only for claims that the journal does not explain.
+    fn read_nonces(&mut self) -> Result<(), CallError> {
+        let AccountView { height, nonce, pending_nonce, .. } = self.account;
+        self.report.observation.height = height;
+        self.report.observation.pending_nonce = pending_nonce;
+        if !self.node.checks_answers() {
+            self.report.observation.nonce = nonce;
+            self.report.observation.pending =
+                (nonce..pending_nonce.min(nonce.saturating_add(MOST_PENDING))).collect();
+            return Ok(());
+        }
+        if self.query.needs_free_nonce && self.has_unexplained_nonce() {
+            let is_complete = self.read_mempool()?;
+            self.report.observation.has_unproven_nonces = !is_complete && self.has_unexplained_nonce();
+        }
+        self.report.observation.nonce = self.node.proven_nonce(self.sender);
+        Ok(())
+    }
+
+    fn has_unexplained_nonce(&self) -> bool {
+        let mut claimed = self.node.proven_nonce(self.sender)..self.account.pending_nonce;
+        claimed.any(|nonce| {
+            !self.query.nonces.contains_key(&nonce) && !self.report.observation.pending.contains(&nonce)
+        })
+    }
+
+    /// Verifies the account's pending transactions and its nonce. Returns false if there may be more transactions.
+    fn read_mempool(&mut self) -> Result<bool, CallError> {
+        // The mempool is read first, so that the account's proof covers what has left it.
+        let mempool = self.node.pool(Some(self.sender))?;
+        let mut ids: Vec<_> = mempool.entries.iter().map(|entry| entry.id).collect();
+        if mempool.truncated {
+            self.report.unproven =
+                Some("the account has more pending transactions than the node lists".to_owned());
+        }
+        let is_proven = self.proven_account()?.is_some();
+        if !is_proven {
+            let mut pages = Pages::new(self.node, self.sender, HistoryKinds::Transactions, None);
+            ids.extend(self.sent_ids(&mut pages)?.unwrap_or_default());
+        }
+        for Checked { value, check } in self.node.checked_transactions(&ids)? {
+            match self.nonce_in(&value) {
+                Some(nonce) if check.is_proven() => {
+                    self.node.keep_nonce(self.sender, nonce.saturating_add(1))
+                }
+                nonce => self.report.observation.pending.extend(nonce),
+            }
+        }
+        Ok(is_proven && !mempool.truncated)
+    }
+
+    fn proven_account(&mut self) -> Result<Option<AccountView>, CallError> {
+        let Checked { value: account, check } = self.node.checked_account(self.sender, false)?;
+        if let Check::Unproven(reason) = check {
+            self.report.unproven = Some(reason);
+            return Ok(None);
+        }
+        self.node.keep_nonce(self.sender, account.nonce);
+        Ok(Some(account))
+    }
+
+    /// Whether the node's settled blocks count. An isolated node may be mining a branch that the network will drop.
+    fn can_settle(&mut self) -> Result<bool, CallError> {
+        if self.node.checks_answers() {
+            return Ok(true);
+        }
+        let status = self.status()?;
+        Ok(has_committee(status) || status.testnet || !crate::session::is_isolated(status))
+    }
+
+    fn status(&mut self) -> Result<&StatusView, CallError> {
+        let status = self.status.take().map_or_else(|| self.node.status(), Ok)?;
+        Ok(self.status.insert(status))
+    }
+
+    /// The account's own transactions on the next page of its history.
+    fn sent_ids(&self, pages: &mut Pages<'_>) -> Result<Option<Vec<TransactionId>>, CallError> {
+        let Some(page) = pages.next(SEARCH_PAGE)? else { return Ok(None) };
+        let sent = page.items.iter().filter(|item| item.sender == Some(self.sender));
+        Ok(Some(sent.filter_map(|item| item.id).collect()))
+    }
+
+    fn nonce_in(&self, view: &TransactionStatusView) -> Option<u64> {
+        let transaction =
+            view.transaction.as_ref().filter(|transaction| transaction.sender == self.sender)?;
+        Some(transaction.nonce)
+    }
+}

@@ -1,0 +1,233 @@
+//! Puts the engine's notices, progress and stops into words.
+
+use std::time::Duration;
+
+use serde_json::json;
+use synod_api::types::{ErrorCode, Refusal};
+use synod_client::failure::{Exit, Failure};
+use synod_client::node::refused;
+use synod_types::TransactionId;
+
+use super::Payer;
+use crate::home::locks;
+use crate::payments::alerts::dropped_message;
+use crate::payments::diagnosis::Diagnosis;
+use crate::payments::draft::Unsigned;
+use crate::payments::engine::{Notice, Stop};
+use crate::payments::error::{PaymentError, Remedy};
+use crate::payments::record::{PaymentKey, Status};
+use crate::text::{bar, date, in_quotes, shown};
+
+impl Payer<'_> {
+    /// Shows the engine's notices. With `will_restart`, the command runs the engine again, which repeats some of them.
+    pub(super) fn announce(&self, notices: Vec<Notice>, will_restart: bool) {
+        let journal = self.journal();
+        let warn = |warning: String| self.session.node.warn(warning);
+        for notice in notices {
+            match notice {
+                Notice::Resumed(_) if will_restart => {}
+                Notice::Resumed(key) => {
+                    let time = date::brief(journal.payment(key).created_at);
+                    self.output.note(&format_args!(
+                        "resuming the payment of {time} UTC instead of making a new one: {}",
+                        journal.id(key)
+                    ));
+                }
+                Notice::TakenOver { payment, run } => {
+                    let new_run = journal.payment(payment).origin.as_ref().map(|origin| &origin.run);
+                    let consequence = match &run {
+                        Some(run) if new_run == Some(run) => {
+                            format!("; it also counts as paid in run {}", in_quotes(run))
+                        }
+                        Some(run) => format!("; it no longer counts for run {}", in_quotes(run)),
+                        None => String::new(),
+                    };
+                    warn(format!(
+                        "an equal payment was rejected or abandoned before, so this command takes it over instead of paying twice{consequence}"
+                    ));
+                }
+                Notice::EqualPending(key) => {
+                    let origin = journal.payment(key).origin.as_ref();
+                    let run = origin
+                        .map(|origin| format!(" of run {}", in_quotes(&origin.run)))
+                        .unwrap_or_default();
+                    warn(format!(
+                        "an equal payment{run} is still pending, and may execute in addition to this one: {}",
+                        journal.id(key)
+                    ));
+                }
+                Notice::Resubmitted(key) => {
+                    self.output.note(&format_args!("submitted an earlier payment again: {}", journal.id(key)))
+                }
+                Notice::NotMade(key) => warn(format!(
+                    "an earlier payment was not made, because it expired or another transaction used its nonce: {}",
+                    journal.id(key)
+                )),
+                Notice::Dropped(key) => warn(dropped_message(journal, key)),
+            }
+        }
+    }
+
+    pub(super) fn progress_message(&self, waited: Duration) -> String {
+        if let Some(problem) = self.latest.problem.as_ref().filter(|problem| problem.code() != "not_checked")
+        {
+            return format!("{problem}; trying again");
+        }
+        if self.is_list() {
+            return bar(self.engine.finished_count(self.journal()) as u64, self.request_count as u64, "row");
+        }
+        match self.engine.payment(0).and_then(|key| self.journal().status(key).inclusion()) {
+            Some(own) => {
+                format!("in block {}, {} of {} confirmations", own.height, self.depth(own), self.wanted_depth)
+            }
+            None => format!("waiting for a block ({} s)", waited.as_secs()),
+        }
+    }
+
+    /// The error for a stop; `None` if the engine only needs a key.
+    pub(super) fn explain(&self, stop: Stop) -> Option<PaymentError> {
+        let refusal = |position: usize| {
+            self.latest.refusals[position].as_ref().expect("a node rejected the transaction")
+        };
+        Some(match stop {
+            Stop::NeedsKey => return None,
+            Stop::InProgress(key) => {
+                let id = self.journal().id(key);
+                let failure = locks::in_progress(&format!("the same payment, {id}"))
+                    .details(json!({"id": id.to_string()}));
+                PaymentError::new(failure, Remedy::AwaitCommand(id))
+            }
+            Stop::ReferenceTaken => Failure::usage(
+                "reference_taken",
+                "nothing was sent, because this reference belongs to a different payment",
+            )
+            .hint("use a new reference for a new payment")
+            .into(),
+            Stop::Rejected { payment, id, position } => self.rejection(payment, id, refusal(position)),
+            Stop::Blocked { id, position } => PaymentError::blocked(id, refusal(position)),
+            Stop::TooLate => Failure::new(
+                Exit::Refused,
+                "too_late",
+                "too late: the payment was made before it could be cancelled",
+            )
+            .into(),
+            Stop::TimedOut { request } => self.timeout_error(request),
+        })
+    }
+
+    fn rejection(&self, key: PaymentKey, id: TransactionId, refusal: &Refusal) -> PaymentError {
+        let journal = self.journal();
+        let payment = journal.payment(key);
+        let mut failure = refused(&Refusal { hint: None, ..refusal.clone() });
+        if journal.status(key) == Status::Pending {
+            self.output.note(&format_args!(
+                "a node can keep a rejected transaction and execute it later, so an equal request will take over this payment: {id}"
+            ));
+            let mut details =
+                refusal.details.as_ref().and_then(|details| details.as_object().cloned()).unwrap_or_default();
+            details.insert("refused".to_owned(), id.to_string().into());
+            failure = failure.details(details.into());
+        }
+        if let Some(row) = payment.origin.as_ref().and_then(|origin| origin.row).filter(|_| self.is_list()) {
+            return failure.at(&format!("row {row}")).into();
+        }
+        let is_earlier =
+            |earlier: &PaymentKey| earlier.nonce < key.nonce && journal.status(*earlier) == Status::Pending;
+        let remedy = match (refusal.code, journal.unresolved().find(is_earlier)) {
+            (ErrorCode::InsufficientFunds, Some(earlier)) => {
+                let earlier = journal.id(earlier);
+                failure = failure.at(&format!("the earlier payment {earlier} is still pending"));
+                Remedy::CancelEarlier(earlier)
+            }
+            (ErrorCode::NotPermitted, _) => {
+                Remedy::AllowAccount { sender: self.sender, deploys: payment.call.to.is_none() }
+            }
+            _ => Remedy::AsHinted,
+        };
+        PaymentError::new(failure, remedy)
+    }
+
+    fn timeout_error(&self, request: usize) -> PaymentError {
+        let journal = self.journal();
+        let seconds = self.timeout.as_secs();
+        let origin = self.engine.request(request).and_then(|request| request.payment.origin.as_ref());
+        let row = origin.and_then(|origin| origin.row).filter(|_| self.is_list());
+        let still_pending = |message: String| Failure::new(Exit::Indeterminate, "still_pending", message);
+        let Some(key) = self.engine.payment(request) else {
+            let problem = self.latest.problem.clone();
+            let problem = problem.unwrap_or_else(|| {
+                still_pending("the account's earlier transactions are still pending".to_owned())
+            });
+            let Some(row) = row else { return problem.at("nothing was sent").into() };
+            let message = format!("row {row} is not sent yet (no progress for {seconds} s): {problem}");
+            return still_pending(message).details(json!({"row": row, "reason": problem.code()})).into();
+        };
+        let id = journal.id(key);
+        let depth = journal.status(key).inclusion().map_or(0, |own| self.depth(own));
+        let Diagnosis { code, reason, remedy } = self.diagnose(key, depth > 0);
+        let reason = shown(&reason);
+        let mut details = json!({"id": id.to_string(), "depth": depth, "reason": code});
+        let failure = match row {
+            Some(row) => {
+                details["row"] = row.into();
+                still_pending(format!("row {row} is still pending (no progress for {seconds} s): {reason}"))
+            }
+            None if journal.is_displaced(key) => Failure::new(
+                Exit::Indeterminate,
+                "outcome_unknown",
+                format!("the payment {id} may still be made: {reason}"),
+            ),
+            None if depth == 0 => {
+                still_pending(format!("still pending: {id} (no progress for {seconds} s): {reason}"))
+            }
+            None => still_pending(format!(
+                "still pending: {id} (in a block, at depth {depth} for {seconds} s): {reason}"
+            )),
+        };
+        let hint = self.latest.problem.as_ref().and_then(Failure::next_step).unwrap_or_default();
+        PaymentError { pending: Some(id), ..PaymentError::new(failure.hint(hint).details(details), remedy) }
+    }
+
+    /// Finds out why a payment has made no progress.
+    fn diagnose(&self, key: PaymentKey, is_included: bool) -> Diagnosis {
+        let journal = self.journal();
+        let slot = journal.slot_of(key);
+        if let Some(other) = slot.inclusion.filter(|_| !is_included) {
+            let reason = format!(
+                "the transaction {} has used its nonce in block {}, which is not settled yet",
+                other.id, other.height
+            );
+            return Diagnosis::new("displaced", reason, Remedy::Wait);
+        }
+        let attempt = slot.offer().unwrap_or(journal.latest_attempt(key));
+        let transaction =
+            Unsigned::new(self.sender, key.nonce, slot.payments[attempt.payment].call.clone(), &attempt.fees);
+        let ids: Vec<_> = slot.attempts.iter().map(|attempt| attempt.id).collect();
+        let has_grown = self.latest.height > self.session.status.head.height;
+        let mut found = Diagnosis::ask(
+            &self.peers[self.latest.best_node].node,
+            &transaction,
+            &ids,
+            is_included,
+            has_grown,
+        );
+        let refusal =
+            self.latest.refusals.iter().flatten().next().filter(|_| self.peers.len() == 1).map(refused);
+        // A network that has stopped, or a fee that is too low, is the better explanation.
+        if matches!(found.code.as_str(), "undecided" | "no_block" | "passed_over") && !is_included {
+            if let Some(problem) = &self.latest.problem {
+                found = Diagnosis::new(problem.code(), problem.to_string(), Remedy::AsHinted);
+            } else if let Some(refusal) = refusal {
+                found.reason = format!("{}; {refusal}", found.reason);
+            }
+        }
+        if attempt.payment != key.index {
+            found.reason =
+                format!("the transaction {} is pending in its place: {}", attempt.id, found.reason);
+            if found.remedy == Remedy::Bump {
+                found.remedy = Remedy::BumpEarlier(attempt.id);
+            }
+        }
+        found
+    }
+}

@@ -1,0 +1,439 @@
+//! Runs the payment engine for one account: persists its records, performs its actions, and gives it the timers.
+//!
+//! A [`Payer`] decides nothing about a payment. It keeps one rule: the journal is durable before an action is performed.
+
+mod messages;
+mod receipt;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use synod_api::client::Answers;
+use synod_api::types::{Refusal, SubmitView, TransactionStatusView};
+use synod_client::Checked;
+use synod_client::check::not_checked;
+use synod_client::failure::{Failure, Outcome};
+use synod_client::node::{CallError, Node, is_passing, refused};
+use synod_client::observer::Observer;
+use synod_files::keyfile::AccountKey;
+use synod_types::{Address, Bytes, Height};
+
+use super::engine::{
+    Action, Engine, Input, Query, Request, RequestKind, Response, Settings, Sign, Stop, Wait,
+};
+use super::error::PaymentError;
+use super::journal::Journal;
+use super::nodes::{self, Broadcast, Peer};
+use super::observe::{Report, observe};
+use super::record::{PaymentKey, Reporting, Slot, Status};
+use super::signing::KeySigner;
+use super::store::{Key, Store};
+use crate::home::locks::{self, Claim, NonceLock};
+use crate::session::Session;
+
+/// The nodes are polled after a quarter of the time without progress, but within these bounds.
+const SHORTEST_POLL: Duration = Duration::from_millis(5);
+const SHORTEST_LIST_POLL: Duration = Duration::from_millis(20);
+const LONGEST_POLL: Duration = Duration::from_millis(200);
+/// How long to wait before a transaction that a node lacks is submitted again.
+const RETRY_EVERY: Duration = Duration::from_millis(300);
+
+/// Makes the payments of one command from one account.
+pub struct Payer<'a> {
+    session: &'a Session,
+    wallet: PathBuf,
+    sender: Address,
+    output: &'a dyn Observer,
+    /// How long to wait without progress.
+    pub timeout: Duration,
+    /// The depth that the progress messages count up to.
+    pub wanted_depth: u64,
+    pub store: Store,
+    engine: Engine,
+    request_count: usize,
+    /// The account lock. It orders the commands that choose nonces, and keeps earlier releases away.
+    lock: Option<NonceLock>,
+    /// False if the changes stay in memory.
+    is_writer: bool,
+    /// The claims that tell other commands that this one is still making a payment.
+    claims: BTreeMap<PaymentKey, Claim>,
+    peers: Vec<Arc<Peer>>,
+    observers: Broadcast<Report>,
+    submitters: Broadcast<Answers<SubmitView>>,
+    latest: Latest,
+}
+
+/// What the nodes have said most recently, for messages.
+#[derive(Default)]
+struct Latest {
+    receipts: Vec<Checked<TransactionStatusView>>,
+    /// The first rejection of each transaction of the last submission.
+    refusals: Vec<Option<Refusal>>,
+    /// Why the last observation was missing or incomplete.
+    problem: Option<Failure>,
+    /// The node with the highest block, and that block's height.
+    best_node: usize,
+    height: Height,
+}
+
+impl<'a> Payer<'a> {
+    /// Locks an account and opens its journal.
+    ///
+    /// # Errors
+    /// When the journal is damaged or cannot be migrated, and at Ctrl-C.
+    pub fn open(
+        session: &'a Session,
+        wallet: &Path,
+        sender: Address,
+        output: &'a dyn Observer,
+    ) -> Outcome<Self> {
+        session.node.demand_genesis()?;
+        session.node.ignore_hints();
+        let lock = locks::lock(wallet, &session.network, sender, &session.node, output)?;
+        let store = Store::open(wallet, &session.network, sender, &lock)?;
+        Ok(Self {
+            wallet: wallet.to_owned(),
+            lock: Some(lock),
+            is_writer: true,
+            ..Self::reader(session, store, sender, output)
+        })
+    }
+
+    /// A payer that takes no lock, for a store that keeps its changes in memory.
+    pub fn reader(session: &'a Session, store: Store, sender: Address, output: &'a dyn Observer) -> Self {
+        let peers = nodes::peers(&session.node, session.network.genesis_hash);
+        Self {
+            session,
+            wallet: PathBuf::new(),
+            sender,
+            output,
+            timeout: Duration::from_secs(60),
+            wanted_depth: 1,
+            store,
+            engine: Engine::new(Settings::default(), Vec::new()),
+            request_count: 0,
+            lock: None,
+            is_writer: false,
+            claims: BTreeMap::new(),
+            observers: Broadcast::new(peers.clone()),
+            submitters: Broadcast::new(peers.clone()),
+            peers,
+            latest: Latest::default(),
+        }
+    }
+
+    /// The account's journal.
+    pub fn journal(&self) -> &Journal {
+        self.store.journal()
+    }
+
+    /// The engine of the last request.
+    pub fn engine(&self) -> &Engine {
+        &self.engine
+    }
+
+    /// Brings the journal up to date with the chain. Nothing is submitted.
+    pub fn synchronise(&mut self) -> Outcome<()> {
+        self.begin(Settings::default(), Vec::new());
+        self.run(None).map(drop).map_err(|error| error.failure)
+    }
+
+    /// Takes one request to the stage in `settings`, and returns its payment. Without a `key`, the result is `None` if something
+    /// must be signed. The account is unlocked afterwards.
+    pub fn pay(
+        &mut self,
+        mut request: Request,
+        mut settings: Settings,
+        key: Option<&AccountKey>,
+    ) -> Result<Option<PaymentKey>, PaymentError> {
+        self.lock_account()?;
+        let has_candidates = self.prepare(&mut request, &mut settings)?;
+        self.begin(settings, vec![request]);
+        let finished = if has_candidates || key.is_some() { self.run(key) } else { Ok(false) };
+        self.lock = None;
+        if !finished? {
+            return Ok(None);
+        }
+        self.outcome().map(Some)
+    }
+
+    /// Waits until the payment of [`Self::pay`] has reached a later stage.
+    pub fn watch(&mut self, wait: Wait) -> Result<PaymentKey, PaymentError> {
+        if wait > self.engine.settings.wait {
+            self.engine.watch(wait);
+            self.run(None)?;
+        }
+        self.outcome()
+    }
+
+    /// Pays the rows of a list. The account stays locked. [`Engine::payment`] gives each row's payment, also after an error.
+    pub fn pay_rows(
+        &mut self,
+        rows: Vec<Request>,
+        settings: Settings,
+        key: &AccountKey,
+    ) -> Result<(), PaymentError> {
+        self.begin(Settings { is_persistent: true, ..settings }, rows);
+        self.run(Some(key)).map(drop)
+    }
+
+    /// Records that the user has seen the results of these payments.
+    pub fn mark_reported(&mut self, payments: impl IntoIterator<Item = PaymentKey>) -> Outcome<()> {
+        self.store.update(|journal| payments.into_iter().for_each(|key| journal.mark_reported(key)))
+    }
+
+    /// Lets other commands choose nonces until the next call of [`Self::pay`].
+    pub fn unlock_account(&mut self) {
+        self.lock = None;
+    }
+
+    fn lock_account(&mut self) -> Outcome<()> {
+        if self.is_writer && self.lock.is_none() {
+            let Session { network, node, .. } = self.session;
+            self.lock = Some(locks::lock(&self.wallet, network, self.sender, node, self.output)?);
+        }
+        Ok(())
+    }
+
+    /// Loads the finished payments that a request may refer to, and finds out which equal payments are in progress. Returns
+    /// whether the request may continue a payment.
+    fn prepare(&mut self, request: &mut Request, settings: &mut Settings) -> Outcome<bool> {
+        self.store.update(|_| ())?;
+        if let RequestKind::Signed { transaction, .. } = &request.kind {
+            self.store.load_nonce(transaction.nonce)?;
+            return Ok(true);
+        }
+        let mut is_known_reference = false;
+        if let Some(origin) = &mut request.payment.origin
+            && let Some(name) = self.store.run_named(&origin.run)?
+        {
+            let is_bound = |slot: &Slot| {
+                slot.keys().any(|key| {
+                    slot.payments[key.index].is_in_run(&name) && !slot.status(key.index).allows_retry()
+                })
+            };
+            self.store.load_matching(Key::run(&name), is_bound)?;
+            origin.run = name;
+            is_known_reference = true;
+        }
+        let journal = self.store.journal();
+        let is_candidate = |key: &PaymentKey| {
+            let payment = journal.payment(*key);
+            payment.is_equal_to(&request.payment) && payment.reporting != Reporting::Reported
+        };
+        let equal: Vec<_> = journal.unresolved().filter(is_candidate).collect();
+        for key in &equal {
+            // Only a holder of the account lock takes claims, so a free claim stays free.
+            if !self.claims.contains_key(key) && self.claim(*key)?.is_none() {
+                settings.in_progress.insert(*key);
+            }
+        }
+        Ok(is_known_reference || !equal.is_empty())
+    }
+
+    fn claim(&self, key: PaymentKey) -> Outcome<Option<Claim>> {
+        Claim::take(
+            &self.wallet,
+            &format!("{}-{}-{}-{}", self.session.network.short(), self.sender, key.nonce, key.index),
+        )
+    }
+
+    fn begin(&mut self, settings: Settings, requests: Vec<Request>) {
+        self.request_count = requests.len();
+        self.engine = Engine::new(
+            Settings { has_committee: self.session.network_has_committee(), ..settings },
+            requests,
+        );
+    }
+
+    fn outcome(&self) -> Result<PaymentKey, PaymentError> {
+        let key = self.engine.payment(0).expect("a finished request has a payment");
+        PaymentError::of_status(self.journal(), key).map_or(Ok(key), Err)
+    }
+
+    fn is_list(&self) -> bool {
+        self.engine.request(0).is_some_and(|request| matches!(request.kind, RequestKind::Row(_)))
+    }
+
+    /// Runs the engine until it finishes. Returns false if it needs a key.
+    fn run(&mut self, key: Option<&AccountKey>) -> Result<bool, PaymentError> {
+        let network = &self.session.network;
+        let signer = key.map(|key| KeySigner::new(key, network, &self.engine.settings.fees)).transpose()?;
+        match self.drive(signer.as_ref().map(|signer| signer as &dyn Sign)) {
+            Ok(Ok(())) => Ok(true),
+            Ok(Err(stop)) => self.explain(stop).map_or(Ok(false), Err),
+            Err(failure) => Err(match self.engine.payment(0) {
+                Some(_) if self.is_list() => failure.with_payment_in_flight().into(),
+                Some(key) if failure.code() != "file" => {
+                    PaymentError::while_pending(failure, self.journal().id(key))
+                }
+                None if self.has_pending_equal_payment() => failure.with_payment_in_flight().into(),
+                _ => failure.into(),
+            }),
+        }
+    }
+
+    fn has_pending_equal_payment(&self) -> bool {
+        let Some(request) = self.engine.request(0) else { return false };
+        self.journal().unresolved().any(|key| self.journal().payment(key).is_equal_to(&request.payment))
+    }
+
+    fn drive(&mut self, signer: Option<&dyn Sign>) -> Outcome<Result<(), Stop>> {
+        let mut progress = None;
+        let mut best = [0; 3];
+        let mut last_progress = Instant::now();
+        let mut last_retry = Instant::now();
+        let mut input = Input::Poll;
+        loop {
+            input = match self.step(input, signer)? {
+                Action::Finish(result) => return Ok(result),
+                Action::Observe(query) => self.observe(query)?,
+                Action::Submit(transactions) => self.submit(transactions)?,
+                Action::Sleep => {
+                    let message = self.progress_message(last_progress.elapsed());
+                    progress.get_or_insert_with(|| self.output.progress(&message)).say(&message);
+                    let counters = self.engine.progress(self.journal());
+                    let has_progressed = counters.iter().zip(best).any(|(now, best)| *now > best);
+                    if has_progressed {
+                        best = std::array::from_fn(|index| counters[index].max(best[index]));
+                        last_progress = Instant::now();
+                        last_retry = last_progress;
+                    }
+                    if last_progress.elapsed() >= self.timeout {
+                        Input::Timeout
+                    } else {
+                        if !has_progressed {
+                            self.sleep(last_progress.elapsed())?;
+                        }
+                        if last_retry.elapsed() < RETRY_EVERY {
+                            Input::Poll
+                        } else {
+                            last_retry = Instant::now();
+                            Input::Retry
+                        }
+                    }
+                }
+            };
+        }
+    }
+
+    /// Gives the engine one input, and persists its changes.
+    fn step(&mut self, input: Input, signer: Option<&dyn Sign>) -> Outcome<Action> {
+        let action = self.store.update(|journal| self.engine.step(journal, input, signer))?;
+        if self.lock.is_some()
+            && !self.is_list()
+            && let Some(key) = self.engine.payment(0).filter(|key| !self.claims.contains_key(key))
+            && let Some(claim) = self.claim(key)?
+        {
+            self.claims.insert(key, claim);
+        }
+        let notices = self.engine.take_notices();
+        self.announce(notices, action == Action::Finish(Err(Stop::NeedsKey)));
+        Ok(action)
+    }
+
+    /// Waits before the next poll. Meanwhile, a single payment lets other commands use the account, for example to cancel it.
+    fn sleep(&mut self, waited: Duration) -> Outcome<()> {
+        let is_pending =
+            self.engine.payment(0).is_some_and(|key| self.journal().status(key) == Status::Pending);
+        let shortest = if self.is_list() { SHORTEST_LIST_POLL } else { SHORTEST_POLL };
+        let was_locked = !self.is_list() && is_pending && self.lock.take().is_some();
+        self.session.node.pause((waited / 4).clamp(shortest, LONGEST_POLL))?;
+        if was_locked { self.lock_account() } else { Ok(()) }
+    }
+
+    fn observe(&mut self, query: Query) -> Outcome<Input> {
+        let sender = self.sender;
+        let is_sufficient = |report: &Report| report.observation.hidden.is_empty();
+        let replies = self.observers.ask(move |node| observe(node, sender, &query), is_sufficient);
+        let is_complete = self.observers.is_complete(&replies);
+        let mut observations = Vec::new();
+        let mut errors = Vec::new();
+        self.latest.problem = None;
+        self.latest.receipts.clear();
+        for reply in replies {
+            let Report { observation, receipts, unproven } = match reply.result {
+                Ok(report) => report,
+                Err(error) => {
+                    errors.push(error);
+                    continue;
+                }
+            };
+            if observations.is_empty() || observation.height > self.latest.height {
+                self.latest.best_node = reply.node;
+                self.latest.height = observation.height;
+                self.latest.problem = unproven.as_deref().map(not_checked);
+                // The engine may reuse or reopen these slots.
+                self.store.load_from(observation.nonce)?;
+            }
+            self.latest.receipts.extend(receipts);
+            observations.push(observation);
+        }
+        self.handle_errors(errors, observations.is_empty() && is_complete)?;
+        Ok(Input::Observed { observations, is_complete })
+    }
+
+    fn submit(&mut self, transactions: Vec<Bytes>) -> Outcome<Input> {
+        let count = transactions.len();
+        let is_list = self.is_list();
+        let submit = move |node: &Node| match &transactions[..] {
+            [only] if !is_list => match node.submit(only) {
+                Err(CallError::Refused(refusal)) => Ok(vec![Err(refusal)]),
+                accepted => Ok(vec![Ok(accepted?)]),
+            },
+            all => node.submit_all(all),
+        };
+        let replies = self.submitters.ask(submit, |answers| answers.iter().all(Result::is_ok));
+        let mut responses = vec![vec![Response::Silent; self.peers.len()]; count];
+        let mut errors = Vec::new();
+        self.latest.refusals = vec![None; count];
+        for reply in replies.into_iter().filter(|reply| reply.is_current) {
+            for (position, row) in responses.iter_mut().enumerate() {
+                row[reply.node] = match reply.result.as_ref().map(|answers| answers.get(position)) {
+                    Ok(Some(Ok(_))) => Response::Accepted,
+                    Ok(Some(Err(refusal))) => {
+                        self.latest.refusals[position].get_or_insert_with(|| refusal.clone());
+                        Response::Rejected(refusal.code)
+                    }
+                    // A larger batch may have been split, and its first part delivered.
+                    Err(CallError::Unreachable(_) | CallError::Denied(_))
+                        if count == 1 || self.session.network_has_committee() =>
+                    {
+                        Response::Unreachable
+                    }
+                    _ => Response::Silent,
+                };
+            }
+            errors.extend(reply.result.err());
+        }
+        let have_all_failed = errors.len() == self.peers.len();
+        self.handle_errors(errors, have_all_failed)?;
+        Ok(Input::Submitted(responses))
+    }
+
+    /// Fails at Ctrl-C, and when all nodes have failed in ways that waiting does not cure.
+    fn handle_errors(&mut self, errors: Vec<CallError>, have_all_failed: bool) -> Outcome<()> {
+        let has_payment = self.engine.payment(0).is_some();
+        let may_pass = |error: &CallError| match error {
+            CallError::Denied(_) | CallError::Interrupted => false,
+            CallError::Refused(refusal) => has_payment || is_passing(refusal.code),
+            CallError::Unreachable(_) | CallError::Silent(_) => self.request_count > 0,
+        };
+        let is_hopeless = have_all_failed && !errors.iter().any(may_pass);
+        for error in errors {
+            match error {
+                error if is_hopeless || matches!(error, CallError::Interrupted) => return Err(error.into()),
+                CallError::Denied(failure) => self.session.node.warn(failure.to_string()),
+                _ if !have_all_failed => {}
+                CallError::Refused(refusal) => self.latest.problem = Some(refused(&refusal)),
+                error if error.is_unreadable() => {
+                    self.latest.problem = Some(not_checked("the node's responses cannot be read"))
+                }
+                error => self.latest.problem = Some(error.into()),
+            }
+        }
+        Ok(())
+    }
+}

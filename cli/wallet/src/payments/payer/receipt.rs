@@ -1,0 +1,96 @@
+//! The receipt of a payment, for the command that reports it.
+
+use synod_api::types::{ReceiptView, TransactionStatus, TransactionStatusView};
+use synod_client::{Check, Checked};
+use synod_types::{Bytes, Epoch, Gas, U256};
+
+use super::Payer;
+use crate::payments::record::{Inclusion, PaymentKey};
+
+impl Payer<'_> {
+    /// The status of a payment's transaction. If no node shows the block that the journal knows, the journal's own record of the
+    /// receipt is returned, which has no events.
+    pub fn receipt(&self, key: PaymentKey) -> Checked<TransactionStatusView> {
+        let pending = TransactionStatusView {
+            id: self.journal().id(key),
+            status: TransactionStatus::Pending,
+            transaction: None,
+            receipt: None,
+            block_hash: None,
+            height: None,
+            block_time: None,
+            index: None,
+            depth: None,
+            work_on_top: None,
+            settled: false,
+            reason: None,
+            replaced_by: None,
+            tip_height: self.latest.height,
+        };
+        let Some(inclusion) = self.journal().status(key).inclusion() else {
+            return Checked {
+                value: pending,
+                check: self.unproven("the transaction is in no certified block"),
+            };
+        };
+        let fetched = self.peers.iter().filter_map(|peer| peer.node.checked_transaction(inclusion.id).ok());
+        let mut views = self.latest.receipts.iter().cloned().chain(fetched);
+        let fits = |Checked { value, check }: &Checked<TransactionStatusView>| {
+            value.id == inclusion.id && value.receipt.is_some() && !matches!(check, Check::Unproven(_))
+        };
+        match views.find(fits) {
+            Some(Checked { value, check }) => {
+                Checked { value: TransactionStatusView { settled: inclusion.settled, ..value }, check }
+            }
+            None => self.recorded_receipt(inclusion, pending),
+        }
+    }
+
+    fn recorded_receipt(
+        &self,
+        inclusion: Inclusion,
+        pending: TransactionStatusView,
+    ) -> Checked<TransactionStatusView> {
+        let gas_used = inclusion.gas_used.unwrap_or_default();
+        let receipt = ReceiptView {
+            succeeded: inclusion.succeeded,
+            gas_used: Gas(gas_used),
+            effective_fee: inclusion
+                .fee
+                .checked_div(U256::from(gas_used))
+                .unwrap_or_default()
+                .saturating_to(),
+            fee: inclusion.fee,
+            created: None,
+            output: Bytes::new(),
+            reason: None,
+            logs: Vec::new(),
+        };
+        let value = TransactionStatusView {
+            status: TransactionStatus::Included,
+            receipt: Some(receipt),
+            block_hash: inclusion.block_hash,
+            height: Some(inclusion.height),
+            depth: Some(self.depth(inclusion)),
+            settled: inclusion.settled,
+            ..pending
+        };
+        let node = &self.session.node;
+        node.warn("no node shows the payment's block, so this receipt comes from the wallet's journal, without events".to_owned());
+        let check = if inclusion.checked {
+            node.proven_in(Epoch(u64::MAX))
+        } else {
+            self.unproven("the payment was made without checks")
+        };
+        Checked { value, check }
+    }
+
+    /// The number of confirmations of a transaction.
+    pub(super) fn depth(&self, inclusion: Inclusion) -> u64 {
+        self.latest.height.0.saturating_sub(inclusion.height.0).saturating_add(1)
+    }
+
+    fn unproven(&self, reason: &str) -> Check {
+        if self.session.node.checks_answers() { Check::Unproven(reason.to_owned()) } else { Check::Skipped }
+    }
+}

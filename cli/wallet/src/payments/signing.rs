@@ -1,0 +1,75 @@
+//! Turns keys and real transactions into the forms that the payment engine takes.
+
+use synod_client::failure::{Failure, Outcome};
+use synod_files::keyfile::AccountKey;
+use synod_types::transaction::Chain;
+use synod_types::{Address, Transaction};
+
+use super::draft::{Unsigned, no_expiry};
+use super::engine::{Sign, Signed};
+use super::fees::Fees;
+use super::record::Call;
+use crate::home::network::Network;
+
+/// Signs with an account's key for one network.
+pub(super) struct KeySigner<'a> {
+    key: &'a AccountKey,
+    sender: Address,
+    network: &'a Network,
+}
+
+impl<'a> KeySigner<'a> {
+    /// Fails if the key cannot sign transactions with these fees.
+    pub(super) fn new(key: &'a AccountKey, network: &'a Network, fees: &Fees) -> Outcome<Self> {
+        if matches!(key, AccountKey::Ethereum(_)) && fees.valid_until.is_some() {
+            return Err(no_expiry());
+        }
+        Ok(Self { key, sender: key.address(), network })
+    }
+}
+
+impl Sign for KeySigner<'_> {
+    fn sign(&self, nonce: u64, call: &Call, fees: &Fees) -> Signed {
+        let unsigned = Unsigned::new(self.sender, nonce, call.clone(), fees);
+        sign(unsigned, self.network, self.key).expect("the constructor has checked the fees")
+    }
+}
+
+/// Signs a transaction exactly as it is.
+///
+/// # Errors
+/// When the transaction has an expiry and the key belongs to an Ethereum account.
+pub fn sign(unsigned: Unsigned, network: &Network, key: &AccountKey) -> Outcome<Signed> {
+    let nonce = unsigned.nonce;
+    let call = unsigned.call();
+    let fees = unsigned.fees();
+    let transaction = unsigned.sign(network, key)?;
+    Ok(Signed {
+        id: transaction.id(network.genesis_hash),
+        nonce,
+        call,
+        fees,
+        raw: transaction.to_bytes().into(),
+    })
+}
+
+/// Verifies a transaction that was signed elsewhere, and returns it with its content.
+///
+/// # Errors
+/// When the bytes are not a transaction that is signed for `network`.
+pub fn verify(raw: &[u8], network: &Network) -> Outcome<(Signed, Unsigned)> {
+    let invalid = |error: &dyn std::fmt::Display| Failure::failed("malformed", error.to_string());
+    let transaction = Transaction::from_bytes(raw).map_err(|error| invalid(&error))?;
+    // A copy with a higher fee would lose the authorizations.
+    if !transaction.body().authorizations.is_empty() {
+        return Err(invalid(&"the wallet does not handle transactions with authorizations (EIP-7702)")
+            .hint("send or replace it with the tool that signed it"));
+    }
+    let raw = transaction.to_bytes().into();
+    let chain = Chain { takes_ethereum: true, ..Chain::native(network.chain_id, network.genesis_hash) };
+    let verified = transaction.verify(&chain).map_err(|error| invalid(&error))?;
+    let content = Unsigned::of(&verified);
+    let signed =
+        Signed { id: verified.id(), nonce: content.nonce, call: content.call(), fees: content.fees(), raw };
+    Ok((signed, content))
+}

@@ -1,0 +1,259 @@
+//! The index of a journal, which lets a command read only the slots that it needs.
+//!
+//! ```text
+//! pages of sorted (key, value) pairs | run summaries | checkpoint | offsets of the last two parts
+//! ```
+//!
+//! Each part ends with a checksum. The file is replaced as a whole, and is rebuilt from the journal if it is missing or damaged.
+
+use std::collections::HashMap;
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use synod_files::write::{Durability, replace_with};
+use synod_types::Address;
+use synod_types::hash::sha256;
+
+use super::summary::RunSummaries;
+use crate::payments::record::{Call, Slot};
+use crate::tokens::asset::Transfer;
+
+const PAGE_ENTRIES: u64 = 256;
+const ENTRY_BYTES: u64 = 16;
+const CHECKSUM_BYTES: u64 = 4;
+const FOOTER_BYTES: u64 = 16 + CHECKSUM_BYTES;
+/// The most pages in memory: 16 MiB.
+const CACHED_PAGES: usize = 4_096;
+
+/// A search term. Different terms may share a key, so the caller checks each slot that it finds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Key(u64);
+
+/// A key with the offset of a line (for [`Key::nonce`]) or with a nonce (for the other keys).
+pub(super) type Entry = (Key, u64);
+
+/// The state of the journal up to one position.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Checkpoint {
+    pub(super) position: u64,
+    pub(super) fingerprint: Option<u32>,
+    /// The offsets of the open slots.
+    pub(super) open: Vec<u64>,
+    /// The rows that are being paid once more.
+    pub(super) repeating: Vec<Transfer>,
+    pub(super) entry_count: u64,
+}
+
+/// An open index file.
+#[derive(Debug)]
+pub(super) struct Index {
+    file: File,
+    pub(super) checkpoint: Checkpoint,
+    summaries: std::ops::Range<u64>,
+    pages: HashMap<u64, Vec<Entry>>,
+}
+
+impl Key {
+    /// The highest key for a nonce. The keys above it are hashes.
+    pub(super) const LAST_NONCE: Self = Self(u64::MAX >> 1);
+
+    pub(super) fn nonce(nonce: u64) -> Self {
+        Self(nonce).min(Self::LAST_NONCE)
+    }
+
+    /// The payments of a run or a reference.
+    pub fn run(name: &str) -> Self {
+        Self::hashed(&[b"run", name.to_lowercase().as_bytes()])
+    }
+
+    /// The rows of the file with this digest.
+    pub(crate) fn list(digest: &str) -> Self {
+        Self::hashed(&[b"list", digest.as_bytes()])
+    }
+
+    /// The rows with this call, in any run.
+    pub(crate) fn call(call: &Call) -> Self {
+        Self::hashed(&[b"call", call.digest().as_slice()])
+    }
+
+    /// The rows of both a run and a call.
+    pub(crate) fn both(run: Self, call: Self) -> Self {
+        Self((run.0 ^ call.0) | !Self::LAST_NONCE.0)
+    }
+
+    /// The rows whose recipients have the same first and last four digits as `address`.
+    pub(crate) fn recipient(address: Address) -> Self {
+        Self::hashed(&[b"recipient", &address[..2], &address[18..]])
+    }
+
+    fn hashed(parts: &[&[u8]]) -> Self {
+        Self(number(&sha256(parts)[..8]) | !Self::LAST_NONCE.0)
+    }
+}
+
+/// Adds the entries by which the slot at `offset` can be found.
+pub(super) fn add_entries(entries: &mut Vec<Entry>, slot: &Slot, offset: u64) {
+    entries.push((Key::nonce(slot.nonce), offset));
+    for payment in &slot.payments {
+        let Some(origin) = &payment.origin else { continue };
+        let run = Key::run(&origin.run);
+        let call = Key::call(&payment.call);
+        let recipient = Key::recipient(payment.call.amount_sent().to);
+        entries.extend(
+            [run, call, Key::both(run, call), Key::list(&origin.list), recipient]
+                .map(|key| (key, slot.nonce)),
+        );
+    }
+}
+
+impl Index {
+    pub(super) fn open(path: &Path) -> io::Result<Self> {
+        let file = File::open(path)?;
+        let length = file.metadata()?.len();
+        let footer_start = length.saturating_sub(FOOTER_BYTES);
+        let footer = read_part(&file, footer_start..footer_start + FOOTER_BYTES)?;
+        let summaries = number(&footer[..8])..number(&footer[8..]);
+        let checkpoint = serde_json::from_slice(&read_part(&file, summaries.end..footer_start)?)?;
+        Ok(Self { file, checkpoint, summaries, pages: HashMap::new() })
+    }
+
+    /// Writes an index with the entries of `old` and the `new` ones. Only one page of `old` is in memory at a time.
+    pub(super) fn write(
+        path: &Path,
+        old: Option<&Self>,
+        mut new: Vec<Entry>,
+        runs: &RunSummaries,
+        checkpoint: Checkpoint,
+    ) -> io::Result<()> {
+        new.sort_unstable();
+        let mut new = new.into_iter().peekable();
+        let fill = |file: &File| {
+            let mut writer = Writer {
+                output: BufWriter::new(file),
+                page: Vec::new(),
+                last: None,
+                entry_count: 0,
+                length: 0,
+            };
+            if let Some(old) = old {
+                for page in 0..old.checkpoint.entry_count.div_ceil(PAGE_ENTRIES) {
+                    for entry in old.read_page(page)? {
+                        while let Some(earlier) = new.next_if(|next| *next < entry) {
+                            writer.add(earlier)?;
+                        }
+                        writer.add(entry)?;
+                    }
+                }
+            }
+            new.try_for_each(|entry| writer.add(entry))?;
+            writer.finish(runs, checkpoint)
+        };
+        replace_with(path, Durability::Synced, fill).map(drop)
+    }
+
+    pub(super) fn summaries(&self) -> io::Result<RunSummaries> {
+        Ok(serde_json::from_slice(&read_part(&self.file, self.summaries.clone())?)?)
+    }
+
+    /// The greatest entry below `bound`.
+    pub(super) fn before(&mut self, bound: Entry) -> io::Result<Option<Entry>> {
+        let mut pages = 0..self.checkpoint.entry_count.div_ceil(PAGE_ENTRIES);
+        let mut found = None;
+        while !pages.is_empty() {
+            let middle = pages.start.midpoint(pages.end);
+            let entries = self.page(middle)?;
+            if entries[0] >= bound {
+                pages.end = middle;
+                continue;
+            }
+            found = Some(middle);
+            pages.start = middle + 1;
+        }
+        let Some(page) = found else { return Ok(None) };
+        let entries = self.page(page)?;
+        Ok(entries[..entries.partition_point(|entry| *entry < bound)].last().copied())
+    }
+
+    fn page(&mut self, page: u64) -> io::Result<&[Entry]> {
+        if !self.pages.contains_key(&page) {
+            if self.pages.len() >= CACHED_PAGES {
+                self.pages.clear();
+            }
+            let entries = self.read_page(page)?;
+            self.pages.insert(page, entries);
+        }
+        Ok(&self.pages[&page])
+    }
+
+    fn read_page(&self, page: u64) -> io::Result<Vec<Entry>> {
+        let start = page.saturating_mul(PAGE_ENTRIES * ENTRY_BYTES + CHECKSUM_BYTES);
+        let count = PAGE_ENTRIES.min(self.checkpoint.entry_count - page * PAGE_ENTRIES);
+        let bytes = read_part(&self.file, start..start.saturating_add(count * ENTRY_BYTES + CHECKSUM_BYTES))?;
+        Ok(bytes
+            .chunks(ENTRY_BYTES as usize)
+            .map(|entry| (Key(number(&entry[..8])), number(&entry[8..])))
+            .collect())
+    }
+}
+
+struct Writer<'a> {
+    output: BufWriter<&'a File>,
+    page: Vec<u8>,
+    last: Option<Entry>,
+    entry_count: u64,
+    length: u64,
+}
+
+impl Writer<'_> {
+    fn add(&mut self, entry: Entry) -> io::Result<()> {
+        if self.last.replace(entry) == Some(entry) {
+            return Ok(());
+        }
+        let (Key(key), value) = entry;
+        self.page.extend_from_slice(&key.to_be_bytes());
+        self.page.extend_from_slice(&value.to_be_bytes());
+        self.entry_count += 1;
+        if self.entry_count.is_multiple_of(PAGE_ENTRIES) { self.end_page() } else { Ok(()) }
+    }
+
+    fn end_page(&mut self) -> io::Result<()> {
+        let page = std::mem::take(&mut self.page);
+        self.write_part(&page).map(drop)
+    }
+
+    fn finish(mut self, runs: &RunSummaries, checkpoint: Checkpoint) -> io::Result<()> {
+        self.end_page()?;
+        let checkpoint = Checkpoint { entry_count: self.entry_count, ..checkpoint };
+        let summaries_start = self.write_part(&serde_json::to_vec(runs)?)?;
+        let checkpoint_start = self.write_part(&serde_json::to_vec(&checkpoint)?)?;
+        self.write_part(&[summaries_start.to_be_bytes(), checkpoint_start.to_be_bytes()].concat())?;
+        self.output.flush()
+    }
+
+    /// Writes a part with its checksum, and returns its offset.
+    fn write_part(&mut self, bytes: &[u8]) -> io::Result<u64> {
+        let start = self.length;
+        self.output.write_all(bytes)?;
+        self.output.write_all(&crc32fast::hash(bytes).to_be_bytes())?;
+        self.length += bytes.len() as u64 + CHECKSUM_BYTES;
+        Ok(start)
+    }
+}
+
+/// Reads a part, and checks and removes its checksum.
+fn read_part(file: &File, range: std::ops::Range<u64>) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; range.end.saturating_sub(range.start) as usize];
+    file.read_exact_at(&mut bytes, range.start)?;
+    let checksum = bytes.split_off(bytes.len().saturating_sub(CHECKSUM_BYTES as usize));
+    if checksum != crc32fast::hash(&bytes).to_be_bytes() {
+        return Err(io::ErrorKind::InvalidData.into());
+    }
+    Ok(bytes)
+}
+
+fn number(bytes: &[u8]) -> u64 {
+    u64::from_be_bytes(bytes.try_into().expect("eight bytes"))
+}

@@ -1,0 +1,424 @@
+//! The payment journal of one account on disk.
+//!
+//! ```text
+//! wallet/payments/<genesis>/<address>.journal    every change of every slot
+//! wallet/payments/<genesis>/<address>.index      derived from the journal
+//! ```
+//!
+//! Opening a store reads only the open slots and the lines after the index's checkpoint, so its cost does not grow with the
+//! journal. A command loads finished slots through the index when it needs them. Several commands may use one journal at once:
+//! [`Store::update`] locks the file, and reads the lines of the others before it changes anything.
+
+mod index;
+mod legacy;
+mod log;
+mod migration;
+mod summary;
+#[cfg(test)]
+mod tests;
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use synod_client::failure::{Failure, Outcome};
+use synod_types::Address;
+use synod_types::address::format_address;
+
+pub use self::index::Key;
+use self::index::{Checkpoint, Entry, Index};
+use self::log::{Log, Record};
+use self::migration::Migration;
+pub use self::summary::{RunSummaries, RunSummary};
+use super::journal::Journal;
+use super::record::Slot;
+use crate::home::locks::NonceLock;
+use crate::home::network::Network;
+use crate::home::{directory_entries, private_folder};
+use crate::tokens::asset::Transfer;
+
+/// The index is written again once the journal has this many bytes after its checkpoint.
+const UNINDEXED_BYTES: u64 = 64 * 1024;
+
+/// An account's journal. The default value is empty, and keeps its changes in memory.
+#[derive(Debug, Default)]
+pub struct Store {
+    journal: Journal,
+    log: Option<Log>,
+    is_writable: bool,
+    /// The log is synced up to this position.
+    synced: u64,
+    index: Option<Index>,
+    index_path: PathBuf,
+    /// The offset of each slot in memory.
+    offsets: BTreeMap<u64, u64>,
+    /// All slots from this nonce on are in memory.
+    loaded_from: Option<u64>,
+    /// The rows that are being paid once more.
+    repeating: BTreeSet<Transfer>,
+}
+
+impl Store {
+    /// The directories with the payments on a network: that of the journals, and the two of earlier releases.
+    pub fn directories(wallet: &Path, network: &Network) -> [PathBuf; 3] {
+        ["payments", "outbox", "lists"].map(|name| wallet.join(name).join(network.short()))
+    }
+
+    /// The accounts that have payments on a network.
+    pub fn accounts(wallet: &Path, network: &Network) -> Outcome<BTreeSet<Address>> {
+        let mut accounts = BTreeSet::new();
+        for directory in Self::directories(wallet, network) {
+            let account = |path: &PathBuf| path.file_stem()?.to_str()?.parse::<Address>().ok();
+            accounts.extend(directory_entries(&directory)?.iter().filter_map(account));
+        }
+        Ok(accounts)
+    }
+
+    /// Reads an account's payments without changing any file. Later changes stay in memory.
+    pub fn read(wallet: &Path, network: &Network, sender: Address) -> Outcome<Self> {
+        let (path, migration) = locate(wallet, network, sender);
+        let is_migrated = migration.is_finished(&path)?;
+        let mut store = if path.exists() { Self::load(&path, false)? } else { Self::default() };
+        if !is_migrated {
+            store.import(migration.read(network)?)?;
+        }
+        Ok(store)
+    }
+
+    /// The first account whose journal `fits`. A damaged journal is an error only if no other one fits.
+    pub fn find(
+        wallet: &Path,
+        network: &Network,
+        fits: impl Fn(&Journal) -> bool,
+    ) -> Outcome<Option<(Address, Self)>> {
+        let mut result = Ok(None);
+        for sender in Self::accounts(wallet, network)? {
+            match Self::read(wallet, network, sender) {
+                Ok(store) if fits(&store.journal) => return Ok(Some((sender, store))),
+                Ok(_) => {}
+                Err(failure) => result = Err(failure),
+            }
+        }
+        result
+    }
+
+    /// As [`Self::read`], but without the lists of an account that is not migrated, because reading them can take seconds.
+    pub fn read_quickly(wallet: &Path, network: &Network, sender: Address) -> Outcome<Self> {
+        let (path, migration) = locate(wallet, network, sender);
+        if migration.is_finished(&path)? {
+            return Self::load(&path, false);
+        }
+        let mut store = Self::default();
+        store.import(migration.read_outbox(network, legacy::Records::default())?)?;
+        Ok(store)
+    }
+
+    /// Opens an account's journal for writing, and migrates the records of earlier releases at the first use.
+    pub fn open(wallet: &Path, network: &Network, sender: Address, _lock: &NonceLock) -> Outcome<Self> {
+        let (path, migration) = locate(wallet, network, sender);
+        if migration.is_finished(&path)? {
+            return Self::load(&path, true);
+        }
+        migration.stop_earlier_releases()?;
+        let directory = path.parent().expect("the journal is in a directory");
+        private_folder(directory)?;
+        let mut store = Self::load(&path, true)?;
+        synod_files::write::sync_folder(directory).map_err(|error| Failure::file(directory, &error))?;
+        store.import(migration.read(network)?)?;
+        migration.finish()?;
+        Ok(store)
+    }
+
+    /// The slots in memory.
+    pub fn journal(&self) -> &Journal {
+        &self.journal
+    }
+
+    /// Applies `change` to the newest state of the journal. That state is durable when this returns.
+    pub fn update<T>(&mut self, change: impl FnOnce(&mut Journal) -> T) -> Outcome<T> {
+        self.write(change, None)
+    }
+
+    /// Loads the slots that the index has for `key`, newest first, until `is_enough` returns true for one.
+    pub fn load_matching(&mut self, key: Key, mut is_enough: impl FnMut(&Slot) -> bool) -> Outcome<()> {
+        let mut bound = u64::MAX;
+        while let Some(nonce) = self.value_before(key, bound)? {
+            self.load_nonce(nonce)?;
+            if self.journal.slot(nonce).is_some_and(&mut is_enough) {
+                break;
+            }
+            bound = nonce;
+        }
+        Ok(())
+    }
+
+    /// Loads the slot of a nonce, if there is one.
+    pub fn load_nonce(&mut self, nonce: u64) -> Outcome<()> {
+        if self.journal.slot(nonce).is_none()
+            && let Some(offset) = self.value_before(Key::nonce(nonce), u64::MAX)?
+        {
+            self.load_offset(offset)?;
+        }
+        Ok(())
+    }
+
+    /// Loads all slots from a nonce on.
+    pub fn load_from(&mut self, nonce: u64) -> Outcome<()> {
+        if self.loaded_from.is_some_and(|first| first <= nonce) {
+            return Ok(());
+        }
+        let mut bound = (Key::LAST_NONCE, u64::MAX);
+        while let Some((key, offset)) = self.entry_before(bound)?.filter(|(key, _)| *key >= Key::nonce(nonce))
+        {
+            self.load_offset(offset)?;
+            bound = (key, 0);
+        }
+        self.loaded_from = Some(nonce);
+        Ok(())
+    }
+
+    /// Whether some slots may be on disk only.
+    pub(super) fn has_index(&self) -> bool {
+        self.index.is_some()
+    }
+
+    /// The name of a run as the journal spells it; `None` if there is no such run.
+    pub fn run_named(&mut self, name: &str) -> Outcome<Option<String>> {
+        self.load_matching(Key::run(name), |slot| {
+            slot.payments.iter().any(|payment| payment.is_in_run(name))
+        })?;
+        let mut payments = self.journal.slots().rev().flat_map(|slot| &slot.payments);
+        let origin =
+            payments.find(|payment| payment.is_in_run(name)).and_then(|payment| payment.origin.as_ref());
+        Ok(origin.map(|origin| origin.run.clone()))
+    }
+
+    /// The totals of all runs: those in the index, corrected by the slots in memory.
+    pub fn run_summaries(&mut self) -> Outcome<RunSummaries> {
+        let indexed = self.index.as_ref().map(Index::summaries).transpose();
+        if indexed.is_err() {
+            self.discard_index()?;
+        }
+        let mut runs = indexed.ok().flatten().unwrap_or_default();
+        let nonces: Vec<u64> = self.journal.slots().map(|slot| slot.nonce).collect();
+        for nonce in nonces {
+            let Some(offset) = self.value_before(Key::nonce(nonce), u64::MAX)? else { continue };
+            let earlier = self.slot_at(offset)?;
+            for (index, payment) in earlier.payments.iter().enumerate() {
+                summary::subtract(&mut runs, payment, earlier.status(index));
+            }
+        }
+        // A lookup may have found the index damaged. All slots are in memory then.
+        if self.index.is_none() {
+            runs.clear();
+        }
+        for key in self.journal.slots().flat_map(Slot::keys) {
+            summary::add(&mut runs, self.journal.payment(key), self.journal.status(key));
+        }
+        Ok(runs)
+    }
+
+    /// Whether a command has begun to pay a row once more, and none has finished.
+    pub(super) fn is_repeating(&self, transfer: &Transfer) -> bool {
+        self.repeating.contains(transfer)
+    }
+
+    /// Sets the earlier payments of these rows aside, so that the rows are paid once more. Rows that are being repeated are left out.
+    pub fn begin_repeat(&mut self, transfers: impl Iterator<Item = Transfer>) -> Outcome<()> {
+        let transfers: BTreeSet<_> = transfers.filter(|transfer| !self.is_repeating(transfer)).collect();
+        for transfer in &transfers {
+            self.load_matching(Key::call(&(*transfer).into()), |_| false)?;
+        }
+        let set_aside = |journal: &mut Journal| {
+            let keys: Vec<_> = journal.slots().flat_map(Slot::keys).collect();
+            for key in keys {
+                let payment = journal.payment(key);
+                if payment.origin.is_some()
+                    && payment.call.transfer().is_some_and(|transfer| transfers.contains(&transfer))
+                {
+                    journal.edit_payment(key, |payment| payment.is_repeated = true);
+                }
+            }
+        };
+        self.write(set_aside, Some(Record::RepeatBegun(transfers.iter().copied().collect())))
+    }
+
+    /// Records that the user has seen these rows paid, so that the next repeat pays them anew.
+    pub fn finish_repeat(&mut self, transfers: impl Iterator<Item = Transfer>) -> Outcome<()> {
+        let transfers: Vec<_> = transfers.filter(|transfer| self.is_repeating(transfer)).collect();
+        if transfers.is_empty() {
+            return Ok(());
+        }
+        self.write(|_| (), Some(Record::RepeatFinished(transfers)))
+    }
+
+    fn load(path: &Path, is_writable: bool) -> Outcome<Self> {
+        let mut store = Self::default();
+        store.index_path = path.with_extension("index");
+        store.index = Index::open(&store.index_path).ok();
+        let log = store.log.insert(Log::open(path, is_writable)?);
+        if let Some(Index { checkpoint, .. }) = &store.index {
+            if log.fingerprint(checkpoint.position) != checkpoint.fingerprint {
+                return Err(log::damaged(path, "the journal has lost or changed payments that its index knows").hint(format!(
+                    "restore the newest journal; to use this one, delete {}, and compare `synod wallet history` with your lists",
+                    store.index_path.display()
+                )));
+            }
+            log.position = checkpoint.position;
+            store.repeating.extend(&checkpoint.repeating);
+            for offset in checkpoint.open.clone() {
+                store.load_offset(offset)?;
+            }
+        }
+        store.read_new_lines()?;
+        store.is_writable = is_writable;
+        Ok(store)
+    }
+
+    /// Adds the records of earlier releases. Importing them twice changes nothing.
+    fn import(&mut self, records: legacy::Records) -> Outcome<()> {
+        for nonce in records.slots.keys() {
+            self.load_nonce(*nonce)?;
+        }
+        let merge = |journal: &mut Journal| {
+            for (nonce, old) in records.slots {
+                journal.edit(nonce, |slot| legacy::merge(slot, old));
+            }
+        };
+        let repeating = Some(Vec::from_iter(records.repeating)).filter(|rows| !rows.is_empty());
+        self.write(merge, repeating.map(Record::RepeatBegun))
+    }
+
+    /// Applies `change`, and appends the changed slots and then `record`.
+    fn write<T>(&mut self, change: impl FnOnce(&mut Journal) -> T, record: Option<Record<'_>>) -> Outcome<T> {
+        let lock = self.log.as_ref().filter(|_| self.is_writable).map(Log::lock).transpose()?;
+        if lock.is_some() {
+            self.read_new_lines()?;
+        }
+        let result = change(&mut self.journal);
+        if let Some(record) = &record {
+            track_repeats(&mut self.repeating, record);
+        }
+        let changed = self.journal.take_changes();
+        let Some(log) = self.log.as_mut().filter(|_| lock.is_some()) else { return Ok(result) };
+        // After a failed write, memory is ahead of the disk. Without a path, no index is written from it.
+        let index_path = std::mem::take(&mut self.index_path);
+        if !changed.is_empty() || record.is_some() {
+            let slots = changed.iter().map(|slot| Record::Slot(Cow::Borrowed(*slot)));
+            let offsets = log.append(slots.chain(record))?;
+            self.offsets.extend(changed.iter().map(|slot| slot.nonce).zip(offsets));
+        }
+        // This also covers lines that a killed command wrote without syncing them.
+        if self.synced < log.position {
+            log.sync()?;
+            self.synced = log.position;
+        }
+        self.index_path = index_path;
+        Ok(result)
+    }
+
+    fn read_new_lines(&mut self) -> Outcome<()> {
+        let Some(log) = &mut self.log else { return Ok(()) };
+        log.read_new(|offset, record| match record {
+            Record::Slot(slot) => {
+                if self.offsets.get(&slot.nonce).is_none_or(|known| *known < offset) {
+                    self.offsets.insert(slot.nonce, offset);
+                    self.journal.load(slot.into_owned());
+                }
+            }
+            record => track_repeats(&mut self.repeating, &record),
+        })
+    }
+
+    fn load_offset(&mut self, offset: u64) -> Outcome<()> {
+        let slot = self.slot_at(offset)?;
+        if self.journal.slot(slot.nonce).is_none() {
+            self.offsets.insert(slot.nonce, offset);
+            self.journal.load(slot);
+        }
+        Ok(())
+    }
+
+    fn slot_at(&self, offset: u64) -> Outcome<Slot> {
+        self.log.as_ref().expect("an index has a journal").slot_at(offset)
+    }
+
+    fn value_before(&mut self, key: Key, bound: u64) -> Outcome<Option<u64>> {
+        Ok(self.entry_before((key, bound))?.filter(|(found, _)| *found == key).map(|(_, value)| value))
+    }
+
+    fn entry_before(&mut self, bound: Entry) -> Outcome<Option<Entry>> {
+        match self.index.as_mut().map(|index| index.before(bound)) {
+            Some(Ok(entry)) => Ok(entry),
+            Some(Err(_)) => self.discard_index().map(|()| None),
+            None => Ok(None),
+        }
+    }
+
+    /// Reads the whole journal in place of a damaged index.
+    fn discard_index(&mut self) -> Outcome<()> {
+        self.index = None;
+        self.repeating.clear();
+        if let Some(log) = &mut self.log {
+            log.position = 0;
+        }
+        self.read_new_lines()
+    }
+
+    fn write_index(&mut self) -> Outcome<()> {
+        let _lock = self.log.as_ref().map(Log::lock).transpose()?;
+        self.read_new_lines()?;
+        self.journal.hidden.clear();
+        let runs = self.run_summaries()?;
+        let Some(log) = &self.log else { return Ok(()) };
+        log.sync()?;
+        let mut entries = Vec::new();
+        for slot in self.journal.slots() {
+            index::add_entries(&mut entries, slot, self.offsets[&slot.nonce]);
+        }
+        let checkpoint = Checkpoint {
+            position: log.position,
+            fingerprint: log.fingerprint(log.position),
+            open: self.journal.open_slots().map(|slot| self.offsets[&slot.nonce]).collect(),
+            repeating: self.repeating.iter().copied().collect(),
+            entry_count: 0,
+        };
+        let written = Index::write(&self.index_path, self.index.as_ref(), entries, &runs, checkpoint);
+        if written.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::InvalidData) {
+            // The old index is damaged, so the next command builds a new one.
+            let _ = std::fs::remove_file(&self.index_path);
+        }
+        written.map_err(|error| Failure::file(&self.index_path, &error))
+    }
+}
+
+impl Drop for Store {
+    fn drop(&mut self) {
+        let indexed = self.index.as_ref().map_or(0, |index| index.checkpoint.position);
+        let is_due = self.log.as_ref().is_some_and(|log| log.position - indexed > UNINDEXED_BYTES);
+        let is_intact = !self.index_path.as_os_str().is_empty() && !std::thread::panicking();
+        if self.is_writable && is_due && is_intact {
+            // An outdated index only makes the next command read more lines.
+            let _ = self.write_index();
+        }
+    }
+}
+
+/// The path of an account's journal, and the records that earlier releases keep for the account.
+fn locate(wallet: &Path, network: &Network, sender: Address) -> (PathBuf, Migration) {
+    let [payments, outbox, lists] =
+        Store::directories(wallet, network).map(|directory| directory.join(format_address(&sender)));
+    (payments.with_extension("journal"), Migration { outbox, list: lists.with_extension("jsonl") })
+}
+
+fn track_repeats(repeating: &mut BTreeSet<Transfer>, record: &Record<'_>) {
+    match record {
+        Record::RepeatBegun(transfers) => repeating.extend(transfers),
+        Record::RepeatFinished(transfers) => {
+            for transfer in transfers {
+                repeating.remove(transfer);
+            }
+        }
+        Record::Slot(_) => {}
+    }
+}
