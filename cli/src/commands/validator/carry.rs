@@ -16,7 +16,7 @@ use synod_types::{Bytes, Epoch, U256};
 
 use super::amend::consequences::Amended;
 use super::change::Standing;
-use super::fate::unless_pending;
+use super::fate::{unless_pending, unless_without_effect};
 use super::mints::{SentMint, mints};
 use crate::client::Settle;
 use crate::commands::chain::peers::members_that_stay_apart;
@@ -50,9 +50,9 @@ pub(super) struct CarryOptions {
     /// The reference of a mint.
     #[arg(skip)]
     pub(super) reference: Reference,
-    /// True if the nodes rejected an earlier transaction for the same request.
+    /// The changes of rejected transactions with the same request. A node may have carried them itself.
     #[arg(skip)]
-    was_rejected: bool,
+    rejected: Vec<SignedChange>,
 }
 
 /// The result.
@@ -89,7 +89,8 @@ impl CarryOptions {
         let has_request = |key: &PaymentKey| {
             journal.payment(*key).purpose.as_ref().is_some_and(|purpose| purpose.request == request)
         };
-        self.was_rejected = journal.unresolved().filter(has_request).any(|key| journal.is_rejected(key));
+        let rejected = journal.unresolved().filter(has_request).filter(|key| journal.is_rejected(*key));
+        self.rejected = rejected.filter_map(|key| journal.payment(key).call.committee_change()).collect();
         // A later change may have undone an old one, which must not be resumed then. Nothing undoes a mint.
         let is_outdated = |key: &PaymentKey| {
             let signed = journal.payment(*key).call.committee_change();
@@ -164,7 +165,14 @@ impl CarryOptions {
         };
         let mint = self.sent_mint(context, standing)?;
         if mints(signed) {
-            if !self.send.again || self.was_rejected {
+            for earlier in &self.rejected {
+                if let Some(outcome) = unless_without_effect(standing, earlier)? {
+                    // The note lets a reference find this mint after the journal has closed the rejected transaction.
+                    mint.write(earlier)?;
+                    return mint.reported(Err(outcome.at("the same mint was sent before")));
+                }
+            }
+            if !self.send.again {
                 mint.demand_no_effect(standing).or_else(|fate| mint.reported(Err(fate)))?;
             }
             mint.write(signed)?;

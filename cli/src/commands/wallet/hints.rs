@@ -79,6 +79,10 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
             "cancel the earlier payment with `synod wallet cancel {id}`; to keep it, pay into the account, or raise its fee with \
              `synod wallet bump {id}`"
         ),
+        Remedy::Withdraw(id) => format!(
+            "its nonce is far ahead of the account; if that was a mistake, give the payment up with `synod wallet resolve {id} --not-paid`, \
+             but note that a node that kept it could execute it once the account reaches that nonce"
+        ),
         Remedy::Bump => "wait, or offer more with --max-fee and --tip".to_owned(),
         Remedy::BumpEarlier(id) => format!("raise that transaction's fee with `synod wallet bump {id}`"),
         Remedy::FillGap { sender, nonce, max_fee } => {

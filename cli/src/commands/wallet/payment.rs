@@ -233,7 +233,7 @@ impl<'a> Payment<'a> {
 
     fn receipt(&self, sent: &Sent<'_>) -> Outcome<(TransactionStatusView, Paid)> {
         let Checked { value: view, check } = sent.payer.receipt(sent.key);
-        if view.receipt.is_some() {
+        if view.status != TransactionStatus::Pending {
             self.context.checking.admit(&check)?;
         }
         self.session.warn_if_isolated();
@@ -424,6 +424,9 @@ impl fmt::Display for Paid {
                     false => depth_words(depth, settled),
                 };
                 writeln!(formatter, "{mark} {title}, in block {height}, {depth}")?;
+            }
+            _ if self.status == "unknown" => {
+                writeln!(formatter, "{title} counts as made by your decision; no node has its receipt")?
             }
             _ => writeln!(
                 formatter,

@@ -105,9 +105,10 @@ fn describe(state: PaymentState) -> (&'static str, &'static str) {
             "ambiguous",
             "if the other transaction made it, run `synod wallet resolve ID --paid`; otherwise use --not-paid",
         ),
-        PaymentState::Unknown => {
-            ("unknown", "its nonce is used; query a node that has all blocks with --rpc")
-        }
+        PaymentState::Unknown => (
+            "unknown",
+            "its nonce is used; query a node that has all blocks with --rpc, or decide with `synod wallet resolve ID --paid` or --not-paid",
+        ),
         PaymentState::Unreported => {
             ("unreported", "it is in a block; repeat its command, without --again, to see the receipt")
         }

@@ -103,8 +103,11 @@ impl Replacement {
         let seen = suggested(&session.node)?;
         let offer = self.fees.decide(Some(&seen), TRANSFER_GAS)?;
         let current = self.current_transaction(&session, &payer, content, change)?;
-        let fees =
-            Fees { valid_until: offer.valid_until.or(current.valid_until), ..current.fees().raised(&offer) };
+        let mut fees = Fees { valid_until: offer.valid_until.or(current.valid_until), ..current.fees() };
+        // Without a salt in `valid_until`, two homes could raise equal payments to the same bytes.
+        let needs_salt = fees.valid_until == fees.expiry() && offer.max_fee > 0;
+        let lowest = if needs_salt { offer.salted(random_salt()?, false, seen.next_base_fee) } else { offer };
+        fees = fees.raised(&lowest);
         let transaction = match change {
             Change::Bump { force } => {
                 let mut bumped = Unsigned { valid_until: fees.valid_until, ..current.clone() };

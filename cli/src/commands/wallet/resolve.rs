@@ -42,8 +42,6 @@ struct Resolved {
     paid: bool,
     /// The transaction that used the nonce, if a node shows it.
     other: Option<String>,
-    #[serde(skip)]
-    has_reference: bool,
 }
 
 impl Resolve {
@@ -71,7 +69,6 @@ impl Resolve {
             id: payment.id.to_string(),
             paid: self.paid,
             other: payment.other.map(|id| id.to_string()),
-            has_reference: payment.reference.is_some(),
         });
         Ok(())
     }
@@ -85,10 +82,7 @@ impl fmt::Display for Resolved {
                 format!("made by {other}"),
                 "repeat the original command, without --again, to finish it and see the receipt",
             ),
-            None if self.has_reference => {
-                ("made".to_owned(), "nothing; its reference or run does not pay it again")
-            }
-            None => ("made".to_owned(), "nothing; the original command would now make a new payment"),
+            None => ("made".to_owned(), "repeat the original command, without --again, to finish it"),
         };
         write!(formatter, "✓ the payment counts as {outcome}\n  next     {next}")
     }

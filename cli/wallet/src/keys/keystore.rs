@@ -174,7 +174,7 @@ impl Keystore {
 
     fn delete(&self, name: &Name) -> Outcome<()> {
         let path = self.path(name);
-        let deleted = std::fs::remove_file(&path).and_then(|()| std::fs::File::open(&self.0)?.sync_all());
+        let deleted = std::fs::remove_file(&path).and_then(|()| synod_files::write::sync_folder(&self.0));
         deleted.map_err(|error| Failure::file(&path, &error))
     }
 

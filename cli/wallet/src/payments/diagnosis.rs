@@ -9,7 +9,7 @@ use synod_types::{TransactionId, U256};
 
 use crate::payments::draft::Unsigned;
 use crate::payments::error::Remedy;
-use crate::session::{has_committee, is_isolated};
+use crate::session::has_committee;
 
 /// How long the node may take to say whether it is there at all.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -47,7 +47,7 @@ impl Diagnosis {
             let reason = format!("the node at {} does not answer", node.url());
             return Self::new("node_unreachable", reason, Remedy::StartNode);
         };
-        if !has_committee(&status) && is_isolated(&status) {
+        if !has_committee(&status) && status.isolation().is_some() {
             let reason = "the node has no peer, so the rest of the network has not confirmed the payment";
             return Self::new("isolated", reason, Remedy::CheckNetwork);
         }

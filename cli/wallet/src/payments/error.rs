@@ -33,6 +33,8 @@ pub enum Remedy {
     UseArchiveNode(TransactionId),
     /// Cancel this earlier payment, or make it acceptable.
     CancelEarlier(TransactionId),
+    /// Give up this payment, whose nonce is out of reach.
+    Withdraw(TransactionId),
     /// Raise the payment's fee.
     Bump,
     /// Raise the fee of this earlier payment.
@@ -97,10 +99,8 @@ impl PaymentError {
                     Remedy::UseArchiveNode(id),
                 )
             }
-            Status::AssumedPaid => {
-                let message = format!(
-                    "the payment's nonce is used and it counts as made, but no node has its receipt: {id}"
-                );
+            Status::AssumedPaid if journal.payment(key).is_forgotten() => {
+                let message = format!("the payment's nonce is used, but no node has its receipt: {id}");
                 let failure = failure(Exit::Indeterminate, "outcome_unknown", message);
                 failure.hint("a node that has all blocks can show the receipt").into()
             }

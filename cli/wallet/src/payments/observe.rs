@@ -332,7 +332,7 @@ impl Observer<'_> {
             return Ok(true);
         }
         let status = self.status()?;
-        Ok(has_committee(status) || status.testnet || !crate::session::is_isolated(status))
+        Ok(has_committee(status) || status.testnet || status.isolation().is_none())
     }
 
     fn status(&mut self) -> Result<&StatusView, CallError> {

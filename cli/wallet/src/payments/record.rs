@@ -226,7 +226,8 @@ impl Slot {
     pub fn is_unresolved(&self, index: usize) -> bool {
         let payment = &self.payments[index];
         match self.status(index) {
-            Status::Unpaid | Status::AssumedPaid => false,
+            Status::Unpaid => false,
+            Status::AssumedPaid => payment.reporting == Reporting::Awaited,
             Status::Pending | Status::Unknown => true,
             Status::Ambiguous(_) => !payment.is_forgotten(),
             _ => payment.reporting == Reporting::Awaited || self.is_rejected(index),
@@ -313,6 +314,13 @@ impl Payment {
     /// Whether the payment belongs to the run with this name. Letter case does not count.
     pub fn is_in_run(&self, name: &str) -> bool {
         self.origin.as_ref().is_some_and(|origin| is_same_name(&origin.run, name))
+    }
+}
+
+impl Origin {
+    /// Whether the payment is a single one with a reference, which no list takes for one of its rows.
+    pub fn is_single(&self) -> bool {
+        self.list.is_empty() && self.row.is_some()
     }
 }
 

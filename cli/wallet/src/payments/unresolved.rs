@@ -6,7 +6,7 @@ use synod_types::{Address, TransactionId, U256, UnixMillis};
 
 use super::journal::{Decision, Journal};
 use super::payer::Payer;
-use super::record::{PaymentKey, Status};
+use super::record::{Ending, PaymentKey, Status};
 
 /// A payment that has no outcome yet, or whose outcome nobody has seen.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,6 +64,10 @@ impl Payer<'_> {
         self.synchronise()?;
         let key = find(self.journal(), id).ok_or_else(|| not_found(id))?;
         let payment = describe(self.journal(), key);
+        if decision == Decision::NotPaid && self.engine().is_out_of_reach(key) {
+            self.store.update(|journal| journal.end(key, Ending::Withdrawn))?;
+            return Ok(payment);
+        }
         if self.store.update(|journal| journal.resolve(key, decision))? {
             return Ok(payment);
         }

@@ -42,11 +42,6 @@ pub fn has_committee(status: &StatusView) -> bool {
     status.ordering != "pow"
 }
 
-/// Whether the node should have peers, and reaches none.
-pub fn is_isolated(status: &StatusView) -> bool {
-    status.peers == 0 && status.configured_peers > 0
-}
-
 impl Session {
     /// Whether a committee orders the transactions, so that settled blocks are final.
     pub fn network_has_committee(&self) -> bool {
@@ -55,7 +50,9 @@ impl Session {
 
     /// Warns if a mined network's node is isolated now, because a receipt from it may be undone.
     pub fn warn_if_isolated(&self) {
-        if !self.network_has_committee() && self.node.status().is_ok_and(|status| is_isolated(&status)) {
+        if !self.network_has_committee()
+            && self.node.status().is_ok_and(|status| status.isolation().is_some())
+        {
             self.node.warn("this node has no peer: the network has not confirmed its newest blocks, and may drop them and their payments".to_owned());
         }
     }
@@ -66,7 +63,7 @@ impl Session {
         let ahead = status.syncing.as_ref().map(|sync| sync.target_height).or_else(|| self.members_ahead());
         let why = match ahead {
             Some(height) => format!("others have block {height}"),
-            None if is_isolated(status) => "it reaches no other node".to_owned(),
+            None if status.isolation().is_some() => "it reaches no other node".to_owned(),
             None => format!("the node reports: {}", shown(status.reason.as_ref()?)),
         };
         Some(format!(

@@ -7,6 +7,7 @@ pub mod asset;
 pub mod effect;
 
 use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
 use alloy_dyn_abi::{DynSolType, DynSolValue};
 use serde::Serialize;
@@ -17,7 +18,8 @@ use synod_files::write::{Existing, write_private};
 use synod_types::address::format_address;
 use synod_types::{Address, Bytes, U256};
 
-use crate::home::private_folder;
+use crate::home::network::{Pin, proven_folder};
+use crate::home::{Home, private_folder};
 use crate::names::{Account, Name};
 use crate::session::Session;
 use crate::session::pages::{PAGE, Pages};
@@ -60,6 +62,17 @@ pub struct TokenAmount {
     decimals: usize,
     /// In the token's smallest unit.
     amount: String,
+}
+
+/// The decimals that a token had when this home first used it on its pinned network.
+pub fn known_decimals(home: &Home, token: Address) -> Option<usize> {
+    let network = Pin::new(&home.wallet()).read().ok()??;
+    let path = decimals_file(&proven_folder(home, network.genesis_hash), token);
+    synod_files::read::read_text(&path, 16).ok()?.trim().parse().ok()
+}
+
+fn decimals_file(folder: &Path, token: Address) -> PathBuf {
+    folder.join(format!("decimals-{token}"))
 }
 
 impl Token {
@@ -105,7 +118,7 @@ impl Token {
     pub fn ask(session: &Session, addresses: &[Address]) -> Outcome<Vec<Option<Self>>> {
         let tokens = Self::ask_by(session, addresses, |calls| session.node.outputs(calls).settle())?;
         for (address, token) in addresses.iter().zip(&tokens) {
-            let file = session.decimals.as_ref().map(|folder| folder.join(format!("decimals-{address}")));
+            let file = session.decimals.as_ref().map(|folder| decimals_file(folder, *address));
             if let Some(token) = token {
                 token.pin_decimals(session)?;
             } else if let Some(file) = file.filter(|file| file.exists()) {
@@ -122,8 +135,7 @@ impl Token {
     /// Stores the decimals at the token's first use, and refuses others later. Nothing proves them, and they scale every amount.
     fn pin_decimals(&self, session: &Session) -> Outcome<()> {
         let Some(folder) = &session.decimals else { return Ok(()) };
-        let (path, said) =
-            (folder.join(format!("decimals-{}", self.contract.address)), self.decimals.to_string());
+        let (path, said) = (decimals_file(folder, self.contract.address), self.decimals.to_string());
         if !path.exists() {
             private_folder(folder)?;
             match write_private(&path, said.as_bytes(), Existing::Keep) {

@@ -21,7 +21,7 @@ use crate::payments::fees::{self, FeeChoice, TRANSFER_GAS};
 use crate::payments::journal::Decision;
 use crate::payments::list::runs;
 use crate::payments::payer::Payer;
-use crate::payments::record::{Call, Inclusion, Payment, Status};
+use crate::payments::record::{Call, Inclusion, Origin, Payment, Status};
 use crate::payments::store::Store;
 use crate::payments::unresolved::UnresolvedPayment;
 use crate::session::Session;
@@ -270,7 +270,7 @@ impl Wallet {
     }
 
     /// Records a person's decision about an ambiguous or unknown payment. Afterwards, a call with the payment's reference returns
-    /// the receipt or makes the payment.
+    /// the receipt or makes the payment. The receipt of an unknown payment still needs a node that has its block.
     ///
     /// ```
     /// # use synod_wallet::*;
@@ -345,7 +345,8 @@ impl Wallet {
             wait: Wait::Final,
             ..Settings::default()
         };
-        let origin = Some(runs::origin_of_reference(&reference));
+        // Unlike a reference of the CLI, this payment counts for an equal row of a list without a run name.
+        let origin = Some(Origin { list: reference.clone(), ..runs::origin_of_reference(&reference) });
         let payment = Payment {
             call: transfer.into(),
             origin,
@@ -419,6 +420,9 @@ fn receipt(status: Status, id: TransactionId, transfer: &Transfer) -> Result<Rec
             "outcome_unclear",
             "succeeded, but it is unclear whether the tokens arrived",
         ),
+        Status::AssumedPaid => {
+            (Exit::Indeterminate, "outcome_unknown", "counts as made, but no node has its receipt")
+        }
         _ => (Exit::Indeterminate, "still_pending", "was dropped by a reorganisation just now"),
     };
     Err(Failure::new(exit, code, format!("the transaction {id} {problem}")))

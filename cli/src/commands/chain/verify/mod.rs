@@ -65,7 +65,7 @@ pub(crate) struct Verify {
     /// The ERC-20 token that the payment must be in, or SYN; any contract can claim to have moved tokens
     #[arg(long, value_name = "TOKEN")]
     token: Option<String>,
-    /// The exact amount that --account must have received: 12.5 (SYN); with --token, in its smallest unit, such as 12.5e18
+    /// The exact amount that --account must have received: 12.5; for a token that this wallet has not used, with its decimals: 12.5e18
     #[arg(long, value_name = "AMOUNT", requires = "account")]
     amount: Option<String>,
 }
@@ -210,7 +210,7 @@ impl Verify {
             .map(resolve)
             .transpose()?;
         let amount =
-            self.amount.as_deref().map(|text| parse_expected_amount(text, token.is_some())).transpose()?;
+            self.amount.as_deref().map(|text| parse_expected_amount(context, text, token)).transpose()?;
         payment.check(&Expected { account, token, amount, names_asset }).map_err(refuted)
     }
 }

@@ -11,10 +11,11 @@ use synod_types::{Address, U256};
 use super::recipient;
 use crate::amount::Units;
 use crate::commands::wallet::payment::verdict_of;
+use crate::context::Context;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::wallet::draft::{Wei, both};
 use crate::wallet::effect::TRANSFER;
-use crate::wallet::tokens::number;
+use crate::wallet::tokens::{known_decimals, number};
 
 /// The selectors of ERC-20's `transfer` and `transferFrom`, with the position of the recipient among their arguments.
 const TRANSFER_FUNCTIONS: [([u8; 4], usize); 2] =
@@ -166,22 +167,23 @@ impl TokenTransfer {
     }
 }
 
-/// Reads `--amount`. No proof shows a token's decimals, so its amount is in the smallest unit, with an optional exponent.
-pub(super) fn parse_expected_amount(text: &str, is_token: bool) -> Outcome<U256> {
-    if !is_token {
+/// Reads `--amount`. No proof shows a token's decimals, so they come from the amount's exponent, or else from this home.
+pub(super) fn parse_expected_amount(context: &Context, text: &str, token: Option<Address>) -> Outcome<U256> {
+    let Some(token) = token else {
         return parse_amount(text).map_err(|error| Failure::usage("bad_amount", error.to_string()));
-    }
-    let (digits, exponent) = text.trim().split_once(['e', 'E']).unwrap_or((text, "0"));
-    let decimals = exponent.parse().ok().filter(|decimals| *decimals <= MOST_DECIMALS);
-    let amount = decimals
-        .and_then(|decimals| Units::named(std::iter::once("units".to_owned()), decimals).read(digits).ok());
-    amount.ok_or_else(|| {
-        Failure::usage(
-            "bad_amount",
-            "with --token, --amount must be a whole number of the token's smallest unit",
-        )
-        .hint("for 12.5 tokens with 18 decimals, write 12.5e18")
-    })
+    };
+    let bad_amount = |problem: String| {
+        Failure::usage("bad_amount", problem).hint("give the decimals as an exponent: 12.5e18 for 12.5 tokens with 18 decimals, 500e0 for 500 of the smallest unit")
+    };
+    let (digits, decimals) = match text.trim().split_once(['e', 'E']) {
+        Some((digits, exponent)) => (digits, exponent.parse().ok()),
+        None => (text, known_decimals(&context.home()?, token)),
+    };
+    let decimals = decimals.filter(|decimals| *decimals <= MOST_DECIMALS);
+    let decimals = decimals.ok_or_else(|| {
+        bad_amount("the token's decimals are unknown, and a proof does not show them".to_owned())
+    })?;
+    Units::named(std::iter::once("tokens".to_owned()), decimals).read(digits).map_err(bad_amount)
 }
 
 fn asset_name(token: Option<Address>) -> String {

@@ -187,7 +187,7 @@ pub(super) fn verdict(list: &List<'_>) -> Outcome<()> {
         [Some(_), ..] => (
             Exit::Indeterminate,
             "outcome_unknown",
-            "run the same command with --rpc and a node that has all blocks".to_owned(),
+            "run the same command with --rpc and a node that has all blocks; if there is none, `synod wallet payments` says how to decide".to_owned(),
         ),
         [_, Some(first), ..] => (Exit::Indeterminate, "outcome_unclear", traced(first, BY_HAND)),
         [_, _, Some(first), None] => (Exit::Refused, "transaction_failed", traced(first, BY_HAND)),

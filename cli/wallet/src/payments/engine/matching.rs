@@ -30,13 +30,13 @@ impl Engine {
     }
 
     /// Binds the other requests to the payments that they continue. The remaining requests need new payments.
-    pub(super) fn match_requests(&mut self, journal: &mut Journal) -> Result<(), Stop> {
+    pub(super) fn match_requests(&mut self, journal: &mut Journal, has_key: bool) -> Result<(), Stop> {
         let Some(&index) = self.unbound.front() else { return Ok(()) };
         if !self.has_observed {
             self.find_failed_payments(journal);
         }
         if !self.jobs[index].is_row() {
-            return self.match_single(journal, index);
+            return self.match_single(journal, index, has_key);
         }
         if !self.has_observed {
             self.match_rows(journal);
@@ -44,7 +44,7 @@ impl Engine {
         Ok(())
     }
 
-    fn match_single(&mut self, journal: &mut Journal, index: usize) -> Result<(), Stop> {
+    fn match_single(&mut self, journal: &mut Journal, index: usize, has_key: bool) -> Result<(), Stop> {
         let request = &self.jobs[index].request;
         let is_equal = |key: &PaymentKey| journal.payment(*key).is_equal_to(&request.payment);
         let equal: Vec<_> = journal.unresolved().rev().filter(is_equal).collect();
@@ -68,7 +68,7 @@ impl Engine {
         } else if let Some(key) = equal.iter().rfind(|key| self.can_take_over(journal, **key)) {
             self.take_over(journal, index, *key);
         } else {
-            self.pass_over(journal, index, &equal);
+            self.pass_over(journal, index, &equal, has_key);
             return Ok(());
         }
         self.unbound.pop_front();
@@ -91,16 +91,19 @@ impl Engine {
     }
 
     /// Handles the `equal` payments beside which a request makes a new one.
-    fn pass_over(&mut self, journal: &mut Journal, index: usize, equal: &[PaymentKey]) {
+    fn pass_over(&mut self, journal: &mut Journal, index: usize, equal: &[PaymentKey], has_key: bool) {
         let is_again = self.jobs[index].request.kind == RequestKind::SendAgain;
         for key in equal.iter().copied() {
             match journal.status(key) {
                 // The user pays again whatever became of this payment, so it must not stop later requests.
-                Status::Unknown if is_again && journal.payment(key).origin.is_none() => {
+                Status::Unknown if is_again && has_key && journal.payment(key).origin.is_none() => {
                     journal.mark_reported(key)
                 }
-                Status::Pending
-                    if !is_again && !journal.payment(key).is_forgotten() && !self.has_observed =>
+                status
+                    if !status.allows_retry()
+                        && !is_again
+                        && !journal.payment(key).is_forgotten()
+                        && !self.has_observed =>
                 {
                     self.notices.push(Notice::EqualPending(key));
                 }
@@ -190,7 +193,7 @@ fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentK
         if !payment.is_in_run(reference) || journal.status(key).allows_retry() {
             continue;
         }
-        if !payment.is_equal_to(wanted) {
+        if !payment.is_equal_to(wanted) || found.is_some() {
             return Err(Stop::ReferenceTaken);
         }
         found = Some(key);
@@ -201,7 +204,12 @@ fn with_reference(journal: &Journal, wanted: &Payment) -> Result<Option<PaymentK
 /// Makes a transaction from the user the slot's offer, and returns the payment that owns it (rule 3).
 fn adopt(slot: &mut Slot, transaction: &Signed, replaces: Option<&Signed>, template: &Payment) -> PaymentKey {
     if let Some(original) = replaces.filter(|original| slot.attempt_with_id(original.id).is_none()) {
-        adopt(slot, original, None, template);
+        let known_count = slot.payments.len();
+        let key = adopt(slot, original, None, template);
+        // Cancelling another home's transaction must not make it the receipt of a later request here.
+        if key.index == known_count && original.call != transaction.call {
+            slot.payments[key.index].reporting = Reporting::Reported;
+        }
     }
     let bumped = replaces.filter(|original| original.call == transaction.call);
     let known =

@@ -203,8 +203,10 @@ pub enum Notice {
     Resumed(PaymentKey),
     /// The command has taken over a rejected or abandoned payment, which belonged to this run.
     TakenOver { payment: PaymentKey, run: Option<String> },
-    /// The command makes a new payment, although this equal one is pending.
+    /// The command makes a new payment, although this equal one is unresolved.
     EqualPending(PaymentKey),
+    /// The command fills a gap below its payment with an empty transaction.
+    Filled,
     /// An earlier payment was submitted again.
     Resubmitted(PaymentKey),
     /// An earlier payment can no longer execute.

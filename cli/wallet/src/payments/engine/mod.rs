@@ -159,6 +159,11 @@ impl Engine {
         [self.finished_count(journal) as u64, self.view.nonce.min(last_nonce), height]
     }
 
+    /// Whether a payment's nonce is so far ahead of the account that the payment can be neither submitted nor cancelled.
+    pub fn is_out_of_reach(&self, key: PaymentKey) -> bool {
+        key.nonce.saturating_sub(self.view.nonce.max(self.view.held_below)) > WINDOW
+    }
+
     /// The notices since the last call.
     pub fn take_notices(&mut self) -> Vec<Notice> {
         std::mem::take(&mut self.notices)
@@ -190,7 +195,7 @@ impl Engine {
             Input::Observed { observations, is_complete } => {
                 self.record_outcomes(journal, observations, is_complete);
                 self.retire_jobs(journal);
-                self.match_requests(journal)?;
+                self.match_requests(journal, signer.is_some())?;
                 self.has_observed = true;
             }
             Input::Submitted(responses) => self.record_responses(journal, &responses)?,

@@ -12,7 +12,14 @@ impl Engine {
     pub(super) fn query(&self, journal: &Journal) -> Query {
         let own_slots = self.active.keys().map(|key| journal.slot_of(*key));
         let mut nonces = BTreeMap::new();
-        for slot in journal.open_slots().chain(own_slots) {
+        // These nodes may have a block that earlier ones had pruned.
+        let is_assumed = |slot: &&Slot| {
+            slot.payments
+                .iter()
+                .any(|payment| payment.origin.is_some() && payment.ending == Some(Ending::AssumedPaid))
+        };
+        let assumed = journal.slots().take_while(|_| !self.has_observed).filter(is_assumed);
+        for slot in journal.open_slots().chain(own_slots).chain(assumed) {
             let is_settled = slot.inclusion.is_some_and(|inclusion| inclusion.settled);
             let is_given_up = self.has_observed && journal.hidden.contains(&slot.nonce);
             if !is_settled && !is_given_up {

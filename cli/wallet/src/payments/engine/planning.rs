@@ -6,7 +6,7 @@
 use synod_client::node::batch::BATCH;
 use synod_types::{Bytes, Gas, TransactionId};
 
-use super::{Engine, RequestKind, Sign, Stop};
+use super::{Engine, Notice, RequestKind, Sign, Stop};
 use crate::payments::fees::{Fees, TRANSFER_GAS};
 use crate::payments::journal::Journal;
 use crate::payments::mutants::{Mutant, is_broken};
@@ -108,7 +108,12 @@ impl Engine {
             return plan;
         }
         let is_held = self.view.pending.contains(&nonce) || slot.is_some() && nonce < self.view.held_below;
-        if is_held {
+        // One node's claim to hold a rejected transaction must not leave a gap at the others.
+        let is_unwanted =
+            |slot: &Slot| slot.offer().is_none_or(|offer| slot.payments[offer.payment].call.is_empty());
+        let is_gap_elsewhere =
+            self.unbound.is_empty() && nonce >= self.view.missing_from && slot.is_some_and(is_unwanted);
+        if is_held && !is_gap_elsewhere {
             return Plan::Skip;
         }
         if !self.unbound.is_empty() {
@@ -209,6 +214,7 @@ impl Engine {
                 planned
             }
             Signing::Fill => {
+                self.notices.push(Notice::Filled);
                 let call = Call::empty(self.settings.filler_recipient);
                 let filler = Payment { call, reporting: Reporting::Reported, ..Payment::default() };
                 let fees = Fees { gas_limit: Gas(TRANSFER_GAS), ..self.settings.fees };

@@ -121,9 +121,11 @@ impl List<'_> {
             let mut found = 0;
             self.payer.store.load_matching(key, |slot| {
                 for (index, payment) in slot.payments.iter().enumerate() {
-                    let counts = run.map_or(payment.origin.is_some() && !payment.is_repeated, |run| {
-                        payment.is_in_run(run)
-                    });
+                    let counts = run.map_or(
+                        payment.origin.as_ref().is_some_and(|origin| !origin.is_single())
+                            && !payment.is_repeated,
+                        |run| payment.is_in_run(run),
+                    );
                     if counts && payment.call == call && slot.status(index).is_paid() {
                         found += 1;
                     }
@@ -187,6 +189,7 @@ impl List<'_> {
     fn counts(&self, payment: &RunPayment<'_>, scope: Scope<'_>) -> bool {
         match scope {
             Scope::Run(_) => payment.origin.run == self.origin.run,
+            _ if payment.origin.is_single() => false,
             Scope::All => !payment.record.is_repeated,
             Scope::Again => !payment.record.is_repeated && self.payer.store.is_repeating(&payment.transfer),
         }

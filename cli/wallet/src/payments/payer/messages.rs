@@ -52,7 +52,7 @@ impl Payer<'_> {
                         .map(|origin| format!(" of run {}", in_quotes(&origin.run)))
                         .unwrap_or_default();
                     warn(format!(
-                        "an equal payment{run} is still pending, and may execute in addition to this one: {}",
+                        "an equal payment{run} is unresolved, and may be made in addition to this one: {}",
                         journal.id(key)
                     ));
                 }
@@ -63,6 +63,7 @@ impl Payer<'_> {
                     "an earlier payment was not made, because it expired or another transaction used its nonce: {}",
                     journal.id(key)
                 )),
+                Notice::Filled => warn("the unused nonces below this payment are filled with empty transactions, each of which costs a fee".to_owned()),
                 Notice::Dropped(key) => warn(dropped_message(journal, key)),
             }
         }
@@ -125,6 +126,8 @@ impl Payer<'_> {
             ));
             let mut details =
                 refusal.details.as_ref().and_then(|details| details.as_object().cloned()).unwrap_or_default();
+            // These names mean something in the wallet's own errors.
+            details.retain(|name, _| !["id", "other", "reason"].contains(&name.as_str()));
             details.insert("refused".to_owned(), id.to_string().into());
             failure = failure.details(details.into());
         }
@@ -141,6 +144,13 @@ impl Payer<'_> {
             }
             (ErrorCode::NotPermitted, _) => {
                 Remedy::AllowAccount { sender: self.sender, deploys: payment.call.to.is_none() }
+            }
+            (ErrorCode::NonceTooHigh, _)
+                if self.is_writer
+                    && journal.status(key) == Status::Pending
+                    && self.engine.is_out_of_reach(key) =>
+            {
+                Remedy::Withdraw(id)
             }
             _ => Remedy::AsHinted,
         };
@@ -211,8 +221,7 @@ impl Payer<'_> {
             is_included,
             has_grown,
         );
-        let refusal =
-            self.latest.refusals.iter().flatten().next().filter(|_| self.peers.len() == 1).map(refused);
+        let refusal = self.latest.refusals.iter().flatten().next().map(refused);
         // A network that has stopped, or a fee that is too low, is the better explanation.
         if matches!(found.code.as_str(), "undecided" | "no_block" | "passed_over") && !is_included {
             if let Some(problem) = &self.latest.problem {

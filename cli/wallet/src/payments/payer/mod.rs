@@ -27,7 +27,7 @@ use super::error::PaymentError;
 use super::journal::Journal;
 use super::nodes::{self, Broadcast, Peer};
 use super::observe::{Report, observe};
-use super::record::{PaymentKey, Reporting, Slot, Status};
+use super::record::{PaymentKey, Reporting, Slot};
 use super::signing::KeySigner;
 use super::store::{Key, Store};
 use crate::home::locks::{self, Claim, NonceLock};
@@ -214,7 +214,12 @@ impl<'a> Payer<'a> {
                     slot.payments[key.index].is_in_run(&name) && !slot.status(key.index).allows_retry()
                 })
             };
-            self.store.load_matching(Key::run(&name), is_bound)?;
+            // A second payment shows that the name belongs to a list.
+            let mut found = 0;
+            self.store.load_matching(Key::run(&name), |slot| {
+                found += usize::from(is_bound(slot));
+                found > 1
+            })?;
             origin.run = name;
             is_known_reference = true;
         }
@@ -336,17 +341,18 @@ impl<'a> Payer<'a> {
 
     /// Waits before the next poll. Meanwhile, a single payment lets other commands use the account, for example to cancel it.
     fn sleep(&mut self, waited: Duration) -> Outcome<()> {
-        let is_pending =
-            self.engine.payment(0).is_some_and(|key| self.journal().status(key) == Status::Pending);
         let shortest = if self.is_list() { SHORTEST_LIST_POLL } else { SHORTEST_POLL };
-        let was_locked = !self.is_list() && is_pending && self.lock.take().is_some();
+        let was_locked = !self.is_list() && self.engine.payment(0).is_some() && self.lock.take().is_some();
         self.session.node.pause((waited / 4).clamp(shortest, LONGEST_POLL))?;
         if was_locked { self.lock_account() } else { Ok(()) }
     }
 
     fn observe(&mut self, query: Query) -> Outcome<Input> {
         let sender = self.sender;
-        let is_sufficient = |report: &Report| report.observation.hidden.is_empty();
+        let known_height = self.session.status.head.height;
+        let is_sufficient = |report: &Report| {
+            report.observation.hidden.is_empty() && report.observation.height >= known_height
+        };
         let replies = self.observers.ask(move |node| observe(node, sender, &query), is_sufficient);
         let is_complete = self.observers.is_complete(&replies);
         let mut observations = Vec::new();

@@ -5,7 +5,7 @@ use synod_client::{Check, Checked};
 use synod_types::{Bytes, Epoch, Gas, U256};
 
 use super::Payer;
-use crate::payments::record::{Inclusion, PaymentKey};
+use crate::payments::record::{Inclusion, PaymentKey, Status};
 
 impl Payer<'_> {
     /// The status of a payment's transaction. If no node shows the block that the journal knows, the journal's own record of the
@@ -13,7 +13,11 @@ impl Payer<'_> {
     pub fn receipt(&self, key: PaymentKey) -> Checked<TransactionStatusView> {
         let pending = TransactionStatusView {
             id: self.journal().id(key),
-            status: TransactionStatus::Pending,
+            status: if self.journal().status(key) == Status::AssumedPaid {
+                TransactionStatus::Unknown
+            } else {
+                TransactionStatus::Pending
+            },
             transaction: None,
             receipt: None,
             block_hash: None,

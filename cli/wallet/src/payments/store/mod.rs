@@ -395,7 +395,8 @@ impl Store {
 impl Drop for Store {
     fn drop(&mut self) {
         let indexed = self.index.as_ref().map_or(0, |index| index.checkpoint.position);
-        let is_due = self.log.as_ref().is_some_and(|log| log.position - indexed > UNINDEXED_BYTES);
+        let is_due =
+            self.log.as_ref().is_some_and(|log| log.position.saturating_sub(indexed) > UNINDEXED_BYTES);
         let is_intact = !self.index_path.as_os_str().is_empty() && !std::thread::panicking();
         if self.is_writable && is_due && is_intact {
             // An outdated index only makes the next command read more lines.
