@@ -97,10 +97,12 @@ pub(super) fn first_step(error: &PaymentError) -> Option<String> {
             format!("pay at least {} SYN to {}", format_syn(amount), format_address(&sender))
         }
         Remedy::AllowAccount { sender, deploys } => {
-            let flag = if deploys { " --deploy" } else { "" };
-            format!(
-                "if the network's rules require it, the committee can list the account: synod validator allow account {sender}{flag}"
-            )
+            let command = if deploys {
+                format!("synod validator allow account {sender} --deploy")
+            } else {
+                format!("synod validator allow account {sender}")
+            };
+            format!("if the network's rules require it, the committee can list the account: {command}")
         }
         Remedy::StartNode => "start the node, or name another one with --rpc".to_owned(),
         Remedy::CheckNetwork => "run `synod doctor`, which says what the network needs".to_owned(),

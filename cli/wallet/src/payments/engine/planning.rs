@@ -134,7 +134,10 @@ impl Engine {
         let own = pending_jobs.max_by_key(|(key, _)| is_on_offer(key));
         let offering_job = own.filter(|(key, _)| is_on_offer(key)).map(|(_, index)| &self.jobs[index]);
 
-        if let Some((key, index)) = own.filter(|_| offering_job.is_some())
+        // A row that the user has bumped by hand keeps that fee.
+        let has_bytes = slot.offer().is_some_and(|offer| offer.raw.is_some());
+        let may_raise = offering_job.is_some_and(|job| !job.is_row() || !has_bytes);
+        if let Some((key, index)) = own.filter(|_| may_raise)
             && let Some(raised) =
                 self.raised_fees(slot.latest_attempt(key.index), self.jobs[index].request.gas_limit)
         {

@@ -140,6 +140,11 @@ impl World {
                 });
                 self.network.execute_mempool();
             }
+            // A cancellation does not fill another home's gap. Its timeout advises an empty transaction for the missing nonce.
+            if cancels && self.pending_payment(wish).is_some_and(|key| key.nonce > self.network.next_nonce())
+            {
+                self.network.fill_next_nonce();
+            }
         }
         false
     }

@@ -176,6 +176,18 @@ impl Network {
         self.forget_dead_transactions();
     }
 
+    /// Submits and executes an empty transaction that was signed offline.
+    pub(super) fn fill_next_nonce(&mut self) {
+        self.admit(Transaction {
+            nonce: self.chain.len() as u8,
+            amount: 0,
+            fee_gwei: 1,
+            expires: false,
+            salt: 0,
+        });
+        self.execute_mempool();
+    }
+
     /// Executes and settles what the honest node holds.
     pub(super) fn execute_mempool(&mut self) {
         while let Some(transaction) = self.mempool.get(&(self.chain.len() as u8)).copied() {
