@@ -182,7 +182,7 @@ impl<'a> Payment<'a> {
         demand_funds(
             session,
             &intent.signer.account(),
-            intent.value.saturating_add(fees.most_at(&seen)),
+            intent.value.saturating_add(fees.most_at(seen.next_base_fee)),
             &account,
         )?;
         let key = open(context, intent.signer, &options.password)?;

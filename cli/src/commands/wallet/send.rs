@@ -142,7 +142,7 @@ impl Sending<'_> {
             Ok::<_, Failure>(fees.salted(salt, !self.signer.signs_as_ethereum(), seen.next_base_fee))
         };
         let after_fee = |gas: u64| {
-            let fee = fees_for(gas)?.most_at(&seen);
+            let fee = fees_for(gas)?.most_at(seen.next_base_fee);
             spendable.checked_sub(fee).filter(|rest| !rest.is_zero()).ok_or_else(|| {
                 let (name, has, fee) = (self.from.short(), format_syn(spendable), format_syn(fee));
                 let message =

@@ -139,8 +139,9 @@ impl Queue {
         let cost = |entry: &PoolEntry| {
             entry.value.saturating_add(U256::from(entry.max_fee).saturating_mul(U256::from(entry.gas_limit)))
         };
-        let needed =
-            earlier().map(cost).fold(own.value.saturating_add(own.fees().most()), U256::saturating_add);
+        let needed = earlier()
+            .map(cost)
+            .fold(own.value.saturating_add(own.fees().most_at(self.base_fee)), U256::saturating_add);
         // A block may have included it just now.
         (self.account.nonce <= own.nonce && needed > self.account.balance).then(|| {
             let has = format_syn(self.account.balance);

@@ -97,8 +97,8 @@ impl Fees {
     }
 
     /// As [`Self::most`], but 0 on a network without fees, where a fee cap is only a salt.
-    pub fn most_at(&self, seen: &FeesView) -> U256 {
-        if seen.next_base_fee == 0 && self.max_fee < PRICE_SALT { U256::ZERO } else { self.most() }
+    pub fn most_at(&self, base_fee: u128) -> U256 {
+        if base_fee == 0 && self.max_fee < PRICE_SALT { U256::ZERO } else { self.most() }
     }
 
     /// The lowest fees that replace a transaction with these: an eighth more (pools demand a tenth), and at least as

@@ -39,9 +39,9 @@ pub struct PaymentKey {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Payment {
     pub call: Call,
-    /// The digests of the calls that were signed for the same purpose before, such as another amount for "send all".
+    /// The other calls that were signed for the same purpose before, such as another amount for "send all".
     #[serde(default, skip_serializing_if = "is_default")]
-    pub earlier_calls: Vec<B256>,
+    pub earlier_calls: Vec<Call>,
     /// The run or the reference that the payment belongs to.
     #[serde(default, skip_serializing_if = "is_default")]
     pub origin: Option<Origin>,
@@ -63,6 +63,12 @@ pub struct Payment {
     /// True if the payment was not made, and a later payment stands for the same row.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_superseded: bool,
+    /// True for a row that was pending under an earlier release, which did not record rejections.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub may_be_rejected: bool,
+    /// True if the user has bumped or submitted the payment after its rejection. An equal request still takes it over.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_revived: bool,
 }
 
 /// What a transaction does. Two payments are equal if their calls are.
@@ -207,7 +213,11 @@ impl Slot {
         let may_be_fee_bump = owner.is_none()
             && inclusion.succeeded
             && payment.disowned != Some(inclusion.id)
-            && (payment.call.digest() == inclusion.call || payment.earlier_calls.contains(&inclusion.call));
+            && payment
+                .earlier_calls
+                .iter()
+                .chain([&payment.call])
+                .any(|call| call.digest() == inclusion.call);
         if may_be_fee_bump && is_broken(Mutant::EqualTransactionIsOwn) {
             return inclusion.status();
         }
@@ -227,6 +237,8 @@ impl Slot {
         let payment = &self.payments[index];
         match self.status(index) {
             Status::Unpaid => false,
+            // The user takes this payment for unmade, and may have retried it. A late report of its failure would mislead.
+            Status::Failed(own) if own.settled && self.is_rejected(index) => false,
             Status::AssumedPaid => payment.reporting == Reporting::Awaited,
             Status::Pending | Status::Unknown => true,
             Status::Ambiguous(_) => !payment.is_forgotten(),
@@ -240,10 +252,11 @@ impl Slot {
         is_unsettled || (0..self.payments.len()).any(|index| self.is_unresolved(index))
     }
 
-    /// Whether a rejection is the last thing that the user has heard of the payment at `index`.
+    /// Whether a rejection is the last result that the user has seen for the payment at `index`.
     pub fn is_rejected(&self, index: usize) -> bool {
-        self.payments[index].reporting != Reporting::Reported
-            && self.attempts_of(index).all(|attempt| attempt.is_rejected)
+        let payment = &self.payments[index];
+        let was_rejected = payment.is_revived || self.attempts_of(index).all(|attempt| attempt.is_rejected);
+        was_rejected && payment.reporting != Reporting::Reported
     }
 
     /// The transaction that the wallet wants to execute: the newest one that was not rejected.

@@ -100,7 +100,7 @@ fn describe(journal: &Journal, key: PaymentKey) -> UnresolvedPayment {
     let (state, other) = match journal.status(key) {
         Status::Ambiguous(other) => (PaymentState::Ambiguous, Some(other.id)),
         Status::Unknown => (PaymentState::Unknown, None),
-        Status::Pending if journal.is_rejected(key) => (PaymentState::Rejected, None),
+        Status::Pending if journal.latest_attempt(key).is_rejected => (PaymentState::Rejected, None),
         Status::Pending => (PaymentState::Pending, None),
         _ => (PaymentState::Unreported, None),
     };

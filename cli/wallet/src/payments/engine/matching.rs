@@ -140,7 +140,8 @@ impl Engine {
         let is_abandoned_row = status == Status::Pending
             && journal.latest_attempt(key).raw.is_none()
             && key.nonce >= self.view.held_below;
-        journal.is_rejected(key) || self.settings.takes_abandoned_rows && is_abandoned_row
+        let takes_abandoned = self.settings.takes_abandoned_rows || journal.payment(key).may_be_rejected;
+        journal.is_rejected(key) || takes_abandoned && is_abandoned_row
     }
 
     /// Gives a payment and its nonce to a request. A request with a run or a reference becomes its only owner. A request without
@@ -224,6 +225,7 @@ fn adopt(slot: &mut Slot, transaction: &Signed, replaces: Option<&Signed>, templ
         let reporting = if transaction.call.is_empty() { Reporting::Reported } else { Reporting::Awaited };
         slot.add_payment(Payment { call: transaction.call.clone(), reporting, ..template.clone() }).index
     });
+    slot.payments[index].is_revived = owner.is_some() && slot.is_rejected(index);
     if slot.payments[index].origin.is_none() {
         slot.payments[index].ending = None;
     }

@@ -124,6 +124,14 @@ impl Engine {
         journal.hidden.remove(&nonce);
         journal.edit(nonce, |slot| {
             slot.inclusion = Some(inclusion);
+            // The record shows the call that was executed, even if another one was signed later.
+            for payment in &mut slot.payments {
+                if let Some(executed) =
+                    payment.earlier_calls.iter_mut().find(|call| call.digest() == inclusion.call)
+                {
+                    std::mem::swap(executed, &mut payment.call);
+                }
+            }
             if inclusion.checked {
                 // A certified block is never replaced, so the bytes are not needed any more.
                 slot.attempts.iter_mut().for_each(|attempt| attempt.raw = None);

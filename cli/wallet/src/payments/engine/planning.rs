@@ -194,9 +194,9 @@ impl Engine {
                 }
                 journal.edit(nonce, |slot| {
                     let payment = &mut slot.payments[key.index];
+                    payment.may_be_rejected = false;
                     if payment.call != *call {
-                        payment.earlier_calls.push(payment.call.digest());
-                        payment.call = call.clone();
+                        payment.earlier_calls.push(std::mem::replace(&mut payment.call, call.clone()));
                     }
                     add_transaction(slot, key, &fees, !job.is_row(), signer)
                 })

@@ -25,7 +25,7 @@ impl Payer<'_> {
         let warn = |warning: String| self.session.node.warn(warning);
         for notice in notices {
             match notice {
-                Notice::Resumed(_) if will_restart => {}
+                Notice::Resumed(_) if will_restart || !self.engine.is_resumed(0) => {}
                 Notice::Resumed(key) => {
                     let time = date::brief(journal.payment(key).created_at);
                     self.output.note(&format_args!(

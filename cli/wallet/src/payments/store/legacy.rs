@@ -112,6 +112,7 @@ impl Records {
                 let payment = &mut slot.payments[index];
                 let Some(origin) = &payment.origin else { continue };
                 let has_later = !later.insert((origin.run.clone(), origin.row, payment.call.digest()));
+                payment.may_be_rejected = slot.inclusion.is_none();
                 payment.is_superseded = has_later && was_not_made;
             }
         }

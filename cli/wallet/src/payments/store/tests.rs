@@ -190,6 +190,7 @@ fn the_migration_keeps_every_record_whenever_it_is_killed() {
         Store::read(Home::of_earlier_release().0.path(), &NETWORK, SENDER).unwrap().journal().clone();
     let key = |nonce| PaymentKey { nonce, index: 0 };
     assert!(expected.status(key(0)).is_paid() && expected.payment(key(0)).is_in_run("before-runs"));
+    assert_eq!([0, 1].map(|nonce| expected.payment(key(nonce)).may_be_rejected), [false, true]);
     assert_eq!(expected.payment(key(0)).note, "März");
     assert_eq!([1, 2, 3].map(|nonce| expected.status(key(nonce))), [Status::Pending; 3]);
     assert_eq!([2, 3].map(|nonce| expected.is_rejected(key(nonce))), [false, true]);
