@@ -158,7 +158,7 @@ fn a_record_of_an_earlier_release_is_resumed_only_while_it_is_in_no_block() {
 fn a_node_that_has_pruned_the_payments_block_is_no_reason_to_pay_again() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    home.run_unheard(&with(&SEND, &["--wait", "submitted"])).error(1);
+    home.run_unheard(&SEND).error(1);
     node.prune();
     assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
     assert_eq!(home.run(&with(&SEND, &["--again"])).json()["nonce"], 1);
@@ -169,7 +169,7 @@ fn a_node_that_has_pruned_the_payments_block_is_no_reason_to_pay_again() {
 fn a_pruned_payment_that_has_expired_since_is_not_made_again() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    home.run_unheard(&with(&SEND, &["--valid-until", "12", "--wait", "submitted"])).error(1);
+    home.run_unheard(&with(&SEND, &["--valid-until", "12"])).error(1);
     node.mine(5);
     node.prune();
     assert_eq!(home.run(&SEND).error_code(5), "outcome_unknown");
@@ -637,7 +637,7 @@ fn a_settled_payment_that_a_reorganisation_drops_is_reported_and_can_be_cancelle
 fn a_pruned_payment_that_the_user_calls_paid_is_not_repeated() {
     let node = FakeNode::start();
     let home = Home::beside(&node);
-    home.run_unheard(&with(&SEND, &["--wait", "submitted"])).error(1);
+    home.run_unheard(&SEND).error(1);
     node.prune();
     let id = id_of(&home.run(&SEND).error(5)["details"]);
     home.run(&["wallet", "resolve", "--json", &id, "--paid"]).json();

@@ -101,7 +101,7 @@ impl Journal {
 
     /// Records that the user has seen a payment's result. From now on, an equal request makes a new payment.
     pub fn mark_reported(&mut self, key: PaymentKey) {
-        if self.slot_of(key).is_unresolved(key.index) {
+        if self.slot_of(key).is_open() {
             self.edit_payment(key, |payment| payment.reporting = Reporting::Reported);
         }
     }

@@ -191,10 +191,13 @@ impl Engine {
 fn record_hidden(journal: &mut Journal, nonce: u64, observation: &Observation) {
     let Some(slot) = journal.slot(nonce) else { return };
     let seen = slot.inclusion.filter(|seen| seen.height <= observation.pruned_height);
-    if let Some(seen) = seen
-        .filter(|seen| seen.succeeded && slot.payments.len() == 1 && slot.attempt_with_id(seen.id).is_some())
-    {
-        // The wallet saw the payment in a block that has been pruned since.
+    let is_reported = |seen: &Inclusion| {
+        let attempt = slot.attempt_with_id(seen.id);
+        attempt.is_some_and(|attempt| slot.payments[attempt.payment].reporting == Reporting::Reported)
+    };
+    if let Some(seen) = seen.filter(|seen| seen.succeeded && slot.payments.len() == 1).filter(is_reported) {
+        // The user has accepted this receipt before its block was settled, and nobody can check it again. An unreported payment
+        // gets no receipt in this way, because a reorganisation may have come before the pruning.
         journal.edit(nonce, |slot| slot.inclusion = Some(Inclusion { settled: true, ..seen }));
         return;
     }

@@ -250,7 +250,7 @@ const LIST: [(usize, u8, Form); 2] = [(0, 1, Form::Row), (0, 2, Form::Row)];
 const TWO_MONTHS: [(usize, u8, Form); 2] = [(0, 1, Form::Send), (0, 1, Form::Send)];
 
 fn check_small_scenarios(faults: u8) {
-    for has_committee in [true, false] {
+    for has_committee in [false, true] {
         assert_eq!(Scenario::new(has_committee, faults + 1, &ONE).expiring().violation(), None);
         assert_eq!(Scenario::new(has_committee, faults + 1, &ONE_WITH_REFERENCE).violation(), None);
         for payments in [TWO_HOMES, LIST, TWO_MONTHS] {

@@ -113,6 +113,10 @@ impl Records {
                 let Some(origin) = &payment.origin else { continue };
                 let has_later = !later.insert((origin.run.clone(), origin.row, payment.call.digest()));
                 payment.may_be_rejected = slot.inclusion.is_none();
+                if slot.inclusion.is_some_and(|inclusion| !inclusion.settled) {
+                    // Earlier releases kept such a row as paid after its block was pruned.
+                    payment.reporting = Reporting::Reported;
+                }
                 payment.is_superseded = has_later && was_not_made;
             }
         }
