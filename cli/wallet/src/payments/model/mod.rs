@@ -253,7 +253,7 @@ fn check_small_scenarios(faults: u8) {
     for has_committee in [false, true] {
         assert_eq!(Scenario::new(has_committee, faults + 1, &ONE).expiring().violation(), None);
         assert_eq!(Scenario::new(has_committee, faults + 1, &ONE_WITH_REFERENCE).violation(), None);
-        for payments in [TWO_HOMES, LIST, TWO_MONTHS] {
+        for payments in [LIST, TWO_MONTHS, TWO_HOMES] {
             assert_eq!(Scenario::new(has_committee, faults, &payments).violation(), None);
         }
     }
@@ -266,8 +266,13 @@ fn the_invariants_hold_for_two_payments() {
 
 #[test]
 #[ignore = "long: .ci/long runs it"]
-fn the_invariants_hold_for_three_payments_and_more_faults() {
+fn the_invariants_hold_for_more_faults() {
     check_small_scenarios(2);
+}
+
+#[test]
+#[ignore = "long: .ci/long runs it"]
+fn the_invariants_hold_for_three_payments() {
     for has_committee in [true, false] {
         for payments in [LIST, TWO_MONTHS] {
             let payments = [payments[0], payments[1], (1, 1, Form::Send)];

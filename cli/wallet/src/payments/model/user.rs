@@ -258,7 +258,10 @@ impl World {
     fn settings(&self, index: usize) -> Settings {
         let wish = &self.wishes[index];
         let valid_until = Some(EXPIRY).filter(|_| wish.expires && !self.network.has_expired);
-        let salt = 16 * index as u64 + u64::from(wish.generation) + 1;
+        // A real command draws a new salt. To keep the model finite, the salt changes only after a payment was not made.
+        let generations: u8 =
+            self.wishes.iter().filter(|other| other.home == wish.home).map(|other| other.generation).sum();
+        let salt = 16 * index as u64 + u64::from(generations) + 1;
         let fees = Fees { max_fee: GWEI, valid_until, ..Fees::default() }.salted(salt, true, 0);
         Settings { has_committee: self.network.has_committee, fees, ..Settings::default() }
     }
