@@ -426,7 +426,7 @@ impl fmt::Display for Paid {
                 writeln!(formatter, "{mark} {title}, in block {height}, {depth}")?;
             }
             _ if self.status == "unknown" => {
-                writeln!(formatter, "{title} counts as made by your decision; no node has its receipt")?
+                writeln!(formatter, "{title} counts as made by your decision; no node has its receipt")?;
             }
             _ => writeln!(
                 formatter,

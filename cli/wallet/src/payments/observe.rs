@@ -308,7 +308,7 @@ impl Observer<'_> {
         for Checked { value, check } in self.node.checked_transactions(&ids)? {
             match self.nonce_in(&value) {
                 Some(nonce) if check.is_proven() => {
-                    self.node.keep_nonce(self.sender, nonce.saturating_add(1))
+                    self.node.keep_nonce(self.sender, nonce.saturating_add(1));
                 }
                 nonce => self.report.observation.pending.extend(nonce),
             }

@@ -201,7 +201,7 @@ impl fmt::Display for ProvenPayment {
         let called = recipient(self.transaction.to);
         match self.intended_recipient().filter(|_| self.transaction.value.is_zero()) {
             Some(to) => {
-                writeln!(formatter, "{mark} {from} {verb} {} in the token {called}", format_address(&to))?
+                writeln!(formatter, "{mark} {from} {verb} {} in the token {called}", format_address(&to))?;
             }
             None => writeln!(formatter, "{mark} {from} {verb} {} to {called}", both(self.transaction.value))?,
         }

@@ -1,5 +1,5 @@
 //! `synod wallet history`: lists the changes of an account's balance and tokens, as [`lines`] for people or as a
-//! [`statement`] for spreadsheets. `book` has the names and notes for both. A statement takes its `blocks` from
+//! [`statements`] for spreadsheets. `book` has the names and notes for both. A statement takes its `blocks` from
 //! its period, and its `rows` from the history and the balances.
 
 mod lines;

@@ -97,7 +97,7 @@ impl Engine {
             match journal.status(key) {
                 // The user pays again whatever became of this payment, so it must not stop later requests.
                 Status::Unknown if is_again && has_key && journal.payment(key).origin.is_none() => {
-                    journal.mark_reported(key)
+                    journal.mark_reported(key);
                 }
                 status
                     if !status.allows_retry()

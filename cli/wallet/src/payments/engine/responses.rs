@@ -84,7 +84,7 @@ impl Engine {
         if job.is_signed() {
             // A rejected fee bump leaves the original transaction on offer.
             journal.edit(key.nonce, |slot| {
-                slot.attempts.iter_mut().for_each(|attempt| attempt.is_rejected |= attempt.id == id)
+                slot.attempts.iter_mut().for_each(|attempt| attempt.is_rejected |= attempt.id == id);
             });
         } else {
             mark_rejected(journal, key);

@@ -57,7 +57,7 @@ impl Payer<'_> {
                     ));
                 }
                 Notice::Resubmitted(key) => {
-                    self.output.note(&format_args!("submitted an earlier payment again: {}", journal.id(key)))
+                    self.output.note(&format_args!("submitted an earlier payment again: {}", journal.id(key)));
                 }
                 Notice::NotMade(key) => warn(format!(
                     "an earlier payment was not made, because it expired or another transaction used its nonce: {}",

@@ -435,7 +435,7 @@ impl<'a> Payer<'a> {
                 _ if !have_all_failed => {}
                 CallError::Refused(refusal) => self.latest.problem = Some(refused(&refusal)),
                 error if error.is_unreadable() => {
-                    self.latest.problem = Some(not_checked("the node's responses cannot be read"))
+                    self.latest.problem = Some(not_checked("the node's responses cannot be read"));
                 }
                 error => self.latest.problem = Some(error.into()),
             }
