@@ -55,6 +55,11 @@ impl Journal {
         self.open_slots().flat_map(|slot| slot.keys().filter(|key| slot.is_unresolved(key.index)))
     }
 
+    /// Whether a payment's slot is open.
+    pub fn is_open(&self, key: PaymentKey) -> bool {
+        self.open.contains(&key.nonce)
+    }
+
     /// The record of a payment.
     pub fn payment(&self, key: PaymentKey) -> &Payment {
         &self.slot_of(key).payments[key.index]
@@ -101,7 +106,7 @@ impl Journal {
 
     /// Records that the user has seen a payment's result. From now on, an equal request makes a new payment.
     pub fn mark_reported(&mut self, key: PaymentKey) {
-        if self.slot_of(key).is_open() {
+        if self.is_open(key) {
             self.edit_payment(key, |payment| payment.reporting = Reporting::Reported);
         }
     }

@@ -256,8 +256,9 @@ impl Paying<'_> {
             self.payment.context.checking.admit(&results.check).map_err(|failure| failure.hint(hint))?;
         }
         self.payment.context.output.result_and_stay(&results)?;
-        let executed = list.that_are(|status| status.inclusion().is_some());
-        let executed: Vec<_> = executed.iter().filter_map(|entry| entry.payment).collect();
+        let journal = list.payer.journal();
+        let open = list.entries.iter().filter_map(|entry| entry.payment).filter(|key| journal.is_open(*key));
+        let executed: Vec<_> = open.filter(|key| journal.status(*key).inclusion().is_some()).collect();
         list.payer.mark_reported(executed)?;
         let verdict = results::verdict(list);
         // After a failure the user runs the same command again, and its --again must not begin anew.

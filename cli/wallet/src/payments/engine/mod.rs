@@ -21,6 +21,7 @@ mod responses;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use synod_client::node::batch::BATCH;
 use synod_types::{Height, TransactionId};
 
 pub use self::messages::*;
@@ -198,7 +199,13 @@ impl Engine {
                 self.match_requests(journal, signer.is_some())?;
                 self.has_observed = true;
             }
-            Input::Submitted(responses) => self.record_responses(journal, &responses)?,
+            Input::Submitted(responses) => {
+                self.record_responses(journal, &responses)?;
+                // A long list checks one batch while the nodes execute the next.
+                if responses.len() == BATCH {
+                    return Ok(Action::Observe(self.query(journal)));
+                }
+            }
         }
         if self.has_lost_cancellation(journal) {
             return Err(Stop::TooLate);

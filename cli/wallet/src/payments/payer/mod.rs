@@ -35,7 +35,7 @@ use crate::session::Session;
 
 /// The nodes are polled after a quarter of the time without progress, but within these bounds.
 const SHORTEST_POLL: Duration = Duration::from_millis(5);
-const SHORTEST_LIST_POLL: Duration = Duration::from_millis(20);
+const SHORTEST_LIST_POLL: Duration = Duration::from_millis(10);
 const LONGEST_POLL: Duration = Duration::from_millis(200);
 /// How long to wait before a transaction that a node lacks is submitted again.
 const RETRY_EVERY: Duration = Duration::from_millis(300);
