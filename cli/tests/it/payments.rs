@@ -657,3 +657,22 @@ fn a_failed_cancellation_does_not_make_another_homes_transaction_a_receipt() {
     node.mine(100);
     assert_eq!(home.run(&with(&SEND, &["--wait", "submitted"])).json()["nonce"], 1);
 }
+
+#[test]
+fn the_blocks_of_an_isolated_node_neither_settle_a_payment_nor_extend_its_timeout() {
+    let node = FakeNode::of(genesis(false, 1));
+    node.isolate();
+    let home = Home::beside(&node);
+    home.run(&["wallet", "new", "--json", "alice"]).json();
+    let send = ["wallet", "send", "--json", "--from", "alice", "--to", "alice", "1"];
+    let mut child = home.start(&with(&send, &["--wait", "final", "--timeout", "1"]));
+    let has_ended = (0..1_200).any(|_| {
+        node.mine(100);
+        std::thread::sleep(std::time::Duration::from_millis(50));
+        child.try_wait().unwrap().is_some()
+    });
+    let stopped = ran(child.wait_with_output().unwrap()).error(5);
+    assert!(has_ended && stopped["details"]["reason"] == "isolated", "{stopped}");
+    let paid = home.run(&send).json();
+    assert!(paid["status"] == "included" && paid["warnings"].to_string().contains("no peer"), "{paid}");
+}

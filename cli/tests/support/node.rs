@@ -57,6 +57,7 @@ struct State {
     held: usize,
     submissions: usize,
     solved: usize,
+    is_isolated: bool,
 }
 
 pub struct FakeNode {
@@ -65,6 +66,11 @@ pub struct FakeNode {
 }
 
 impl FakeNode {
+    /// From now on, the node reports that it has lost all its peers.
+    pub fn isolate(&self) {
+        self.with(|state| state.is_isolated = true);
+    }
+
     /// A node of a test network that puts every transaction into a block at once.
     pub fn start() -> Self {
         Self::of(genesis(true, 1))
@@ -586,8 +592,8 @@ impl State {
             base_fee: GWEI,
             work: U256::from(1),
             peers: 0,
-            configured_peers: 0,
-            isolated: false,
+            configured_peers: self.is_isolated.into(),
+            isolated: self.is_isolated,
             reorganisations: Vec::new(),
             reach: None,
             mempool: MempoolSummary { transactions: self.pool.len() as u64, bytes: 0 },

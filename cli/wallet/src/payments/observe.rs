@@ -37,6 +37,8 @@ pub(super) struct Report {
     pub(super) receipts: Vec<Checked<TransactionStatusView>>,
     /// Why a claim of the node is not proven.
     pub(super) unproven: Option<String>,
+    /// True if the node is isolated, so that none of its blocks counts as settled.
+    pub(super) is_isolated: bool,
 }
 
 struct Observer<'a> {
@@ -64,6 +66,7 @@ pub(super) fn observe(node: &Node, sender: Address, query: &Query) -> Result<Rep
             missing: BTreeSet::new(),
             report: Report::default(),
         };
+        observer.report.is_isolated = !query.nonces.is_empty() && !observer.can_settle()?;
         observer.find_inclusions()?;
         observer.read_settled_account()?;
         observer.read_nonces()?;

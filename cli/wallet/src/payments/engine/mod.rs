@@ -145,8 +145,8 @@ impl Engine {
         self.jobs.len() - self.unbound.len() - self.waiting(journal).count()
     }
 
-    /// Counters that grow while the command makes progress.
-    pub fn progress(&self, journal: &Journal) -> [u64; 3] {
+    /// Counters that grow while the command makes progress. New blocks count only if they `can_settle` a payment.
+    pub fn progress(&self, journal: &Journal, can_settle: bool) -> [u64; 3] {
         let waits_for_depth = self.waiting(journal).any(|(key, index)| {
             let inclusion = if self.jobs[index].is_row() {
                 journal.slot_of(key).inclusion
@@ -155,7 +155,7 @@ impl Engine {
             };
             inclusion.is_some()
         });
-        let height = if waits_for_depth { self.view.height.0 } else { 0 };
+        let height = if waits_for_depth && can_settle { self.view.height.0 } else { 0 };
         let last_nonce = self.active.keys().next_back().map_or(0, |key| key.nonce);
         [self.finished_count(journal) as u64, self.view.nonce.min(last_nonce), height]
     }

@@ -76,6 +76,7 @@ struct Latest {
     /// The node with the highest block, and that block's height.
     best_node: usize,
     height: Height,
+    is_isolated: bool,
 }
 
 impl<'a> Payer<'a> {
@@ -299,7 +300,7 @@ impl<'a> Payer<'a> {
                 Action::Sleep => {
                     let message = self.progress_message(last_progress.elapsed());
                     progress.get_or_insert_with(|| self.output.progress(&message)).say(&message);
-                    let counters = self.engine.progress(self.journal());
+                    let counters = self.engine.progress(self.journal(), !self.latest.is_isolated);
                     let has_progressed = counters.iter().zip(best).any(|(now, best)| *now > best);
                     if has_progressed {
                         best = std::array::from_fn(|index| counters[index].max(best[index]));
@@ -360,7 +361,7 @@ impl<'a> Payer<'a> {
         self.latest.problem = None;
         self.latest.receipts.clear();
         for reply in replies {
-            let Report { observation, receipts, unproven } = match reply.result {
+            let Report { observation, receipts, unproven, is_isolated } = match reply.result {
                 Ok(report) => report,
                 Err(error) => {
                     errors.push(error);
@@ -368,6 +369,7 @@ impl<'a> Payer<'a> {
                 }
             };
             if observations.is_empty() || observation.height > self.latest.height {
+                self.latest.is_isolated = is_isolated;
                 self.latest.best_node = reply.node;
                 self.latest.height = observation.height;
                 self.latest.problem = unproven.as_deref().map(not_checked);
