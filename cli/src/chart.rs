@@ -73,7 +73,8 @@ pub(crate) fn draw(series: &[Series], words: &Words) -> String {
 
 fn legend(svg: &mut String, series: &[Series]) {
     for (number, (one, colour)) in series.iter().zip(COLOURS.iter().cycle()).enumerate() {
-        let (x, y) = (LEFT[0] + 220.0 * (number % 4) as f64, 395.0 + 22.0 * (number / 4) as f64);
+        let x = LEFT[0] + 220.0 * (number % 4) as f64;
+        let y = 395.0 + 22.0 * (number / 4) as f64;
         let _ = writeln!(
             svg,
             "<rect x=\"{x}\" y=\"{}\" width=\"14\" height=\"14\" fill=\"{colour}\"/><text x=\"{}\" y=\"{y}\">{}</text>",
@@ -109,13 +110,16 @@ impl Panel {
     }
 
     fn frame(&self, svg: &mut String, title: &str, unit: &str, steps: &str) {
-        let (left, right, middle) = (self.left, self.left + PANEL, self.left + PANEL / 2.0);
+        let left = self.left;
+        let right = self.left + PANEL;
+        let middle = self.left + PANEL / 2.0;
         let _ = writeln!(
             svg,
             "<text x=\"{middle}\" y=\"28\" text-anchor=\"middle\" font-size=\"15\">{title}</text>"
         );
         for power in self.low..=self.high {
-            let (value, y) = (10f64.powi(power), self.y(10f64.powi(power)));
+            let value = 10f64.powi(power);
+            let y = self.y(10f64.powi(power));
             let label = if value >= 1e3 { format!("{}k", value / 1e3) } else { format!("{value}") };
             let _ = writeln!(
                 svg,

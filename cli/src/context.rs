@@ -69,7 +69,8 @@ impl Answering {
     /// The error for a node of another network at an address of this home's test network.
     pub(crate) fn stranger(&self) -> Option<Failure> {
         let own = self.own_genesis.as_ref()?;
-        let (url, network) = (self.node.url(), Network::from(&self.status));
+        let url = self.node.url();
+        let network = Network::from(&self.status);
         let message = format!(
             "{url} is an address of this home's own test network, but another network answers there: {}",
             network.title()

@@ -14,7 +14,9 @@ const OTHER_PROGRAMS: [&str; 6] = ["cargo ", "anvil ", "cast ", "solc ", "vyper 
 
 #[test]
 fn every_command_and_flag_in_a_message_exists() {
-    let (mut synod, mut faults, mut commands) = (Synod::command(), Vec::new(), 0);
+    let mut synod = Synod::command();
+    let mut faults = Vec::new();
+    let mut commands = 0;
     synod.build();
     for path in ["cli", "node", "testnet", "ledger", "consensus"]
         .map(|top| sources(&Path::new("..").join(top)))
@@ -52,7 +54,8 @@ fn faults_in(synod: &Command, owner: &Command, text: &str) -> Vec<String> {
     for (at, _) in text.match_indices("synod ") {
         let line = text[at..].split(['`', ';', '\n', '|', '&', '#', '>', '<', '(', ')']).next().unwrap();
         let line = line.split(", ").next().unwrap();
-        let (mut words, mut command) = (line.split_whitespace().skip(1).peekable(), synod);
+        let mut words = line.split_whitespace().skip(1).peekable();
+        let mut command = synod;
         while let Some(below) = words.peek().and_then(|word| command.find_subcommand(word)) {
             command = below;
             words.next();
@@ -126,7 +129,8 @@ fn sources(path: &Path) -> Vec<PathBuf> {
 
 /// The string literals of more than one word, outside comments and tests.
 fn messages(source: &str) -> Vec<String> {
-    let (mut rest, mut found) = (source.split("\nmod tests {").next().unwrap(), Vec::new());
+    let mut rest = source.split("\nmod tests {").next().unwrap();
+    let mut found = Vec::new();
     while let Some(letter) = rest.chars().next() {
         let skipped = [("//", "\n"), ("r#\"", "\"#"), ("'\"", "'")]
             .into_iter()

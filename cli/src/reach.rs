@@ -19,7 +19,8 @@ pub(crate) fn lowest_peer(node: &Node) -> Option<Height> {
 
 /// The sentence for a node that is left behind.
 pub(crate) fn left_behind(status: &StatusView, lowest_peer: Option<Height>) -> Option<String> {
-    let (height, lowest) = (status.head.height, lowest_peer?);
+    let height = status.head.height;
+    let lowest = lowest_peer?;
     (status.syncing.is_none() && lowest.0.saturating_sub(height.0) > BEHIND)
         .then(|| format!("at block {height}; the peers are at block {lowest}, but no block arrives"))
 }

@@ -127,7 +127,8 @@ mod tests {
 
     #[test]
     fn a_network_with_fees_needs_an_account_that_can_pay_for_a_change() {
-        let (mut genesis, owner) = (synod_ledger::testing::genesis(), Address::repeat_byte(1));
+        let mut genesis = synod_ledger::testing::genesis();
+        let owner = Address::repeat_byte(1);
         let warns = |genesis: &Genesis| !Review::of_genesis(genesis).warnings("").is_empty();
         genesis.alloc = [(owner, U256::from(1000))].into();
         assert!(warns(&genesis));

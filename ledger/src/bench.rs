@@ -73,8 +73,10 @@ pub fn verify(batch: u32, batches: u32, senders: u32) -> VerifyFigures {
             signature: signed.signature,
         })
         .collect();
-    let (offered, chain): (Vec<_>, _) = (offered.iter().collect(), rules.chain());
-    let (none, known) = (KnownKeys::default(), KnownKeys::new(8 * batch.min(senders) as usize));
+    let offered: Vec<_> = offered.iter().collect();
+    let chain = rules.chain();
+    let none = KnownKeys::default();
+    let known = KnownKeys::new(8 * batch.min(senders) as usize);
     verify_transactions(&offered, &chain, &known, &mut randomness);
     let mut spent = [Duration::ZERO; 3];
     for _ in 0..batches {
@@ -208,7 +210,9 @@ pub fn apply(folder: &Path, load: ApplyLoad) -> Result<ApplyFigures, BenchError>
     let mut ledger = crowd.open(folder, load)?;
     crowd.settle(&mut ledger)?;
     let mut random = ChaCha20Rng::from_seed([4; 32]);
-    let (mut appends, mut commits, mut wholes) = (Vec::new(), Vec::new(), Vec::new());
+    let mut appends = Vec::new();
+    let mut commits = Vec::new();
+    let mut wholes = Vec::new();
     for _ in 0..load.blocks.max(1) {
         let block = crowd.random_block(&mut ledger, load.transfers, &mut random);
         while ledger.prepare().map_err(failed)? {}
@@ -304,7 +308,8 @@ impl Crowd {
         let accounts = self.addresses.len() as u64;
         let mut transactions = Vec::new();
         for _ in 0..transfers {
-            let (from, to) = (random.next_u64() % accounts, random.next_u64() % accounts);
+            let from = random.next_u64() % accounts;
+            let to = random.next_u64() % accounts;
             let nonce = self.nonces[from as usize];
             self.nonces[from as usize] += 1;
             transactions.push(self.payment(from, nonce, self.addresses[to as usize], 1));

@@ -163,7 +163,8 @@ impl<H: BlockHistory> Reader<H> {
         run: impl FnOnce(&dyn Host, &synod_vm::Block, &mut Limited<'_, T>) -> Result<A, Refusal>,
     ) -> Result<(At<A>, T), CallError> {
         let (block, below) = self.block_and_below(at)?;
-        let (rules, changes) = (self.rules_after(&block), DiffBuilder::new(&block.view));
+        let rules = self.rules_after(&block);
+        let changes = DiffBuilder::new(&block.view);
         let host = BlockHost::new(&changes, &below).with(rules.permissions);
         let mut tracer = Limited::new(tracer, bounds.memory_bytes, bounds.is_time_up);
         let answer = question
@@ -183,7 +184,8 @@ impl<H: BlockHistory> Reader<H> {
         bounds: &Bounds<'_>,
     ) -> Result<Option<Watched<T>>, CallError> {
         let Some(located) = self.transaction(id)? else { return Ok(None) };
-        let (height, index) = (located.height, located.index);
+        let height = located.height;
+        let index = located.index;
         let body = self.block_at(height).map_err(|error| CallError::History(error.to_string()))?;
         let body = body.ok_or(CallError::Moved)?;
         let below_height = Height(height.0.checked_sub(1).ok_or(CallError::Moved)?);
@@ -191,7 +193,8 @@ impl<H: BlockHistory> Reader<H> {
         if body.header.parent != parent.hash {
             return Err(CallError::Moved);
         }
-        let (block_hash, time) = (body.hash(), body.time());
+        let block_hash = body.hash();
+        let time = body.time();
         let genesis = self.rules().genesis;
         let first = body.transactions.into_iter().take(index as usize + 1);
         let block = Traced {
@@ -256,7 +259,8 @@ impl<H: BlockHistory> Reader<H> {
         look: impl FnOnce(&dyn Host, &synod_vm::Block) -> A,
     ) -> Result<At<A>, CallError> {
         let (block, below) = self.block_and_below(at)?;
-        let (rules, changes) = (self.rules_after(&block), DiffBuilder::new(&block.view));
+        let rules = self.rules_after(&block);
+        let changes = DiffBuilder::new(&block.view);
         let answer =
             look(&BlockHost::new(&changes, &below).with(rules.permissions), &environment_of(&rules, &block));
         Ok(At { height: block.height(), block_hash: block.hash, answer })
@@ -285,7 +289,8 @@ impl<H: BlockHistory> Reader<H> {
 
 /// A call at a block runs on the state after it, and so under the rules after it.
 fn environment_of(rules: &execution::Rules, block: &Executed) -> synod_vm::Block {
-    let (parent, bound) = (&block.header.parent, &block.commitment);
+    let parent = &block.header.parent;
+    let bound = &block.commitment;
     let base_fee = if rules.free { 0 } else { bound.base_fee };
     environment(rules, block.height(), parent, block.time(), base_fee, bound.fee_recipient)
 }

@@ -4,7 +4,8 @@ use synod_types::U256;
 
 /// Writes a number as its length, then its bytes without leading zeros.
 pub(crate) fn put_number(out: &mut Vec<u8>, number: U256) {
-    let (bytes, length) = (number.to_be_bytes::<32>(), number.byte_len());
+    let bytes = number.to_be_bytes::<32>();
+    let length = number.byte_len();
     out.push(length as u8);
     out.extend_from_slice(&bytes[32 - length..]);
 }

@@ -132,7 +132,9 @@ impl Executed {
                 U256::from(receipt.gas_used.0) * U256::from(receipt.effective_fee - self.commitment.base_fee);
             for (part, log) in (FIRST_EVENT..).zip(&receipt.logs) {
                 let Some((kind, [from, to], value)) = token_transfer(log) else { continue };
-                let (from, to, token) = (Some(from), Some(to), Some(log.address));
+                let from = Some(from);
+                let to = Some(to);
+                let token = Some(log.address);
                 both([from, to], Movement { from, to, token, value, ..at(index, part, kind) });
             }
         }
@@ -141,7 +143,8 @@ impl Executed {
                 COMMITTEE_ADDRESS => (None, MovementKind::Minted),
                 payer => (Some(payer), MovementKind::Contract),
             };
-            let (to, value) = (paid.to, paid.value);
+            let to = paid.to;
+            let value = paid.value;
             // A creator finds its new contract's first balance in the transaction itself.
             let payer = from.filter(|_| !paid.is_first_balance);
             both([payer, to], Movement { from, to, value, ..at(paid.index, part, kind) });
@@ -181,7 +184,8 @@ impl<H: BlockHistory> Reader<H> {
         last: MovementPlace,
         limit: usize,
     ) -> Result<Vec<Movement>, StoreError> {
-        let (mut found, mut rest) = (Vec::new(), last);
+        let mut found = Vec::new();
+        let mut rest = last;
         for block in self.recent_blocks().iter().filter(|block| block.height() <= last.height) {
             if block.diff.is_none() || found.len() >= limit {
                 break;

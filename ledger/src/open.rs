@@ -271,7 +271,8 @@ impl<H: BlockHistory> Ledger<H> {
         history: H,
         options: Options,
     ) -> Result<(Self, OpenReport), OpenError<H::Error>> {
-        let (rules, beginning) = (Rules::from(&genesis), Beginning::new(genesis));
+        let rules = Rules::from(&genesis);
+        let beginning = Beginning::new(genesis);
         let source = Source { rules: &rules, beginning: &beginning, history: &history, options: &options };
         let (index, replayed) = match options.home() {
             Some(home) => source.open_index(home).map(|(index, replayed)| (Some(index), replayed))?,
@@ -279,7 +280,8 @@ impl<H: BlockHistory> Ledger<H> {
         };
         index.iter().for_each(|index| index.arm(&options.on_index_failure));
         let Replayed { state, trie, recent, writer, from, found } = replayed;
-        let (height, hash) = (recent.head().height(), recent.head().hash);
+        let height = recent.head().height();
+        let hash = recent.head().hash;
         let ledger = Self {
             beginning: Arc::new(beginning),
             rules: Arc::new(rules),
@@ -311,7 +313,9 @@ impl<H: BlockHistory> Ledger<H> {
         };
         let Replayed { state, trie, recent, writer, from, .. } = source.replay(self.index.as_ref())?;
         drop(history);
-        (self.state, self.trie, self.writer) = (state, trie, writer);
+        self.state = state;
+        self.trie = trie;
+        self.writer = writer;
         *self.recent.write().expect(UNPOISONED) = recent;
         Ok(from)
     }
@@ -323,7 +327,8 @@ type FailedIndex<E> = (OpenError<E>, bool);
 impl<H: BlockHistory> Source<'_, H> {
     /// Opens the index and replays the log. If that fails, the accounts are made again, and after that the whole index.
     fn open_index(&self, home: &dyn Home) -> Result<(Arc<Index>, Replayed), OpenError<H::Error>> {
-        let (mut discarded, mut reason) = (None, None);
+        let mut discarded = None;
+        let mut reason = None;
         loop {
             let (error, is_whole) = match self.try_index(home) {
                 Ok((index, mut replayed)) => {
@@ -341,7 +346,8 @@ impl<H: BlockHistory> Source<'_, H> {
             };
             let folder = self.options.index.clone().unwrap_or_default();
             home.discard(is_whole).map_err(|error| OpenError::Folder { folder, error })?;
-            (discarded, reason) = (Some(is_whole), reason.or(Some(found)));
+            discarded = Some(is_whole);
+            reason = reason.or(Some(found));
         }
     }
 

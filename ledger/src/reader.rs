@@ -134,7 +134,8 @@ impl<H: BlockHistory> Reader<H> {
         if let Some(block) = found {
             return Ok(block.view.clone());
         }
-        let (asked, oldest) = (height, self.state_base());
+        let asked = height;
+        let oldest = self.state_base();
         let (Some(index), Some(lowest), true) = (&self.index, lowest, (oldest..=head).contains(&asked))
         else {
             return Err(if asked > head {
@@ -160,8 +161,8 @@ impl<H: BlockHistory> Reader<H> {
         if let Some(block) = self.recent_block_at(height) {
             return Ok(block);
         }
-        let (view, unreadable) =
-            (self.view_at(height)?, |reason| NoState::Unreadable { asked: height, reason });
+        let view = self.view_at(height)?;
+        let unreadable = |reason| NoState::Unreadable { asked: height, reason };
         let block = match height > Height(0) && height == self.log_base() {
             true => {
                 self.options.all_snapshots().map(|one| one.block()).find(|block| block.height() == height)

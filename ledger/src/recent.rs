@@ -53,7 +53,8 @@ pub(crate) struct Extent {
 impl Executed {
     /// A block whose state was loaded.
     pub(crate) fn loaded(block: Block, view: View) -> Self {
-        let (hash, Block { header, commitment, .. }) = (block.hash(), block);
+        let hash = block.hash();
+        let Block { header, commitment, .. } = block;
         let (transactions, receipts, payments) = Default::default();
         Self { hash, header, commitment, transactions, receipts, payments, diff: None, view }
     }
@@ -115,8 +116,10 @@ pub(crate) struct Recent {
 impl Recent {
     /// A window with this room above its floor. `older` are the hashes below it, newest last.
     pub(crate) fn new(room: Extent, floor: Arc<Executed>, older: Vec<BlockHash>) -> Self {
-        let (heights, places) = (HashMap::new(), HashMap::new());
-        let (blocks, older) = (VecDeque::new(), older.into());
+        let heights = HashMap::new();
+        let places = HashMap::new();
+        let blocks = VecDeque::new();
+        let older = older.into();
         let mut window = Self { room, weights: Default::default(), blocks, floor: 0, older, heights, places };
         window.index(&floor);
         window.blocks.push_back(floor);

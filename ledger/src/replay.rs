@@ -43,13 +43,16 @@ impl<H: BlockHistory> Source<'_, H> {
         let (found, (block, mut state)) = match index {
             None => (IndexFound::None, self.start_in_memory()?),
             Some(index) => {
-                let (found, version) = (self.restore(index)?, index.version());
-                let (header, commitment) = (*version.header(), version.commitment().clone());
+                let found = self.restore(index)?;
+                let version = index.version();
+                let header = *version.header();
+                let commitment = version.commitment().clone();
                 let block = Block { header, commitment, transactions: Vec::new() };
                 (found, (block, State::over(version, self.options.cache().state)?))
             }
         };
-        let (from, to) = (block.height(), self.history.height());
+        let from = block.height();
+        let to = self.history.height();
         if from == Height(0) && to > from && self.read(Height(1))?.header.parent != block.hash() {
             return Err(OpenError::OtherNetwork);
         }
@@ -128,7 +131,8 @@ impl<H: BlockHistory> Source<'_, H> {
     /// Loads the newest state that the tables reach, so that they can stay. Without one, it takes the oldest state,
     /// from which most of them can be made again.
     fn load_accounts(&self, index: &Index, shared: Option<Height>) -> Result<(), OpenError<H::Error>> {
-        let (genesis, mut last_error) = (self.beginning.genesis(), OpenError::NoBase(self.base()));
+        let genesis = self.beginning.genesis();
+        let mut last_error = OpenError::NoBase(self.base());
         let (reached, above): (Vec<_>, Vec<_>) =
             self.snapshots()?.into_iter().partition(|snapshot| Some(snapshot.manifest.height()) <= shared);
         let is_whole = self.base() == Height(0);
@@ -147,7 +151,8 @@ impl<H: BlockHistory> Source<'_, H> {
         if !is_whole {
             return Err(last_error);
         }
-        let (mut update, entries) = (index.begin_anew(), genesis_entries(genesis));
+        let mut update = index.begin_anew();
+        let entries = genesis_entries(genesis);
         let system = entries.system;
         Index::fill(&mut update, entries)?;
         index.cut_above(shared.and(Some(Height(0))))?;
@@ -168,7 +173,8 @@ impl<H: BlockHistory> Source<'_, H> {
     pub(crate) fn snapshots(&self) -> Result<Vec<Base>, OpenError<H::Error>> {
         let mut found = Vec::new();
         for snapshot in self.options.all_snapshots() {
-            let (height, hash) = (snapshot.manifest.height(), snapshot.manifest.hash());
+            let height = snapshot.manifest.height();
+            let hash = snapshot.manifest.hash();
             if (self.base()..=self.history.height()).contains(&height) && self.hash_at(height)? == hash {
                 found.push(snapshot);
             }
@@ -250,7 +256,9 @@ pub(crate) fn replay_block(
     if block.header.parent != parent.hash {
         return Err("its parent is another block".to_owned());
     }
-    let (header, commitment, time) = (block.header, block.commitment.clone(), block.time());
+    let header = block.header;
+    let commitment = block.commitment.clone();
+    let time = block.time();
     let accepted = block.transactions.into_iter().map(|one| one.accepted_before(rules.genesis));
     let proposal = Proposal {
         time,
@@ -265,7 +273,9 @@ pub(crate) fn replay_block(
     let transactions = included(&outcome);
     let diff = Arc::new(outcome.diff);
     state.apply(diff.clone());
-    let (hash, receipts, payments) = (header.hash(), outcome.receipts, outcome.payments);
+    let hash = header.hash();
+    let receipts = outcome.receipts;
+    let payments = outcome.payments;
     Ok(Executed {
         hash,
         header,

@@ -92,7 +92,8 @@ pub fn simulate(base: &Base<'_>, plan: &Plan, bounds: &Bounds<'_>) -> Result<Vec
     let mut state = Overridden::new(base.host);
     state.block_hashes.insert(base.block.number, base.hash);
     let mut run = Run { vm: Vm::new(), state, plan, bounds, gas_left: bounds.gas, bytes_left: MOST_BYTES };
-    let (mut blocks, empty) = (Vec::<SimulatedBlock>::new(), PlannedBlock::default());
+    let mut blocks = Vec::<SimulatedBlock>::new();
+    let empty = PlannedBlock::default();
     for planned in &plan.blocks {
         let top = base.block.number.saturating_add(blocks.len() as u64);
         let number = planned.overrides.block.number.unwrap_or(top.saturating_add(1));
@@ -146,7 +147,8 @@ impl Run<'_> {
     ) -> Result<SimulatedBlock, CallError> {
         let hash = made_up_hash(b"block", &parent, block.number);
         self.state.set(&planned.overrides.accounts);
-        let (mut calls, mut room) = (Vec::new(), block.gas_limit);
+        let mut calls = Vec::new();
+        let mut room = block.gas_limit;
         for (index, planned) in (0..).zip(&planned.calls) {
             let call = self.complete(planned, &block, room)?;
             // A call that names no limit, or gets less than it names, cannot ask for more.
@@ -168,13 +170,15 @@ impl Run<'_> {
     fn complete(&self, planned: &PlannedCall, block: &Block, room: u64) -> Result<Transaction, CallError> {
         let expected = self.state.account(&planned.call.sender).unwrap_or_default().nonce;
         let most = room.min(block.transaction_gas_cap.filter(|_| self.plan.validates).unwrap_or(u64::MAX));
-        let (found, gas_limit) = (planned.nonce.unwrap_or(expected), planned.gas_limit.unwrap_or(most));
+        let found = planned.nonce.unwrap_or(expected);
+        let gas_limit = planned.gas_limit.unwrap_or(most);
         if gas_limit > most {
             return Err(CallError::Plan(
                 "block gas limit reached: a call has more gas than it may have in its block",
             ));
         }
-        let (max_fee, base_fee) = (planned.call.max_fee_per_gas, block.base_fee);
+        let max_fee = planned.call.max_fee_per_gas;
+        let base_fee = block.base_fee;
         match self.plan.validates {
             true if found < expected => Err(Refusal::NonceTooLow { expected, found }.into()),
             true if found > expected => Err(Refusal::NonceTooHigh { expected, found }.into()),

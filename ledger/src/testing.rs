@@ -96,7 +96,8 @@ pub fn running(
     to: Option<Address>,
     data: impl Into<Bytes>,
 ) -> NativeTransaction {
-    let (data, gas_limit) = (data.into(), Gas(4_000_000));
+    let data = data.into();
+    let gas_limit = Gas(4_000_000);
     NativeTransaction { to, data, gas_limit, ..unsigned(rules, from, nonce, Address::ZERO, 0) }
 }
 

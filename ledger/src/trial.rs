@@ -152,7 +152,8 @@ impl Run<'_> {
         draft: &mut Draft<'_, View>,
     ) -> Result<(), CallError> {
         for one in waiting {
-            let (body, sender) = (one.body(), one.sender());
+            let body = one.body();
+            let sender = one.sender();
             let expected = draft.nonce(&sender);
             if body.nonce < expected {
                 continue;

@@ -39,11 +39,13 @@ pub(crate) fn task(
         network.allow_discovery(true);
     }
     let (stored, mut changes) = watch::channel(Vec::new());
-    let (book, path) = (read_book(&config.folder, genesis.hash()), config.folder.join(BOOK_FILE));
+    let book = read_book(&config.folder, genesis.hash());
+    let path = config.folder.join(BOOK_FILE);
     let discovering = network.clone().discover(book, config.p2p.announced(), stored);
     let storing = async move {
         while changes.changed().await.is_ok() {
-            let (path, bytes) = (path.clone(), changes.borrow_and_update().clone());
+            let path = path.clone();
+            let bytes = changes.borrow_and_update().clone();
             let written = tokio::task::spawn_blocking(move || synod_files::write::replace(&path, &bytes));
             if let Ok(Err(error)) = written.await {
                 tracing::warn!(%error, "{BOOK_FILE} was not written: the node tries again at the next change");

@@ -192,7 +192,8 @@ pub fn is_gone(folder: &Path, lock: &File) -> bool {
 
 fn take_lock(folder: &Path) -> Result<File, HomeError> {
     let failed = |source| HomeError::File { path: folder.join(LOCK_FILE), source };
-    let (file, begun) = (open_lock(folder).map_err(failed)?, Instant::now());
+    let file = open_lock(folder).map_err(failed)?;
+    let begun = Instant::now();
     loop {
         match file.try_lock() {
             Ok(()) => return Ok(file),

@@ -38,7 +38,8 @@ pub fn read(folder: &Path) -> Result<Genesis, HomeError> {
     if let Some(known) = known().as_ref().filter(|known| known.file == file) {
         return Ok(known.lean.clone());
     }
-    let (whole, folder) = (Arc::new(read_genesis(folder)?), folder.to_owned());
+    let whole = Arc::new(read_genesis(folder)?);
+    let folder = folder.to_owned();
     let hash = whole.hash();
     let lean = whole.lean(Arc::new(move || {
         let kept = known().as_ref().filter(|known| known.file == file).and_then(|known| known.whole.clone());

@@ -91,7 +91,8 @@ pub fn start(config: &LogConfig, file: Option<&Path>) -> Result<(), LoggingError
 fn log_panics() {
     let usual = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        let (thread, message) = (std::thread::current(), panic.payload_as_str().unwrap_or_default());
+        let thread = std::thread::current();
+        let message = panic.payload_as_str().unwrap_or_default();
         let at = panic.location().map(ToString::to_string);
         tracing::error!(thread = thread.name(), at, "a thread panicked: {message}");
         usual(panic);

@@ -317,7 +317,8 @@ async fn serve(
             visitor.slot.claim(&pass.client);
             request.extensions_mut().insert(pass);
         }
-        let (router, visitor) = (router.clone(), Arc::clone(&visitor));
+        let router = router.clone();
+        let visitor = Arc::clone(&visitor);
         async move {
             let _under_way = visitor.slot.request();
             request.extensions_mut().insert(Arc::clone(&visitor));
@@ -427,7 +428,8 @@ mod tests {
 
     #[tokio::test]
     async fn without_a_token_a_probe_learns_no_reason() {
-        let (folder, mut config) = (tempfile::tempdir().unwrap(), Config::default());
+        let folder = tempfile::tempdir().unwrap();
+        let mut config = Config::default();
         config.web.listen.set_port(0);
         config.rpc.tokens_file = Some(folder.path().join("tokens"));
         let view = ReadyView { reason: Some("oslo is down".to_owned()), warnings: vec!["oslo".to_owned()] };

@@ -98,7 +98,8 @@ fn copy_with_holes(from: &File, to: &Path) -> io::Result<()> {
     let mode = metadata.permissions().mode();
     let copy = OpenOptions::new().write(true).create_new(true).mode(mode).open(to)?;
     copy.set_len(metadata.len())?;
-    let (mut chunk, mut at) = (vec![0; CHUNK], 0);
+    let mut chunk = vec![0; CHUNK];
+    let mut at = 0;
     while at < metadata.len() {
         let length = usize::try_from(metadata.len() - at).unwrap_or(CHUNK).min(CHUNK);
         from.read_exact_at(&mut chunk[..length], at)?;

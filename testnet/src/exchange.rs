@@ -90,7 +90,8 @@ impl<'a> Exchange<'a> {
     }
 
     fn exchange(&self, path: &Path) -> Result<(), TestnetError> {
-        let (place, new) = (self.home().join(path), self.incoming().join(path));
+        let place = self.home().join(path);
+        let new = self.incoming().join(path);
         if exists(&place) {
             rename(&place, &self.root.join(REPLACED).join(path))?;
         }
@@ -114,7 +115,8 @@ impl<'a> Exchange<'a> {
         if self.is_open() {
             let list = self.read_list()?;
             for Exchanged { path, existed } in &list {
-                let (place, old) = (self.home().join(path), self.root.join(REPLACED).join(path));
+                let place = self.home().join(path);
+                let old = self.root.join(REPLACED).join(path);
                 if exists(&old) {
                     remove(&place)?;
                     rename(&old, &place)?;
@@ -249,7 +251,8 @@ mod tests {
                     exchange.exchange(path).expect("moved");
                 }
                 for path in &paths()[..moved_back] {
-                    let (place, replaced) = (home.path().join(path), root.join(REPLACED).join(path));
+                    let place = home.path().join(path);
+                    let replaced = root.join(REPLACED).join(path);
                     if exists(&replaced) {
                         remove(&place).expect("removed");
                         rename(&replaced, &place).expect("moved back");

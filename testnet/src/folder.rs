@@ -250,7 +250,8 @@ impl Folder {
     /// # Errors
     /// When there are too many nodes, no free ports, or a file fails.
     pub fn add_node(&self) -> Result<Endpoint, TestnetError> {
-        let (network, mut known) = (self.network()?, self.endpoints()?);
+        let network = self.network()?;
+        let mut known = self.endpoints()?;
         let genesis = home::read_genesis(&self.root)
             .map_err(|error| TestnetError::Damaged { path: self.root.clone(), problem: error.to_string() })?;
         let peers = known.nodes.iter().map(|node| peer_address(node.p2p, &node.peer_id)).collect();
@@ -518,7 +519,8 @@ mod tests {
 
     #[test]
     fn a_copy_names_the_nodes_in_it() {
-        let (first, copy) = (tempfile::tempdir().expect("a folder"), tempfile::tempdir().expect("a folder"));
+        let first = tempfile::tempdir().expect("a folder");
+        let copy = tempfile::tempdir().expect("a folder");
         let (folder, endpoints) = made(first.path());
         for file in ["endpoints.json", "network.json"] {
             std::fs::copy(first.path().join(file), copy.path().join(file)).expect("copied");

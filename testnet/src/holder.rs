@@ -71,7 +71,8 @@ mod tests {
             child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
             child
         };
-        let (backup, stranger) = (start("backup", LOCK_FILE), start("node", "other"));
+        let backup = start("backup", LOCK_FILE);
+        let stranger = start("node", "other");
         for pid in [i64::from(stranger.id()), 0, -1] {
             fs::write(folder.join(PID_FILE), pid.to_string()).unwrap();
             assert_eq!(find(folder), None);

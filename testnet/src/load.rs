@@ -125,7 +125,8 @@ impl Load {
         let fee = fees.next_base_fee.max(fees.base_fee).saturating_mul(4).saturating_add(fees.suggested_tip);
         for payer in &mut self.payers {
             for nonce in payer.done..payer.done.saturating_add(WINDOW) {
-                let (chain_id, genesis) = (self.chain_id, self.genesis);
+                let chain_id = self.chain_id;
+                let genesis = self.genesis;
                 let is_new = !payer.waiting.contains_key(&nonce);
                 let (_, transaction) = payer.waiting.entry(nonce).or_insert_with(|| {
                     transfer(&payer.key, chain_id, genesis, nonce, fee, fees.suggested_tip)

@@ -122,7 +122,8 @@ impl Testnet {
     /// When there is no network or no free port, or a file fails.
     pub fn set_ports(&self, wanted: &Options) -> Result<bool, TestnetError> {
         let folder = self.lock_to_start()?;
-        let (mut network, mut endpoints) = (folder.network()?, folder.endpoints()?);
+        let mut network = folder.network()?;
+        let mut endpoints = folder.endpoints()?;
         if endpoints.nodes.iter().any(|node| process::running_pid(node).is_some() || is_locked(&node.folder))
         {
             return Ok(false);
@@ -181,7 +182,8 @@ impl Testnet {
             }
         }
         let begun = Instant::now();
-        let (mut started, mut moved) = (Vec::new(), Vec::new());
+        let mut started = Vec::new();
+        let mut moved = Vec::new();
         for attempt in 1.. {
             moved.extend(Self::move_ports(folder, &mut endpoints)?);
             self.start_proxy(folder)?;
@@ -212,7 +214,8 @@ impl Testnet {
         for node in wanted.filter(|node| process::running_pid(node).is_none()) {
             children.push((process::start(&self.synod, node)?, node));
         }
-        let (mut ready, mut failed) = (Vec::with_capacity(children.len()), None);
+        let mut ready = Vec::with_capacity(children.len());
+        let mut failed = None;
         for (child, node) in &mut children {
             match process::wait_ready(child, node) {
                 Ok(()) => ready.push(node.name.clone()),

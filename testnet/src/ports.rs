@@ -90,7 +90,8 @@ pub(crate) fn renumber(
     network: &mut Network,
     wanted: &Options,
 ) -> Result<bool, TestnetError> {
-    let (before, firsts) = (first_ports(&network.options), first_ports(wanted));
+    let before = first_ports(&network.options);
+    let firsts = first_ports(wanted);
     let mut present: [Vec<SocketAddr>; 4] =
         std::array::from_fn(|kind| endpoints.nodes.iter().filter_map(|node| of_node(node)[kind]).collect());
     // The links come after the first nodes' peer ports, and before those of nodes that joined.
@@ -216,7 +217,8 @@ fn apply(endpoints: &mut Endpoints, network: &mut Network, places: &BTreeMap<Soc
         node.p2p = of(node.p2p);
     }
     for link in &mut network.links {
-        (link.listen, link.target) = (of(link.listen), of(link.target));
+        link.listen = of(link.listen);
+        link.target = of(link.target);
     }
 }
 
@@ -246,7 +248,8 @@ mod tests {
             ..crate::plan::tests::options()
         };
         let plan = Plan::new(&options).expect("free ports");
-        let (p2p, link) = (plan.nodes[2].p2p, plan.links[0].listen);
+        let p2p = plan.nodes[2].p2p;
+        let link = plan.links[0].listen;
         let mut endpoints = folder.write(&plan, &options).expect("written");
         drop(plan);
         let mut network = folder.network().expect("written");

@@ -140,7 +140,8 @@ pub fn running_pid(endpoint: &Endpoint) -> Option<i32> {
 /// # Errors
 /// [`TestnetError::NotStopped`], or the lock cannot be read.
 pub(crate) fn stoppable_pid(endpoint: &Endpoint) -> Result<Option<i32>, TestnetError> {
-    let (lock, begun) = (endpoint.folder.join(LOCK_FILE), Instant::now());
+    let lock = endpoint.folder.join(LOCK_FILE);
+    let begun = Instant::now();
     if let Some(denied) =
         std::fs::File::open(&lock).err().filter(|error| error.kind() == ErrorKind::PermissionDenied)
     {

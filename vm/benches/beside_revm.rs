@@ -29,8 +29,11 @@ fn main() {
     for program in &all {
         let measured = measure(program, ROUND, &|| begin.elapsed());
         let speed = |seconds: f64| format!("{:.0} Mgas/s", measured.gas as f64 / seconds / 1e6);
-        let (theirs, ratio) = (measured.theirs.unwrap(), measured.ratio().unwrap());
-        let (gas, ours, theirs) = (measured.gas, speed(measured.ours), speed(theirs));
+        let theirs = measured.theirs.unwrap();
+        let ratio = measured.ratio().unwrap();
+        let gas = measured.gas;
+        let ours = speed(measured.ours);
+        let theirs = speed(theirs);
         println!("{:28} {gas:>12} {ours:>12} {theirs:>12} {ratio:>8.3}", program.name);
         ratios.push(ratio);
     }

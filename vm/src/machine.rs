@@ -102,7 +102,8 @@ impl<T: Tracer> Machine<'_, '_, T> {
                     }
                 }
                 Exit::Create(request) => {
-                    let (address, creator) = (request.address, self.top().account);
+                    let address = request.address;
+                    let creator = self.top().account;
                     if let Some(end) = self.create(request, creator) {
                         self.deliver_creation(end, address);
                     }

@@ -236,7 +236,8 @@ impl Client {
             views.sort_by_key(|one| (one.value.height, one.value.index));
             views.dedup_by_key(|one| one.value.id);
             let payments = Vec::from_iter(views.into_iter().filter_map(|Checked { value: view, .. }| {
-                let (sent, height) = (view.transaction?, view.height?);
+                let sent = view.transaction?;
+                let height = view.height?;
                 let pays =
                     view.receipt?.succeeded && sent.to == Some(to) && !sent.value.is_zero() && height > after;
                 pays.then_some(Payment { id: view.id, from: sent.sender, amount: sent.value, height })
@@ -250,7 +251,8 @@ impl Client {
 
     /// The transactions to an account above a height, by the node's word.
     fn incoming(node: &Node, to: Address, after: Height) -> Result<Vec<TransactionId>, Failure> {
-        let (mut ids, mut cursor) = (Vec::new(), None);
+        let mut ids = Vec::new();
+        let mut cursor = None;
         for _ in 0..PAGES {
             let page = node.history(to, cursor.as_deref(), PAGE, HistoryKinds::Transactions)?;
             if page.base_height > after {

@@ -373,7 +373,8 @@ impl From<Percentiles> for Micros {
 
 fn log(bytes: usize, commits: u32, folder: Option<PathBuf>) -> Outcome<Figures> {
     let scratch = Scratch::new(folder)?;
-    let (log, raw) = (scratch.disk("log")?, scratch.disk("raw")?);
+    let log = scratch.disk("log")?;
+    let raw = scratch.disk("raw")?;
     let load = LogLoad {
         block_bytes: bytes.clamp(1, 4 << 20),
         commits: commits.max(1),

@@ -84,7 +84,8 @@ impl Invite {
             // Flags may have changed the file's addresses.
             if let Some(reach) = reach_once_mapped(&node, status) {
                 nat = reach.nat;
-                (config.p2p.listen, config.p2p.announce) = (reach.listen, reach.announce);
+                config.p2p.listen = reach.listen;
+                config.p2p.announce = reach.announce;
             }
         } else if home::is_locked(&config.folder) {
             context.output.warning("the node runs with other settings than its file's; name it with --rpc");

@@ -130,7 +130,8 @@ fn open(path: &Path, file: &KeyFile, password: &Password) -> Outcome<Option<Secr
 
 /// The new file belongs to the old one's owner, so that the node can read it after `sudo synod node password`.
 fn write_beside(path: &Path, key: &SecretKey, password: &Password) -> Outcome<()> {
-    let (text, beside) = (seal(&key.seed(), password)?.to_json(), identity::resealed_path(path));
+    let text = seal(&key.seed(), password)?.to_json();
+    let beside = identity::resealed_path(path);
     let write = || {
         let old = std::fs::metadata(path)?;
         write_private(&beside, text.as_bytes(), Existing::Replace)?;

@@ -144,7 +144,8 @@ impl Token {
         }
         let restart_needed =
             settings.is_some() && config.folder.join("lock").exists() && home::is_locked(&config.folder);
-        let (out, token) = (self.out.as_deref(), self.out.is_none().then_some(token.as_str()));
+        let out = self.out.as_deref();
+        let token = self.out.is_none().then_some(token.as_str());
         context.output.result(&Made { name, token, out, tokens_file: path, restart_needed });
         if out.is_none() {
             context.output.note(format_args!("This is the token of {name}. It is not shown again."));

@@ -380,7 +380,8 @@ impl Sim {
         if is_same {
             return Ok(saved);
         }
-        let (path, jobs) = (path.display(), saved.workers.len());
+        let path = path.display();
+        let jobs = saved.workers.len();
         let message = format!("{path} is a report about seeds {}..{} with {jobs} jobs", saved.from, saved.to);
         let message = if saved.options == fresh.options { message } else { message + " and other options" };
         Err(Failure::usage("report", message).hint(
@@ -447,7 +448,8 @@ fn violated(found: usize, first: &str) -> Failure {
 
 /// A warning if a run is far longer or shorter than `--blocks` suggests.
 fn other_length(report: &Report) -> Option<String> {
-    let (asked, made) = (report.options.blocks, report.blocks);
+    let asked = report.options.blocks;
+    let made = report.blocks;
     let reached = report.healed_height.unwrap_or(made);
     if report.violation.is_some() {
         None

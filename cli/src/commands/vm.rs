@@ -98,7 +98,8 @@ struct All {
 
 fn run_all(fork: ForkName, root: &Path, files: Vec<PathBuf>, jobs: usize, context: &Context) -> All {
     let progress = context.output.progress("running state tests");
-    let (count, done) = (files.len(), AtomicUsize::new(0));
+    let count = files.len();
+    let done = AtomicUsize::new(0);
     let queue = Mutex::new(files.into_iter());
     let mut all = All::default();
     std::thread::scope(|scope| {
@@ -121,7 +122,8 @@ fn run_all(fork: ForkName, root: &Path, files: Vec<PathBuf>, jobs: usize, contex
 }
 
 fn work(fork: ForkName, root: &Path, queue: &Mutex<std::vec::IntoIter<PathBuf>>, done: &AtomicUsize) -> All {
-    let (mut all, mut vm) = (All::default(), Vm::new());
+    let mut all = All::default();
+    let mut vm = Vm::new();
     loop {
         let Some(path) = queue.lock().expect("no thread panics with the queue").next() else { return all };
         let relative = path.strip_prefix(root).unwrap_or(&path);

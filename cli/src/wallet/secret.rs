@@ -178,7 +178,8 @@ fn document(text: &str, choice: Choice) -> Outcome<Secret> {
         match (shown.mnemonic.map(Zeroizing::new), shown.seed.map(Zeroizing::new)) {
             // The document has the address of the first account only.
             (Some(mnemonic), _) => {
-                let (words, named) = (words(&mnemonic)?, shown.address.filter(|_| index == 0));
+                let words = words(&mnemonic)?;
+                let named = shown.address.filter(|_| index == 0);
                 (Box::new(move |kind| Ok(words.account_key(kind, index))), named)
             }
             (None, Some(digits)) => {

@@ -76,7 +76,8 @@ impl Unseen {
     /// When the terminal is gone.
     pub(crate) fn read(&mut self, question: &str, next: impl Fn(&str) -> Next) -> io::Result<Typed> {
         self.say(question)?;
-        let (mut text, mut asked_at) = (Zeroizing::new(Vec::with_capacity(LENGTH_LIMIT + 1)), 0);
+        let mut text = Zeroizing::new(Vec::with_capacity(LENGTH_LIMIT + 1));
+        let mut asked_at = 0;
         loop {
             // There is no time limit for the first character.
             if text.len() > asked_at && text.ends_with(b"\n") && !self.has_more()? {

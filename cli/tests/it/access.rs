@@ -166,8 +166,8 @@ fn a_test_network_is_watched_and_joined_with_a_token() {
 fn the_command_pays_through_tls_and_keeps_the_token_to_itself() {
     let node = Guarded::new();
     let port = tls::proxy(node.rpc.clone());
-    let (bare, url) =
-        (format!("https://localhost:{port}"), format!("https://al:{}@localhost:{port}", node.token));
+    let bare = format!("https://localhost:{port}");
+    let url = format!("https://al:{}@localhost:{port}", node.token);
     let trusting = |words: &[&str]| node.run(&[words, &["--rpc-ca", tls::CERTIFICATE]].concat());
     assert_eq!(trusting(&[&PAY[..], &["--rpc", &url]].concat()).json()["status"], "settled");
     assert_eq!(trusting(&["chain", "diff", &url, &url]).json()["left"]["node"], bare);
@@ -208,7 +208,8 @@ fn a_token_in_the_wrong_place_is_neither_sent_nor_shown() {
     // This address leads to the listener, but is not loopback.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let plain = format!("http://0.0.0.0:{}", listener.local_addr().unwrap().port());
-    let (with_user, damaged) = (plain.replace("//", "//al:s3cret@"), "al:s3cret@localhost:99999");
+    let with_user = plain.replace("//", "//al:s3cret@");
+    let damaged = "al:s3cret@localhost:99999";
     for (words, code) in [
         (&["status", "--rpc", &with_user][..], "token_over_http"),
         (&["status", "--rpc", &plain, "--rpc-token-file", "token"], "token_over_http"),
@@ -219,8 +220,8 @@ fn a_token_in_the_wrong_place_is_neither_sent_nor_shown() {
         (&["diff", damaged, damaged], "bad_rpc"),
         (&["status", &with_user], "usage"),
     ] {
-        let (text, json) =
-            (home.run(&[&["chain"], words].concat()), home.run(&[&["chain", "--json"], words].concat()));
+        let text = home.run(&[&["chain"], words].concat());
+        let json = home.run(&[&["chain", "--json"], words].concat());
         assert_eq!(json.error_code(2), code, "{words:?}");
         let shown = format!("{text:?} {json:?}");
         assert!(!shown.contains("s3cret") && !shown.contains(WRONG), "{shown}");

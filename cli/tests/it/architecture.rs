@@ -124,7 +124,8 @@ fn every_package_can_be_published() {
 #[test]
 fn the_shipped_build_has_neither_mutants_nor_revm() {
     // `up.sh` selects the workspace, and `cargo install` the command, which has no other features.
-    let (shipped, tested) = (built("--workspace --edges normal,build"), built("--workspace"));
+    let shipped = built("--workspace --edges normal,build");
+    let tested = built("--workspace");
     for word in ["mutants", "revm v"] {
         let found = |all: &BTreeSet<String>| all.iter().find(|package| package.contains(word)).cloned();
         assert_eq!(found(&shipped), None);
@@ -188,7 +189,9 @@ fn driver_paths<'a>(module: &[&'a str], code: &'a str) -> Vec<Vec<&'a str>> {
 
 #[test]
 fn the_driver_has_floors_and_no_cycle() {
-    let (driver, mut files, mut imports) = (root().join("node/src/driver"), Vec::new(), BTreeSet::new());
+    let driver = root().join("node/src/driver");
+    let mut files = Vec::new();
+    let mut imports = BTreeSet::new();
     let floor = |name: &str| {
         let found = FLOORS.iter().position(|floor| floor.split(' ').any(|one| one == name));
         found.unwrap_or_else(|| panic!("{name} is on no floor"))
@@ -211,8 +214,8 @@ fn the_driver_has_floors_and_no_cycle() {
     }
     assert!(imports.contains(&("committee::wire".to_owned(), "committee::seat".to_owned())));
     while !imports.is_empty() {
-        let (count, importers) =
-            (imports.len(), imports.iter().map(|(from, _)| from.clone()).collect::<BTreeSet<_>>());
+        let count = imports.len();
+        let importers = imports.iter().map(|(from, _)| from.clone()).collect::<BTreeSet<_>>();
         imports.retain(|(_, to)| importers.contains(to));
         assert!(imports.len() < count, "these imports lead into a cycle: {imports:?}");
     }

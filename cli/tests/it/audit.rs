@@ -94,7 +94,8 @@ impl Network {
         let mut blocks = BlockLog::create(disk("blocks"), small(LogOptions::blocks(Salt([1; 16])))).unwrap();
         let mut parent = BlockHash::default();
         for Certificate { statement, .. } in certificates {
-            let (height, hash) = (statement.height, statement.block_hash);
+            let height = statement.height;
+            let hash = statement.block_hash;
             let bytes = if height == Height(END) { self.end.to_bytes() } else { b"any block".to_vec() };
             blocks.append(Tip { height, hash }, parent, &bytes).unwrap();
             parent = hash;
@@ -153,7 +154,8 @@ fn audit(home: &Home, folders: &[&str]) -> (Ran, Value) {
 
 #[test]
 fn members_that_signed_two_blocks_at_one_place_are_named_and_nobody_else() {
-    let (home, network) = (Home::new(), Network::new());
+    let home = Home::new();
+    let network = Network::new();
     let genuine = |height, branch, members| network.certificate(height, branch, members, |member| member);
     let common: Vec<_> = (1..=5).map(|height| genuine(height, 0, [0, 1, 2])).collect();
     let write = |name: &str, above: &[Certificate]| {
@@ -209,7 +211,8 @@ fn members_that_signed_two_blocks_at_one_place_are_named_and_nobody_else() {
 /// A damaged folder is compared as far as it can be read.
 #[test]
 fn damaged_records_are_left_out_and_counted() {
-    let (home, network) = (Home::new(), Network::new());
+    let home = Home::new();
+    let network = Network::new();
     let certificates: Vec<_> =
         (1..=6).map(|height| network.certificate(height, 0, [0, 1, 2], |member| member)).collect();
     let _logs = ["paris", "oslo"].map(|name| network.write(&home.folder().join(name), &certificates));
@@ -229,7 +232,8 @@ fn damaged_records_are_left_out_and_counted() {
 
 #[test]
 fn what_cannot_be_compared_is_refused() {
-    let (home, network) = (Home::new(), Network::new());
+    let home = Home::new();
+    let network = Network::new();
     let certificate = network.certificate(1, 0, [0, 1, 2], |member| member);
     let _paris = network.write(&home.folder().join("paris"), std::slice::from_ref(&certificate));
     let other = Network { genesis: Genesis { chain_id: 8, ..network.genesis.clone() }, ..Network::new() };

@@ -66,7 +66,8 @@ fn under_load_only_the_proposer_gets_transactions_before_their_block() {
         let (net, _) = Net::up(&["--ordering", protocol, "--nodes", "4"]);
         net.pay(0);
         let leader: usize = net.fact(0, role).parse().unwrap();
-        let (origin, other) = ((leader + 1) % 4, (leader + 2) % 4);
+        let origin = (leader + 1) % 4;
+        let other = (leader + 2) % 4;
         let load = ["--rate", "1000", "--for", "6", "--senders", "200"];
         let result = net.json(&[&["bench", "transfers", "--rpc", &net.rpc(origin)][..], &load].concat());
         let step = &result["steps"][0];
@@ -82,7 +83,8 @@ fn under_load_only_the_proposer_gets_transactions_before_their_block() {
 fn a_silent_leader_costs_one_timeout_and_no_transfer() {
     let line = ["bench", "attacks", "--only", "silent", "--in-flight", "12", "--for", "2", "--json"];
     measure(&Home::new(), &line, |result| {
-        let (honest, silent) = (&result["runs"][0], &result["runs"][1]);
+        let honest = &result["runs"][0];
+        let silent = &result["runs"][1];
         assert!(honest["kind"] == "none" && honest["lost"] == 0 && silent["lost"] == 0, "{result}");
         honest["per_second"].as_f64() > Some(0.0)
             && silent["leader_changes"].as_u64() > Some(0)
@@ -106,7 +108,8 @@ fn a_lone_transfer_is_timed_with_syncs_and_without() {
     for of in ["synced", "unsynced"] {
         let of = &result[of];
         assert!(of["ready_ms"].as_u64() > Some(0) && of["first_us"].as_u64() > Some(0), "{result}");
-        let (middle, longest) = (of["final_us"]["p50"].as_u64(), of["final_us"]["max"].as_u64());
+        let middle = of["final_us"]["p50"].as_u64();
+        let longest = of["final_us"]["max"].as_u64();
         assert!(middle > Some(0) && middle <= longest, "{result}");
     }
     assert!(result["disk"]["in_place"]["p50"].as_u64() > Some(0), "{result}");
@@ -224,7 +227,8 @@ fn a_member_that_falls_behind_goes_on_after_a_certificate() {
 
 /// The result of a bench in which node3 misses 150 blocks. `None` if the load ends before that.
 fn with_a_member_left_behind(seconds: u64) -> Option<Value> {
-    let (home, length) = (Home::new(), seconds.to_string());
+    let home = Home::new();
+    let length = seconds.to_string();
     let load = [
         "bench",
         "ordering",
@@ -246,7 +250,8 @@ fn with_a_member_left_behind(seconds: u64) -> Option<Value> {
     until("blocks", || height(&folder(0)) > Some(10));
     signal("-STOP");
     let stopped_at = height(&folder(0)).unwrap();
-    let (begun, mut is_behind) = (std::time::Instant::now(), false);
+    let begun = std::time::Instant::now();
+    let mut is_behind = false;
     until("150 blocks more, or the end of the load", || {
         is_behind = height(&folder(0)) > Some(stopped_at + 150);
         is_behind || begun.elapsed().as_secs() >= seconds
@@ -263,8 +268,8 @@ fn with_a_member_left_behind(seconds: u64) -> Option<Value> {
 fn height(folder: &std::path::Path) -> Option<u64> {
     let config = std::fs::read_to_string(folder.join("node.toml")).ok()?;
     let rpc = config.split_once("[rpc]")?.1.split_once("listen = \"")?.1;
-    let (url, call) =
-        (Url::parse(rpc.split_once('"')?.0).ok()?, client::request(1, "synod_ordered", json!([])));
+    let url = Url::parse(rpc.split_once('"')?.0).ok()?;
+    let call = client::request(1, "synod_ordered", json!([]));
     let body = http::post(&url, &call, Patience::of(std::time::Duration::from_secs(10))).ok()?;
     client::answer::<Value>(&body).ok()?.ok()?["height"].as_u64()
 }
@@ -286,7 +291,8 @@ fn members_do_not_outlive_the_bench_however_it_ends() {
             pids = (0..4).filter_map(|node| pid(node).ok()).collect();
             pids.len() == 4
         });
-        let (flag, id) = (format!("-{signal}"), bench.id().to_string());
+        let flag = format!("-{signal}");
+        let id = bench.id().to_string();
         assert!(std::process::Command::new("kill").args([flag, id]).status().unwrap().success());
         let ended = bench.wait().unwrap();
         assert_eq!(ended.code(), cleans_up.then_some(130), "{signal}");

@@ -153,11 +153,13 @@ fn recipient(row: u64) -> Address {
 fn pay_with_kills(rows: u64, kills: u64) {
     let (net, _) = Net::up(&[]);
     let text: String = (1..=rows).map(|row| format!("{},{row} gwei\n", recipient(row))).collect();
-    let (list, rpc) = (write(&net, "list.csv", &text), net.rpc(1));
+    let list = write(&net, "list.csv", &text);
+    let rpc = net.rpc(1);
     let pay = ["wallet", "pay", &list, "--from", "dev0", "--rpc", &rpc];
     let begun = Instant::now();
     said(&net, &[&pay[..], &["--dry-run"]].concat());
-    let (mut longest, mut seed) = (begun.elapsed(), 40_u64);
+    let mut longest = begun.elapsed();
+    let mut seed = 40_u64;
     let nonce = || held(&net, "dev0")["pending_nonce"].as_u64().unwrap();
     for kill in 1..=kills {
         let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));

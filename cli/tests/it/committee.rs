@@ -40,7 +40,8 @@ fn a_payment_is_final_at_once_and_its_proof_needs_no_node() {
 
     let folder = net.0.path();
     let path = |name: &str| folder.join(name).display().to_string();
-    let (proof, genesis) = (path("proof.json"), path("testnet/genesis.json"));
+    let proof = path("proof.json");
+    let genesis = path("testnet/genesis.json");
     net.json(&["chain", "proof", "dev1", "--out", &proof]);
     net.json(&["testnet", "down"]);
     let verified = net.json(&["chain", "verify", &proof, "--genesis", &genesis, "--account", "dev1"]);

@@ -88,9 +88,11 @@ fn a_member_without_its_certificates_gets_the_end_of_an_epoch_from_a_peer() {
 fn matrix(ordering: &str, net: &Net, nodes: usize, sample: &str) {
     let wanted = std::env::var("SYNOD_DAMAGE").unwrap_or_else(|_| sample.to_owned());
     let seed: u64 = std::env::var("SYNOD_DAMAGE_SEED").map_or(0, |seed| seed.parse().unwrap());
-    let (_peer, mut failed) = (Process::start(net, 0), Vec::new());
+    let _peer = Process::start(net, 0);
+    let mut failed = Vec::new();
     for (node, kind) in (1..=nodes).zip(NODES) {
-        let (oracle, own) = (Oracle::record(net, node), net.folder(node));
+        let oracle = Oracle::record(net, node);
+        let own = net.folder(node);
         copy(&own, &own.with_extension("good"));
         for (number, (file, harm)) in (0..).zip(FILES.iter().flat_map(|file| HARMS.map(|harm| (file, harm))))
         {
@@ -119,7 +121,8 @@ fn matrix(ordering: &str, net: &Net, nodes: usize, sample: &str) {
 /// Harms one file of a kind, and says which. `None` if this node has none that can be harmed so.
 fn damage(own: &Path, older: &Path, kind: &str, harm: &str, mut choices: Choices) -> Option<String> {
     let (within, part) = kind.rsplit_once('/').unwrap();
-    let (own, older) = (own.join(within), older.join(within));
+    let own = own.join(within);
+    let older = older.join(within);
     if part.is_empty() {
         match harm {
             "lost" if own.exists() => remove(&own),
@@ -145,8 +148,8 @@ fn damage(own: &Path, older: &Path, kind: &str, harm: &str, mut choices: Choices
     let mut names: Vec<_> = names.filter(is_of_kind).filter(can_be_harmed).collect();
     names.sort();
     let name = names.get(choices.below(names.len().max(1) as u64) as usize)?;
-    let (bytes, file) =
-        (fs::read(own.join(name)).unwrap(), fs::File::options().write(true).open(own.join(name)).unwrap());
+    let bytes = fs::read(own.join(name)).unwrap();
+    let file = fs::File::options().write(true).open(own.join(name)).unwrap();
     let used: Vec<usize> = (0..bytes.len().min(1 << 20)).filter(|at| bytes[*at] != 0).collect();
     let at = used[choices.below(used.len() as u64) as usize];
     match harm {
@@ -169,10 +172,12 @@ struct Oracle {
 
 impl Oracle {
     fn record(net: &Net, node: usize) -> Self {
-        let (process, url) = (Process::start(net, node), net.rpc(node));
+        let process = Process::start(net, node);
+        let url = net.rpc(node);
         let is_pruned = || !net.folder(node).join("blocks/0000000000.seg").exists();
         net.until("the node", || status(net, node)["head"]["height"] == TIP && is_pruned() == (node == 2));
-        let (base, mut questions) = ([0, TIP - 380, 50][node - 1], Vec::new());
+        let base = [0, TIP - 380, 50][node - 1];
+        let mut questions = Vec::new();
         assert_eq!(status(net, node)["base_height"] == 0, base == 0);
         for height in (base + 1..TIP).step_by(47).map(|height| format!("{height:#x}")) {
             let block = call(&url, "eth_getBlockByNumber", json!([height, true]));
@@ -193,7 +198,9 @@ impl Oracle {
     }
 
     fn judge(&self, net: &Net, node: usize) {
-        let (own, url, begun) = (net.folder(node), net.rpc(node), Instant::now());
+        let own = net.folder(node);
+        let url = net.rpc(node);
+        let begun = Instant::now();
         let archive = net.0.path().join("chain.synod");
         remove(&archive);
         let exported = net.synod(&["chain", "export", text(&own), text(&archive)]);

@@ -156,9 +156,11 @@ fn errors() -> String {
 
 fn limits() -> String {
     let limits = RpcLimits::default();
-    let (rate, local) = (limits.rate, limits.loopback_rate);
+    let rate = limits.rate;
+    let local = limits.loopback_rate;
     let over = |http, websocket| format!("{}; over WebSocket {}", size(http), size(websocket));
-    let (bytes, count) = (|bytes: usize| size(bytes as u32), |count: usize| grouped(count as u32));
+    let bytes = |bytes: usize| size(bytes as u32);
+    let count = |count: usize| grouped(count as u32);
     let seconds = |time: std::time::Duration| format!("{} s", time.as_secs());
     let rows = [
         ("request body", over(limits.body_bytes, limits.message_bytes), ""),
@@ -274,7 +276,8 @@ fn models() -> String {
     let all = cells();
     let rows = all.chunks(Timing::ALL.len()).map(|load| {
         let verdict = |at: usize| load[at].predicted().to_string();
-        let (protocol, members) = (code(load[0].protocol()), load[0].load());
+        let protocol = code(load[0].protocol());
+        let members = load[0].load();
         [protocol, members, verdict(0), verdict(1), verdict(2), verdict(3)]
     });
     let [first, second, third, fourth] = [0, 1, 2, 3].map(|at| Timing::ALL[at].name());

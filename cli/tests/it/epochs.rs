@@ -59,7 +59,8 @@ fn members_come_and_go_and_proofs_lead_over_every_epoch() {
 
     let folder = net.0.path();
     let path = |name: &str| folder.join(name).display().to_string();
-    let (proof, genesis) = (path("proof.json"), path("testnet/genesis.json"));
+    let proof = path("proof.json");
+    let genesis = path("testnet/genesis.json");
     net.json(&["chain", "proof", "dev1", "--out", &proof]);
     net.json(&["testnet", "down"]);
     let verify = ["chain", "verify", proof.as_str(), "--genesis", genesis.as_str()];

@@ -183,7 +183,8 @@ fn the_help_is_as_it_was_read_by_a_person() {
         std::fs::write(&path, &text).unwrap();
     }
     let read = std::fs::read_to_string(&path).unwrap();
-    let (before, now): (Vec<_>, Vec<_>) = (read.lines().collect(), text.lines().collect());
+    let before: Vec<_> = read.lines().collect();
+    let now: Vec<_> = text.lines().collect();
     let gone = before.iter().filter(|line| !now.contains(line)).map(|line| format!("- {line}"));
     let new = now.iter().filter(|line| !before.contains(line)).map(|line| format!("+ {line}"));
     let differences: Vec<_> = gone.chain(new).collect();

@@ -104,7 +104,8 @@ fn check(home: &Home, config: &str) {
 
 /// Starts a node of a consortium on one machine: where it answers is told here, since all have the same defaults.
 fn start_member(home: &Home, folder: &str, rpc: &str, web: u16) -> Node {
-    let (config, log) = (format!("{folder}/node.toml"), format!("{folder}/logs/node.log"));
+    let config = format!("{folder}/node.toml");
+    let log = format!("{folder}/logs/node.log");
     let web = format!("127.0.0.1:{web}");
     let listen = ["--rpc-listen", rpc, "--web-listen", &web];
     Node(home.start(&[&["node", "--config", &config, "--log-file", &log][..], &listen].concat()))
@@ -144,7 +145,8 @@ fn a_consortium_is_made_orders_goes_on_without_one_and_takes_another_in() {
     let others: Vec<&str> =
         made["nodes"].as_array().unwrap().iter().map(|node| node["address"].as_str().unwrap()).collect();
     let dial: Vec<&str> = others.iter().flat_map(|address| ["--bootstrap", address]).collect();
-    let (listen, fifth_listen) = (at(3), at(4));
+    let listen = at(3);
+    let fifth_listen = at(4);
     let line = ["init", "--json", "bonn", "--genesis", "net/genesis.json", "--p2p-listen", &listen];
     let joined = home.run(&[&line[..], &dial].concat()).json();
     assert_eq!(joined["nodes"][0]["validator_key"], made["members"][3]["key"], "{joined}");
@@ -216,7 +218,8 @@ fn proxy_of(token: &str, owner: &str) -> String {
 
 #[test]
 fn a_new_network_takes_over_tokens_a_proxy_nonces_rules_and_lists() {
-    let (home, (old, _)) = (Home::new(), support::net::Net::up(&["--ordering", "zab", "--fork", "cancun"]));
+    let home = Home::new();
+    let (old, _) = support::net::Net::up(&["--ordering", "zab", "--fork", "cancun"]);
     let before = |line: &str| old.json(&line.split('|').collect::<Vec<_>>());
     let after = |line: &str| home.run(&line.split('|').chain(["--json"]).collect::<Vec<_>>());
     let text = |value: &Value| value.as_str().unwrap().to_owned();
@@ -234,7 +237,8 @@ fn a_new_network_takes_over_tokens_a_proxy_nonces_rules_and_lists() {
     before("validator|set|senders=listed|closed=true|base_fee_floor=3gwei");
     let summary = |rpc: &str| {
         let ask = |method, parameters| support::ask(rpc, method, parameters).unwrap();
-        let (rules, account) = (ask("synod_rules", json!([])), ask("synod_account", json!([payer])));
+        let rules = ask("synod_rules", json!([]));
+        let account = ask("synod_account", json!([payer]));
         let mut rules: synod_api::types::RulesView = serde_json::from_value(rules).unwrap();
         let lists = (rules.nodes.remove(0).peer_id, rules.accounts.remove(0).address);
         (
@@ -381,8 +385,8 @@ fn what_makes_no_network_is_refused_before_anything_is_written() {
 #[test]
 fn owners_and_a_genesis_are_read_however_they_were_saved() {
     let home = Home::new();
-    let (one, two) =
-        ("0x305498f8e08BC65DBacb4514475E01AFbE03f575", "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed");
+    let one = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
+    let two = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
     let lines = format!("\u{FEFF}# owners\r\n\"{one}\"=\"1.5\"\r\n\"{two}=2\"\u{A0}\r\n");
     let wide: Vec<u8> = lines.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let table =
@@ -454,7 +458,8 @@ fn whoever_pays_too_little_for_a_busy_hour_is_served_in_a_quiet_one() {
 
 #[test]
 fn a_real_network_begins_with_the_contracts_of_a_geth_genesis_and_its_node_signs_nothing() {
-    let (home, ports) = (Home::new(), ports());
+    let home = Home::new();
+    let ports = ports();
     let contract = "0x305498f8e08BC65DBacb4514475E01AFbE03f575";
     let account = json!({ "balance": "0x7", "code": "0x5f545f5260205ff3", "storage": { "0x0": "0x2a" } });
     let geth = json!({ "config": { "chainId": 15 }, "alloc": { contract: account } });
@@ -465,7 +470,8 @@ fn a_real_network_begins_with_the_contracts_of_a_geth_genesis_and_its_node_signs
         (&made["fork"], &made["contracts"], &made["supply"]),
         (&json!("osaka"), &json!(2), &json!("7"))
     );
-    let (_node, rpc) = (start(&home, "net"), format!("http://{}", ports[0]));
+    let _node = start(&home, "net");
+    let rpc = format!("http://{}", ports[0]);
     until(&home, &["chain", "status", "--json", "--rpc", &rpc], |status| status["ready"] == true);
     let ask = |method, parameters| support::ask(&rpc, method, parameters);
     assert_eq!(ask("eth_call", json!([{ "to": contract }])).unwrap(), format!("{:#066x}", 42));

@@ -156,7 +156,8 @@ fn invite_warns_of_an_address_whose_family_has_no_listener() {
 
 #[test]
 fn the_hints_of_join_lead_to_a_node_that_can_invite() {
-    let (founder, guest) = (Person::new(), Person::new());
+    let founder = Person::new();
+    let guest = Person::new();
     let (_first, invitation) = founder.found();
     let hint =
         |flags: &str, code| guest.run(&format!("join {invitation} {flags}")).error(code)["hint"].to_string();
@@ -183,7 +184,8 @@ fn the_hints_of_join_lead_to_a_node_that_can_invite() {
 
 #[test]
 fn a_closed_network_gives_nothing_until_the_printed_commands_are_run() {
-    let (founder, guest) = (Person::new(), Person::new());
+    let founder = Person::new();
+    let guest = Person::new();
     let [a, b, c, rpc, other_rpc] = [(); 5].map(|()| synod_node::ports::unused().unwrap());
     founder.run("wallet new alice").json();
     founder
@@ -238,7 +240,8 @@ fn a_closed_network_gives_nothing_until_the_printed_commands_are_run() {
 
 #[test]
 fn a_test_network_in_front_logs_there_and_ends_with_its_command() {
-    let (home, ports) = (Home::new(), support::port_flags());
+    let home = Home::new();
+    let ports = support::port_flags();
     let flags = words("--foreground --ordering paxos --nodes 1 --no-sync --json");
     let mut front = Node(home.start(&support::net::up(&flags, &ports)));
     printed(&mut front, |line| line["line"].as_str().is_some_and(|line| line.contains("the node is up")));

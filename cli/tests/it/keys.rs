@@ -121,7 +121,8 @@ fn accounts_of_ethereum_tools_are_brought_in_with_their_own_addresses() {
     let native = home.run_with_input(&["wallet", "import", "native"], KEY);
     assert!(native.stderr.contains(FIRST) && native.stderr.contains("--kind ethereum"), "{native:?}");
     let made = home.run(&["wallet", "new", "--json", "dapps", "--kind", "ethereum"]);
-    let (text, made) = (made.stdout.clone(), made.json());
+    let text = made.stdout.clone();
+    let made = made.json();
     assert_eq!(made["path"], "m/44'/60'/0'/0/0");
     // An exported document contains its address, so the import needs no `--kind`.
     let other = Home::new();

@@ -53,7 +53,8 @@ fn contracts_and_files_of_strangers_spoil_nothing_else() {
 
     let deep = format!("uint8{}", "[]".repeat(30_000));
     let abi = json!([{ "type": "function", "name": "get", "inputs": [], "outputs": [{ "name": "", "type": deep }] }]);
-    let (abi, declared) = (write(&net, "abi.json", &abi.to_string()), format!("get()({deep})"));
+    let abi = write(&net, "abi.json", &abi.to_string());
+    let declared = format!("get()({deep})");
     let list = write(&net, "list.csv", &format!("to,amount\n{0},1\ndev1,{0}\n", "x".repeat(200_000)));
     for line in [
         &["contract", "call", &honest, "get", "--abi", &abi][..],

@@ -94,8 +94,10 @@ fn after_a_quorum_lost_its_memory_a_new_network_begins_with_the_certified_balanc
     assert_ne!(again.0, 0, "a file that is there stays: {again:?}");
 
     std::fs::write(net.0.path().join("password"), "correct horse\n").unwrap();
-    let (folder, password) = (net.0.path().join("next"), net.0.path().join("password"));
-    let (folder, password) = (folder.display().to_string(), password.display().to_string());
+    let folder = net.0.path().join("next");
+    let password = net.0.path().join("password");
+    let folder = folder.display().to_string();
+    let password = password.display().to_string();
     let init = ["init", &folder, "--ordering", "pbft", "--alloc-file", &file, "--password-file", &password];
     let nodes = ["a", "b", "c", "d"]
         .map(|name| format!("{name}=127.0.0.1:3{}", 1000 + u32::from(name.as_bytes()[0])));
@@ -126,7 +128,8 @@ fn a_number_never_lets_another_member_go() {
 #[test]
 fn a_payment_never_goes_to_another_homes_network() {
     let ports = port_flags();
-    let (own, other) = (Net::new(), Net::new());
+    let own = Net::new();
+    let other = Net::new();
     let line = up(&["--ordering", "pow", "--nodes", "1", "--mine", "0"], &ports);
     own.json(&line);
     own.json(&["testnet", "down"]);

@@ -40,7 +40,8 @@ fn a_node_starts_after_a_crash_in_the_change_and_the_same_command_finishes_it() 
     let home = home();
     home.run(&["validator", "key", "paris", "--json"]).json();
     let folder = home.folder().join("paris");
-    let (keys, validator) = (starts(&folder, OLD), folder.join("validator.key"));
+    let keys = starts(&folder, OLD);
+    let validator = folder.join("validator.key");
     std::fs::copy(&validator, folder.join("before")).unwrap();
     let change = ["node", "password", "paris", "--new-password-file", "new", "--json"];
     let lock = std::fs::File::create(folder.join("lock")).unwrap();

@@ -463,7 +463,8 @@ fn offline_signing_and_submitting() {
 
 #[test]
 fn another_network_is_refused_until_it_is_accepted_by_name() {
-    let (first, second) = (FakeNode::start(), FakeNode::of(genesis(true, 2)));
+    let first = FakeNode::start();
+    let second = FakeNode::of(genesis(true, 2));
     let home = Home::beside(&first);
     home.run(&["wallet", "balance", "--json", "dev0"]).json();
     let there = ["--rpc", &second.url()];

@@ -27,7 +27,8 @@ struct Lone {
 
 impl Lone {
     fn new(more: &[&str]) -> Self {
-        let (home, first_port) = (Home::new(), support::ports());
+        let home = Home::new();
+        let first_port = support::ports();
         let listen = [0, 1, 2].map(|next| format!("127.0.0.1:{}", first_port + next));
         let alloc = format!("{ACCOUNT}=5");
         let line = [
@@ -255,7 +256,8 @@ fn a_member_whose_rpc_port_is_taken_says_so_and_no_thread_panics() {
 #[test]
 fn after_a_fork_a_node_exits_with_the_code_that_systemd_does_not_restart() {
     let (net, _) = Net::up(&["--ordering", "paxos", "--nodes", "1"]);
-    let (member, copy) = (net.0.path().join("testnet/node0"), net.0.path().join("copy"));
+    let member = net.0.path().join("testnet/node0");
+    let copy = net.0.path().join("copy");
     net.json(&["testnet", "join"]);
     net.json(&["testnet", "stop", "0"]);
     assert!(Command::new("cp").arg("-a").args([&member, &copy]).status().unwrap().success());

@@ -9,7 +9,8 @@ use crate::support::{port_flags, ran};
 #[test]
 #[ignore = "long: .ci/long runs it"]
 fn the_archive_is_whole_and_makes_a_first_payment_within_ten_seconds() {
-    let (net, folder) = (Net::new(), tempfile::tempdir().unwrap());
+    let net = Net::new();
+    let folder = tempfile::tempdir().unwrap();
     let run = |command: &mut Command| {
         let ran = ran(command.current_dir(folder.path()).output().unwrap());
         assert_eq!(ran.code, 0, "{command:?}: {ran:?}");

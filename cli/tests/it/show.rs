@@ -14,14 +14,16 @@ fn file(home: &Home, name: &str) -> String {
 
 #[test]
 fn a_printed_script_plays_the_same_however_it_was_saved() {
-    let (home, name) = (Home::new(), "paxos-leader-dies");
-    let (told, script) =
-        (home.run(&["sim", "show", name]), home.run(&["sim", "show", name, "--script"]).stdout);
+    let home = Home::new();
+    let name = "paxos-leader-dies";
+    let told = home.run(&["sim", "show", name]);
+    let script = home.run(&["sim", "show", name, "--script"]).stdout;
     assert!(told.code == 0 && told.stdout.contains("PROMISE(ballot 2.2, accepted A"), "{told:?}");
     assert!(
         !told.stdout.contains("PROBE") && home.run(&["sim", "show", name, "--all"]).stdout.contains("PROBE")
     );
-    let (windows, path) = (format!("\u{feff}{}", script.replace('\n', "\r\n")), file(&home, "mine.scene"));
+    let windows = format!("\u{feff}{}", script.replace('\n', "\r\n"));
+    let path = file(&home, "mine.scene");
     for saved in [
         windows.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         windows.into_bytes(),
@@ -74,7 +76,8 @@ fn a_run_and_a_cell_of_the_table_are_drawn() {
 /// With `SYNOD_REWRITE_DOCS`, this draws the manual's pictures again.
 #[test]
 fn the_manual_has_every_scene_and_current_pictures() {
-    let (home, docs) = (Home::new(), Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs"));
+    let home = Home::new();
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs");
     let course = std::fs::read_to_string(docs.join("course.md")).unwrap();
     for scene in home.run(&["sim", "show", "--json"]).json()["scenes"].as_array().unwrap() {
         assert!(course.contains(&format!("`{}`", scene["name"].as_str().unwrap())), "{scene}");

@@ -53,11 +53,14 @@ impl Drop for End<'_> {
 /// Changes to these orderings one after another while two clients pay. Returns how many payments became final, and
 /// prints the longest pause between two payments around each change.
 fn switch_under_load(net: &Net, orderings: &[&str], title: &str) -> u128 {
-    let (paid, is_over) = (Mutex::new(Vec::<Instant>::new()), AtomicBool::new(false));
+    let paid = Mutex::new(Vec::<Instant>::new());
+    let is_over = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let _end = End(&is_over);
         for (node, from) in [(1, "dev1"), (2, "dev2")] {
-            let (paid, is_over, rpc) = (&paid, &is_over, net.rpc(node));
+            let paid = &paid;
+            let is_over = &is_over;
+            let rpc = net.rpc(node);
             scope.spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
                     let pay = ["wallet", "send", "--from", from, "--to", "dev5", "1", "--yes", "--rpc", &rpc];
@@ -140,7 +143,8 @@ fn names_the_weakest_epoch(net: &Net) {
     let first = net.json(&["chain", "certificate", "1"]);
     assert_eq!(first["assumes"], Value::Null, "it is older than the first change: {first}");
     let path = |name: &str| net.0.path().join(name).display().to_string();
-    let (proof, genesis) = (path("proof.json"), path("testnet/genesis.json"));
+    let proof = path("proof.json");
+    let genesis = path("testnet/genesis.json");
     net.json(&["chain", "proof", "dev5", "--out", &proof]);
     let verified = net.json(&["chain", "verify", &proof, "--genesis", &genesis]);
     let told = (&verified["assumes"], &verified["epoch"]);

@@ -62,8 +62,8 @@ fn keep_books(seed: u64, months: usize) {
         Some(token::deploy(&net, "liar", SAYS_FALSE)),
         Some(token::deploy(&net, "taxed", KEEPS_A_FEE)),
     ];
-    let (proxy, rows) =
-        (Proxy::before(&net.rpc(0)), (0..PEOPLE).map(|person| Row { person, asset: 0, tens: 1 }).collect());
+    let proxy = Proxy::before(&net.rpc(0));
+    let rows = (0..PEOPLE).map(|person| Row { person, asset: 0, tens: 1 }).collect();
     let mut treasurer =
         Treasurer { net, proxy, random: seed, contracts, rows, file: String::new(), paid: Vec::new() };
     let mut closed = None;
@@ -93,7 +93,8 @@ impl Treasurer {
 
     /// The first months are plain: coins only, and no names for the runs.
     fn month(&mut self, month: usize) {
-        let (raised, is_plain) = (self.below(self.rows.len()), month < 2);
+        let raised = self.below(self.rows.len());
+        let is_plain = month < 2;
         self.rows[raised].tens += if is_plain { 1 } else { self.below(2) as u128 };
         self.file = format!("month {month}.csv");
         self.save();
@@ -155,7 +156,8 @@ impl Treasurer {
 
     /// The command times out or is killed in the middle. Its other transactions arrive late, or never.
     fn break_off(&mut self, pay: &str, due: usize, is_named: bool) {
-        let (passing, arrive_late) = (self.below(due), self.below(2) == 0);
+        let passing = self.below(due);
+        let arrive_late = self.below(2) == 0;
         self.proxy.hold_after(passing);
         if self.below(4) == 0 {
             let ended = self.run(&format!("{pay} --timeout 1"));
@@ -229,7 +231,8 @@ impl Treasurer {
 
     /// Each balance is the sum of the rows so far, and each block ends with the ledger's.
     fn check_statement(&self, holder: Address) {
-        let (mut sums, mut ends) = ([0; ASSETS.len()], BTreeMap::new());
+        let mut sums = [0; ASSETS.len()];
+        let mut ends = BTreeMap::new();
         for row in statement(&self.net, &[&holder.to_string(), "--since", "2001-01"])
             .iter()
             .skip_while(|row| row["kind"] == "opening")

@@ -141,7 +141,8 @@ fn survives_changed_fields(step: usize) {
     for read in
         [&format!("chain tx {}", world.paid), "chain block", "chain block 1 --full", "wallet balance dev0"]
     {
-        let (truth, mut refuted) = (facts(world.honest(read).json()), 0);
+        let truth = facts(world.honest(read).json());
+        let mut refuted = 0;
         world.with_each_field_changed(step, || match world.lied_to(read) {
             told if told.code != 0 => refuted += usize::from(told.error_code(told.code) == "answer_refuted"),
             told if told.json()["checked"] == false => {}
@@ -179,7 +180,8 @@ fn no_field_of_any_answer_misleads() {
 #[test]
 fn an_answer_is_proven_refuted_or_not_checked() {
     let world = World::new();
-    let (show, liar) = (format!("chain tx {}", world.paid), &world.liar);
+    let show = format!("chain tx {}", world.paid);
+    let liar = &world.liar;
     liar.answers(|call| {
         if call.method == "synod_transaction" {
             call.with("/transaction/value", json!("1000"))
@@ -203,7 +205,8 @@ fn an_answer_is_proven_refuted_or_not_checked() {
     liar.answers(as_an_earlier_release);
     assert_eq!(world.lied_to(&send("dev1")).json()["checked"], true);
 
-    let (node, old) = (world.net.rpc(0), json!([SHOP, 0]));
+    let node = world.net.rpc(0);
+    let old = json!([SHOP, 0]);
     liar.answers(move |call| {
         if call.method == "synod_account" { ask(&node, call.method, old.clone()) } else { call.truth() }
     });
@@ -367,12 +370,14 @@ fn a_refused_payment_is_not_made_twice() {
     let hold = |from| {
         world.lied_to(&(send(from) + " --timeout 1")).error(5)["details"]["id"].as_str().unwrap().to_owned()
     };
-    let (id, other) = (hold("dev4"), hold("dev5"));
+    let id = hold("dev4");
+    let other = hold("dev5");
     world.lied_to(&format!("wallet cancel {id} --timeout 1")).error(5);
     assert_eq!(world.lied_to(&(send("dev4") + " --timeout 1")).error_code(5), "outcome_unknown");
 
     // It refuses a higher fee, and runs that transaction in place of the cancellation.
-    let (node, mut bump) = (world.net.rpc(0), None);
+    let node = world.net.rpc(0);
+    let mut bump = None;
     world.liar.answers(move |call| match (call.method, bump.clone()) {
         ("synod_submit", None) => {
             bump = Some(call.params.clone());
@@ -429,7 +434,8 @@ fn no_hint_of_a_liar_pays_twice() {
 #[test]
 fn a_mint_that_another_account_has_carried_is_not_made_again() {
     let world = World::new();
-    let (mint, file) = (format!("validator mint 5wei --to {SHOP}"), world.file("mint.json"));
+    let mint = format!("validator mint 5wei --to {SHOP}");
+    let file = world.file("mint.json");
     let state = |told: Ran| told.error(3)["details"]["state"].take();
     world
         .liar
@@ -606,7 +612,8 @@ mod libraries {
     #[test]
     fn the_examples_on_the_first_pages_pay_once_and_see_it() {
         let world = super::World::new();
-        let (home, url) = (world.net.0.path(), world.net.rpc(0));
+        let home = world.net.0.path();
+        let url = world.net.rpc(0);
         let genesis = world.honest("wallet network").json()["network"]["genesis_hash"]
             .as_str()
             .unwrap()
@@ -615,7 +622,8 @@ mod libraries {
         assert_eq!(pay_rent(home, &url, genesis).unwrap(), pay_rent(home, &url, genesis).unwrap());
         assert_eq!(pay_rent(home, &url, B256::ZERO).unwrap_err().code(), "wrong_network");
         let wallet = Wallet::open(home, &[Endpoint::new(&url).unwrap()], genesis).unwrap();
-        let (key, landlord) = (wallet.key("dev0", "").unwrap(), wallet.address("dev1").unwrap());
+        let key = wallet.key("dev0", "").unwrap();
+        let landlord = wallet.address("dev1").unwrap();
         assert_eq!(
             wallet.pay_once(&key, "rent-2027-03", landlord, U256::ONE).unwrap_err().code(),
             "reference_taken"

@@ -64,8 +64,10 @@ fn what_the_testnet_commands_say_is_so() {
 
 impl Walk {
     fn new(seed: u64) -> Self {
-        let (net, ports) = (Net::new(), ports());
-        let (home, ordering) = (net.0.path().join(HOMES[0]), ["zab", "pow", "paxos"][seed as usize % 3]);
+        let net = Net::new();
+        let ports = ports();
+        let home = net.0.path().join(HOMES[0]);
+        let ordering = ["zab", "pow", "paxos"][seed as usize % 3];
         let running = BTreeSet::new();
         let mut walk = Self {
             net,
@@ -85,8 +87,8 @@ impl Walk {
 
     fn make(&mut self) {
         let Self { ordering, chain_id, rpc_port, ports, .. } = *self;
-        let ([p2p, web, getwork], idle) =
-            ([8, 32, 40].map(|at| ports + at), if ordering == "pow" { "--mine 0" } else { "" });
+        let [p2p, web, getwork] = [8, 32, 40].map(|at| ports + at);
+        let idle = if ordering == "pow" { "--mine 0" } else { "" };
         self.is_new(&format!(
             "up --ordering {ordering} {idle} --nodes 2 --no-sync --chain-id {chain_id} --rpc-port {rpc_port} \
              --p2p-port {p2p} --web-port {web} --getwork-port {getwork}"
@@ -95,7 +97,9 @@ impl Walk {
 
     fn is_new(&mut self, line: &str) {
         assert_eq!(self.run(line).json()["created"], true);
-        (self.nodes, self.running, self.ahead_ms) = (2, [0, 1].into(), 0);
+        self.nodes = 2;
+        self.running = [0, 1].into();
+        self.ahead_ms = 0;
     }
 
     fn up(&mut self) {
@@ -109,7 +113,8 @@ impl Walk {
     }
 
     fn stop_and_start(&mut self) {
-        let (one, other) = (self.below(self.nodes), self.below(self.nodes));
+        let one = self.below(self.nodes);
+        let other = self.below(self.nodes);
         assert_eq!(self.run(&format!("stop {one}")).json()["state"] == "stopped", self.running.remove(&one));
         self.run(&format!("start {other}")).json();
         self.running.insert(other);
@@ -201,7 +206,8 @@ impl Walk {
         self.move_time();
         self.check();
         self.run("restore saved").json();
-        (self.running, self.ahead_ms) = ((0..self.nodes).collect(), saved);
+        self.running = (0..self.nodes).collect();
+        self.ahead_ms = saved;
     }
 
     /// The file names another node, which must not get the signal.
@@ -230,12 +236,13 @@ impl Walk {
     }
 
     fn check(&self) {
-        let (processes, status) = (self.node_processes(), self.run("status").json());
+        let processes = self.node_processes();
+        let status = self.run("status").json();
         assert!(processes.keys().eq(&self.running), "{processes:?} run, and {:?} should", self.running);
         assert_eq!(status["nodes"].as_array().unwrap().len(), self.nodes);
         for node in 0..self.nodes {
-            let (said, url) =
-                (&status["nodes"][node], format!("http://127.0.0.1:{}", self.rpc_port + node as u16));
+            let said = &status["nodes"][node];
+            let url = format!("http://127.0.0.1:{}", self.rpc_port + node as u16);
             assert_eq!((&said["pid"], &said["rpc"]), (&json!(processes.get(&node)), &json!(url)));
             assert_eq!(said["state"] != "stopped", self.running.contains(&node));
             if self.running.contains(&node) {

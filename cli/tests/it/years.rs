@@ -47,7 +47,9 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
         serde_json::from_slice::<Value>(&said.stdout).is_ok_and(|said| said["last"] == 2)
     });
     net.json(&["testnet", "mine", "560"]);
-    let (whole, pruned, payee) = (net.rpc(0), net.rpc(2), &paid["to"]);
+    let whole = net.rpc(0);
+    let pruned = net.rpc(2);
+    let payee = &paid["to"];
     let status = |url| call(url, "synod_status", json!([]));
     net.until("pruning", || {
         status(&pruned)["base_height"].as_u64() > Some(2)
@@ -98,7 +100,8 @@ fn a_node_prunes_says_so_and_gets_its_past_back_from_archives() {
     net.refuses(&["chain", "import", "node2", text(&first)], "the blocks between");
     let mut bytes = std::fs::read(&first).unwrap();
     let certificate = entries(&bytes)[1].to_vec();
-    let (at, mut signed) = (44 + entries(&bytes)[0].len(), certificate[5..certificate.len() - 8].to_vec());
+    let at = 44 + entries(&bytes)[0].len();
+    let mut signed = certificate[5..certificate.len() - 8].to_vec();
     *signed.last_mut().unwrap() ^= 1;
     bytes.splice(
         at + 5..at + certificate.len(),
@@ -154,8 +157,8 @@ fn run(net: &Net, folder: &Path, peer: &[&str]) -> (Running, String, String) {
         "--web-listen",
         &web,
     ]);
-    let (node, url) =
-        (Running(command.args(peer).stderr(Stdio::null()).spawn().unwrap()), format!("http://{rpc}"));
+    let node = Running(command.args(peer).stderr(Stdio::null()).spawn().unwrap());
+    let url = format!("http://{rpc}");
     let id = || call(&url, "synod_status", json!([]))["peer_id"].as_str().map(str::to_owned);
     net.until("the node", || id().is_some());
     let address = format!("/ip4/127.0.0.1/tcp/{}/p2p/{}", port + 1, id().unwrap());

@@ -29,7 +29,8 @@ fn two_of_three_go_on_without_their_leader_in_a_later_epoch() {
     // A leader that the machine was too slow for is followed by another.
     net.until("a leader that says so", || {
         let leader = majority::leader(&net, 0);
-        let (epoch, (began_in, counter)) = (net.fact(leader, "current_epoch"), zxid(&net, leader));
+        let epoch = net.fact(leader, "current_epoch");
+        let (began_in, counter) = zxid(&net, leader);
         let said = net.synod(&["chain", "status", "--rpc", &net.rpc(leader)]);
         String::from_utf8_lossy(&said.stdout).contains(&format!(
             "zab: epoch {epoch}, zxid {began_in}:{counter}, leader member {leader}, which is this node; broadcast"

@@ -263,7 +263,8 @@ fn place(net: &Net, code: &str, name: &str) -> String {
 #[test]
 fn money_goes_to_contracts_that_take_it_and_stays_where_none_is() {
     let net = Net::up();
-    let (till, wall) = (place(&net, TILL, "till"), place(&net, WALL, "wall"));
+    let till = place(&net, TILL, "till");
+    let wall = place(&net, WALL, "wall");
     let pay = |to: &str, more: &[&str]| {
         net.run(&[&["wallet", "send", "--from", "dev1", "--to", to, "1"][..], more].concat())
     };

@@ -62,7 +62,8 @@ fn a_partition_is_healed_and_the_losing_side_reorganises() {
     for ((subscriber, (node, ..)), payment) in subscribers.iter_mut().zip(sides).zip(&paid) {
         subscriber.follow_to(|| net.head(node).1);
         let shown = net.json(&["chain", "tx", payment["id"].as_str().unwrap(), "--rpc", &net.rpc(node)]);
-        let (old, new) = (payment["block_hash"].as_str().unwrap(), shown["block_hash"].as_str().unwrap());
+        let old = payment["block_hash"].as_str().unwrap();
+        let new = shown["block_hash"].as_str().unwrap();
         if old != new {
             let told = subscriber.reverted.iter().any(|block| block == old);
             assert!(told, "who subscribes to node {node} hears that its payment's block left");

@@ -48,7 +48,8 @@ impl Browser {
             command.arg("--no-sandbox");
         }
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (told, answers) = (process.stdin.take().unwrap(), process.stdout.take().unwrap());
+        let told = process.stdin.take().unwrap();
+        let answers = process.stdout.take().unwrap();
         let (heard, messages) = sync_channel(WAITING);
         std::thread::spawn(move || {
             // The thread ends with the browser or the test.
@@ -136,7 +137,8 @@ impl Browser {
     /// Waits for the first element of `selector` with this text, and clicks it with the mouse.
     #[track_caller]
     pub fn click(&mut self, selector: &str, text: &str) {
-        let (selector, text) = (json!(selector), json!(text));
+        let selector = json!(selector);
+        let text = json!(text);
         let place = self.until(&format!(
             "(() => {{ const all = [...document.querySelectorAll({selector})]; \
              const one = all.find((one) => one.innerText.includes({text}) && one.getClientRects().length); \

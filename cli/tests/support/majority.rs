@@ -15,7 +15,8 @@ pub fn goes_on_without_its_leader(ordering: &str) -> Net {
     says_what_it_assumes(&net);
 
     let leader = leader(&net, 0);
-    let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let one = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     net.json(&["testnet", "stop", &leader.to_string(), "--kill"]);
     net.pay(one);
     assert_ne!(self::leader(&net, one), leader);
@@ -54,7 +55,8 @@ fn says_what_it_assumes(net: &Net) {
     let certificate = net.json(&["chain", "certificate", "1"]);
     assert_eq!((&certificate["quorum"], &certificate["assumes"]), (&json!(2), &json!(ASSUMED)));
     let path = |name: &str| net.0.path().join(name).display().to_string();
-    let (proof, genesis) = (path("proof.json"), path("testnet/genesis.json"));
+    let proof = path("proof.json");
+    let genesis = path("testnet/genesis.json");
     net.json(&["chain", "proof", "dev5", "--out", &proof]);
     let verify = ["chain", "verify", proof.as_str(), "--genesis", genesis.as_str()];
     let verified: Value = net.json(&[&verify[..], &["--account", "dev5"]].concat());

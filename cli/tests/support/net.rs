@@ -57,8 +57,8 @@ impl Net {
     /// The result of a command that must succeed.
     pub fn json(&self, arguments: &[&str]) -> Value {
         let output = self.synod(&[arguments, &["--json"]].concat());
-        let (stdout, stderr) =
-            (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{arguments:?}: {stderr}{stdout}{}", logs(self.0.path()));
         serde_json::from_str(&stdout).unwrap_or_else(|error| panic!("{arguments:?}: {error}: {stdout}"))
     }

@@ -439,7 +439,8 @@ impl State {
         if self.pool.iter().any(|one| one.id() == verified.id()) {
             return submitted(verified.id(), None);
         }
-        let (sender, nonce) = (verified.sender(), verified.body().nonce);
+        let sender = verified.sender();
+        let nonce = verified.body().nonce;
         if verified.body().valid_until.is_some_and(|last| last.0 <= self.height) {
             return Answer::Error("expired");
         }
@@ -448,11 +449,13 @@ impl State {
         }
         let rival = self.pool.iter().position(|one| (one.sender(), one.body().nonce) == (sender, nonce));
         if let Some(rival) = rival {
-            let (old, new) = (self.pool[rival].body(), verified.body());
+            let old = self.pool[rival].body();
+            let new = verified.body();
             if new.max_fee * 10 < old.max_fee * 11 || new.max_tip * 10 < old.max_tip * 11 {
                 return Answer::Error("replacement_underpriced");
             }
-            let (old, new) = (self.pool.remove(rival).id(), verified.id());
+            let old = self.pool.remove(rival).id();
+            let new = verified.id();
             self.replaced.values_mut().filter(|by| **by == old).for_each(|by| *by = new);
             self.replaced.insert(old, new);
         }

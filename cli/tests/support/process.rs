@@ -38,7 +38,8 @@ pub fn init<'a>(folder: &'a str, ports: &'a [String; 3], rest: &[&'a str]) -> Ve
 }
 
 pub fn start(home: &Home, folder: &str) -> Node {
-    let (config, log) = (format!("{folder}/node.toml"), format!("{folder}/logs/node.log"));
+    let config = format!("{folder}/node.toml");
+    let log = format!("{folder}/logs/node.log");
     Node(home.start(&["node", "--config", &config, "--log-file", &log]))
 }
 

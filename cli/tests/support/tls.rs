@@ -21,7 +21,8 @@ pub fn proxy(node: String) -> u16 {
     let port = listener.local_addr().unwrap().port();
     std::thread::spawn(move || {
         for client in listener.incoming().flatten() {
-            let (session, node) = (ServerConnection::new(Arc::clone(&config)).unwrap(), node.clone());
+            let session = ServerConnection::new(Arc::clone(&config)).unwrap();
+            let node = node.clone();
             // A client that does not trust the certificate breaks off.
             std::thread::spawn(move || pass_on(StreamOwned::new(session, client), &node).ok());
         }
@@ -30,7 +31,8 @@ pub fn proxy(node: String) -> u16 {
 }
 
 fn pass_on(client: impl Read + Write, node: &str) -> io::Result<()> {
-    let (mut client, mut head) = (BufReader::new(client), String::new());
+    let mut client = BufReader::new(client);
+    let mut head = String::new();
     while !head.ends_with("\r\n\r\n") && client.read_line(&mut head)? > 0 {}
     let length = head.lines().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok());
     let mut body = vec![0; length.ok_or(io::ErrorKind::InvalidData)?];

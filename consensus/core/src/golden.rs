@@ -213,7 +213,8 @@ fn of_fast_paxos() -> Vec<String> {
     let ballot = Ballot { round: 5, member: MemberIndex(1) };
     let fast = Vote { round: Round::fast(ballot), slot: Slot(6), digest: Some(digest()) };
     let classic = Vote { round: Round::classic(ballot), slot: Slot(7), digest: None };
-    let (trimmed, accepted) = (Some(certificate()), vec![fast, classic]);
+    let trimmed = Some(certificate());
+    let accepted = vec![fast, classic];
     let messages = samples! { Message:
         Probe { ballot }
         Willing { ballot }
@@ -251,7 +252,8 @@ fn of_epaxos() -> Vec<String> {
     let vector = |rows: [u64; 3]| epaxos::Vector::from(rows.to_vec());
     let ballot = Ballot { round: 5, member: MemberIndex(1) };
     let at = Vertex { number: 7, member: MemberIndex(2) };
-    let (id, seal) = (Id { kind: Kind::Payload, at }, Id { kind: Kind::Seal, at });
+    let id = Id { kind: Kind::Payload, at };
+    let seal = Id { kind: Kind::Seal, at };
     let value = || Value { command: Command::Payload(digest()), deps: vector([1, 2, 6]) };
     let cut = || Value { command: Command::Seal(vector([3, 4, 5])), deps: vector([1, 2, 6]) };
     let state = || State {

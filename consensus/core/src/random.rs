@@ -75,7 +75,8 @@ mod tests {
 
     #[test]
     fn a11_equal_seeds_give_equal_draws_and_bounds_hold() {
-        let (mut left, mut right) = (Random::new(9), Random::new(9));
+        let mut left = Random::new(9);
+        let mut right = Random::new(9);
         for _ in 0..1000 {
             let drawn = left.between(3, 7);
             assert_eq!(drawn, right.between(3, 7));

@@ -62,7 +62,9 @@ impl<P: Protocol> Replica<P> {
         wall: UnixMillis,
     ) -> Self {
         let mut random = Random::new(seed);
-        let (mut new_records, mut restates, mut effects) = (Vec::new(), false, Vec::new());
+        let mut new_records = Vec::new();
+        let mut restates = false;
+        let mut effects = Vec::new();
         let mut context = Context::new(now, wall, &mut random, &mut new_records, &mut restates, &mut effects);
         let protocol = P::recover(config, records, history, &mut context);
         let mut replica = Self {

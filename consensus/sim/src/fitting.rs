@@ -31,7 +31,8 @@ impl Subject {
 impl Options {
     /// The options that a run can follow, and one sentence for each that it cannot.
     pub fn fitted(&self) -> (Self, Vec<String>) {
-        let (mut fitted, mut misfits) = (self.clone(), Vec::new());
+        let mut fitted = self.clone();
+        let mut misfits = Vec::new();
         fitted.fit_nodes(&mut misfits);
         fitted.fit_liars(&mut misfits);
         if self.subject == Subject::Pow && fitted.timing.take().is_some() {
@@ -60,7 +61,8 @@ impl Options {
     }
 
     fn fit_nodes(&mut self, misfits: &mut Vec<String>) {
-        let (name, sizes) = (self.subject.name(), self.subject.sizes());
+        let name = self.subject.name();
+        let sizes = self.subject.sizes();
         let Some(asked) = self.nodes.filter(|nodes| !sizes.contains(nodes)) else { return };
         let nodes = asked.clamp(*sizes.start(), *sizes.end());
         let reason = match self.subject {
@@ -99,7 +101,8 @@ impl Options {
 
     /// Why a class of faults cannot happen in this run.
     fn why_never(&self, fault: Fault) -> Option<String> {
-        let (name, is_mined) = (self.subject.name(), self.subject == Subject::Pow);
+        let name = self.subject.name();
+        let is_mined = self.subject == Subject::Pow;
         let is_cut = matches!(fault, Fault::Partition | Fault::OneWay);
         Some(match fault {
             _ if self.without.contains(&fault) => "--without names it, too".to_owned(),
@@ -169,7 +172,8 @@ mod tests {
 
     #[test]
     fn each_option_that_cannot_apply_is_named_and_left_out() {
-        let (pbft, pow) = (Options::pbft(1), Options::seed(1));
+        let pbft = Options::pbft(1);
+        let pow = Options::seed(1);
         for (options, told) in [
             (Options { nodes: Some(3), ..pbft.clone() }, "--nodes 3 cannot apply, and 4 run"),
             (Options { nodes: Some(99), ..pow.clone() }, "at most 64"),

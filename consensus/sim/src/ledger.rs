@@ -255,7 +255,8 @@ impl Ledger for ModelLedger {
         let mut archive = self.archive.borrow_mut();
         if !archive.blocks.contains_key(&block_hash) {
             let block = Block::from_bytes(body).map_err(|error| error.to_string())?;
-            let (above, commitment) = (Self::root(&archive, block.header.parent), &block.commitment);
+            let above = Self::root(&archive, block.header.parent);
+            let commitment = &block.commitment;
             let expected = Self::next_root(above, commitment.height, commitment.fee_recipient);
             let is_valid = commitment.state_root == expected && block.check_body().is_ok();
             archive.blocks.insert(block_hash, Archived { block, bytes: body.clone(), is_valid });

@@ -75,7 +75,10 @@ impl Network {
         for link in &mut self.links {
             *link = Link { mean_us: link.mean_us.min(20_000), in_flight: link.in_flight, ..Link::default() };
         }
-        (self.loss_ppm, self.duplicate_ppm, self.replay_ppm, self.garble_ppm) = (0, 0, 0, 0);
+        self.loss_ppm = 0;
+        self.duplicate_ppm = 0;
+        self.replay_ppm = 0;
+        self.garble_ppm = 0;
         self.capacity = u32::MAX;
     }
 
@@ -113,7 +116,8 @@ impl Network {
     /// Gives the messages from one node to another exactly this delay, in microseconds.
     pub fn take_each(&mut self, us: impl Fn(usize, usize) -> u64) {
         for (at, link) in self.links.iter_mut().enumerate() {
-            let (from, to) = (at / self.nodes, at % self.nodes);
+            let from = at / self.nodes;
+            let to = at % self.nodes;
             link.mean_us = us(from, to);
         }
         self.is_exact = true;
@@ -137,7 +141,9 @@ impl Network {
 
     /// Sends one message.
     pub fn send(&mut self, from: usize, to: usize, now: Time, random: &mut Random) -> Arrivals {
-        let (loss, duplicate, replay) = (self.loss_ppm, self.duplicate_ppm, self.replay_ppm);
+        let loss = self.loss_ppm;
+        let duplicate = self.duplicate_ppm;
+        let replay = self.replay_ppm;
         let capacity = self.capacity;
         if now < self.silent_until || self.is_parted(from, to) {
             return [None, None];
@@ -189,7 +195,8 @@ fn arrival(link: &Link, now: Time, random: &mut Random) -> Time {
 
 /// A number whose logarithm is spread evenly from `low` to `high`.
 pub fn log_uniform(random: &mut Random, low: u64, high: u64) -> u64 {
-    let (low_bits, high_bits) = (low.max(1).ilog2(), high.max(1).ilog2());
+    let low_bits = low.max(1).ilog2();
+    let high_bits = high.max(1).ilog2();
     let bits = random.between(u64::from(low_bits), u64::from(high_bits));
     ((1 << bits) + random.below(1 << bits)).clamp(low, high)
 }

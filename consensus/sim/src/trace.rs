@@ -74,7 +74,8 @@ impl Trace {
     /// Adds a clause whose subject is a process.
     pub(crate) fn deed(&mut self, at: Time, process: usize, clause: impl FnOnce(&mut Names) -> String) {
         if self.lines.is_some() {
-            let (star, clause) = (self.star(process), clause(&mut self.names));
+            let star = self.star(process);
+            let clause = clause(&mut self.names);
             self.line(at, || format!("{process}{star} {clause}"));
         }
     }

@@ -75,7 +75,9 @@ fn run(name: &str, algorithm: Algorithm, lives: &'static [usize], judge: fn(&[An
     // The only bound is the number of switches in one run. loom panics when a run reaches it.
     let mut builder = Builder::new();
     let switches = builder.max_branches;
-    (builder.max_permutations, builder.max_duration, builder.preemption_bound) = (None, None, None);
+    builder.max_permutations = None;
+    builder.max_duration = None;
+    builder.preemption_bound = None;
     builder.check(move || {
         counted.fetch_add(1, Ordering::Relaxed);
         let words: Arc<Vec<Word>> = Arc::new((0..4).map(|_| Word(AtomicU64::new(0))).collect());

@@ -35,7 +35,8 @@ impl Apart {
     fn of(command: &mut Command) -> (Self, String) {
         let command = command.env(MARK, "1").stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
-        let (orders, said) = (child.stdin.take(), child.stdout.take().unwrap());
+        let orders = child.stdin.take();
+        let said = child.stdout.take().unwrap();
         let mut apart = Self { child, orders, said: None };
         let (announcer, announced) = mpsc::sync_channel(1);
         std::thread::spawn(move || {

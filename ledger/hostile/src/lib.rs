@@ -86,7 +86,8 @@ impl Memory {
     /// # Panics
     /// If it grew by more.
     pub fn check(&self, what: &str) {
-        let (peak, grown) = (self.peak(), self.grown());
+        let peak = self.peak();
+        let grown = self.grown();
         let mib = |bytes: u64| bytes as f64 / (1024.0 * 1024.0);
         let start = mib(self.start);
         println!("{what}: memory {start:.1} MiB at start, +{:.1} at most, +{:.1} now", mib(peak), mib(grown));
@@ -155,7 +156,9 @@ impl Decoder {
             assert!(self.is_text || written == *sample, "{}: a sample changes", self.name);
         }
         let mut mutator = Mutator::new(seed);
-        let (memory, mut accepted, mut slowest) = (Memory::start(), 0_u64, Duration::ZERO);
+        let memory = Memory::start();
+        let mut accepted = 0_u64;
+        let mut slowest = Duration::ZERO;
         for number in 0..inputs {
             let input = match self.is_text {
                 true => mutator.text(&self.samples).into_bytes(),

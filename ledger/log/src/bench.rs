@@ -83,7 +83,8 @@ pub struct Percentiles {
 pub fn measure<D: Disk>(log_disk: D, raw_disk: &D, load: LogLoad) -> Result<LogFigures, BlockLogError> {
     let block = vec![0xa5; load.block_bytes];
     let (log, elapsed, commits) = measure_log(log_disk, &block, load.commits)?;
-    let (disk, begun) = (log.into_disk(), Instant::now());
+    let disk = log.into_disk();
+    let begun = Instant::now();
     drop(BlockLog::open_existing(disk, LogOptions::blocks(SALT))?);
     let boot = begun.elapsed();
     let raw_in_place = measure_raw(raw_disk, "in-place", &block, load.raw_syncs, true);

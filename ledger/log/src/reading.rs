@@ -96,7 +96,8 @@ mod tests {
     use crate::{Salt, create};
 
     fn frames(folder: &Path) -> Vec<(u64, Vec<u8>)> {
-        let (mut found, options) = (Vec::new(), LogOptions::votes(Salt([9; 16])));
+        let mut found = Vec::new();
+        let options = LogOptions::votes(Salt([9; 16]));
         let disk = RealDisk::open_to_read(folder).unwrap();
         let log = ReadOnlyLog::open(disk, options, &mut |number, payload| {
             found.push((number.0, payload.to_vec()));

@@ -158,11 +158,13 @@ impl Damage {
 
 /// Builds the headers of the offered frames, if their chain of hashes ends at the good frame after the run.
 fn chain(damage: &Damage, payloads: &[&[u8]]) -> Result<Vec<FrameHeader>, LogError> {
-    let (mut number, mut previous) = (damage.first, damage.previous);
+    let mut number = damage.first;
+    let mut previous = damage.previous;
     let mut headers = Vec::with_capacity(payloads.len());
     for payload in payloads {
         let header = FrameHeader::new(number, damage.successor.salt, previous, payload);
-        (number, previous) = (number.next(), header.hash);
+        number = number.next();
+        previous = header.hash;
         headers.push(header);
     }
     if previous != damage.successor.previous && !synod_types::mutant!("sto-1-unchecked-repair") {

@@ -147,7 +147,8 @@ impl<D: Disk> Walk<'_, D> {
                 Next::Boundary(boundary) => (image, offset) = (boundary, FRAMES_START),
                 Next::Later(later, at, header) => {
                     self.note_damage(place, &later, at, &header)?;
-                    (image, offset) = (later, at);
+                    image = later;
+                    offset = at;
                 }
                 Next::End => {
                     self.scan.end = place;
@@ -320,7 +321,8 @@ impl SegmentImage {
     /// The writes that make the segment blank from `start` on, and restore its length. In a reused segment
     /// the old bytes stay; only a frame of its own that was begun and is not whole is blanked.
     fn blank_mends(&self, start: usize) -> impl Iterator<Item = Mend> + use<> {
-        let (segment, size) = (self.segment, self.header.bytes as usize);
+        let segment = self.segment;
+        let size = self.header.bytes as usize;
         let rest = self.bytes.get(start..).unwrap_or_default();
         // Compare whole sectors: most of a segment may be blank, and this is fast.
         let is_dirty = |sector: &[u8]| sector != &[0; SECTOR][..sector.len()];

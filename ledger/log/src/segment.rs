@@ -67,7 +67,8 @@ impl<F: DiskFile> Preparation<F> {
         number: u32,
         options: &LogOptions,
     ) -> Result<Option<Self>, DiskError> {
-        let (name, header) = (new_name(number), new_header(number, options));
+        let name = new_name(number);
+        let header = new_header(number, options);
         disk.rename(&segment_name(trimmed), &name)?;
         let file = disk.open(&name)?;
         if file.length()? != u64::from(header.bytes) {

@@ -245,7 +245,8 @@ impl Crowd {
         let holders = self.addresses.len() as u64;
         let first = random.next_u64() % holders;
         let transfer = |count: u64| {
-            let (from, to) = ((first + count) % holders, random.next_u64() % holders);
+            let from = (first + count) % holders;
+            let to = random.next_u64() % holders;
             let nonce = self.nonces[from as usize];
             self.nonces[from as usize] += 1;
             let data = (load.token.transfer)(self.addresses[to as usize], 1);

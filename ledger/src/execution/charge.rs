@@ -240,7 +240,8 @@ impl<'a> Room<'a> {
         changes: &mut DiffBuilder<'_, S>,
     ) {
         let gas = U256::from(gas);
-        let (burnt, tips) = (gas * U256::from(self.base_fee), gas * U256::from(tip));
+        let burnt = gas * U256::from(self.base_fee);
+        let tips = gas * U256::from(tip);
         let recipient = body.to.expect("creations run code");
         let account = changes.account(sender);
         account.nonce += 1;

@@ -88,8 +88,8 @@ pub(super) fn judge<S: StateRead + ?Sized>(
         return Err("a change of the committee takes no money".to_owned());
     }
     let judged = SignedChange::from_bytes(body.data).and_then(|signed| {
-        let (record, amendments) =
-            (signed.apply(current, rules.genesis, height)?, signed.change.amendments());
+        let record = signed.apply(current, rules.genesis, height)?;
+        let amendments = signed.change.amendments();
         let is_early = || record_in_force(rules, state).is_some_and(|open| open.epoch != current.epoch);
         if !amendments.is_empty() && is_early() {
             // The block has ended the epoch before, so older releases do not stop. They write this reason.

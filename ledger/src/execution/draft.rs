@@ -27,7 +27,8 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
         fee_recipient: Address,
     ) -> Self {
         let height = parent.height.next().expect("no chain is 2^64 blocks long");
-        let (rules, mut changes) = (&*rules.in_force(state), DiffBuilder::new(state));
+        let rules = &*rules.in_force(state);
+        let mut changes = DiffBuilder::new(state);
         rewards::mature(rules, height, &mut changes);
         let base_fee = fees::open_period(rules, time, changes.system());
         let environment = contract::environment(rules, height, &parent.hash, time, base_fee, fee_recipient);
@@ -47,8 +48,8 @@ impl<'a, S: StateRead + ?Sized> Draft<'a, S> {
         }
         let rules = &*rules.in_force(self.changes.parent());
         let synod_vm::Block { time_seconds, base_fee, coinbase, .. } = self.environment;
-        let (record, time) =
-            (committee::record_in_force(rules, self.changes.parent()), UnixMillis(time_seconds * 1000));
+        let record = committee::record_in_force(rules, self.changes.parent());
+        let time = UnixMillis(time_seconds * 1000);
         let mut room = Room::new(rules, parent, record, time, base_fee.to(), coinbase);
         for transaction in transactions {
             let _left_out = room.run(vm, transaction, &mut self.changes);

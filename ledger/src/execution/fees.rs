@@ -54,7 +54,8 @@ pub(super) fn close_block(gas_used: Gas, system: &mut System) {
 pub(super) fn carry_over(rules: &Rules, next: &Settings, time: UnixMillis, system: &mut System) {
     if (next.free, &next.fees) != (rules.free, &rules.fees) {
         system.period = time.0.saturating_sub(rules.genesis_time.0) / next.fees.period_ms;
-        (system.base_fee, system.period_gas) = (next.least_base_fee(), 0);
+        system.base_fee = next.least_base_fee();
+        system.period_gas = 0;
     }
 }
 

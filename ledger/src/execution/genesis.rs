@@ -44,7 +44,8 @@ pub fn genesis_entries(genesis: &Genesis) -> Entries {
     let funded = genesis.alloc.iter().filter(|(_, balance)| !balance.is_zero());
     let mut accounts: BTreeMap<_, _> =
         funded.map(|(address, balance)| (*address, Account::funded(*balance))).collect();
-    let (mut records, mut code) = (Vec::new(), BTreeMap::new());
+    let mut records = Vec::new();
+    let mut code = BTreeMap::new();
     for (address, contract) in &genesis.contracts {
         let account = accounts.entry(*address).or_default();
         account.nonce = contract.nonce;

@@ -129,17 +129,22 @@ pub fn execute<S: StateRead + ?Sized>(
     parent: &Parent<'_>,
     proposal: Proposal,
 ) -> Outcome {
-    let (rules, time) = (&*rules.in_force(state), seal::clamp_time(proposal.time));
+    let rules = &*rules.in_force(state);
+    let time = seal::clamp_time(proposal.time);
     let mut changes = DiffBuilder::new(state);
     changes.fetch(named_accounts(&proposal));
     let mut block = open_block(rules, parent, time, proposal.fee_recipient, &mut changes);
-    let (height, base_fee) = (block.height(), block.base_fee());
-    let (mut included, mut receipts, mut left_out) = (Vec::new(), Vec::new(), Vec::new());
+    let height = block.height();
+    let base_fee = block.base_fee();
+    let mut included = Vec::new();
+    let mut receipts = Vec::new();
+    let mut left_out = Vec::new();
     let mut payments = Vec::new();
     for transaction in proposal.transactions {
         match block.run(vm, &transaction, &mut changes) {
             Ok(receipt) => {
-                let (index, moved) = (receipts.len() as u32, std::mem::take(&mut changes.moved));
+                let index = receipts.len() as u32;
+                let moved = std::mem::take(&mut changes.moved);
                 payments.extend(payments::within(index, &transaction, moved));
                 payments.append(&mut block.minted);
                 receipts.push(receipt);

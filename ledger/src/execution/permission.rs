@@ -47,7 +47,8 @@ pub fn check<S: StateRead + ?Sized>(
     if rules.permissions == Permissions::default() {
         return Ok(());
     }
-    let (sender, body) = (transaction.sender(), transaction.body());
+    let sender = transaction.sender();
+    let body = transaction.body();
     let is_valid_change = || {
         let current = committee::record_in_force(rules, state).filter(|_| committee::is_change(rules, &body));
         let Some((current, signed)) = current.zip(SignedChange::from_bytes(body.data).ok()) else {

@@ -86,7 +86,8 @@ impl Rules {
         amended.into_iter().for_each(|setting| settings.set(setting));
         let Settings { limits, free, fees, fork, ethereum_transactions, closed, senders, deployers } =
             settings;
-        let (forks, permissions) = (Forks::beginning_with(fork), Permissions { senders, deployers });
+        let forks = Forks::beginning_with(fork);
+        let permissions = Permissions { senders, deployers };
         Cow::Owned(Self {
             limits,
             free,

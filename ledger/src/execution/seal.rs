@@ -72,7 +72,8 @@ pub struct Difference(pub &'static str);
 /// # Errors
 /// The first [`Difference`].
 pub fn compare(built: (&Header, &Commitment), theirs: (&Header, &Commitment)) -> Result<(), Difference> {
-    let ((our_header, ours), (their_header, other)) = (built, theirs);
+    let (our_header, ours) = built;
+    let (their_header, other) = theirs;
     let fields = [
         ("header version", our_header.version == their_header.version),
         ("parent", our_header.parent == their_header.parent),

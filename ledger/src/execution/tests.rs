@@ -49,8 +49,10 @@ fn balance_after(outcome: &Outcome, number: u64) -> U256 {
 #[test]
 fn a_transfer_moves_its_value_burns_the_base_fee_and_tips() {
     let outcome = one(|_| {});
-    let (burnt, tip) = (U256::from(21_000 * GWEI), U256::from(21_000 * GWEI));
-    let (start, value) = (U256::from(1_000 * SYN), U256::from(SYN));
+    let burnt = U256::from(21_000 * GWEI);
+    let tip = U256::from(21_000 * GWEI);
+    let start = U256::from(1_000 * SYN);
+    let value = U256::from(SYN);
     assert_eq!(balance_after(&outcome, 1), start - value - burnt - tip);
     assert_eq!(balance_after(&outcome, 2), start + value);
     assert_eq!(balance_after(&outcome, MINER), tip);
@@ -72,7 +74,8 @@ fn cry_6_self_transfers_and_zero_transfers_are_defined() {
 #[test]
 fn the_tip_is_what_the_fee_leaves_above_the_base_fee() {
     let outcome = one(|transaction| {
-        (transaction.max_fee, transaction.max_tip) = (3 * GWEI / 2, GWEI);
+        transaction.max_fee = 3 * GWEI / 2;
+        transaction.max_tip = GWEI;
     });
     assert_eq!(outcome.receipts[0].effective_fee, 3 * GWEI / 2);
     assert_eq!(balance_after(&outcome, MINER), U256::from(21_000 * GWEI / 2));
@@ -189,14 +192,17 @@ fn a4_made_money_stops_the_process() {
 
 #[test]
 fn the_same_payload_builds_the_same_block() {
-    let (first, second) = (one(|_| {}), one(|_| {}));
+    let first = one(|_| {});
+    let second = one(|_| {});
     assert_eq!(first, second);
     let (rules, _) = setup();
     let roots = Roots { transactions: B256::ZERO, state: B256::ZERO, receipts: B256::ZERO };
     let block = seal(&rules, PARENT.hash, &first, roots, 7);
     assert_eq!(compare((&block.0, &block.1), (&block.0, &block.1)), Ok(()));
     let mut other = block.clone();
-    (other.0.bits, other.0.nonce, other.1.extra_nonce) = (8, 9, 10);
+    other.0.bits = 8;
+    other.0.nonce = 9;
+    other.1.extra_nonce = 10;
     assert_eq!(
         compare((&block.0, &block.1), (&other.0, &other.1)),
         Ok(()),

@@ -34,7 +34,8 @@ pub fn trace<S: StateRead + ?Sized, T: Tracer>(
     go_on: &dyn Fn() -> bool,
 ) -> Result<Option<Execution>, LeftOut> {
     let Some((last, before)) = block.transactions.split_last() else { return Ok(None) };
-    let (rules, mut changes) = (&*rules.in_force(state), DiffBuilder::new(state));
+    let rules = &*rules.in_force(state);
+    let mut changes = DiffBuilder::new(state);
     let time = seal::clamp_time(block.time);
     let mut room = open_block(rules, parent, time, block.fee_recipient, &mut changes);
     for transaction in before {
@@ -59,7 +60,9 @@ pub(crate) fn trace_each<S: StateRead + ?Sized, T: Tracer>(
     block: &Traced,
     mut each: impl FnMut(&VerifiedTransaction, &mut dyn FnMut(&mut T) -> Execution) -> bool,
 ) -> Result<(), LeftOut> {
-    let (rules, mut vm, mut changes) = (&*rules.in_force(state), Vm::new(), DiffBuilder::new(state));
+    let rules = &*rules.in_force(state);
+    let mut vm = Vm::new();
+    let mut changes = DiffBuilder::new(state);
     let mut room = open_block(rules, parent, seal::clamp_time(block.time), block.fee_recipient, &mut changes);
     for transaction in &block.transactions {
         room.check(transaction, &mut changes)?;

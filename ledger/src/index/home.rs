@@ -103,7 +103,8 @@ fn remove(folder: &Path) -> io::Result<()> {
 }
 
 fn copy_version(version: &Version, into: &Versions) -> Result<(), StoreError> {
-    let (mut update, mut items) = (into.begin_anew(), version.items().peekable());
+    let mut update = into.begin_anew();
+    let mut items = version.items().peekable();
     while items.peek().is_some() {
         let some =
             items.by_ref().take(16 * 1024).map(|entry| entry.map(|(leaf, item)| (leaf.key, Some(item))));

@@ -88,7 +88,8 @@ const LENGTHS: usize = 5;
 
 impl Batch {
     fn add(&mut self, kind: u8, key: &[&[u8]], value: impl FnOnce(&mut Vec<u8>)) {
-        let (start, mut first) = (self.bytes.len(), [0; 8]);
+        let start = self.bytes.len();
+        let mut first = [0; 8];
         self.bytes.extend([0; LENGTHS].into_iter().chain([kind]));
         key.iter().for_each(|part| self.bytes.extend_from_slice(part));
         let middle = self.bytes.len();
@@ -165,7 +166,8 @@ impl Batch {
         let Some(diff) = &block.diff else { return };
         let accounts = diff.accounts.iter().map(|change| Item::account(change.address, &change.before));
         let records = diff.records.iter().map(|change| Item::record(change.key, change.before));
-        let (mut encoded, mut released) = (Vec::new(), BTreeSet::new());
+        let mut encoded = Vec::new();
+        let mut released = BTreeSet::new();
         for (name, item) in accounts.chain(records) {
             released.extend(item.as_ref().and_then(named_code));
             encoded.clear();
@@ -253,9 +255,12 @@ fn write_movement(account: &Address, movement: &Movement, out: &mut Vec<u8>) {
 }
 
 pub(super) fn read_movement(key: &[u8], value: &[u8]) -> Option<Movement> {
-    let (height, mut rest, mut input) = (Height(height_of(key)?), Input(key.get(1..)?), Input(value));
-    let (account, _, index) =
-        (Address::from(rest.array()?), rest.take(6)?, !u32::from_be_bytes(rest.array()?));
+    let height = Height(height_of(key)?);
+    let mut rest = Input(key.get(1..)?);
+    let mut input = Input(value);
+    let account = Address::from(rest.array()?);
+    rest.take(6)?;
+    let index = !u32::from_be_bytes(rest.array()?);
     if key[0] == NAMED {
         return Some(Movement::transaction(height, index));
     }
@@ -267,6 +272,8 @@ pub(super) fn read_movement(key: &[u8], value: &[u8]) -> Option<Movement> {
         WRITTEN_EARLIER if kind == MovementKind::Contract => input.take(20).map(|_| None),
         _ => Some(Some(input.array()?.into())),
     };
-    let (from, to, token) = (address()?, address()?, address()?);
+    let from = address()?;
+    let to = address()?;
+    let token = address()?;
     Some(Movement { place, kind, from, to, token, value: input.number()? })
 }

@@ -78,9 +78,11 @@ impl Index {
     pub(crate) fn open(home: &dyn Home, genesis: B256, cache_bytes: usize) -> Result<Self, Broken> {
         let (files, first_failure) = home.tables().map_err(Broken::Tables)?;
         let set = |name| SortedTables::open(name, Arc::clone(&files), genesis).map_err(Broken::Tables);
-        let (receipts, state) = (set("receipts")?, set("state")?);
+        let receipts = set("receipts")?;
+        let state = set("state")?;
         let accounts = home.accounts(genesis, cache_bytes).map_err(Broken::Accounts)?;
-        let (folder, (wanted_room, backoff, floors, changing)) = (home.folder(), Default::default());
+        let folder = home.folder();
+        let (wanted_room, backoff, floors, changing) = Default::default();
         Ok(Self { accounts, receipts, state, first_failure, folder, wanted_room, backoff, floors, changing })
     }
 
@@ -151,8 +153,10 @@ impl Index {
     /// Does one step of pruning and merging. Returns true while there is more to do.
     pub(crate) fn compact(&self) -> Result<bool, StoreError> {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
-        let (checkpoint, mut has_more) = (self.version().height().0, false);
-        let (backoff, mut wanted) = (self.backoff.load(Ordering::Relaxed), 0);
+        let checkpoint = self.version().height().0;
+        let mut has_more = false;
+        let backoff = self.backoff.load(Ordering::Relaxed);
+        let mut wanted = 0;
         for (set, floor) in [&self.receipts, &self.state].into_iter().zip(&self.floors) {
             let step = self.first_failure.run(|| {
                 set.cut_below(floor.load(Ordering::Relaxed).min(checkpoint.saturating_sub(1)))?;

@@ -26,7 +26,8 @@ fn collect<'a, T>(
     limit: usize,
     read: impl Fn(&[u8], &[u8]) -> Option<T>,
 ) -> Result<Vec<T>, StoreError> {
-    let (mut found, start) = (Vec::new(), [prefix, from].concat());
+    let mut found = Vec::new();
+    let start = [prefix, from].concat();
     for part in parts {
         if found.len() == limit {
             break;
@@ -91,7 +92,8 @@ impl Index {
 
     /// The heights at which a block with this hash may be, as far as the tables can be read.
     pub(crate) fn heights_of(&self, hash: &BlockHash) -> Vec<Height> {
-        let (parts, prefix) = (self.receipts.parts(), key(HASH, &[short(&hash.0)]));
+        let parts = self.receipts.parts();
+        let prefix = key(HASH, &[short(&hash.0)]);
         let within =
             |part| collect([part].into_iter(), &prefix, &[], usize::MAX, |key, _| height_of(key).map(Height));
         parts.iter().flat_map(within).flatten().collect()
@@ -109,7 +111,8 @@ impl Index {
 
     /// The bloom filters of the blocks with events in a short range.
     pub(crate) fn blooms(&self, from: Height, to: Height) -> Result<Vec<(Height, Bloom)>, StoreError> {
-        let (parts, limit) = (self.receipts.parts(), (to.0 - from.0 + 1) as usize);
+        let parts = self.receipts.parts();
+        let limit = (to.0 - from.0 + 1) as usize;
         let read = |key: &[u8], value: &[u8]| Some((Height(height_of(key)?), Bloom::try_from(value).ok()?));
         let mut found = collect(between(&parts, from, to), &[BLOOM], &six(from.0), limit, read)?;
         found.retain(|(height, _)| *height <= to);
@@ -124,7 +127,8 @@ impl Index {
         to: Height,
         limit: usize,
     ) -> Result<Vec<Height>, StoreError> {
-        let (parts, prefix) = (self.receipts.parts(), key(EVENTS, &[contract.as_slice()]));
+        let parts = self.receipts.parts();
+        let prefix = key(EVENTS, &[contract.as_slice()]);
         let found = collect(between(&parts, from, to), &prefix, &six(from.0), limit, |key, _| {
             height_of(key).map(Height)
         });
@@ -139,12 +143,14 @@ impl Index {
         last: MovementPlace,
         limit: usize,
     ) -> Result<Vec<Movement>, StoreError> {
-        let (parts, from, mut found) = (self.receipts.parts(), place_bytes(last), Vec::new());
+        let parts = self.receipts.parts();
+        let from = place_bytes(last);
+        let mut found = Vec::new();
         let kinds =
             [(wanted.transactions, NAMED, 10), (wanted.money, MONEY, 14), (wanted.tokens, TOKENS, 14)];
         for (_, kind, length) in kinds.into_iter().filter(|(is_wanted, ..)| *is_wanted) {
-            let (older, prefix) =
-                (between(&parts, Height(0), last.height).rev(), key(kind, &[account.as_slice()]));
+            let older = between(&parts, Height(0), last.height).rev();
+            let prefix = key(kind, &[account.as_slice()]);
             found.extend(collect(older, &prefix, &from[..length], limit, read_movement)?);
         }
         found.sort_unstable_by_key(|movement| std::cmp::Reverse(movement.place));
@@ -183,7 +189,8 @@ impl std::fmt::Debug for Earlier {
 impl Earlier {
     /// The value before the first later change; `None` if there is no such change.
     pub(crate) fn value(&self, name: Name) -> Result<Option<Option<Item>>, StoreError> {
-        let (mut prefix, next) = (vec![BEFORE], Height(self.height.0 + 1));
+        let mut prefix = vec![BEFORE];
+        let next = Height(self.height.0 + 1);
         name.write(&mut prefix);
         let found = collect(between(&self.parts, next, LAST), &prefix, &six(next.0), 1, read_before);
         Ok(found?.pop().map(|(_, item)| item))

@@ -132,7 +132,8 @@ impl<H: BlockHistory> Reader<H> {
 
     /// Loads the newest state up to a height, or else the oldest one above it. Returns its block.
     fn load_start(&self, scratch: &Index, wanted: Height) -> Result<Option<Block>, Failed> {
-        let (base, genesis) = (self.log_base(), self.genesis());
+        let base = self.log_base();
+        let genesis = self.genesis();
         let mut snapshots: Vec<_> = self.options.all_snapshots().map(|one| (one.block(), one)).collect();
         snapshots
             .retain(|(block, _)| block.height() >= base && (block.height() <= wanted || base > Height(0)));
@@ -150,7 +151,8 @@ impl<H: BlockHistory> Reader<H> {
             return Ok(Some(block));
         }
         let Some(block) = self.block_at(Height(0))?.filter(|_| base == Height(0)) else { return Ok(None) };
-        let (mut update, entries) = (scratch.begin_anew(), genesis_entries(genesis));
+        let mut update = scratch.begin_anew();
+        let entries = genesis_entries(genesis);
         let system = entries.system;
         Index::fill(&mut update, entries)?;
         scratch.begin_at(update, &block, system, genesis)?;
@@ -166,7 +168,8 @@ impl<H: BlockHistory> Reader<H> {
         options: &Options,
         goes_on: &dyn Fn() -> bool,
     ) -> Result<(), Failed> {
-        let (from, missing) = (start.height().0, |height| format!("block {height} is missing"));
+        let from = start.height().0;
+        let missing = |height| format!("block {height} is missing");
         let mut older = Vec::new();
         for height in from.saturating_sub(BLOCK_HASHES) + 1..=from {
             older.push(self.header_at(Height(height))?.ok_or_else(|| missing(height))?.parent);
@@ -174,7 +177,8 @@ impl<H: BlockHistory> Reader<H> {
         let mut state = State::over(scratch.version(), options.cache().state)?;
         let no_window = Extent { blocks: 0, weight: 0 };
         let mut recent = Recent::new(no_window, Arc::new(Executed::loaded(start, state.view())), older);
-        let (mut writer, mut vm) = (Writer::start(scratch, CHECKPOINT, false), Vm::new());
+        let mut writer = Writer::start(scratch, CHECKPOINT, false);
+        let mut vm = Vm::new();
         for height in (from + 1..=last.0).take_while(|_| goes_on() && scratch.failure().is_none()) {
             let block = self.block_at(Height(height))?.ok_or_else(|| missing(height))?;
             let executed = replay_block(&mut vm, self.rules(), &mut state, &recent, block)?;

@@ -35,7 +35,8 @@ impl Index {
         let (Some((first, last)), Some((_, last_state))) = (self.receipts.span(), self.state.span()) else {
             return Ok(SharedPrefix::Empty);
         };
-        let (mut low, mut high) = (first.max(from.0), last.min(last_state).min(to.0));
+        let mut low = first.max(from.0);
+        let mut high = last.min(last_state).min(to.0);
         // Each table names its genesis, so block 0 needs no check.
         let is_shared = |height| {
             let is_known = height == 0 || mutant!("sto-4-branch");

@@ -327,8 +327,8 @@ impl SortedTables {
     pub(super) fn merge_step(&self, room: &dyn Fn() -> u64) -> Result<Compaction, StoreError> {
         let mut merges = self.merges();
         let Some(parts) = self.most_urgent(&merges) else { return Ok(Compaction::Idle) };
-        let (draft, begun) =
-            (self.draft_of(&parts), merges.iter().position(|merge| merge.parts[0].first == parts[0].first));
+        let draft = self.draft_of(&parts);
+        let begun = merges.iter().position(|merge| merge.parts[0].first == parts[0].first);
         let bytes = parts.iter().map(Part::bytes).sum();
         if begun.is_none() && bytes > room() {
             return Ok(Compaction::NoRoom(bytes));
@@ -414,7 +414,9 @@ impl SortedTables {
 pub(super) fn read_name(name: &str) -> Option<(u64, u64, u8)> {
     let (range, level) = name.strip_prefix('.')?.split_once('.')?;
     let (first, last) = range.split_once('-')?;
-    let (first, last, level) = (first.parse().ok()?, last.parse().ok()?, level.parse().ok()?);
+    let first = first.parse().ok()?;
+    let last = last.parse().ok()?;
+    let level = level.parse().ok()?;
     (first <= last && last < 1 << 48 && level < 64).then_some((first, last, level))
 }
 

@@ -173,7 +173,8 @@ impl Table {
 fn read_page(file: &File, place: &[u8]) -> Result<Vec<u8>, StoreError> {
     let mut input = Input(place);
     let (offset, length) = input.array().zip(input.array()).ok_or(MALFORMED)?;
-    let (offset, length) = (u64::from_be_bytes(offset), u32::from_be_bytes(length));
+    let offset = u64::from_be_bytes(offset);
+    let length = u32::from_be_bytes(length);
     if !(4..=PAGE_LIMIT).contains(&length) {
         return Err(MALFORMED);
     }
@@ -244,7 +245,8 @@ impl Open {
 
     fn read(&mut self) -> Option<()> {
         let mut input = Input(&self.bytes[self.value.end..]);
-        let ([shared, rest], mut length) = (input.array()?, 0);
+        let [shared, rest] = input.array()?;
+        let mut length = 0;
         for shift in [0, 7, 14, 21] {
             let byte = input.byte()?;
             length |= usize::from(byte & 0x7f) << shift;

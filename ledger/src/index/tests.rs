@@ -19,7 +19,8 @@ use crate::{IndexFound, Ledger, NoState, Options, RewindError};
 
 #[test]
 fn every_old_state_receipt_and_history_is_that_of_a_ledger_in_memory() {
-    let (story, disk) = (Story::new(90, None), SimDisk::new(0));
+    let story = Story::new(90, None);
+    let disk = SimDisk::new(0);
     let mut machine = Machine::start(&disk).unwrap();
     for upto in [2, 17, 50, 90] {
         machine.follow(&story.blocks[..upto]).unwrap();
@@ -40,7 +41,8 @@ fn a_history_sums_to_the_balance() {
     let story = Story::new(70, None);
     let mut machine = Machine::start(&SimDisk::new(0)).unwrap();
     machine.follow(&story.blocks).unwrap();
-    let (reader, mut kinds) = (machine.ledger.reader(), Vec::new());
+    let reader = machine.ledger.reader();
+    let mut kinds = Vec::new();
     let entries = reader.view().entries();
     let created = story.ledger.reader().recent_blocks().into_iter().flat_map(|block| block.receipts.clone());
     for who in people()
@@ -48,14 +50,17 @@ fn a_history_sums_to_the_balance() {
         .chain(entries.accounts.iter().map(|(address, _)| *address))
     {
         let wanted = Movements { transactions: true, money: true, tokens: false };
-        let (mut gained, mut lost) = (U256::ZERO, U256::ZERO);
+        let mut gained = U256::ZERO;
+        let mut lost = U256::ZERO;
         for mut one in reader.movements(&who, wanted, MovementPlace::end_of(Height(70)), usize::MAX).unwrap()
         {
             if one.kind == MovementKind::Transaction {
-                let (height, index) = (one.place.height.0 as usize, one.place.index as usize);
+                let height = one.place.height.0 as usize;
+                let index = one.place.index as usize;
                 let transaction = &story.blocks[height - 1].transactions[index];
                 let receipt = &reader.receipts(one.place.height).unwrap().unwrap()[index];
-                (one.from, one.to) = (Some(transaction.sender()), transaction.body().to);
+                one.from = Some(transaction.sender());
+                one.to = transaction.body().to;
                 one.value = if receipt.succeeded { transaction.body().value } else { U256::ZERO };
                 lost += U256::from(
                     u128::from(one.from == Some(who))
@@ -84,7 +89,8 @@ fn tokens_are_found_by_holder_and_events_by_contract() {
     let story = Story::new(40, None);
     let mut machine = Machine::start(&SimDisk::new(0)).unwrap();
     machine.follow(&story.blocks).unwrap();
-    let (reader, from) = (machine.ledger.reader(), LogPlace { height: Height(0), index: 0 });
+    let reader = machine.ledger.reader();
+    let from = LogPlace { height: Height(0), index: 0 };
     let filter = LogFilter { addresses: vec![story.contract], topics: Vec::new() };
     let events = reader.logs(&filter, from, Height(40), 10_000).unwrap().logs;
     assert_eq!(events, story.ledger.reader().logs(&filter, from, Height(40), 10_000).unwrap().logs);
@@ -103,9 +109,11 @@ fn tokens_are_found_by_holder_and_events_by_contract() {
 /// POW-14: the earlier values take the accounts back. The other branch deploys the same code again.
 #[test]
 fn pow_14_a_deep_rewind_replays_nothing() {
-    let (first, disk) = (Story::new(60, None), SimDisk::new(0));
+    let first = Story::new(60, None);
+    let disk = SimDisk::new(0);
     for fork in [58, 41, 0] {
-        let (other, mut machine) = (Story::new(70, Some(fork)), Machine::start(&disk).unwrap());
+        let other = Story::new(70, Some(fork));
+        let mut machine = Machine::start(&disk).unwrap();
         machine.follow(&first.blocks).unwrap();
         let to = machine.ledger.reader().header_at(Height(fork)).unwrap().unwrap().hash();
         assert_eq!(machine.ledger.rewind(&to).unwrap().replayed_from, Height(fork));
@@ -117,7 +125,9 @@ fn pow_14_a_deep_rewind_replays_nothing() {
 
 #[test]
 fn code_of_an_undone_block_is_stored_when_another_block_deploys_it() {
-    let (first, other, disk) = (Story::new(2, None), Story::new(20, Some(0)), SimDisk::new(0));
+    let first = Story::new(2, None);
+    let other = Story::new(20, Some(0));
+    let disk = SimDisk::new(0);
     let mut machine = Machine::start(&disk).unwrap();
     machine.follow(&first.blocks).unwrap();
     machine.follow(&other.blocks).unwrap();
@@ -128,7 +138,8 @@ fn code_of_an_undone_block_is_stored_when_another_block_deploys_it() {
 
 #[test]
 fn lost_accounts_come_from_the_newest_snapshot_and_the_tables_stay() {
-    let (story, disk) = (Story::new(50, None), SimDisk::new(0));
+    let story = Story::new(50, None);
+    let disk = SimDisk::new(0);
     let mut machine = Machine::start(&disk).unwrap();
     machine.follow(&story.blocks).unwrap();
     machine.snapshot(&story, 40).unwrap();
@@ -143,7 +154,8 @@ fn lost_accounts_come_from_the_newest_snapshot_and_the_tables_stay() {
 /// With a longer window than before, a rewind would not reach the tables.
 #[test]
 fn sto_4_no_table_reaches_above_the_checkpoint() {
-    let (story, folder) = (Story::new(20, None), tempfile::tempdir().unwrap());
+    let story = Story::new(20, None);
+    let folder = tempfile::tempdir().unwrap();
     let open = |layers| {
         let options = Options { layers, index: Some(folder.path().join("index")), ..Options::new([1; 32]) };
         Ledger::open(genesis(), log_of(&story.blocks), options).unwrap().0
@@ -170,7 +182,8 @@ fn a_merge_without_room_writes_nothing() {
 
 #[test]
 fn pruned_is_not_unknown_and_a_rewind_below_it_is_refused() {
-    let (story, disk) = (Story::new(60, None), SimDisk::new(0));
+    let story = Story::new(60, None);
+    let disk = SimDisk::new(0);
     let mut machine = Machine::start(&disk).unwrap();
     machine.follow(&story.blocks).unwrap();
     machine.snapshot(&story, 50).unwrap();
@@ -197,15 +210,16 @@ fn pruned_is_not_unknown_and_a_rewind_below_it_is_refused() {
 /// The slopes: by bytes and counts, so that a busy machine does not matter.
 #[test]
 fn memory_and_the_work_of_a_start_do_not_grow_and_the_disk_is_flat_once_it_is_pruned() {
-    let (story, disk) = (Story::new(400, None), SimDisk::new(0));
+    let story = Story::new(400, None);
+    let disk = SimDisk::new(0);
     let size = |folder: SimDisk| {
         folder.list().unwrap().iter().map(|name| folder.bytes(name).unwrap().len()).sum::<usize>()
     };
     let mut figures = Vec::new();
     for upto in (40..=400).step_by(40) {
         let mut machine = Machine::start(&disk).unwrap();
-        let (frames, replayed) =
-            (machine.frames_read, machine.report.height.0 - machine.report.replayed_from.0);
+        let frames = machine.frames_read;
+        let replayed = machine.report.height.0 - machine.report.replayed_from.0;
         machine.follow(&story.blocks[..upto]).unwrap();
         machine.snapshot(&story, upto as u64 - 5).unwrap();
         machine.prune(upto as u64 - 30, upto as u64 - 30).unwrap();
@@ -232,15 +246,19 @@ fn memory_and_the_work_of_a_start_do_not_grow_and_the_disk_is_flat_once_it_is_pr
 /// STO-6: one thread appends, with checkpoints, merges and evictions. Another one reads old and new states all the time.
 #[test]
 fn sto_6_readers_see_whole_states_while_one_thread_writes() {
-    let (story, folder) = (Story::new(80, None), tempfile::tempdir().unwrap());
+    let story = Story::new(80, None);
+    let folder = tempfile::tempdir().unwrap();
     let mut machine = Machine::start_with(&SimDisk::new(0), Some(folder.path().join("index"))).unwrap();
-    let (reader, oracle) = (machine.ledger.reader(), story.ledger.reader());
+    let reader = machine.ledger.reader();
+    let oracle = story.ledger.reader();
     std::thread::scope(|scope| {
         let writing = scope.spawn(|| machine.follow(&story.blocks).unwrap());
         loop {
-            let (is_last, head) = (writing.is_finished(), reader.head().height().0);
+            let is_last = writing.is_finished();
+            let head = reader.head().height().0;
             for height in [head, head / 2, head.saturating_sub(4)].map(Height) {
-                let (view, expected) = (reader.view_at(height).unwrap(), oracle.view_at(height).unwrap());
+                let view = reader.view_at(height).unwrap();
+                let expected = oracle.view_at(height).unwrap();
                 assert!(people().all(|who| view.account(&who) == expected.account(&who)), "{height}");
                 assert_eq!(view.entries().records, expected.entries().records);
             }
@@ -262,7 +280,8 @@ fn a_payer_that_an_earlier_release_guessed_is_left_out() {
         put_number(&mut value, U256::from(7));
         read_movement(&key, &value).map(|one| (one.from, one.to, one.value.to::<u8>())).unwrap()
     };
-    let (by_code, token) = (0, 4);
+    let by_code = 0;
+    let token = 4;
     assert_eq!(sides(by_code, 2), (None, Some(account(1)), 7));
     assert_eq!([sides(by_code, 3), sides(token, 2)], [(Some(account(2)), Some(account(1)), 7); 2]);
 }

@@ -31,7 +31,8 @@ pub(crate) struct Writer {
 impl Writer {
     pub(crate) fn start(index: &Arc<Index>, every: Extent, has_thread: bool) -> Self {
         let thread = has_thread.then(|| {
-            let ((jobs, received), index) = (sync_channel(0), Arc::clone(index));
+            let (jobs, received) = sync_channel(0);
+            let index = Arc::clone(index);
             let thread = std::thread::Builder::new().name("checkpoints".to_owned());
             (jobs, thread.spawn(move || run(&index, &received)).expect("the system can start a thread"))
         });
@@ -42,7 +43,8 @@ impl Writer {
     pub(crate) fn push(&mut self, floor: Arc<Executed>, weight: usize) {
         self.waiting.push(floor);
         self.weight += weight;
-        let (blocks, is_heavy) = (self.waiting.len(), self.weight >= self.every.weight);
+        let blocks = self.waiting.len();
+        let is_heavy = self.weight >= self.every.weight;
         if blocks < self.every.blocks && !is_heavy {
             return;
         }

@@ -76,7 +76,8 @@ impl<D: Disk> Snapshots<D> {
     /// # Errors
     /// The disk's.
     pub fn open_to_read(disk: D, genesis: &Genesis) -> Result<(Self, Vec<SnapshotError>), SnapshotError> {
-        let (mut whole, mut damaged) = (BTreeMap::new(), Vec::new());
+        let mut whole = BTreeMap::new();
+        let mut damaged = Vec::new();
         let names = disk.list()?;
         for height in names.iter().filter_map(|name| name.strip_suffix(".manifest")?.parse().ok().map(Height))
         {
@@ -91,7 +92,8 @@ impl<D: Disk> Snapshots<D> {
     }
 
     fn remove_leftovers(&self) -> Result<(), SnapshotError> {
-        let (disk, names) = (&self.disk, self.disk.list()?);
+        let disk = &self.disk;
+        let names = self.disk.list()?;
         let has_manifest: BTreeSet<_> =
             names.iter().filter_map(|name| name.strip_suffix(".manifest")).collect();
         let leftovers = names.iter().filter(|name| {
@@ -156,7 +158,8 @@ impl<D: Disk> Snapshots<D> {
         each: &mut dyn FnMut(Brought),
     ) -> Result<System, SnapshotError> {
         let mut intake = Intake::new(self.manifest(height).ok_or(SnapshotError::None(height))?);
-        let (mut at, mut system) = (0, None);
+        let mut at = 0;
+        let mut system = None;
         while let Some((index, _)) = intake.next() {
             at = index;
             let brought = intake.bring(&self.chunk(height, index)?);
@@ -251,7 +254,8 @@ impl<D: Disk> Draft<'_, D> {
             manifest.height() == self.height && manifest.chunks() == self.chunks,
             "the manifest is this draft's"
         );
-        let (disk, name) = (&self.snapshots.disk, manifest_name(self.height));
+        let disk = &self.snapshots.disk;
+        let name = manifest_name(self.height);
         write(disk, &proof_name(self.height), proof)?;
         let beside = format!("{name}.new");
         write(disk, &beside, &manifest.to_bytes())?;

@@ -72,14 +72,17 @@ pub fn make_frozen<D: Disk>(
 ) -> Result<Manifest, MakeError> {
     let height = commitment.height;
     let Plan { counts, rights, code } = plan(commitment, state, goes_on)?;
-    let (mut draft, mut items) = (snapshots.begin(height)?, state.items());
+    let mut draft = snapshots.begin(height)?;
+    let mut items = state.items();
     for (count, right) in counts.into_iter().zip(rights) {
         let items =
             items.by_ref().take(count).map(|entry| Ok(entry?.1)).collect::<Result<_, StoreError>>()?;
         draft.add(&Chunk::Leaves { right, items }.to_bytes())?;
         goes_on().then_some(()).ok_or(MakeError::Stopped)?;
     }
-    let (mut codes, mut length, mut hashes) = (Vec::new(), 0, code.iter().peekable());
+    let mut codes = Vec::new();
+    let mut length = 0;
+    let mut hashes = code.iter().peekable();
     while let Some(hash) = hashes.next() {
         let bytes = state.code(hash)?.ok_or(MakeError::Code(height))?;
         length += bytes.len();
@@ -107,8 +110,12 @@ struct Plan {
 }
 
 fn plan(commitment: &Commitment, state: &Frozen, goes_on: &dyn Fn() -> bool) -> Result<Plan, MakeError> {
-    let (mut counts, mut code, mut marks) = (Vec::new(), BTreeSet::new(), Marks::default());
-    let (mut count, mut encoded, mut items) = (0, Vec::new(), state.items().peekable());
+    let mut counts = Vec::new();
+    let mut code = BTreeSet::new();
+    let mut marks = Marks::default();
+    let mut count = 0;
+    let mut encoded = Vec::new();
+    let mut items = state.items().peekable();
     while let Some((leaf, item)) = items.next().transpose()? {
         code.extend(names(&item));
         codec::encode_into(&mut encoded, &item);

@@ -54,7 +54,8 @@ impl Story {
             };
             transactions.push(transfer(&rules, &key(2), height - 1, key(50 + height).public(), 7));
             let time = UnixMillis(self.chain.head().time().0 + 1_000);
-            let (proposer, fee_recipient) = (account(3), account(3));
+            let proposer = account(3);
+            let fee_recipient = account(3);
             let block = self.chain.build(Proposal { time, proposer, fee_recipient, transactions }, 0).block;
             self.chain.append(&block, &()).unwrap();
             self.blocks.push(block);
@@ -162,10 +163,12 @@ fn a14_a_snapshot_and_its_tail_are_the_whole_chain() {
 #[test]
 fn sto_4_an_index_above_a_snapshot_is_used_and_rebuilt_from_there() {
     let mut story = story(300);
-    let (disk, folder) = (SimDisk::new(0), tempfile::tempdir().unwrap());
+    let disk = SimDisk::new(0);
+    let folder = tempfile::tempdir().unwrap();
     story.make(disk.clone(), 280).unwrap();
     story.go_on(340);
-    let (snapshots, index) = (opened(&disk), folder.path().join("index"));
+    let snapshots = opened(&disk);
+    let index = folder.path().join("index");
     let options = || Options {
         layers: 4,
         checkpoint_every: 2,
@@ -206,7 +209,8 @@ fn sto_4_an_index_above_a_snapshot_is_used_and_rebuilt_from_there() {
 #[test]
 fn whoever_makes_it_makes_the_same() {
     let mut story = story(40);
-    let (early, late) = (SimDisk::new(0), SimDisk::new(1));
+    let early = SimDisk::new(0);
+    let late = SimDisk::new(1);
     story.make(early.clone(), 40).unwrap();
     story.go_on(90);
     story.make(late.clone(), 40).unwrap();
@@ -318,7 +322,8 @@ fn a_manifest_is_of_this_network_and_of_one_block() {
         let manifest = Manifest::new(&genesis(), headers, manifest.commitment().clone(), chunks);
         Manifest::read(&manifest.to_bytes(), &genesis()).map(drop)
     };
-    let (headers, chunks) = (headers(&manifest), manifest.chunks().to_vec());
+    let headers = headers(&manifest);
+    let chunks = manifest.chunks().to_vec();
     assert_eq!(headers.len(), 256);
     assert_eq!(of(headers.clone(), chunks.clone()), Ok(()));
     assert_eq!(of(headers[1..].to_vec(), chunks.clone()), Err(Untrue::Headers));

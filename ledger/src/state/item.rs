@@ -41,7 +41,9 @@ pub(crate) fn sorted(values: impl IntoIterator<Item = (Name, Option<Item>)>) -> 
 
 /// The values after these diffs, of every entry that one of them changed. The newest diff comes first.
 pub(crate) fn changed_by<'a>(newest_first: impl Iterator<Item = &'a Diff>) -> Changes {
-    let (mut accounts, mut records, mut system) = (HashMap::new(), HashMap::new(), None);
+    let mut accounts = HashMap::new();
+    let mut records = HashMap::new();
+    let mut system = None;
     for diff in newest_first {
         for change in &diff.accounts {
             accounts.entry(&change.address).or_insert(&change.after);
@@ -93,7 +95,8 @@ impl Name {
     pub(crate) fn read_value(self, input: &mut Input<'_>) -> Option<Item> {
         Some(match self {
             Self::Account(address) => {
-                let (nonce, balance) = (input.number()?, input.number()?);
+                let nonce = input.number()?;
+                let balance = input.number()?;
                 let code_hash = match input.byte()? {
                     0 => None,
                     1 => Some(Box::new(B256::new(input.array()?))),

@@ -58,7 +58,8 @@ impl Maps {
 
     /// Makes the maps a cache of this size. They are empty, or have the whole version.
     pub(super) fn before(self, version: Arc<Version>, is_complete: bool, room_bytes: usize) -> Self {
-        let (version, evictions) = (RwLock::new(version), AtomicU64::new(0));
+        let version = RwLock::new(version);
+        let evictions = AtomicU64::new(0);
         let behind =
             Behind { version, is_complete: is_complete.into(), evictions, room_bytes: room_bytes.into() };
         Self { behind: Some(behind), ..self }

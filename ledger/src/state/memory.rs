@@ -53,8 +53,8 @@ impl State {
         let Some(Item::System(system)) = version.item(&Name::System)? else {
             return Err(StoreError::Damaged("the accounts lack the system record"));
         };
-        let (mut loading, is_complete) =
-            (Loading::default(), version.leaves() <= LOADED_AT_ONCE.min(room_bytes as u64 / 256));
+        let mut loading = Loading::default();
+        let is_complete = version.leaves() <= LOADED_AT_ONCE.min(room_bytes as u64 / 256);
         for entry in version.items().take_while(|_| is_complete) {
             loading.item(entry?.1);
         }

@@ -52,7 +52,9 @@ fn check(view: &View, expected: &Entries) {
 fn a14_views_never_change() {
     for seed in 0..10 {
         let mut random = ChaCha8Rng::seed_from_u64(seed);
-        let (mut state, mut stack, mut taken) = (empty(), Vec::new(), Vec::new());
+        let mut state = empty();
+        let mut stack = Vec::new();
+        let mut taken = Vec::new();
         for _ in 0..80 {
             match stack.pop() {
                 Some((diff, before)) if random.next_u64().is_multiple_of(3) => {
@@ -61,7 +63,8 @@ fn a14_views_never_change() {
                 }
                 top => {
                     stack.extend(top);
-                    let (before, diff) = (state.view().entries(), Arc::new(diff(&state, &mut random)));
+                    let before = state.view().entries();
+                    let diff = Arc::new(diff(&state, &mut random));
                     state.apply(diff.clone());
                     stack.push((diff, before));
                 }

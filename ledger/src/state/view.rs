@@ -105,7 +105,8 @@ impl View {
     /// Everything, sorted. The time and the memory depend on the size of the whole state, but the owner never
     /// waits for more than the copy of one shard.
     pub fn entries(&self) -> Entries {
-        let (mut accounts, mut records) = (Vec::new(), Vec::new());
+        let mut accounts = Vec::new();
+        let mut records = Vec::new();
         self.shards(|some_accounts, some_records| {
             accounts.extend(some_accounts);
             records.extend(some_records);
@@ -123,7 +124,8 @@ impl View {
         let frozen = self.freeze();
         let mut items = frozen.items().map(or_stop).peekable();
         while items.peek().is_some() {
-            let (mut accounts, mut records) = (Vec::new(), Vec::new());
+            let mut accounts = Vec::new();
+            let mut records = Vec::new();
             for (_, item) in items.by_ref().take(PORTION) {
                 match item {
                     Item::Account(address, account) => accounts.push((address, account)),
@@ -152,7 +154,8 @@ impl View {
     pub fn freeze(&self) -> Frozen {
         let copies: Vec<_> = (0..SHARDS).map(|shard| self.maps.shard(shard)).collect();
         let mut code: HashMap<B256, Bytes> = self.maps.all_code().into_iter().collect();
-        let (rest, stored) = (self.maps.rest(), self.maps.stored());
+        let rest = self.maps.rest();
+        let stored = self.maps.stored();
         let mut first: HashMap<Name, Option<Item>> = HashMap::from([Item::system(self.system())]);
         let mut note = |(name, item)| _ = first.entry(name).or_insert(item);
         self.earlier.iter().for_each(|earlier| or_stop(earlier.each(&mut note)));

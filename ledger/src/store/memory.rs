@@ -55,7 +55,8 @@ impl MemoryPages {
             }
             file => file?,
         };
-        let (mut bytes, mut content) = (vec![0; file.length()? as usize], Content::default());
+        let mut bytes = vec![0; file.length()? as usize];
+        let mut content = Content::default();
         file.read_at(0, &mut bytes)?;
         let mut input = Input(&bytes);
         while content.read(&mut input).is_some() {}

@@ -80,13 +80,16 @@ impl Trie {
             return part;
         }
         let whole = Walk { link: root, place: Place::TOP, first: 0, last: changes.len() as u32 };
-        let (mut level, mut below) = (vec![whole], Vec::new());
+        let mut level = vec![whole];
+        let mut below = Vec::new();
         while !level.is_empty() {
             for walk in level.drain(..) {
                 let Walk { link, place, first, last } = walk;
-                let (changes, index) = (&mut changes[first as usize..last as usize], link.index());
+                let changes = &mut changes[first as usize..last as usize];
+                let index = link.index();
                 if link.is_leaf() {
-                    let (leaf, there) = (index, self.leaves[index]);
+                    let leaf = index;
+                    let there = self.leaves[index];
                     part.ends.extend(changes.iter().map(|&change| End { change, place, leaf, there }));
                     continue;
                 }
@@ -218,7 +221,8 @@ const NODES_FOR_A_KEY: usize = 12;
 impl Part {
     fn new(slot: Slot, changes: usize) -> Self {
         let room = changes * NODES_FOR_A_KEY;
-        let (nodes, hashes) = (Vec::with_capacity(room), Vec::with_capacity(room));
+        let nodes = Vec::with_capacity(room);
+        let hashes = Vec::with_capacity(room);
         Self { slot, hash: None, nodes, hashes, ends: Vec::with_capacity(changes) }
     }
 
@@ -231,7 +235,9 @@ impl Part {
 
     /// Hashes the existing leaves, then every visited node once, children before parents.
     fn rehash(&mut self, batch: &[Change]) {
-        let (mut group, leaf, inner) = (Group::default(), hash::leaf_midstate(), hash::inner_midstates());
+        let mut group = Group::default();
+        let leaf = hash::leaf_midstate();
+        let inner = hash::inner_midstates();
         for End { change, place, there, .. } in &self.ends {
             let change = &batch[*change as usize];
             if let Some(value) = change.value.filter(|_| there.key == change.key) {

@@ -25,7 +25,8 @@ pub(crate) struct Prefix {
 
 impl Prefix {
     pub(crate) fn of(key: &B256, length: u8) -> Self {
-        let (mut bits, whole) = (B256::ZERO, usize::from(length / 8));
+        let mut bits = B256::ZERO;
+        let whole = usize::from(length / 8);
         bits[..whole].copy_from_slice(&key[..whole]);
         bits[whole] = key[whole] & !(0xff >> (length % 8));
         Self { bits, length }
@@ -110,11 +111,14 @@ impl Trie {
     pub(crate) fn warm<'a>(&mut self, keys: impl Iterator<Item = &'a B256>, stored: &dyn ColdPart) {
         let Some(_) = self.root.filter(|_| self.is_partial) else { return };
         for key in keys {
-            let (mut slot, mut link) = (Slot::Root, self.root.expect("loading removes nothing"));
+            let mut slot = Slot::Root;
+            let mut link = self.root.expect("loading removes nothing");
             loop {
                 if !link.is_leaf() {
-                    let (node, side) = (link.index(), bit(key, self.nodes[link.index()].depth));
-                    (slot, link) = (Slot::Child { node, side }, self.nodes[node].children[side]);
+                    let node = link.index();
+                    let side = bit(key, self.nodes[link.index()].depth);
+                    slot = Slot::Child { node, side };
+                    link = self.nodes[node].children[side];
                     continue;
                 }
                 match self.piece(link) {
@@ -141,7 +145,8 @@ impl Trie {
     pub(crate) fn prove_through(&self, key: &B256, stored: &dyn ColdPart) -> Proof {
         let (mut steps, Some(mut link)) = (Vec::new(), self.root) else { return self.prove(key) };
         while !link.is_leaf() {
-            let (node, hashes) = (&self.nodes[link.index()], &self.hashes[link.index()]);
+            let node = &self.nodes[link.index()];
+            let hashes = &self.hashes[link.index()];
             let side = bit(key, node.depth);
             steps.push(Step { depth: node.depth, sibling: hashes[1 - side] });
             link = node.children[side];
@@ -161,7 +166,8 @@ impl Trie {
         if link.is_leaf() {
             return self.add(&from.piece(link));
         }
-        let (Node { children, depth }, hashes) = (from.nodes[link.index()], from.hashes[link.index()]);
+        let Node { children, depth } = from.nodes[link.index()];
+        let hashes = from.hashes[link.index()];
         if keys.is_empty() {
             let mut lowest = link;
             while !lowest.is_leaf() {
@@ -196,7 +202,8 @@ impl Trie {
             }
             _ => self.graft(pieces, key),
         };
-        let (left, right) = (graft(0, left)?, graft(1, right)?);
+        let left = graft(0, left)?;
+        let right = graft(1, right)?;
         let link = self.new_node(Node { children: [left.0, right.0], depth }, [left.1, right.1]);
         Some((link, hash::inner_hash(depth, &left.1, &right.1)))
     }

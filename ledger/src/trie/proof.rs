@@ -13,7 +13,8 @@ impl Trie {
             return Proof { steps, end: None };
         };
         while !link.is_leaf() {
-            let (node, hashes) = (&self.nodes[link.index()], &self.hashes[link.index()]);
+            let node = &self.nodes[link.index()];
+            let hashes = &self.hashes[link.index()];
             let side = bit(key, node.depth);
             steps.push(Step { depth: node.depth, sibling: hashes[1 - side] });
             link = node.children[side];

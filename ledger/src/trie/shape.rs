@@ -25,7 +25,8 @@ impl Trie {
     /// Puts a new inner node above the leaf, at the place where the path from `root` towards it passes bit
     /// `depth`.
     fn split(&mut self, leaf: Leaf, root: Link, depth: u8) {
-        let (mut slot, mut link) = (Slot::Root, root);
+        let mut slot = Slot::Root;
+        let mut link = root;
         while !link.is_leaf() && self.nodes[link.index()].depth < depth {
             let node = link.index();
             let side = bit(&leaf.key, self.nodes[node].depth);
@@ -43,12 +44,14 @@ impl Trie {
 
     /// Removes the leaf of a present key. Its sibling takes its parent's place.
     pub(super) fn remove(&mut self, key: &B256) {
-        let (mut above, mut slot) = (Slot::Root, Slot::Root);
+        let mut above = Slot::Root;
+        let mut slot = Slot::Root;
         let mut link = self.root.expect("the key is present");
         while !link.is_leaf() {
             let node = link.index();
             let side = bit(key, self.nodes[node].depth);
-            (above, slot) = (slot, Slot::Child { node, side });
+            above = slot;
+            slot = Slot::Child { node, side };
             link = self.nodes[node].children[side];
         }
         self.free_leaves.push(link.index() as u32);
@@ -56,7 +59,8 @@ impl Trie {
             self.root = None;
             return;
         };
-        let (sibling, hash) = (self.nodes[node].children[1 - side], self.hashes[node][1 - side]);
+        let sibling = self.nodes[node].children[1 - side];
+        let hash = self.hashes[node][1 - side];
         self.set_link(above, sibling);
         self.set_hash(above, hash);
         self.free_nodes.push(node as u32);

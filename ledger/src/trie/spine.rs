@@ -57,7 +57,8 @@ impl Spine {
     /// leaf `right` is empty. `None` before the first leaf.
     pub fn root(&self, right: &[Side]) -> Option<B256> {
         let mut hash = self.last.as_ref()?.hash();
-        let (mut left, mut right) = (self.left.iter().rev().peekable(), right.iter().rev().peekable());
+        let mut left = self.left.iter().rev().peekable();
+        let mut right = right.iter().rev().peekable();
         loop {
             let is_left_deeper = match (left.peek(), right.peek()) {
                 (None, None) => return Some(hash),
@@ -124,7 +125,8 @@ mod tests {
         for count in 1..=40 {
             let leaves = leaves(count);
             let root = Trie::from_leaves(leaves.clone()).root();
-            let (mut backward, mut rights) = (Backward::default(), Vec::new());
+            let mut backward = Backward::default();
+            let mut rights = Vec::new();
             for leaf in leaves.iter().rev() {
                 backward.push(*leaf);
                 rights.push(backward.right().to_vec());

@@ -48,7 +48,8 @@ fn random_histories_have_the_naive_root_after_every_batch_and_undo() {
         let mut model: BTreeMap<B256, B256> = BTreeMap::new();
         for _ in 0..30 {
             let batch = batch(&mut random, universe);
-            let (root_before, mut undone) = (trie.root(), trie.clone());
+            let root_before = trie.root();
+            let mut undone = trie.clone();
             let inverse = trie.apply(&changes(&batch));
             undone.apply(&changes(&batch));
             undone.apply(&inverse);

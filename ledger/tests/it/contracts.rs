@@ -30,7 +30,8 @@ fn block(chain: &mut Chain, wanted: Vec<NativeTransaction>) -> (Block, Vec<Recei
     let nonce = chain.view().account(&account(1)).nonce;
     let numbered = (nonce..).zip(wanted).map(|(nonce, one)| NativeTransaction { nonce, ..one });
     let transactions: Vec<_> = numbered.map(|one| signed(&rules, &key(1), one)).collect();
-    let (count, time) = (transactions.len(), UnixMillis(chain.head().time().0 + 60_000));
+    let count = transactions.len();
+    let time = UnixMillis(chain.head().time().0 + 60_000);
     let proposal = Proposal { time, proposer: account(15), fee_recipient: account(15), transactions };
     let built = chain.build(proposal, 0);
     assert_eq!(built.block.transactions.len(), count, "{:?}", built.left_out.first());
@@ -61,7 +62,8 @@ const UNHURRIED: Bounds<'static> = Bounds { gas: 10_000_000, memory_bytes: 1 << 
 
 /// Checks that slots, code, receipts of any length and events of all contracts are there.
 fn check(chain: &Chain, history: &[(Block, Vec<Receipt>)], contracts: &[Address]) {
-    let (store, reader) = (contracts[0], chain.reader());
+    let store = contracts[0];
+    let reader = chain.reader();
     assert_eq!(chain.recount_root(), chain.head().commitment.state_root);
     for word in 1..=20_u64 {
         assert_eq!(chain.view().slot(&store, &B256::from(U256::from(word))), U256::from(word * 3));
@@ -87,7 +89,8 @@ fn check(chain: &Chain, history: &[(Block, Vec<Receipt>)], contracts: &[Address]
     let all = reader.logs(&LogFilter::default(), first, Height(u64::MAX), 10_000).unwrap();
     assert_eq!((all.logs.iter().map(told).collect::<Vec<_>>(), all.next), (expected.clone(), None));
     // The same, three at a time.
-    let (mut pieces, mut next) = (Vec::new(), Some(first));
+    let mut pieces = Vec::new();
+    let mut next = Some(first);
     while let Some(from) = next {
         let page = reader.logs(&LogFilter::default(), from, Height(u64::MAX), 3).unwrap();
         assert!(page.logs.len() <= 3);
@@ -232,7 +235,8 @@ fn rpc_3_questions_are_answered_within_their_bounds() {
         block(&mut chain, deployments).1.iter().map(|receipt| receipt.created.unwrap()).collect();
     let [store, revert, endless, environment, greedy] = created[..] else { unreachable!() };
     let reader = chain.reader();
-    let (head, before) = (chain.head().height(), chain.view().entries());
+    let head = chain.head().height();
+    let before = chain.view().entries();
 
     let stored = reader.call(head, &question(store, [5, 6]), &UNHURRIED).unwrap();
     assert_eq!((stored.answer.status, stored.block_hash), (Status::Success, chain.head().hash));
@@ -260,7 +264,8 @@ fn rpc_3_questions_are_answered_within_their_bounds() {
         panic!("it succeeds");
     };
     let limited = |gas| NativeTransaction { gas_limit: Gas(gas), ..call(&chain, store, [5, 6]) };
-    let (first, second) = (limited(gas - gas / 32), limited(gas));
+    let first = limited(gas - gas / 32);
+    let second = limited(gas);
     let third = call(&chain, environment, [0, 0]);
     let (_, receipts) = block(&mut chain, vec![first, second, third]);
     assert_eq!(receipts.iter().map(|one| one.succeeded).collect::<Vec<_>>(), [false, true, true]);
@@ -287,7 +292,8 @@ fn rpc_3_questions_are_answered_within_their_bounds() {
 
     let old = receipts[0].transaction;
     let traced = || reader.trace(&old, CallTracer::default(), &UNHURRIED).unwrap().unwrap().execution;
-    let (recent, answer) = (traced(), reader.call(Height(1), &question(store, [0, 0]), &UNHURRIED).unwrap());
+    let recent = traced();
+    let answer = reader.call(Height(1), &question(store, [0, 0]), &UNHURRIED).unwrap();
     let mut blocks_until = |is_reached: &dyn Fn() -> bool| {
         for _ in (0..20_000).take_while(|_| !is_reached()) {
             block(&mut chain, Vec::new());
@@ -339,7 +345,8 @@ fn written(index: &Path) -> (Vec<Block>, Vec<Entries>, Address) {
     let creation = create(&chain, &program("store"));
     let (first, receipts) = block(&mut chain, vec![creation]);
     let store = receipts[0].created.unwrap();
-    let (mut blocks, mut states) = (vec![first], vec![chain.view().entries()]);
+    let mut blocks = vec![first];
+    let mut states = vec![chain.view().entries()];
     for number in 2..=40_u64 {
         // One slot that every block changes, one new slot, and one that is set and cleared in turn.
         let words = [[0, number], [number, 1], [1_000, number % 2]];

@@ -53,7 +53,8 @@ fn carried(chain: &Chain, from: u64, nonce: u64, change: &SignedChange) -> Verif
 
 fn extend(chain: &mut Chain, transactions: Vec<VerifiedTransaction>) {
     let time = UnixMillis(chain.head().time().0 + 1);
-    let (proposer, fee_recipient) = (account(3), account(3));
+    let proposer = account(3);
+    let fee_recipient = account(3);
     let extended = chain.extend(Proposal { time, proposer, fee_recipient, transactions }).unwrap();
     assert_eq!(extended.left_out, []);
 }
@@ -155,7 +156,8 @@ fn epochs_survive_replays_and_go_with_rewinds() {
     let block = vec![carried(&chain, 1, 0, &change)];
     extend(&mut chain, block);
     extend(&mut chain, Vec::new());
-    let (next, tip) = (record(&chain), chain.head());
+    let next = record(&chain);
+    let tip = chain.head();
     let blocks = (1..=2).map(|height| chain.reader().block_at(Height(height)).unwrap().unwrap());
     let blocks: Vec<_> = blocks.collect();
     let again = reopen(synod_ledger::testing::log_of(&blocks));

@@ -46,7 +46,8 @@ fn verified(chain: &Chain, request: EthereumRequest) -> VerifiedTransaction {
 }
 
 fn build(chain: &mut Chain, transactions: Vec<VerifiedTransaction>) -> (Block, Vec<Receipt>) {
-    let (count, time) = (transactions.len(), UnixMillis(chain.head().time().0 + 2_000));
+    let count = transactions.len();
+    let time = UnixMillis(chain.head().time().0 + 2_000);
     let proposal = Proposal { time, proposer: account(15), fee_recipient: account(15), transactions };
     let built = chain.build(proposal, 0);
     assert_eq!(built.block.transactions.len(), count, "{:?}", built.left_out.first());
@@ -109,7 +110,8 @@ fn a_declared_slot_is_paid_for_and_then_warm() {
 /// A network whose genesis does not allow Ethereum transactions refuses them, also in a proposed block.
 #[test]
 fn an_older_network_refuses_them() {
-    let (mut new, mut old) = (open(true), open(false));
+    let mut new = open(true);
+    let mut old = open(false);
     let payment = verified(&new, request(EthereumKind::DynamicFee, 0, Some(account(30))));
     let refused = payment.transaction().clone().verify(&old.rules().chain());
     assert_eq!(refused, Err(TransactionError::NativeOnly));

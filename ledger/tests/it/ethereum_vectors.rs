@@ -34,7 +34,8 @@ fn judge(raw: Bytes) -> Result<(String, String, u64), String> {
         error => error.to_string(),
     })?;
     let request = signed.request();
-    let (body, gas) = (request.body(), intrinsic_gas(&request.body()).0);
+    let body = request.body();
+    let gas = intrinsic_gas(&request.body()).0;
     let refusals = [
         (request.chain_id.is_some_and(|id| id != 1), "another chain"),
         (body.max_tip > body.max_fee, "the tip is above the fee"),
@@ -55,7 +56,9 @@ const BEYOND_ALL_MONEY: &str = "a fee that nobody can pay";
 #[ignore = "needs SYNOD_VECTORS"]
 fn transactions_are_judged_as_ethereum_judges_them_in_official_vectors() {
     let folder = vectors("TransactionTests");
-    let (mut valid, mut refused, mut beyond) = (0, 0, 0);
+    let mut valid = 0;
+    let mut refused = 0;
+    let mut beyond = 0;
     for (name, case) in cases(&folder) {
         let results = case["result"].as_object().unwrap();
         let newest = ["Cancun", "Shanghai", "London"].iter().find_map(|fork| results.get(*fork)).unwrap();

@@ -55,7 +55,8 @@ fn check(chain: &Chain, blocks: &[Block]) {
         assert!(some.eq(receipts.into_iter().rev().map(Some)));
         assert_eq!(reader.block(&block.hash()).unwrap().as_ref(), Some(block));
     }
-    let (mut history, mut before) = (Vec::new(), None);
+    let mut history = Vec::new();
+    let mut before = None;
     loop {
         let page = reader.history(&account(4), before, 7).unwrap();
         before = page.last().copied();

@@ -67,7 +67,8 @@ fn by(number: u8, request: EthereumRequest) -> VerifiedTransaction {
 }
 
 fn extend(chain: &mut Chain, transactions: impl Into<Vec<VerifiedTransaction>>) -> Built {
-    let (time, transactions) = (UnixMillis(chain.head().time().0 + 2_000), transactions.into());
+    let time = UnixMillis(chain.head().time().0 + 2_000);
+    let transactions = transactions.into();
     let built =
         chain.build(Proposal { time, proposer: account(15), fee_recipient: account(15), transactions }, 0);
     chain.append(&built.block, &()).unwrap();
@@ -82,7 +83,8 @@ fn reasons(built: &Built) -> Vec<&'static str> {
 fn the_contracts_of_a_genesis_run_with_their_storage() {
     let mut chain = open(network(ForkName::Osaka));
     // The init code deploys one byte.
-    let (salt, init_code) = ([9; 32], [0x60, 1, 0x5f, 0xf3]);
+    let salt = [9; 32];
+    let init_code = [0x60, 1, 0x5f, 0xf3];
     let deploying =
         EthereumRequest { data: [&salt[..], &init_code].concat().into(), ..call(1, CREATE2_DEPLOYER) };
     let built = extend(&mut chain, [by(1, call(0, COUNTER)), by(1, deploying)]);
@@ -97,7 +99,8 @@ fn the_contracts_of_a_genesis_run_with_their_storage() {
 
 #[test]
 fn a_delegated_account_runs_code_when_it_is_paid_and_still_signs() {
-    let (mut chain, owner) = (open(network(ForkName::Osaka)), signer(2).address());
+    let mut chain = open(network(ForkName::Osaka));
+    let owner = signer(2).address();
     // The recipient has no code, so only the authorization takes this to the VM.
     let sponsored = authorizing(Authorization::signed(7, COUNTER, 0, &signer(2)), call(0, account(30)));
     let built = extend(&mut chain, [by(1, sponsored), by(1, call(1, owner)), by(2, call(1, account(30)))]);
@@ -113,7 +116,8 @@ fn a_delegated_account_runs_code_when_it_is_paid_and_still_signs() {
 
 #[test]
 fn others_can_use_up_a_delegated_accounts_nonce_and_money_within_a_block() {
-    let (mut chain, owner) = (open(network(ForkName::Osaka)), signer(2).address());
+    let mut chain = open(network(ForkName::Osaka));
+    let owner = signer(2).address();
     let draining = authorizing(Authorization::signed(7, SPENDER, 0, &signer(2)), call(0, owner));
     let own = [0, 1, 2].map(|nonce| by(2, call(nonce, account(30))));
     let built = extend(&mut chain, [&[by(1, draining)][..], &own].concat());

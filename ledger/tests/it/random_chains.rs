@@ -71,7 +71,8 @@ fn transaction(
         10 => (wanted.data, wanted.gas_limit) = (Bytes::from(vec![0, 1, 2, 0]), Gas(30_000)),
         11 => {
             let item = AccessListItem { address: to, slots: vec![B256::ZERO; 2] };
-            (wanted.access_list, wanted.gas_limit) = (vec![item], Gas(30_000));
+            wanted.access_list = vec![item];
+            wanted.gas_limit = Gas(30_000);
         }
         12 => wanted.max_tip = wanted.max_fee,
         13 => (wanted.max_fee, wanted.max_tip) = (2 * GWEI, 0),
@@ -168,7 +169,8 @@ fn told(receipt: &Receipt) -> Done {
 
 /// Checks that accounts, code and storage equal those of the oracle, and that there are no others.
 fn check_accounts(oracle: &Oracle, view: &View) {
-    let (mut code, mut slots) = (0, 0);
+    let mut code = 0;
+    let mut slots = 0;
     for (address, entry) in &oracle.accounts {
         let account = view.account(address);
         assert_eq!((account.nonce, account.balance), (entry.nonce, U256::from(entry.balance)));
@@ -227,8 +229,11 @@ fn run(seed: u64) -> (Chain, u32) {
 
 #[test]
 fn a2_a4_random_chains_agree_with_the_naive_ledger() {
-    let (mut included, mut deep_rewinds) = (0, 0);
-    let (mut failed, mut logs, mut burnt_by_contracts) = (0, 0, 0);
+    let mut included = 0;
+    let mut deep_rewinds = 0;
+    let mut failed = 0;
+    let mut logs = 0;
+    let mut burnt_by_contracts = 0;
     for seed in 0..chains() {
         let (chain, deep) = run(seed);
         deep_rewinds += deep;
@@ -267,7 +272,8 @@ fn every_program_runs_as_in_revm() {
         chain.head().receipts.iter().map(|receipt| receipt.created.unwrap()).collect();
     let named = |name: &str| created[programs::ALL.iter().position(|one| one.name == name).unwrap()];
     for words in [7_u64, 0] {
-        let (mut calls, first) = (Vec::new(), chain.view().account(&account(1)).nonce);
+        let mut calls = Vec::new();
+        let first = chain.view().account(&account(1)).nonce;
         for (program, contract) in programs::ALL.iter().zip(&created) {
             let words = match program.arguments {
                 [] => [B256::from(U256::from(words)); 2],

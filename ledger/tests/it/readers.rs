@@ -111,7 +111,8 @@ fn blocks_are_read_while_a_commit_waits_for_the_disk() {
     let new = append(&mut ledger);
     let reader = ledger.reader();
 
-    let ((waiting, waits), (open, opened)) = (sync_channel(1), sync_channel(1));
+    let (waiting, waits) = sync_channel(1);
+    let (open, opened) = sync_channel(1);
     *gate.0.lock().unwrap() = Some((waiting, opened));
     let commit = std::thread::spawn(move || ledger.commit().map(drop).map_err(|error| error.to_string()));
     waits.recv().unwrap();

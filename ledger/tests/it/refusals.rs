@@ -29,7 +29,8 @@ fn resealed(mut block: Block) -> Block {
 
 /// Checks that the bad block is refused and changes nothing: the good block can still be appended.
 fn refused(chain: &mut Chain, bad: &Block, good: &Block) -> Refused {
-    let (root, head) = (chain.recount_root(), chain.head().hash);
+    let root = chain.recount_root();
+    let head = chain.head().hash;
     let Err(AppendError::Refused(reason)) = chain.append(bad, &()) else { panic!("it was taken") };
     assert_eq!((chain.recount_root(), chain.head().hash), (root, head));
     chain.append(good, &()).unwrap();
@@ -132,7 +133,9 @@ fn every_field_that_a_payload_builds_is_compared() {
     assert!(matches!(refused(&mut chain, &resealed(bad), &good), Refused::Difference(_)));
     // The ledger does not check the fields that a miner varies.
     let mut mined = good;
-    (mined.header.bits, mined.header.nonce, mined.commitment.extra_nonce) = (9, 9, 9);
+    mined.header.bits = 9;
+    mined.header.nonce = 9;
+    mined.commitment.extra_nonce = 9;
     chain.append(&resealed(mined), &()).unwrap();
 }
 

@@ -34,7 +34,8 @@ fn network(consortium: Consortium) -> Genesis {
         (NEEDS_OSAKA, contract("5f1e")),
         (CREATE2_DEPLOYER, Contract::create2_deployer()),
     ];
-    let (members, contracts) = ((0..4).map(member).collect(), contracts.into());
+    let members = (0..4).map(member).collect();
+    let contracts = contracts.into();
     Genesis {
         ordering: Ordering::Pbft,
         ethereum_transactions: true,
@@ -88,7 +89,8 @@ fn by_ethereum(chain: &Chain, number: u8, change: impl FnOnce(&mut EthereumReque
 /// A change with these amendments, approved by so many members.
 fn change(chain: &Chain, amendments: &str, approvals: u64) -> SignedChange {
     let current = chain.reader().record_after(&chain.head()).unwrap();
-    let (ordering, members) = (format!("pbft; {amendments}"), current.members.clone());
+    let ordering = format!("pbft; {amendments}");
+    let members = current.members.clone();
     let mut change = SignedChange::new(CommitteeChange { epoch: current.epoch, ordering, members });
     (0..approvals)
         .for_each(|member| assert!(change.approve(&current, chain.rules().genesis, &key(100 + member))));
@@ -159,7 +161,8 @@ fn new_rules_hold_from_the_next_block_and_old_blocks_keep_theirs() {
 #[test]
 fn amendments_take_effect_together_or_not_at_all() {
     let mut chain = open(Genesis { testnet: false, fork: ForkName::Osaka, ..network(Consortium::default()) });
-    let (mint, id) = (format!("mint={}:5", account(1)), NodeId([1; 32]));
+    let mint = format!("mint={}:5", account(1));
+    let id = NodeId([1; 32]);
     let twice = format!("allow_node=a:{id}; allow_node=b:{id}");
     for wrong in ["block_gas=21000", "fork=cancun", "free=true", &mint, &twice] {
         assert!(!amend(&mut chain, &format!("closed=true; {wrong}")), "{wrong}");
@@ -183,7 +186,8 @@ fn only_listed_accounts_send_but_anybody_carries_a_quorums_change() {
     let pay = |from| move |chain: &Chain| call(chain, from, Some(account(9)), []);
     assert!(run(&mut chain, pay(1)).is_ok());
     assert_eq!(run(&mut chain, pay(2)), Err(LeftOut::MayNotSend));
-    let (denial, listing) = (format!("deny_account={}", account(1)), format!("allow_account={}", account(2)));
+    let denial = format!("deny_account={}", account(1));
+    let listing = format!("allow_account={}", account(2));
     let by_stranger = |approvals| {
         move |chain: &Chain| carried(chain, 5, &change(chain, &format!("{denial}; {listing}"), approvals))
     };
@@ -205,10 +209,8 @@ fn the_list_of_accounts_agrees_with_a_plain_map() {
     let mut chain = open(network(listed()));
     let mut expected = listed().accounts;
     for step in 0u64..40 {
-        let (target, role) = (
-            account(1 + step * step % 7),
-            [None, Some(Role::Send), Some(Role::Deploy)][(step * 5 / 4 % 3) as usize],
-        );
+        let target = account(1 + step * step % 7);
+        let role = [None, Some(Role::Send), Some(Role::Deploy)][(step * 5 / 4 % 3) as usize];
         let word =
             role.map_or(
                 "deny_account",
@@ -246,13 +248,15 @@ fn creation_fails_at_any_depth_unless_the_sender_may_deploy() {
 
 #[test]
 fn an_account_that_may_not_send_neither_delegates_nor_runs_delegated_code() {
-    let (owner, sponsor) = (ethereum(1).address(), ethereum(2).address());
+    let owner = ethereum(1).address();
+    let sponsor = ethereum(2).address();
     let mut consortium = Consortium { free: true, ..listed() };
     consortium.accounts.insert(sponsor, Role::Send);
     let mut chain = open(Genesis { fork: ForkName::Osaka, ..network(consortium) });
     let delegate = |chain: &Chain| {
         by_ethereum(chain, 2, |request| {
-            (request.kind, request.to) = (EthereumKind::SetCode, Some(owner));
+            request.kind = EthereumKind::SetCode;
+            request.to = Some(owner);
             request.authorizations = vec![Authorization::signed(7, COUNTER, 0, &ethereum(1))];
         })
     };
@@ -316,7 +320,8 @@ fn the_base_fee_still_moves_after_its_period_has_grown() {
 fn minted_money_is_in_the_supply_and_in_the_history() {
     let mut chain = open(network(Consortium { mintable: true, ..Consortium::default() }));
     assert!(amend(&mut chain, &format!("mint={}:{}", account(30), 7 * SYN)));
-    let (view, minted) = (chain.view(), U256::from(7 * SYN));
+    let view = chain.view();
+    let minted = U256::from(7 * SYN);
     assert_eq!((view.account(&account(30)).balance, view.system().issued), (minted, minted));
     let all = Movements { transactions: true, money: true, tokens: true };
     let history = chain.reader().movements(&account(30), all, MovementPlace::end_of(Height(1)), 10).unwrap();

@@ -31,7 +31,8 @@ fn chain() -> Chain {
 
 /// Account 11's transactions from nonce 0 on: creations of code, and calls.
 fn waiting(chain: &Chain, wanted: &[(Option<Address>, Bytes)]) -> Vec<VerifiedTransaction> {
-    let (rules, key) = (chain.rules(), key(11));
+    let rules = chain.rules();
+    let key = key(11);
     let one = |(nonce, (to, data)): (u64, &(Option<Address>, Bytes))| {
         signed(rules, &key, running(rules, key.public(), nonce, *to, data.clone()))
     };
@@ -49,7 +50,8 @@ fn words(output: &[u8]) -> Vec<u64> {
 #[test]
 fn a_trial_sees_the_next_block_and_the_time_now_but_never_one_before_the_tip() {
     let chain = chain();
-    let (reader, head) = (chain.reader(), chain.head());
+    let reader = chain.reader();
+    let head = chain.head();
     let seconds = head.time().seconds();
     for (now, expected) in [(seconds + 100, seconds + 100), (seconds - 100, seconds)] {
         let next =
@@ -65,9 +67,11 @@ fn a_trial_sees_the_next_block_and_the_time_now_but_never_one_before_the_tip() {
 #[test]
 fn the_senders_waiting_transactions_run_first_as_far_as_they_can() {
     let chain = chain();
-    let (reader, now) = (chain.reader(), chain.head().time());
+    let reader = chain.reader();
+    let now = chain.head().time();
     let counter = create_address(&account(11), 0);
-    let (create, call) = ((None, deploying(&COUNTER)), (Some(counter), Bytes::new()));
+    let create = (None, deploying(&COUNTER));
+    let call = (Some(counter), Bytes::new());
     let all = waiting(&chain, &[create, call.clone(), call]);
     let count = |waiting: Vec<VerifiedTransaction>| {
         let next = Next { block: Vec::new(), now, waiting, as_latest: false };
@@ -88,7 +92,8 @@ fn the_senders_waiting_transactions_run_first_as_far_as_they_can() {
 #[test]
 fn rpc_3_all_of_a_trial_shares_one_limit_of_gas_and_time() {
     let chain = chain();
-    let (reader, now) = (chain.reader(), chain.head().time());
+    let reader = chain.reader();
+    let now = chain.head().time();
     let loops = (None, Bytes::from_static(&ENDLESS));
     // Each waiting transaction uses up its four million gas.
     let next = Next {
@@ -121,8 +126,10 @@ fn rpc_3_all_of_a_trial_shares_one_limit_of_gas_and_time() {
 #[test]
 fn a_trial_sees_its_overrides_and_the_chain_does_not() {
     let chain = chain();
-    let (reader, head) = (chain.reader(), chain.head());
-    let (contract, before) = (Address::repeat_byte(0xc0), chain.view().entries());
+    let reader = chain.reader();
+    let head = chain.head();
+    let contract = Address::repeat_byte(0xc0);
+    let before = chain.view().entries();
     let counter = AccountOverride {
         code: Some(Bytes::from_static(&COUNTER)),
         slots: [(U256::ZERO, U256::from(41))].into(),

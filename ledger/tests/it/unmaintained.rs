@@ -18,7 +18,8 @@ fn dependents(lock: &str, package: &str) -> Vec<String> {
 
 #[test]
 fn sto_10_what_comes_with_sled_is_excused_by_name_and_comes_with_sled_alone() {
-    let (lock, deny) = (text("Cargo.lock"), text("deny.toml"));
+    let lock = text("Cargo.lock");
+    let deny = text("deny.toml");
     let excuse = |advisory: &str, package: &str| {
         let line = deny.lines().find(|line| line.contains(advisory)).unwrap_or_default();
         assert!(

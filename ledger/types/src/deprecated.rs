@@ -97,7 +97,8 @@ mod tests {
 
     #[test]
     fn a_transaction_is_checked_in_two_steps_as_in_the_first_release() {
-        let (key, genesis) = (SecretKey::from_seed(&[1; 32]), B256::repeat_byte(2));
+        let key = SecretKey::from_seed(&[1; 32]);
+        let genesis = B256::repeat_byte(2);
         let native = NativeTransaction {
             chain_id: 7,
             sender: key.public(),

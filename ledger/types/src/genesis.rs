@@ -408,7 +408,8 @@ mod tests {
         let storage = [(B256::ZERO, B256::repeat_byte(1))].into();
         let contracts = [(CREATE2_DEPLOYER, Contract { storage, ..Contract::create2_deployer() })].into();
         let limits = Limits { transaction_gas: Some(Gas(1 << 24)), ..Limits::default() };
-        let (fork, unprotected_transactions) = (ForkName::Osaka, true);
+        let fork = ForkName::Osaka;
+        let unprotected_transactions = true;
         let all = Genesis { fork, unprotected_transactions, contracts, limits, ..old.clone() };
         let each = [
             Genesis { fork, ..old.clone() },
@@ -433,7 +434,8 @@ mod tests {
 
     #[test]
     fn contracts_that_the_ledger_cannot_hold_are_refused_by_address() {
-        let (address, plain) = (Address::repeat_byte(0x11), Contract::create2_deployer());
+        let address = Address::repeat_byte(0x11);
+        let plain = Contract::create2_deployer();
         let storage = [(B256::ZERO, B256::repeat_byte(1))].into();
         for (address, contract) in [
             (crate::committee::COMMITTEE_ADDRESS, plain.clone()),

@@ -151,13 +151,15 @@ mod tests {
             "c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7792ac037a",
             "c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7792ac03fa",
         ];
-        let (mut refused, mut points): (Vec<_>, u32) = (small_orders.map(key).to_vec(), 0);
+        let mut refused: Vec<_> = small_orders.map(key).to_vec();
+        let mut points: u32 = 0;
         // The sign bit for x = 0, and y at or above the prime, with either sign.
         refused.push(key("0100000000000000000000000000000000000000000000000000000000000080"));
         refused.push(key("ecffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff"));
         for (low, high) in (0xed..=0xff).flat_map(|low| [(low, 0x7f), (low, 0xff)]) {
             let mut bytes = [0xff; 32];
-            (bytes[0], bytes[31]) = (low, high);
+            bytes[0] = low;
+            bytes[31] = high;
             points += u32::from(curve25519_point(&bytes).is_some());
             refused.push(PublicKey(bytes));
         }

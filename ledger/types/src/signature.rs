@@ -168,7 +168,8 @@ mod tests {
         let verdicts = assert_one_verdict(&claims, 2);
         // RFC 8032 and ZIP-215 differ where R = (0, 1) is encoded with the sign bit of x set.
         let mut non_canonical_one = [0; 32];
-        (non_canonical_one[0], non_canonical_one[31]) = (1, 0x80);
+        non_canonical_one[0] = 1;
+        non_canonical_one[31] = 0x80;
         for ((_, _, signature, valid), verdict) in messages.iter().zip(verdicts) {
             assert_eq!(*valid || signature.0[..32] == non_canonical_one, verdict);
         }

@@ -358,7 +358,8 @@ impl Transaction {
     /// Skips all checks. Use it only for transactions of blocks that this node has already accepted, read
     /// from its own checksummed log.
     pub fn accepted_before(self, genesis: B256) -> VerifiedTransaction {
-        let (id, sender) = (self.id(genesis), self.sender());
+        let id = self.id(genesis);
+        let sender = self.sender();
         VerifiedTransaction(Arc::new(Checked { transaction: self, id, sender }))
     }
 
@@ -403,7 +404,8 @@ pub fn verify_transactions(
 ) -> Vec<Result<VerifiedTransaction, TransactionError>> {
     let forms: Vec<_> = transactions.iter().map(|one| one.check_fields(chain).map(|()| *one)).collect();
     // The signed bytes of all well-formed native transactions share one buffer.
-    let (mut bytes, mut natives) = (Vec::with_capacity(codec::USUAL_LENGTH * transactions.len()), Vec::new());
+    let mut bytes = Vec::with_capacity(codec::USUAL_LENGTH * transactions.len());
+    let mut natives = Vec::new();
     for transaction in forms.iter().flatten() {
         if let Transaction::Native(signed) = transaction {
             let start = bytes.len();

@@ -60,7 +60,8 @@ fn strange_points() -> Vec<[u8; 32]> {
     let mut points: Vec<[u8; 32]> = EIGHT_TORSION.iter().map(|point| point.compress().to_bytes()).collect();
     let mut low_half = |first: u8, rest: u8, top: u8| {
         let mut bytes = [rest; 32];
-        (bytes[0], bytes[31]) = (first, top);
+        bytes[0] = first;
+        bytes[31] = top;
         points.extend([bytes, {
             bytes[31] |= 0x80;
             bytes
@@ -93,7 +94,9 @@ fn honest(mutator: &mut Mutator) -> Case {
 
 /// A signature that holds although key and commitment have parts of small order.
 fn mixed(mutator: &mut Mutator) -> Case {
-    let (secret, nonce, message) = (scalar(mutator), scalar(mutator), message(mutator));
+    let secret = scalar(mutator);
+    let nonce = scalar(mutator);
+    let message = message(mutator);
     let torsion = |mutator: &mut Mutator| *mutator.pick(&EIGHT_TORSION);
     let key = (EdwardsPoint::mul_base(&secret) + torsion(mutator)).compress().to_bytes();
     let r = (EdwardsPoint::mul_base(&nonce) + torsion(mutator)).compress().to_bytes();
@@ -103,7 +106,8 @@ fn mixed(mutator: &mut Mutator) -> Case {
 
 /// Key and commitment of small order or strangely written: S = 0 makes many of them hold.
 fn strange(mutator: &mut Mutator, points: &[[u8; 32]]) -> Case {
-    let (key, r) = (*mutator.pick(points), *mutator.pick(points));
+    let key = *mutator.pick(points);
+    let r = *mutator.pick(points);
     let s = if mutator.below(3) == 0 { scalar(mutator).to_bytes() } else { [0; 32] };
     Case { key, message: message(mutator), signature: join(r, s) }
 }
@@ -117,7 +121,8 @@ fn beyond_the_order(case: &mut Case) {
     let mut carry = 0;
     for (byte, order) in case.signature[32..].iter_mut().zip(ORDER) {
         let sum = u16::from(*byte) + u16::from(order) + carry;
-        (*byte, carry) = (sum as u8, sum >> 8);
+        *byte = sum as u8;
+        carry = sum >> 8;
     }
 }
 
@@ -182,9 +187,13 @@ fn case(mutator: &mut Mutator, points: &[[u8; 32]], published: &[Case]) -> Case 
 fn cry_1_one_verdict_in_every_batch_composition() {
     let total: usize =
         std::env::var("SYNOD_HOSTILE_INPUTS").ok().and_then(|text| text.parse().ok()).unwrap_or(4_000);
-    let (points, published) = (strange_points(), published());
-    let (mut mutator, mut randomness) = (Mutator::new(215), ChaCha20Rng::seed_from_u64(215));
-    let (mut tried, mut held, mut batches) = (0, 0, 0);
+    let points = strange_points();
+    let published = published();
+    let mut mutator = Mutator::new(215);
+    let mut randomness = ChaCha20Rng::seed_from_u64(215);
+    let mut tried = 0;
+    let mut held = 0;
+    let mut batches = 0;
     // Every published case as it is comes first, in batches of every size.
     let mut first = published.clone();
     // Few places, so that keys are both found and pushed out.
@@ -219,7 +228,8 @@ fn cry_1_one_verdict_in_every_batch_composition() {
             assert_eq!(*in_batch, expected, "batch and ZIP-215 differ on {}", what());
             held += usize::from(expected);
         }
-        (tried, batches) = (tried + size, batches + 1);
+        tried = tried + size;
+        batches = batches + 1;
     }
     println!("{tried} signatures in {batches} batches had one verdict each; {held} held");
     assert!(held * 4 > tried && held * 10 < tried * 9, "both verdicts are common");

@@ -37,7 +37,8 @@ pub fn shown_json(text: &str) -> Cow<'_, str> {
     if !text.contains(is_escaped) {
         return Cow::Borrowed(text);
     }
-    let (mut shown, mut units) = (String::with_capacity(text.len() + 8), [0; 2]);
+    let mut shown = String::with_capacity(text.len() + 8);
+    let mut units = [0; 2];
     for character in text.chars() {
         if is_escaped(character) {
             shown.extend(character.encode_utf16(&mut units).iter().map(|unit| format!("\\u{unit:04x}")));
@@ -53,7 +54,8 @@ fn escape(text: &str, is_refused: impl Fn(char) -> bool) -> Cow<'_, str> {
     if text.chars().all(is_plain) {
         return Cow::Borrowed(text);
     }
-    let (mut escaped, mut before) = (String::with_capacity(text.len() + 8), ' ');
+    let mut escaped = String::with_capacity(text.len() + 8);
+    let mut before = ' ';
     let mut rest = text;
     while let Some(character) = rest.chars().next() {
         let flag = FLAGS.into_iter().find(|flag| rest.starts_with(flag));
@@ -63,7 +65,8 @@ fn escape(text: &str, is_refused: impl Fn(char) -> bool) -> Cow<'_, str> {
         } else {
             escaped.extend(character.escape_default());
         }
-        (before, rest) = (character, after);
+        before = character;
+        rest = after;
     }
     Cow::Owned(escaped)
 }

@@ -187,7 +187,9 @@ impl KeyFile {
     /// # Errors
     /// [`KeyFileError::Memory`].
     pub fn seal_key(key: &AccountKey, password: &[u8], fresh: &Freshness) -> Result<Self, KeyFileError> {
-        let (cost, address, secret) = (Cost::DEFAULT, key.address(), key.secret());
+        let cost = Cost::DEFAULT;
+        let address = key.address();
+        let secret = key.secret();
         let mut file = Self {
             version: VERSION,
             kind: key.kind().to_owned(),
@@ -479,7 +481,9 @@ mod tests {
             };
             let number = |name: &str| value(name).unwrap().parse::<u32>().unwrap();
             let bytes = |name: &str| alloy_primitives::hex::decode(value(name).unwrap_or_default()).unwrap();
-            let (secret, data, output) = (bytes("secret"), bytes("ad"), bytes("output"));
+            let secret = bytes("secret");
+            let data = bytes("ad");
+            let output = bytes("output");
             let mut builder = argon2::ParamsBuilder::new();
             builder
                 .m_cost(number("memcost"))

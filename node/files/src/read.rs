@@ -232,7 +232,8 @@ fn between(text: &str, untouched: impl Fn(&str) -> usize) -> Cow<'_, str> {
     if text.is_ascii() {
         return Cow::Borrowed(text);
     }
-    let (mut cleaned, mut rest) = (String::with_capacity(text.len()), text);
+    let mut cleaned = String::with_capacity(text.len());
+    let mut rest = text;
     while let Some(character) = rest.chars().next() {
         let length = match untouched(rest) {
             0 => {
@@ -301,7 +302,8 @@ pub fn hex(text: &str) -> Result<Vec<u8>, HexError> {
         start += 2;
     }
     let mut bytes = Vec::with_capacity((whole.len() - start) / 2);
-    let (mut count, mut high) = (0, 0);
+    let mut count = 0;
+    let mut high = 0;
     for (at, character) in whole.char_indices().skip_while(|(at, _)| *at < start) {
         if character.is_whitespace() {
             continue;

@@ -167,7 +167,8 @@ mod tests {
     #[test]
     fn without_hard_links_a_file_is_not_overwritten_either() {
         let folder = tempfile::tempdir().unwrap();
-        let (from, to) = (folder.path().join("new"), folder.path().join("alice.json"));
+        let from = folder.path().join("new");
+        let to = folder.path().join("alice.json");
         std::fs::write(&from, "one").unwrap();
         move_into_gap(&from, &to).unwrap();
         assert_eq!((std::fs::read(&to).unwrap(), from.exists()), (b"one".to_vec(), false));

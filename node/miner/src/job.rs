@@ -130,7 +130,8 @@ impl Active {
     }
 
     fn work(&self, index: u64) -> Work {
-        let (variation, part) = (index / self.units_a_header, index % self.units_a_header);
+        let variation = index / self.units_a_header;
+        let part = index % self.units_a_header;
         let extra_nonces = self.job.extra_nonces.end - self.job.extra_nonces.start;
         let extra_nonce = self.job.extra_nonces.start + variation % extra_nonces;
         let mut header = self.job.template.header(extra_nonce);

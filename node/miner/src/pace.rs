@@ -87,7 +87,8 @@ mod tests {
 
     /// Lets a thread with this speed hash for a while, on a simulated clock.
     fn run(pace: &mut Pace, hashes_a_second: u64, share: Share, chunks: usize) -> (Duration, Duration) {
-        let (mut worked, mut rested) = (Duration::ZERO, Duration::ZERO);
+        let mut worked = Duration::ZERO;
+        let mut rested = Duration::ZERO;
         for _ in 0..chunks {
             let chunk = pace.cut(&mut (0..1 << 32));
             let hashes = chunk.end - chunk.start;

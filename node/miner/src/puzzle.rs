@@ -185,10 +185,12 @@ mod tests {
 
     #[test]
     fn the_nonce_of_a_puzzle_does_not_depend_on_the_headers_own() {
-        let (mut one, mut two) = ([9; 80], [9; 80]);
+        let mut one = [9; 80];
+        let mut two = [9; 80];
         one[76..].copy_from_slice(&[1, 2, 3, 4]);
         two[76..].copy_from_slice(&[5, 6, 7, 8]);
-        let (one, two) = (Puzzle::new(&one, U256::MAX), Puzzle::new(&two, U256::MAX));
+        let one = Puzzle::new(&one, U256::MAX);
+        let two = Puzzle::new(&two, U256::MAX);
         assert_eq!(one.header(77), two.header(77));
         assert_eq!(one.header(0x0403_0201)[76..], [1, 2, 3, 4]);
     }

@@ -215,7 +215,8 @@ mod tests {
     }
 
     fn solutions_of(reports: &Receiver<Report>) -> (Vec<(u32, u64, u32)>, Vec<JobId>) {
-        let (mut solutions, mut exhausted) = (Vec::new(), Vec::new());
+        let mut solutions = Vec::new();
+        let mut exhausted = Vec::new();
         for report in reports.try_iter() {
             match report {
                 Report::Solved(s) => solutions.push((s.time_s(), s.extra_nonce, s.nonce())),
@@ -242,7 +243,8 @@ mod tests {
     #[test]
     fn pow_11_an_exhausted_job_says_so_once_after_every_solution() {
         let (miner, reports) = miner(2);
-        let (target, nonces) = (U256::MAX >> 9, 100..20_000);
+        let target = U256::MAX >> 9;
+        let nonces = 100..20_000;
         miner.search(Job { search_on: true, ..job(1, target, nonces.clone()) });
         miner.wait_until_idle();
         let (solutions, exhausted) = solutions_of(&reports);
@@ -289,7 +291,8 @@ mod tests {
     #[test]
     fn nothing_is_lost_or_done_twice_over_many_pauses() {
         let (miner, reports) = miner(2);
-        let (target, nonces) = (U256::MAX >> 11, 0..300_000);
+        let target = U256::MAX >> 11;
+        let nonces = 0..300_000;
         miner.search(Job { search_on: true, ..job(1, target, nonces.clone()) });
         for _ in 0..40 {
             miner.pause();

@@ -135,7 +135,8 @@ fn last_words_of_second_hash(w0: Pair, w4: Pair) -> [u32; 2] {
     s.four_rounds(plus_constants::<8>([PADDING, 0, 0, 0]));
     s.four_rounds(plus_constants::<12>([0, 0, 0, 256]));
 
-    let (w8, w12) = (Pair::quad([PADDING, 0, 0, 0]), Pair::quad([0, 0, 0, 256]));
+    let w8 = Pair::quad([PADDING, 0, 0, 0]);
+    let w12 = Pair::quad([0, 0, 0, 256]);
     let w16 = w0.message_1(w4).message_2(w12);
     s.four_scheduled_rounds::<16>(w16);
     let w20 = w4.message_1(w8).add(w16.words_after_first(w12)).message_2(w16);
@@ -227,7 +228,8 @@ fn unpacked(abef: Pair, cdgh: Pair) -> [Pair; 2] {
         let ghcd = _mm_shuffle_epi32::<0b10_11_00_01>(cdgh.0[i]);
         (_mm_blend_epi16::<0b1111_0000>(abef, ghcd), _mm_alignr_epi8::<8>(ghcd, abef))
     };
-    let ((abcd_0, efgh_0), (abcd_1, efgh_1)) = (halves(0), halves(1));
+    let (abcd_0, efgh_0) = halves(0);
+    let (abcd_1, efgh_1) = halves(1);
     [Pair([abcd_0, abcd_1]), Pair([efgh_0, efgh_1])]
 }
 
@@ -248,41 +250,48 @@ impl Pair {
     /// Four words for each hash, made from one word of each.
     #[inline(always)]
     fn each([one, two]: [u32; 2], words: impl Fn(u32) -> [u32; 4]) -> Self {
-        let (Self([one, _]), Self([two, _])) = (Self::quad(words(one)), Self::quad(words(two)));
+        let Self([one, _]) = Self::quad(words(one));
+        let Self([two, _]) = Self::quad(words(two));
         Self([one, two])
     }
 
     #[inline(always)]
     fn add(self, other: Self) -> Self {
-        let ([a, b], [c, d]) = (self.0, other.0);
+        let [a, b] = self.0;
+        let [c, d] = other.0;
         Self(unsafe { [_mm_add_epi32(a, c), _mm_add_epi32(b, d)] })
     }
 
     /// Two rounds from the state (`abef`, self), with the two low words.
     #[inline(always)]
     fn rounds(self, abef: Self, words_plus_constants: Self) -> Self {
-        let ([a, b], [c, d], [e, f]) = (self.0, abef.0, words_plus_constants.0);
+        let [a, b] = self.0;
+        let [c, d] = abef.0;
+        let [e, f] = words_plus_constants.0;
         Self(unsafe { [_mm_sha256rnds2_epu32(a, c, e), _mm_sha256rnds2_epu32(b, d, f)] })
     }
 
     /// Words t−16 to t−13 with σ0 of words t−15 to t−12 added.
     #[inline(always)]
     fn message_1(self, next: Self) -> Self {
-        let ([a, b], [c, d]) = (self.0, next.0);
+        let [a, b] = self.0;
+        let [c, d] = next.0;
         Self(unsafe { [_mm_sha256msg1_epu32(a, c), _mm_sha256msg1_epu32(b, d)] })
     }
 
     /// Words t to t+3, from `self` (everything except σ1) and words t−4 to t−1.
     #[inline(always)]
     fn message_2(self, newest: Self) -> Self {
-        let ([a, b], [c, d]) = (self.0, newest.0);
+        let [a, b] = self.0;
+        let [c, d] = newest.0;
         Self(unsafe { [_mm_sha256msg2_epu32(a, c), _mm_sha256msg2_epu32(b, d)] })
     }
 
     /// Words t−7 to t−4: the last three of `older` and the first of `self`.
     #[inline(always)]
     fn words_after_first(self, older: Self) -> Self {
-        let ([a, b], [c, d]) = (self.0, older.0);
+        let [a, b] = self.0;
+        let [c, d] = older.0;
         Self(unsafe { [_mm_alignr_epi8::<4>(a, c), _mm_alignr_epi8::<4>(b, d)] })
     }
 

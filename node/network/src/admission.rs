@@ -74,7 +74,8 @@ impl Driver {
         // The stream belongs to a connection that does not stay.
         let Some(connection) = peer.connection.filter(|connection| connection.id == id) else { return };
         peer.end_session();
-        let ((cancel, cancelled), (over, is_over)) = (oneshot::channel(), oneshot::channel());
+        let (cancel, cancelled) = oneshot::channel();
+        let (over, is_over) = oneshot::channel();
         let running = Running { connection: id, cancel: Some(cancel), draining: false, over: is_over };
         let predecessor = peer.running.replace(running).map(|running| running.over);
         let budget = if peer.link.is_trusted() { &self.budgets.0 } else { &self.budgets.1 };
@@ -199,7 +200,8 @@ impl Driver {
             self.dial(name, &sockets);
             return;
         }
-        let (lookup, patience) = (self.lookup.clone(), self.clocks.connect);
+        let lookup = self.lookup.clone();
+        let patience = self.clocks.connect;
         self.looking_up.spawn(async move { (name, lookup.sockets(&endpoints, source, patience).await) });
     }
 
@@ -266,7 +268,9 @@ impl Driver {
         self.charge_eager_gossip();
         self.close_unleased();
         self.enforce_policy(now);
-        let (mut out, mut silent, mut greeted) = (Vec::new(), Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut silent = Vec::new();
+        let mut greeted = Vec::new();
         for (name, peer) in self.peers.all() {
             peer.standing = (peer.standing + ROUND.as_secs_f64()).min(0.0);
             let id = name.peer_id();
@@ -321,7 +325,8 @@ impl Driver {
         let Some(peer) = self.peers.find(&name) else { return };
         let before = peer.standing;
         peer.standing = (before - points).max(OUT);
-        let (after, connected) = (peer.standing, peer.connection.is_some());
+        let after = peer.standing;
+        let connected = peer.connection.is_some();
         self.swarm.behaviour_mut().gossip.gossip.set_application_score(&name.peer_id(), after);
         if after <= OUT && before > OUT && connected {
             self.expel(name, reason, &"its score is used up");

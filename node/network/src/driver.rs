@@ -198,7 +198,8 @@ impl Driver {
             Verdict::Reject => MessageAcceptance::Reject,
             Verdict::Ignore => MessageAcceptance::Ignore,
         };
-        let (message, from) = (MessageId::new(&id.content), id.from.peer_id());
+        let message = MessageId::new(&id.content);
+        let from = id.from.peer_id();
         let gossip = &mut self.swarm.behaviour_mut().gossip.gossip;
         self.metrics.verdict(id.topic, verdict);
         if !gossip.report_message_validation_result(&message, &from, acceptance) {
@@ -291,7 +292,8 @@ impl Driver {
     }
 
     fn on_subscription(&mut self, peer: &PeerId, topic: &TopicHash, now: bool) {
-        let (peer, topic) = (PeerName::of(peer), Topic::of(topic, &self.genesis));
+        let peer = PeerName::of(peer);
+        let topic = Topic::of(topic, &self.genesis);
         if let (Some(link), Some(topic)) = (peer.and_then(|peer| self.links.find(&peer)), topic) {
             link.subscribed(topic, now);
         }
@@ -336,7 +338,8 @@ impl Driver {
             Some((own, Arc::clone(&self.places).try_acquire_owned().ok()?))
         });
         if let Some(places) = places.flatten() {
-            let (to_node, metrics) = (self.to_node.clone(), self.metrics.clone());
+            let to_node = self.to_node.clone();
+            let metrics = self.metrics.clone();
             let services = Arc::clone(&self.services);
             let serving = Serving { subject, link, to_node, services, metrics, patience, _places: places };
             self.serving.spawn(async move {

@@ -218,7 +218,8 @@ pub(super) struct NodeGone;
 impl EventSender {
     pub(super) fn new(events: usize, gossip_bytes: usize) -> (Self, NetworkEvents) {
         let (sender, receiver) = mpsc::channel(events.max(8));
-        let (gossip, shortcut) = (Arc::new(Semaphore::new(gossip_bytes)), Arc::default());
+        let gossip = Arc::new(Semaphore::new(gossip_bytes));
+        let shortcut = Arc::default();
         let events = NetworkEvents { receiver, shortcut: Arc::clone(&shortcut), last: None };
         (Self { sender, gossip, shortcut }, events)
     }
@@ -347,7 +348,8 @@ mod tests {
     #[tokio::test]
     async fn what_is_taken_directly_overtakes_nothing_of_its_sender() {
         let (to_node, mut events, taken) = with_shortcut();
-        let (waiting, other) = (Waiting::default(), Waiting::default());
+        let waiting = Waiting::default();
+        let other = Waiting::default();
         say(&to_node, 1, &waiting).await;
         say(&to_node, 20, &waiting).await;
         say(&to_node, 2, &waiting).await;

@@ -298,7 +298,9 @@ mod tests {
     }
 
     fn connect(gate: &mut Gate, number: usize, ip: &str, peer: PeerId) -> Result<(), ConnectionDenied> {
-        let (id, here, there) = (ConnectionId::new_unchecked(number), address("10.0.0.1"), address(ip));
+        let id = ConnectionId::new_unchecked(number);
+        let here = address("10.0.0.1");
+        let there = address(ip);
         gate.handle_pending_inbound_connection(id, &here, &there)?;
         gate.handle_established_inbound_connection(id, peer, &here, &there).map(drop)
     }
@@ -325,7 +327,8 @@ mod tests {
 
     #[test]
     fn p2p_6_a_subnet_that_dials_without_end_is_slowed_and_the_table_of_paces_is_bounded() {
-        let (mut gate, now) = (Gate::new(HashSet::new(), &per_subnet(2)), Instant::now());
+        let mut gate = Gate::new(HashSet::new(), &per_subnet(2));
+        let now = Instant::now();
         let here = Subnet::V4([8, 8, 8]);
         let taken = (0..1000).filter(|_| gate.keeps_pace(here, now)).count();
         assert_eq!(taken, PACE.0 as usize);

@@ -57,7 +57,8 @@ impl Network {
         let mut questions = self.0.services.register(Subject::Genesis);
         while let Some(question) = questions.recv().await {
             let Ok(offset) = question.data[..].try_into().map(u64::from_be_bytes) else { continue };
-            let (file, height) = (file.clone(), height());
+            let file = file.clone();
+            let height = height();
             if let Ok(Ok(answer)) = tokio::task::spawn_blocking(move || answer(&file, offset, height)).await {
                 question.reply.send(answer.into());
             }
@@ -66,7 +67,8 @@ impl Network {
 }
 
 fn answer(path: &Path, offset: u64, height: Height) -> io::Result<Vec<u8>> {
-    let (mut file, mut answer) = (File::open(path)?, height.0.to_be_bytes().to_vec());
+    let mut file = File::open(path)?;
+    let mut answer = height.0.to_be_bytes().to_vec();
     file.seek(SeekFrom::Start(offset))?;
     file.take(CHUNK as u64).read_to_end(&mut answer)?;
     Ok(answer)
@@ -93,7 +95,8 @@ impl Invitation {
         };
         let (network, mut events) = Box::pin(crate::start(config, &mut Registry::default())).await?;
         tokio::spawn(async move { while events.recv().await.is_some() {} });
-        let (begun, mut problems) = (Instant::now(), BTreeMap::new());
+        let begun = Instant::now();
+        let mut problems = BTreeMap::new();
         let mut left: Vec<PeerName> = network.links().iter().map(|link| link.name).collect();
         while !left.is_empty() && begun.elapsed() < PATIENCE {
             tokio::time::sleep(RETRY).await;

@@ -78,7 +78,8 @@ impl Network {
     /// # Errors
     /// [`GossipError`]: too large for the topic, queue full, or shut down.
     pub fn gossip(&self, topic: Topic, data: Bytes) -> Result<(), GossipError> {
-        let (bytes, limit) = (data.len(), topic.limit());
+        let bytes = data.len();
+        let limit = topic.limit();
         if bytes > limit {
             return Err(GossipError::TooLarge { bytes, limit });
         }
@@ -143,7 +144,8 @@ impl Network {
         subject: Subject,
         question: Bytes,
     ) -> Result<Bytes, RequestError> {
-        let (bytes, limit) = (question.len(), REQUEST_LIMIT);
+        let bytes = question.len();
+        let limit = REQUEST_LIMIT;
         if bytes > limit {
             return Err(RequestError::TooLarge { bytes, limit });
         }

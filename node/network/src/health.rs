@@ -120,7 +120,9 @@ impl Health {
     /// The peer is connected again.
     pub(super) fn is_back(&self) {
         let mut record = self.record();
-        (record.fell_silent, record.is_foreign, record.has_refused) = (false, false, false);
+        record.fell_silent = false;
+        record.is_foreign = false;
+        record.has_refused = false;
     }
 
     /// What is known now.
@@ -172,7 +174,8 @@ mod tests {
 
     #[test]
     fn a_summary_covers_the_last_half_minute() {
-        let (health, start) = (Health::default(), Instant::now());
+        let health = Health::default();
+        let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         for answer in 0..100 {
             let late = if answer % 10 == 0 { 220 } else { 0 };
@@ -203,7 +206,8 @@ mod tests {
 
     #[test]
     fn a_new_delay_is_not_taken_for_a_loss_when_it_begins_or_ends() {
-        let (health, now) = (Health::default(), Instant::now());
+        let health = Health::default();
+        let now = Instant::now();
         let times = [[20; 32], [420; 32], [20; 32]].concat().into_iter();
         let usual: Vec<u32> = times
             .map(|ms| {

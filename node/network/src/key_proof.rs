@@ -49,7 +49,8 @@ mod tests {
     #[test]
     fn a_proof_counts_only_for_the_purpose_the_peer_and_the_network_that_it_names() {
         let keys = [SecretKey::from_seed(&[1; 32])];
-        let (name, other) = (PeerName::from_bytes([2; 32]), PeerName::from_bytes([3; 32]));
+        let name = PeerName::from_bytes([2; 32]);
+        let other = PeerName::from_bytes([3; 32]);
         let proof = KeyProof::new(B256::ZERO, name, &keys);
         assert_eq!(proof.proven(HANDSHAKE_TAG, B256::ZERO, name), [keys[0].public()]);
         assert_eq!(proof.proven(HANDSHAKE_TAG, B256::ZERO, other), []);

@@ -135,7 +135,8 @@ impl Link {
         is_old: bool,
         outcome: Outcome,
     ) {
-        let (is_sync_only, since) = (outcome.sync_only_epoch.is_some(), Instant::now());
+        let is_sync_only = outcome.sync_only_epoch.is_some();
+        let since = Instant::now();
         *lock(&self.live) =
             Some(Live { address, outbound, agent, since, is_old, outcome, answered_at: since });
         // Votes wait while a link is down, and the peer may have lost its place since.

@@ -187,14 +187,17 @@ mod tests {
     #[tokio::test]
     async fn p2p_7_the_window_of_a_fast_peer_from_far_away_grows_to_its_bound_and_no_further() {
         let mut peer = eager_reader().await;
-        let (mut credit, mut sent, mut is_far) = (DEFAULT_CREDIT, 0_usize, false);
+        let mut credit = DEFAULT_CREDIT;
+        let mut sent = 0_usize;
+        let mut is_far = false;
         peer.write_all(&header(WINDOW_UPDATE, SYN, 1, 0)).await.unwrap();
         while sent < 16 * WINDOW {
             if is_far && credit > 0 {
                 let length = credit.min(1 << 20);
                 peer.write_all(&header(DATA, 0, 1, length)).await.unwrap();
                 peer.write_all(&vec![0; length as usize]).await.unwrap();
-                (credit, sent) = (credit - length, sent + length as usize);
+                credit = credit - length;
+                sent = sent + length as usize;
                 continue;
             }
             let mut heard = [0; 12];

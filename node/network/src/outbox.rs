@@ -93,7 +93,9 @@ pub(super) struct Pushed {
 impl Outbox {
     /// A queue with these limits. A stranger's queue also counts towards the shared limit.
     pub(super) fn new(message_limit: usize, byte_limit: usize, quota: Option<Arc<SharedQuota>>) -> Self {
-        let (state, pushed, has_left) = (Mutex::default(), Notify::new(), AtomicBool::new(false));
+        let state = Mutex::default();
+        let pushed = Notify::new();
+        let has_left = AtomicBool::new(false);
         Self { state, pushed, message_limit, byte_limit, quota, has_left }
     }
 

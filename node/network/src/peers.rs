@@ -120,7 +120,8 @@ impl Peers {
         clocks: Clocks,
     ) -> Self {
         let reserved = reserved.iter().copied().collect();
-        let (rows, limits) = (BTreeMap::new(), limits.clone());
+        let rows = BTreeMap::new();
+        let limits = limits.clone();
         let quota = Arc::new(SharedQuota::new(limits.outbox_bytes_of_strangers));
         let mut peers =
             Self { local, rows, reserved, links, limits, clocks, jitter: Jitter::default(), quota };
@@ -137,7 +138,8 @@ impl Peers {
     /// The first dial of a peer.
     fn dialling(&self, name: PeerName, source: Source) -> Dialling {
         let stagger = if self.local < name { Duration::ZERO } else { 2 * self.clocks.redial_first };
-        let (due, cap) = (Some(Instant::now() + stagger), self.redial_cap(&name));
+        let due = Some(Instant::now() + stagger);
+        let cap = self.redial_cap(&name);
         Dialling {
             endpoints: Vec::new(),
             source,
@@ -188,9 +190,11 @@ impl Peers {
         let has_moved = dialling.endpoints != endpoints || dialling.source != source;
         if has_moved && dialling.due.is_some() {
             // The failures at the old address say nothing about the new one.
-            (dialling.due, dialling.failures) = (soon, 0);
+            dialling.due = soon;
+            dialling.failures = 0;
         }
-        (dialling.endpoints, dialling.source) = (endpoints, source);
+        dialling.endpoints = endpoints;
+        dialling.source = source;
         is_new.then_some((name, true))
     }
 
@@ -317,7 +321,8 @@ impl Peers {
             return;
         }
         peer.link.unsubscribe();
-        let (first, unit) = (self.clocks.redial_first, self.jitter.next());
+        let first = self.clocks.redial_first;
+        let unit = self.jitter.next();
         match &mut peer.dialling {
             Some(dialling) if dialling.due.is_none() => dialling.schedule(Instant::now(), first, unit),
             Some(_) => {}
@@ -348,7 +353,8 @@ impl Peers {
     /// A valid hello resets the wait.
     pub(super) fn greeted(&mut self, name: &PeerName) {
         if let Some(dialling) = self.rows.get_mut(name).and_then(|peer| peer.dialling.as_mut()) {
-            (dialling.failures, dialling.refused_pause) = (0, Duration::ZERO);
+            dialling.failures = 0;
+            dialling.refused_pause = Duration::ZERO;
         }
     }
 
@@ -481,7 +487,8 @@ mod tests {
     #[test]
     fn the_one_that_does_not_stay_is_closed_once_both_sides_have_the_other() {
         let now = Instant::now();
-        let (staying, leaving) = (connection(1, true, now), connection(2, false, now));
+        let staying = connection(1, true, now);
+        let leaving = connection(2, false, now);
         let mut peers = table(&[]);
         peers.connected(SMALL, LARGE, leaving);
         peers.connected(SMALL, LARGE, staying);
@@ -516,7 +523,9 @@ mod tests {
     fn a_configured_peer_is_dialled_again_with_growing_capped_waits() {
         let address = PeerAddress::new(LARGE, SocketAddr::from(([127, 0, 0, 1], 9)));
         let mut peers = table(std::slice::from_ref(&address));
-        let (mut waits, mut failed_at, mut last_wait) = (Vec::new(), Instant::now(), Duration::ZERO);
+        let mut waits = Vec::new();
+        let mut failed_at = Instant::now();
+        let mut last_wait = Duration::ZERO;
         for _ in 0..12 {
             let due = peers.next_due().expect("a dial is due");
             waits.push(due.saturating_duration_since(Instant::now()));
@@ -537,7 +546,8 @@ mod tests {
     #[test]
     fn a_peer_that_refuses_is_dialled_less_often_until_it_admits_this_node() {
         let address = PeerAddress::new(LARGE, SocketAddr::from(([127, 0, 0, 1], 9)));
-        let (limits, now) = (NetworkLimits::default(), Instant::now());
+        let limits = NetworkLimits::default();
+        let now = Instant::now();
         let mut peers = Peers::new(SMALL, &[address], &[], Arc::default(), &limits, Clocks::of(false));
         let pause = |peers: &mut Peers| {
             peers.refused(&LARGE, now);

@@ -64,7 +64,8 @@ mod tests {
 
     #[test]
     fn a_block_that_is_held_is_not_given_again() {
-        let (one, two) = (block().unwrap(), block().unwrap());
+        let one = block().unwrap();
+        let two = block().unwrap();
         assert_ne!(one, two);
         assert!(TcpListener::bind((Ipv4Addr::LOCALHOST, one + BLOCK - 1)).is_err());
         assert!(TcpListener::bind((Ipv4Addr::LOCALHOST, one)).is_ok());

@@ -111,7 +111,8 @@ impl Session {
     /// reached in every way, unless it is sync-only.
     async fn greet(&self, stream: &mut Stream) -> Result<(Hello, Outcome), End> {
         let theirs = self.hello.exchange(stream, self.clocks.hello).await?;
-        let (genesis, peer) = (self.hello.genesis, self.link.name);
+        let genesis = self.hello.genesis;
+        let peer = self.link.name;
         let outcome =
             handshake::exchange(stream, &self.policy, genesis, peer, self.is_old, self.clocks.hello).await?;
         if outcome.sync_only_epoch.is_some() {
@@ -241,7 +242,8 @@ impl Session {
         shutdown: &mut watch::Receiver<bool>,
     ) -> (bool, Vec<Outgoing>) {
         buffer.clear();
-        let (mut leaving, mut gathered) = (false, Vec::new());
+        let mut leaving = false;
+        let mut gathered = Vec::new();
         tokio::select! {
             biased;
             _ = shutdown.wait_for(|leaving| *leaving) => leaving = true,

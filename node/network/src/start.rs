@@ -55,14 +55,17 @@ pub(super) async fn start_with(
     let mut swarm = swarm::build(&config, registry).map_err(NetworkError::Configuration)?;
     swarm.behaviour_mut().gossip.is_closed = config.door.guests.is_some();
     let (listening, early) = listen(&mut swarm, &config.listen).await?;
-    let (local, limits, clocks) = (config.key.name(), config.limits, Clocks::of(config.testnet));
+    let local = config.key.name();
+    let limits = config.limits;
+    let clocks = Clocks::of(config.testnet);
     let links = Arc::<Links>::default();
     let (to_node, events) = EventSender::new(limits.events, limits.gossip_bytes);
     let (sender, commands) = mpsc::channel(COMMANDS);
     let (leave, shutdown) = watch::channel(false);
     let (running, over) = watch::channel(());
     let (set_policy, policy) = watch::channel(config.door);
-    let (services, reached_from) = (Arc::default(), watch::Sender::new(None));
+    let services = Arc::default();
+    let reached_from = watch::Sender::new(None);
     let may_discover = Arc::default();
     let budget = || Budget::new(limits.waiting_bytes);
     let driver = Driver {
@@ -152,7 +155,8 @@ async fn listen(swarm: &mut Swarm<Stack>, sockets: &[SocketAddr]) -> Result<List
             swarm.listen_on(name::multiaddr(*address)).map_err(|error| refuse(address, error.to_string()))?;
         waiting.insert(listener, *address);
     }
-    let (mut listening, mut early) = (Vec::new(), Vec::new());
+    let mut listening = Vec::new();
+    let mut early = Vec::new();
     while !waiting.is_empty() {
         match swarm.select_next_some().await {
             SwarmEvent::NewListenAddr { listener_id, address } => {

@@ -131,7 +131,8 @@ pub(super) struct Throttle {
 impl Throttle {
     pub(super) fn new(gossip: Gossip, trusted: HashSet<PeerId>) -> Self {
         let strangers = STRANGERS.bucket(Instant::now());
-        let (shares, eager) = (HashMap::new(), BTreeMap::new());
+        let shares = HashMap::new();
+        let eager = BTreeMap::new();
         Self { gossip, trusted, shares, strangers, eager, dropped: 0, is_closed: false, held: HashMap::new() }
     }
 
@@ -318,7 +319,8 @@ mod tests {
 
     #[test]
     fn p2p_3_a_strangers_gossip_is_bounded_and_blamed_is_only_a_flood() {
-        let (mut throttle, peer) = (throttle(&[]), PeerId::random());
+        let mut throttle = throttle(&[]);
+        let peer = PeerId::random();
         let now = Instant::now();
         let patience = STRANGER.burst + HONEST.burst;
         let passed = (0..patience).filter(|_| throttle.admit(peer, MESSAGE, now)).count();
@@ -338,7 +340,9 @@ mod tests {
     /// others.
     #[test]
     fn p2p_3_an_honest_stranger_under_full_load_is_heard() {
-        let (mut throttle, peer, mut now) = (throttle(&[]), PeerId::random(), Instant::now());
+        let mut throttle = throttle(&[]);
+        let peer = PeerId::random();
+        let mut now = Instant::now();
         for _ in 0..120 * 200 {
             now += Duration::from_millis(5);
             assert!(throttle.admit(peer, Cost { own: 2, messages: 1 }, now));

@@ -48,7 +48,8 @@ impl Pool {
         view: &impl AccountView,
         funded: bool,
     ) -> Result<Insertion, Rejection> {
-        let (sender, id) = (transaction.sender(), transaction.id());
+        let sender = transaction.sender();
+        let id = transaction.id();
         let account = view.account(&sender);
         self.validate(&transaction, account, view)?;
         let cost = self.check_funds(&transaction, account, funded)?;
@@ -120,8 +121,10 @@ impl Pool {
         let body = transaction.body();
         let queue = self.queues.get(&transaction.sender());
         let Some(entry) = queue.and_then(|queue| queue.entry(body.nonce)) else { return Ok(None) };
-        let (existing, held) = (entry.id, entry.transaction.body());
-        let (fee_needed, tip_needed) = (raised(held.max_fee), raised(held.max_tip));
+        let existing = entry.id;
+        let held = entry.transaction.body();
+        let fee_needed = raised(held.max_fee);
+        let tip_needed = raised(held.max_tip);
         let pays_too_little =
             body.max_fee < fee_needed || body.max_tip < tip_needed || held.max_fee == u128::MAX;
         if pays_too_little && !self.rules.free {

@@ -151,7 +151,8 @@ impl PoolLog {
             }
             writer.flush()
         })?;
-        (self.file, self.length) = (fresh, length);
+        self.file = fresh;
+        self.length = length;
         Ok(())
     }
 

@@ -225,7 +225,8 @@ impl Pool {
 
     /// Adds an entry to its queue and to all indexes except `tails`. [`Self::settle`] must follow.
     fn put(&mut self, account: AccountState, entry: Entry) {
-        let (sender, nonce) = (entry.transaction.sender(), entry.nonce);
+        let sender = entry.transaction.sender();
+        let nonce = entry.nonce;
         self.ids.insert(entry.id, (sender, nonce));
         self.arrivals.insert(entry.ticket, entry.id);
         if let Some(height) = entry.transaction.body().valid_until {

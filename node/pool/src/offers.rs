@@ -169,7 +169,8 @@ mod tests {
 
     #[test]
     fn what_is_on_its_way_is_counted_until_a_block_has_it_or_its_way_ends() {
-        let (one, two) = (B256::repeat_byte(1), B256::repeat_byte(2));
+        let one = B256::repeat_byte(1);
+        let two = B256::repeat_byte(2);
         let id = |number| TransactionId(B256::repeat_byte(number));
         let mut offers = Offers::default();
         offers.begin(one, [(id(10), 100), (id(11), 50)]);

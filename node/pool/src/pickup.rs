@@ -182,7 +182,8 @@ mod tests {
 
     #[test]
     fn a_transaction_whose_proposal_came_first_waits_as_a_proposed_one() {
-        let (mut pool, transaction) = (pool(PoolLimits::default()), verified(&Terms::default()));
+        let mut pool = pool(PoolLimits::default());
+        let transaction = verified(&Terms::default());
         pool.offered_elsewhere([transaction.id()], NOW);
         pool.insert(transaction, Origin::Network, NOW, &Accounts::rich()).unwrap();
         let waits = Waits { pickup: Pickup::Soon, salt: 3, round_trip_ms: 150 };

@@ -58,7 +58,8 @@ impl Pool {
         let mut report = ResetReport::default();
         self.served(new.included, new.tip.height, new.now);
         self.tip_moved_at = new.now;
-        (self.height, self.now) = (new.tip.height, new.now);
+        self.height = new.tip.height;
+        self.now = new.now;
         self.ask(new.tip.base_fee, new.now);
         let included: HashSet<TransactionId> = new.included.iter().map(|(_, id)| *id).collect();
         let mut rivals = Rivals::of(new.included);

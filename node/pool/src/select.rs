@@ -113,7 +113,8 @@ fn by_age<'a>(
     mut senders: Vec<impl Iterator<Item = &'a Entry>>,
     mut room: BlockRoom,
 ) -> (Vec<&'a Entry>, bool) {
-    let (mut selected, mut is_everything) = (Vec::new(), true);
+    let mut selected = Vec::new();
+    let mut is_everything = true;
     while !senders.is_empty() {
         senders.retain_mut(|entries| {
             let Some(entry) = entries.next() else { return false };
@@ -139,7 +140,8 @@ fn by_weight<'a>(
         let weight = if urged.get(place) == Some(&true) { 0 } else { gas(entries.peek()?) };
         Some(Reverse((weight, place)))
     });
-    let (mut turns, mut selected) = (firsts.collect::<BinaryHeap<_>>(), Vec::new());
+    let mut turns = firsts.collect::<BinaryHeap<_>>();
+    let mut selected = Vec::new();
     while room.transactions > 0
         && let Some(Reverse((weight, place))) = turns.pop()
     {

@@ -90,7 +90,8 @@ impl Pool {
     /// The transaction whose turn it is, to urge the leader with.
     pub fn urge_with(&mut self) -> Option<VerifiedTransaction> {
         let (_, sender, queue) = self.first_in_line()?;
-        let (sender, transaction) = (*sender, queue.entries().first()?.transaction.clone());
+        let sender = *sender;
+        let transaction = queue.entries().first()?.transaction.clone();
         self.turns.urging = Some(sender);
         Some(transaction)
     }

@@ -81,7 +81,8 @@ impl Verifier {
         getrandom::fill(&mut seed).map_err(std::io::Error::other)?;
         let mut seeds = ChaCha20Rng::from_seed(seed);
         let threads = (0..threads.max(1)).map(|index| {
-            let (shared, queue) = (Arc::clone(&shared), queue.clone());
+            let shared = Arc::clone(&shared);
+            let queue = queue.clone();
             let randomness = ChaCha20Rng::from_rng(&mut seeds);
             std::thread::Builder::new()
                 .name(format!("verify-{index}"))
@@ -333,7 +334,8 @@ mod tests {
 
     #[test]
     fn a_remembered_signature_does_not_cover_another_transaction() {
-        let (verifier, good) = (Verifier::start(1, CHAIN).unwrap(), batch(1).remove(0));
+        let verifier = Verifier::start(1, CHAIN).unwrap();
+        let good = batch(1).remove(0);
         let Transaction::Native(mut forged) = good.clone() else { panic!("native") };
         forged.transaction.nonce += 1;
         let forged = Transaction::Native(forged);
@@ -354,7 +356,8 @@ mod tests {
     #[test]
     fn many_transactions_wait_for_the_check_of_another_thread_and_a_few_do_not() {
         let waits = |count: usize| {
-            let (verifier, transactions) = (Verifier::start(1, CHAIN).unwrap(), batch(count as u64));
+            let verifier = Verifier::start(1, CHAIN).unwrap();
+            let transactions = batch(count as u64);
             // That other check never ends.
             verifier.shared.remembered().running.extend(transactions.iter().map(key));
             let begun = std::time::Instant::now();

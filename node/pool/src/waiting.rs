@@ -54,7 +54,8 @@ impl Pool {
         let mut needed = U256::ZERO;
         for (entry, expected) in queue.entries().iter().zip(queue.account.nonce..) {
             needed = needed.saturating_add(entry.cost);
-            let (nonce, max_fee) = (entry.nonce, entry.max_fee);
+            let nonce = entry.nonce;
+            let max_fee = entry.max_fee;
             let balance = queue.account.balance;
             let obstacle = if nonce != expected {
                 // The missing nonce blocks all later ones alike.

@@ -39,7 +39,8 @@ impl Pool {
     /// The transactions that peers may have dropped and can hold now, up to about `bytes`. The rest is skipped: peers
     /// fetch it at their own pace.
     pub fn take_resends(&mut self, now: UnixMillis, bytes: usize) -> Vec<VerifiedTransaction> {
-        let (mut due, mut taken) = (Vec::new(), 0);
+        let mut due = Vec::new();
+        let mut taken = 0;
         self.moved_up.retain(|sender, moved| {
             if now < moved.due_at() {
                 return true;
@@ -67,7 +68,8 @@ impl Pool {
                 continue;
             };
             self.arrivals.remove(&entry.ticket);
-            (entry.ticket, entry.received) = (self.next_ticket, now);
+            entry.ticket = self.next_ticket;
+            entry.received = now;
             self.next_ticket += 1;
             self.arrivals.insert(entry.ticket, entry.id);
             self.moved_up.insert(sender, MovedUp { at: now, sent: 0 });
@@ -87,13 +89,15 @@ mod tests {
 
     /// A pool with 200 transactions of one sender, after a block that took the first `included` a minute later.
     fn moved(included: u64) -> Pool {
-        let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+        let mut pool = pool(PoolLimits::default());
+        let mut accounts = Accounts::rich();
         for nonce in 0..200 {
             let transaction = verified(&Terms { nonce, ..Terms::default() });
             pool.insert(transaction, Origin::Network, NOW, &accounts).expect("all are held");
         }
         accounts.set(1, included, u128::MAX);
-        let (changed, now) = (Changed::Unknown, after(60_000));
+        let changed = Changed::Unknown;
+        let now = after(60_000);
         pool.reset(NewTip { tip: TIP, view: &accounts, changed, included: &[], reverted: Vec::new(), now });
         pool
     }

@@ -25,7 +25,8 @@ pub struct CommitteeConfig {
 
 impl Default for CommitteeConfig {
     fn default() -> Self {
-        let (timeout, zero) = (Span::from_ms(Limits::USUAL_TIMEOUT_MS), Span::default());
+        let timeout = Span::from_ms(Limits::USUAL_TIMEOUT_MS);
+        let zero = Span::default();
         Self { timeout, heartbeat: zero, block_interval: zero }
     }
 }

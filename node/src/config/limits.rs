@@ -54,10 +54,11 @@ impl RpcConfig {
 impl Config {
     /// The defaults, with those of the limits spelt out, for the manual.
     pub(super) fn with_usual_limits() -> Self {
-        let (mut config, rpc) = (Self::default(), RpcLimits::default());
+        let mut config = Self::default();
+        let rpc = RpcLimits::default();
         config.storage.cache = Some(super::Size(config.storage.cache_bytes() as u64));
-        (config.storage.keep, config.storage.keep_state) =
-            (Some(Default::default()), Some(Default::default()));
+        config.storage.keep = Some(Default::default());
+        config.storage.keep_state = Some(Default::default());
         config.rpc.max_batch = Some(rpc.batch);
         config.rpc.max_calls = u32::try_from(rpc.calls).ok();
         config.rpc.max_subscriptions = Some(rpc.subscriptions);

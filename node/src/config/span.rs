@@ -80,7 +80,8 @@ fn sum_seconds(text: &str) -> Option<f64> {
     if text.bytes().all(|byte| byte.is_ascii_digit()) {
         return text.parse().ok();
     }
-    let (mut rest, mut seconds) = (text, 0.0);
+    let mut rest = text;
+    let mut seconds = 0.0;
     while !rest.is_empty() {
         let (number, after) = split(rest, |letter| letter.is_ascii_digit() || letter == '.');
         let (unit, after) = split(after.trim_start(), char::is_alphabetic);

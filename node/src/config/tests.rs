@@ -210,7 +210,8 @@ fn lists_and_texts_are_tidied_in_the_file_and_in_flags() {
         ("a:8545|b".into(), "a:1|b:2".into())
     );
     assert_eq!(config.p2p.listen, [loopback(1)]);
-    let (cors, peers) = (vec!["http://a/,http://b".to_owned()], vec!["x,y".to_owned(), "x".to_owned()]);
+    let cors = vec!["http://a/,http://b".to_owned()];
+    let peers = vec!["x,y".to_owned(), "x".to_owned()];
     config.apply(Settings { cors, peers, ..Settings::default() });
     assert_eq!(
         (config.rpc.cors.join("|"), config.p2p.peers.join("|")),
@@ -293,7 +294,9 @@ fn two_settings_with_one_port_are_told_and_two_protocols_share_one() {
     let any: SocketAddr = "127.0.0.1:0".parse().expect("an address");
     let free = crate::ports::unused().expect("a free port");
     let mut config = Config::default();
-    (config.rpc.listen, config.web.listen, config.p2p.listen) = (free, free, vec![any]);
+    config.rpc.listen = free;
+    config.web.listen = free;
+    config.p2p.listen = vec![any];
     let error = config.check_addresses().expect_err("one port").to_string();
     assert!(error.contains("rpc.listen") && error.contains("web.listen has this port"), "{error}");
     config.web.listen = any;

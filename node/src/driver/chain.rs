@@ -64,7 +64,8 @@ impl Chain {
             let below = *work.last().expect("the genesis block is there");
             work.push(below.saturating_add(work_of(header)));
         }
-        let (head, work) = (reader.head(), matches!(settling, Settling::Depth(_)).then(|| RwLock::new(work)));
+        let head = reader.head();
+        let work = matches!(settling, Settling::Depth(_)).then(|| RwLock::new(work));
         let start = Cursor { height: head.height(), hash: head.hash };
         let chain = Self {
             reader,
@@ -247,7 +248,8 @@ mod tests {
         let blocks = SharedBlocks::new(LoggedHistory::new(log, &genesis));
         let mut ledger = Ledger::open(genesis, blocks.clone(), Options::new([1; 32])).unwrap().0;
         for _ in 0..200 {
-            let (time, proposer) = (ledger.head().time(), Address::ZERO);
+            let time = ledger.head().time();
+            let proposer = Address::ZERO;
             ledger
                 .extend(Proposal { time, proposer, fee_recipient: proposer, transactions: Vec::new() })
                 .unwrap();

@@ -59,7 +59,8 @@ mod tests {
 
     #[test]
     fn a_forged_signature_gets_no_verdict_and_an_early_end_stops_the_thread() {
-        let (rules, mut block) = (Rules::from(&genesis()), genesis_block(&genesis()));
+        let rules = Rules::from(&genesis());
+        let mut block = genesis_block(&genesis());
         let payment = unsigned(&rules, key(1).public(), 0, Address::ZERO, 1).sign(rules.genesis, &key(1));
         let mut forged = payment.clone();
         forged.signature.0[40] ^= 1;

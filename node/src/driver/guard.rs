@@ -117,7 +117,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_thread_that_panics_ends_the_node_with_its_name_and_reason() {
-        let (stop, mut guard) = (Stop::new(), Guard::default());
+        let stop = Stop::new();
+        let mut guard = Guard::default();
         guard.threads([
             thread("whole", waits(&stop)),
             thread("ordering", || panic!("a slot without a payload")),
@@ -130,12 +131,14 @@ mod tests {
 
     #[tokio::test]
     async fn so_does_a_thread_or_task_that_just_ends() {
-        let (stop, mut guard) = (Stop::new(), Guard::default());
+        let stop = Stop::new();
+        let mut guard = Guard::default();
         guard.threads([thread("wire", || ())]);
         guard.start(stop.clone()).unwrap();
         assert!(matches!(stop.stopped().await, Reason::Failed(reason) if reason.contains("wire")));
 
-        let (stop, mut guard) = (Stop::new(), Guard::default());
+        let stop = Stop::new();
+        let mut guard = Guard::default();
         guard.task("the RPC server", tokio::spawn(async { panic!("on purpose") }).abort_handle());
         guard.start(stop.clone()).unwrap();
         assert!(matches!(stop.stopped().await, Reason::Failed(reason) if reason.contains("the RPC server")));
@@ -143,7 +146,8 @@ mod tests {
 
     #[tokio::test]
     async fn what_panics_while_the_node_ends_is_told() {
-        let (stop, mut guard) = (Stop::new(), Guard::default());
+        let stop = Stop::new();
+        let mut guard = Guard::default();
         let waiting = waits(&stop);
         let panics = move || {
             waiting();

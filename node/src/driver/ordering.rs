@@ -201,7 +201,8 @@ where
     }
 
     fn run(mut self) {
-        let (mut backlog, mut paced) = (VecDeque::new(), Instant::now());
+        let mut backlog = VecDeque::new();
+        let mut paced = Instant::now();
         loop {
             self.release(&mut backlog);
             if let Err(reason) = self.write_records() {
@@ -402,7 +403,8 @@ mod tests {
         let journal = MemoryJournal(FrameNumber(0), story.clone());
         let proof = Durable::proven_by(&journal);
         let replica = Replica::recover((), Vec::new(), (), &proof, 1, Time(0), UnixMillis(0));
-        let (status, stop) = (watch::channel(replica.status()).0, Stop::new());
+        let status = watch::channel(replica.status()).0;
+        let stop = Stop::new();
         let thread = OrderingThread {
             replica,
             journal: Some(journal),

@@ -131,7 +131,8 @@ mod tests {
             base: Height(0),
             members: (0..4).map(member).collect(),
         };
-        let (recent, first) = (Recent::default(), record(0, "pbft"));
+        let recent = Recent::default();
+        let first = record(0, "pbft");
         let led = |round: u64| recent.led(&first, round, round % 4, |member| member.0 != 1);
         [1, 1, 2].into_iter().for_each(led);
         recent.caught(MemberIndex(2));

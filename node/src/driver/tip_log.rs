@@ -19,7 +19,9 @@ pub(super) struct TipLog {
 impl TipLog {
     pub(super) fn tell(&mut self, head: &Executed) {
         const TARGET: &str = "synod_node::driver::execution";
-        let (height, block, transactions) = (head.height(), head.hash, head.transactions.len());
+        let height = head.height();
+        let block = head.hash;
+        let transactions = head.transactions.len();
         match self.take(Instant::now()) {
             None => tracing::debug!(target: TARGET, %height, %block, transactions, "new tip"),
             Some(0) => tracing::info!(target: TARGET, %height, %block, transactions, "new tip"),
@@ -48,7 +50,8 @@ mod tests {
     #[test]
     fn a_busy_hour_has_a_line_a_minute_and_a_quiet_chain_one_for_each_tip() {
         let lines = |pause: Duration, tips: u32| {
-            let (mut log, start) = (TipLog::default(), Instant::now());
+            let mut log = TipLog::default();
+            let start = Instant::now();
             (0..tips).filter_map(|tip| log.take(start + pause * tip)).count()
         };
         assert_eq!(lines(Duration::from_millis(100), 36_000), 20 + 59);

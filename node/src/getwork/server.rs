@@ -136,7 +136,8 @@ impl GetworkServer {
         });
         let slots = Slots::new("getwork", connections, CONNECTIONS_OF_ONE.min(connections.div_ceil(2)));
         let figures: Figures = {
-            let (house, slots) = (Arc::clone(&house), Arc::clone(&slots));
+            let house = Arc::clone(&house);
+            let slots = Arc::clone(&slots);
             Arc::new(move || house.figures(&slots))
         };
         let (stop, stopped) = watch::channel(false);
@@ -192,7 +193,8 @@ async fn serve<B: Backend>(
     // Without this option the socket is slower, but works.
     let _ = socket.set_nodelay(true);
     let service = hyper::service::service_fn(|request| {
-        let (house, slot) = (&house, &slot);
+        let house = &house;
+        let slot = &slot;
         async move {
             let _under_way = slot.request();
             Ok::<_, Infallible>(house.respond(request, address, slot).await)

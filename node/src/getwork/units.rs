@@ -130,7 +130,8 @@ impl Units {
     /// Reads a header as a solution: it must belong to a unit, and its nonce must be new.
     pub(super) fn find(&self, header: &[u8; HEADER_LENGTH]) -> Result<Solution, Unfit> {
         let issued = self.issued.get(&commitment(header)).ok_or(Unfit::Unknown)?;
-        let (time, nonce) = (little_endian(header, 68), little_endian(header, 76));
+        let time = little_endian(header, 68);
+        let nonce = little_endian(header, 76);
         // Version, parent, time and bits.
         if header[..36] != issued.stock.header[..36] || header[68..76] != issued.stock.header[68..76] {
             return Err(Unfit::Altered);
@@ -138,7 +139,8 @@ impl Units {
         if issued.solved.contains(&nonce) {
             return Err(Unfit::Duplicate);
         }
-        let (template_id, extra_nonce) = (issued.stock.template_id.clone(), issued.extra_nonce);
+        let template_id = issued.stock.template_id.clone();
+        let extra_nonce = issued.extra_nonce;
         Ok(Solution { template_id, extra_nonce, time, nonce })
     }
 
@@ -189,8 +191,10 @@ mod tests {
 
     #[test]
     fn every_unit_is_another_header_and_its_solution_names_its_template() {
-        let (mut units, stock) = (Units::new(u64::MAX), stock("a"));
-        let (first, second) = (units.issue(&stock), units.issue(&stock));
+        let mut units = Units::new(u64::MAX);
+        let stock = stock("a");
+        let first = units.issue(&stock);
+        let second = units.issue(&stock);
         assert_ne!(first, second);
         let mut solved = second.header;
         solved[76..].copy_from_slice(&9u32.to_le_bytes());
@@ -204,7 +208,8 @@ mod tests {
 
     #[test]
     fn what_was_taken_is_a_duplicate_and_what_was_changed_is_told_apart() {
-        let (mut units, stock) = (Units::new(5), stock("a"));
+        let mut units = Units::new(5);
+        let stock = stock("a");
         let header = units.issue(&stock).header;
         units.solved(&header);
         assert_eq!(units.find(&header), Err(Unfit::Duplicate));
@@ -222,7 +227,8 @@ mod tests {
 
     #[test]
     fn the_table_is_bounded_and_forgets_the_oldest() {
-        let (mut units, stock) = (Units::new(0), stock("a"));
+        let mut units = Units::new(0);
+        let stock = stock("a");
         let first = units.issue(&stock).header;
         let second = units.issue(&stock).header;
         for _ in 1..REMEMBERED {

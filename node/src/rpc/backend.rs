@@ -362,7 +362,8 @@ pub trait Backend: Send + Sync + 'static {
     /// Only when the node cannot read.
     fn pending_block(&self) -> Result<(Block, Vec<Receipt>), Refusal> {
         let head = self.whole_block(BlockReference::Latest)?;
-        let (parent, time) = (head.hash(), self.status().clock.max(head.time()));
+        let parent = head.hash();
+        let time = self.status().clock.max(head.time());
         let commitment = Commitment {
             height: Height(head.height().0.saturating_add(1)),
             logs_bloom: Default::default(),

@@ -93,10 +93,12 @@ impl Calls {
         };
         let mut batch = Batch { admission: caller.room().await, left: entries.len(), text: String::new() };
         let caller = Arc::new(Caller { is_in_batch: true, ..caller.clone() });
-        let (mut entries, mut spent) = (entries.into_iter().peekable(), Duration::ZERO);
+        let mut entries = entries.into_iter().peekable();
+        let mut spent = Duration::ZERO;
         while let Some(first) = entries.next() {
             // Consecutive submissions run together: the pool checks them in one batch, with one sync.
-            let (submits, mut group) = (is_submission(&first), vec![first]);
+            let submits = is_submission(&first);
+            let mut group = vec![first];
             if submits {
                 group.extend(std::iter::from_fn(|| entries.next_if(is_submission)).take(TOGETHER - 1));
             }
@@ -112,7 +114,8 @@ impl Calls {
                 };
                 calls.push((id, Started::Waiting(Box::pin(self.entry(entry, &caller, admission)))));
             }
-            let (begun, before) = (Instant::now(), batch.text.len());
+            let begun = Instant::now();
+            let before = batch.text.len();
             start(&mut calls).await;
             for (id, call) in calls {
                 batch.add(id, call.answer().await, self.response_bytes);
@@ -170,7 +173,9 @@ impl Calls {
         caller: &Arc<Caller>,
     ) -> Result<Option<String>, Refusal> {
         caller.room().await?;
-        let (params, most, mut extensions) = (Params::new(params), self.response_bytes, Extensions::new());
+        let params = Params::new(params);
+        let most = self.response_bytes;
+        let mut extensions = Extensions::new();
         extensions.insert(Arc::clone(caller));
         let socket = || caller.socket.as_ref().ok_or_else(no_socket);
         let response = match callback {

@@ -17,7 +17,8 @@ pub(super) async fn status<B: Backend>(call: Call<'_, B>) -> Answer {
 
 pub(super) async fn genesis<B: Backend>(call: Call<'_, B>) -> Answer {
     let steps = call.steps()?;
-    let (kept, most) = (Arc::clone(&steps.context.genesis), steps.context.limits.response_bytes as usize);
+    let kept = Arc::clone(&steps.context.genesis);
+    let most = steps.context.limits.response_bytes as usize;
     let read = move |backend: &B| {
         // The file may have spaces that the answer has not.
         let may_fit = backend.genesis_bytes() <= 2 * most as u64;
@@ -85,7 +86,8 @@ pub(super) async fn proof<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn inclusion<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let (reference, indexes) = (call.arguments.required()?, call.arguments.required()?);
+    let reference = call.arguments.required()?;
+    let indexes = call.arguments.required()?;
     call.read(move |backend| {
         let block = backend.whole_block(reference)?;
         let receipts = backend.block_receipts(&block)?;

@@ -135,7 +135,8 @@ mod tests {
         ) {
             let mut tree = tree(&choices);
             let count = choices.len() as u16 + 1;
-            let (from, tip) = (hash(from % count), hash(tip % count));
+            let from = hash(from % count);
+            let tip = hash(tip % count);
             tree.tip = tip;
             let best = ancestors(&tree, tip);
             let end = Height((best.len() as u64 - 1).saturating_sub(below));

@@ -10,7 +10,8 @@ pub(super) async fn validators<B: Backend>(call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn rules<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let (only, at) = (call.arguments.optional_address()?, call.arguments.optional()?);
+    let only = call.arguments.optional_address()?;
+    let at = call.arguments.optional()?;
     call.read(move |backend| backend.rules(only, at)).await
 }
 

@@ -59,7 +59,8 @@ impl Rates {
     }
 
     fn reserve(&self, client: &Client, now: Instant, longest: Duration) -> Option<Duration> {
-        let (rate, now) = (if client.is_local() { self.loopback } else { self.stranger }, now.into_std());
+        let rate = if client.is_local() { self.loopback } else { self.stranger };
+        let now = now.into_std();
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
         let mut key = client.clone();
         if !buckets.contains_key(&key) && buckets.len() >= ADDRESSES {
@@ -95,7 +96,8 @@ mod tests {
 
     #[test]
     fn rpc_1_an_address_gets_its_burst_and_then_its_rate() {
-        let (rates, start) = (rates(), Instant::now());
+        let rates = rates();
+        let start = Instant::now();
         let taken = |millis: u64| rates.take_at(stranger(1), start + Duration::from_millis(millis));
         assert_eq!([taken(0), taken(0), taken(0), taken(0)], [true, true, true, false]);
         assert_eq!([taken(499), taken(500), taken(501)], [false, true, false]);
@@ -104,7 +106,8 @@ mod tests {
 
     #[test]
     fn rpc_1_calls_beyond_the_burst_wait_in_line() {
-        let (rates, now) = (rates(), Instant::now());
+        let rates = rates();
+        let now = Instant::now();
         let wait =
             || rates.reserve(&stranger(1).into(), now, Duration::from_secs(1)).map(|wait| wait.as_millis());
         let waits: Vec<_> = std::iter::repeat_with(wait).take(7).collect();
@@ -122,14 +125,16 @@ mod tests {
 
     #[test]
     fn loopback_is_generous_but_bounded() {
-        let (rates, now) = (rates(), Instant::now());
+        let rates = rates();
+        let now = Instant::now();
         let home: IpAddr = "127.0.0.1".parse().unwrap();
         assert_eq!((0..5000).filter(|_| rates.take_at(home, now)).count(), 1000);
     }
 
     #[test]
     fn one_caller_uses_up_nothing_of_another() {
-        let (rates, now) = (rates(), Instant::now());
+        let rates = rates();
+        let now = Instant::now();
         for name in ["alice", "bob"] {
             let taken = |_: &u32| rates.reserve(&Client::Named(name.into()), now, Duration::ZERO).is_some();
             assert_eq!((0..10).filter(taken).count(), 3);
@@ -138,7 +143,8 @@ mod tests {
 
     #[test]
     fn the_table_is_bounded_and_strangers_beyond_share() {
-        let (rates, now) = (rates(), Instant::now());
+        let rates = rates();
+        let now = Instant::now();
         for number in 0..ADDRESSES as u32 {
             assert!(rates.take_at(stranger(number), now));
         }

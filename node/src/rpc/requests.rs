@@ -126,7 +126,8 @@ impl RequestChecks {
         B: Body<Data = Bytes> + Send + Unpin + 'static,
         B::Error: Send,
     {
-        let (mut left, limit) = (self.config.limits.drain_bytes, self.config.limits.drain_timeout);
+        let mut left = self.config.limits.drain_bytes;
+        let limit = self.config.limits.drain_timeout;
         // A client that sent `Expect` sends no body before it has our answer.
         if headers.contains_key(header::EXPECT) || told_length(headers).is_some_and(|told| told > left as u64)
         {

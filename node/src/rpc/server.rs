@@ -98,7 +98,8 @@ impl RpcServer {
         let module = register(&config.limits, stop_handle.clone())?;
         let (running, over) = watch::channel(());
         let shared = Arc::new(Shared::new(config, module.into(), stop_handle.clone(), running));
-        let (slots, page) = (Arc::clone(&shared.slots), PageCalls::new(&shared));
+        let slots = Arc::clone(&shared.slots);
+        let page = PageCalls::new(&shared);
         let accepting = tokio::spawn(accept(listener, shared, stop_handle));
         Ok(Self { address, stop, accepting, slots, page, over })
     }

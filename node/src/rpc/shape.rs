@@ -24,7 +24,9 @@ pub(super) struct Shape {
 
 impl Shape {
     pub(super) fn of(json: &[u8]) -> Self {
-        let (mut shape, mut depth, mut rest) = (Self::default(), 0usize, json.iter());
+        let mut shape = Self::default();
+        let mut depth = 0usize;
+        let mut rest = json.iter();
         while let Some(byte) = rest.next() {
             match byte {
                 b'"' => rest = behind_string(rest.as_slice()).iter(),

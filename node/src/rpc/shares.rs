@@ -56,7 +56,8 @@ impl Shares {
     }
 
     fn join_queue(&self, client: &Client) -> (Permit, oneshot::Receiver<()>) {
-        let (mut state, (grant, granted)) = (self.state(), oneshot::channel());
+        let mut state = self.state();
+        let (grant, granted) = oneshot::channel();
         state.counter += 1;
         let number = state.counter;
         let new = || Share { held: 0, last_turn: number, waiting: BTreeMap::new() };
@@ -130,9 +131,11 @@ mod tests {
 
     #[test]
     fn more_clients_than_permits_take_turns() {
-        let (shares, clients) = (Shares::new(1), 3 * SPARE_THREADS);
+        let shares = Shares::new(1);
+        let clients = 3 * SPARE_THREADS;
         let mut waiting: Vec<_> = (0..3 * clients).map(|call| shares.join_queue(&client(call / 3))).collect();
-        let (mut running, mut order) = (std::collections::VecDeque::new(), Vec::new());
+        let mut running = std::collections::VecDeque::new();
+        let mut order = Vec::new();
         loop {
             running.extend(waiting.extract_if(.., |(_, granted)| granted.try_recv().is_ok()));
             assert!(running.len() <= 1 + SPARE_THREADS);

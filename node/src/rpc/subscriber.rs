@@ -66,7 +66,8 @@ impl<B: Backend> Subscriber<B> {
         mut cursor: Cursor,
         steps: impl Fn(&B, Cursor) -> Steps<T> + Send + Sync + 'static,
     ) -> Result<(), Refusal> {
-        let (mut tips, steps) = (self.context.backend.tips(), Arc::new(steps));
+        let mut tips = self.context.backend.tips();
+        let steps = Arc::new(steps);
         while !self.sink.is_closed() {
             // Marked as seen before the request, so that a change in between is not missed.
             let ends = *tips.borrow_and_update();
@@ -102,10 +103,8 @@ impl<B: Backend> Subscriber<B> {
         if self.sink.is_closed() {
             return Ok(None);
         }
-        let (backend, seat) = (
-            Arc::clone(&self.context.backend),
-            self.context.pool(Lane::Subscriptions).seat(&self.caller.pass.client, true).await?,
-        );
+        let backend = Arc::clone(&self.context.backend);
+        let seat = self.context.pool(Lane::Subscriptions).seat(&self.caller.pass.client, true).await?;
         let Some((value, messages)) = seat.run(move || read(&backend)).await? else { return Ok(None) };
         for message in &messages {
             self.send(message).await;

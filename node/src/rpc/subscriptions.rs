@@ -72,7 +72,8 @@ impl Subscription {
         let filter = (topic == Topic::Logs).then(|| options.filter.unwrap_or_default());
         filter.as_ref().map_or(Ok(()), |filter| check_filter(filter, most))?;
         let subscription = Self { topic, accounts: options.accounts.into_iter().collect(), filter };
-        let (tips, boundary) = (*context.backend.tips().borrow(), subscription.boundary());
+        let tips = *context.backend.tips().borrow();
+        let boundary = subscription.boundary();
         let after =
             options.cursor.unwrap_or(if boundary == Boundary::Settled { tips.settled } else { tips.head });
         let query = ChangesQuery { boundary, after, limit: 1, transactions: false, logs: None };
@@ -101,7 +102,8 @@ impl Subscription {
             Topic::Transactions | Topic::Logs => STEPS_WITH_TRANSACTIONS,
             Topic::Blocks | Topic::Settled => STEPS,
         };
-        let (boundary, transactions) = (self.boundary(), self.topic == Topic::Transactions);
+        let boundary = self.boundary();
+        let transactions = self.topic == Topic::Transactions;
         let events = backend.changes(ChangesQuery {
             boundary,
             after,

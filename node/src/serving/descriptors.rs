@@ -66,7 +66,8 @@ impl Shares {
     }
 
     fn under(limit: u64, getwork: bool) -> Self {
-        let (full, peers) = (Self::full(getwork), NetworkLimits::default());
+        let full = Self::full(getwork);
+        let peers = NetworkLimits::default();
         let listeners = [full.rpc, full.web, full.getwork];
         let wanted: usize = listeners.iter().sum();
         let leaving = listeners.iter().filter(|most| **most > 0).count() * LEAVING;

@@ -105,7 +105,8 @@ impl Slots {
         }
         self.log_overload(&mut connections);
         has_room?;
-        let (number, leave) = (connections.next, Arc::new(Notify::new()));
+        let number = connections.next;
+        let leave = Arc::new(Notify::new());
         connections.next += 1;
         let connection = Connection {
             client,
@@ -225,7 +226,8 @@ impl Slot {
         }
         let has_room = self.slots.make_room_for_one(&mut connections, client).is_some();
         if let Some(connection) = connections.open.get_mut(&self.number).filter(|_| has_room) {
-            (connection.client, connection.trusted) = (client.clone(), true);
+            connection.client = client.clone();
+            connection.trusted = true;
         }
         has_room
     }
@@ -324,8 +326,9 @@ mod tests {
     #[tokio::test]
     async fn requests_long_polls_and_websockets_stay_and_then_newcomers_are_refused() {
         let slots = Slots::new("a test", 3, 3);
-        let (poll, socket, idle) =
-            (slots.take(home()).unwrap(), slots.take(home()).unwrap(), slots.take(home()).unwrap());
+        let poll = slots.take(home()).unwrap();
+        let socket = slots.take(home()).unwrap();
+        let idle = slots.take(home()).unwrap();
         let under_way = poll.request();
         drop(socket.request());
         socket.keep();
@@ -344,7 +347,8 @@ mod tests {
         let slots = Slots::new("a test", 3, 3);
         let miner = slots.take(home()).unwrap();
         miner.trust();
-        let (first, second) = (slots.take(home()).unwrap(), slots.take(home()).unwrap());
+        let first = slots.take(home()).unwrap();
+        let second = slots.take(home()).unwrap();
         let _third = slots.take(home()).unwrap();
         first.evicted().await;
         assert!(miner.is_trusted() && !first.is_trusted() && !leaves(&miner) && !leaves(&second));
@@ -357,7 +361,8 @@ mod tests {
         let slots = Slots::new("a test", 10, 2);
         let held: Vec<Slot> = (0..5).map(|_| slots.take(stranger(1)).unwrap()).collect();
         assert_eq!(held.iter().filter(|slot| !leaves(slot)).count(), 2);
-        let (_one, _other) = (held[3].request(), held[4].request());
+        let _one = held[3].request();
+        let _other = held[4].request();
         assert!(slots.take(stranger(1)).is_none());
         assert!(slots.take(stranger(2)).is_some());
     }
@@ -383,7 +388,8 @@ mod tests {
     #[test]
     fn an_answer_that_is_being_sent_keeps_its_connection() {
         let slots = Slots::new("a test", 1, 1);
-        let (reading, unsent) = (slots.take(home()).unwrap(), Arc::new(AtomicUsize::new(5)));
+        let reading = slots.take(home()).unwrap();
+        let unsent = Arc::new(AtomicUsize::new(5));
         reading.count_unsent(Arc::clone(&unsent));
         assert!(slots.take(home()).is_none());
         unsent.store(0, Ordering::Relaxed);

@@ -106,7 +106,8 @@ async fn ethereums_tools_find_what_they_ask_for() {
 }
 
 async fn pay_as_metamask_does(tool: &Tool) {
-    let (from, to) = (key().address(), Address::repeat_byte(0x42));
+    let from = key().address();
+    let to = Address::repeat_byte(0x42);
     assert_eq!(tool.ask("eth_chainId", json!([])).await, "0x4d");
     assert_eq!(tool.ask("net_version", json!([])).await, "77");
     number(&tool.ask("eth_blockNumber", json!([])).await);
@@ -205,8 +206,8 @@ async fn use_a_contract(tool: &Tool) {
     };
     assert_eq!((error.code(), error.data().map(|data| data.get())), (3, Some("\"0x00\"")));
     // Other code, for this call alone: it returns the block's number.
-    let (state, block) =
-        (json!({ contract.to_string(): { "code": "0x435f5260205ff3" } }), json!({ "number": "0x2a" }));
+    let state = json!({ contract.to_string(): { "code": "0x435f5260205ff3" } });
+    let block = json!({ "number": "0x2a" });
     assert_eq!(tool.ask("eth_call", json!([question, "latest", state, block])).await, word(42));
 
     let receipt = tool.send(Some(contract), 0, B256::with_last_byte(9).to_vec().into()).await;

@@ -64,7 +64,8 @@ impl Scene {
         let tip = Tip { height: Height(0), base_fee: ledger.base_fee_at(ledger.head().time()) };
         let hashes = vec![ledger.head().hash];
         let pool = Pool::new(limits, rules, tip);
-        let (included, before) = (vec![Vec::new()], Vec::new());
+        let included = vec![Vec::new()];
+        let before = Vec::new();
         Self { genesis, ledger, pool, hashes, included, before, mutator: Mutator::new(seed), accepted: 0 }
     }
 
@@ -95,7 +96,8 @@ impl Scene {
             10 => {
                 wanted.nonce = next.saturating_sub(1);
                 let raised = 10 * GWEI * (2 + self.mutator.below(50) as u128);
-                (wanted.max_fee, wanted.max_tip) = (raised, raised / 2);
+                wanted.max_fee = raised;
+                wanted.max_tip = raised / 2;
             }
             11 => {
                 let length = self.mutator.below(30_000);
@@ -111,7 +113,8 @@ impl Scene {
 
     fn submit(&mut self, transaction: VerifiedTransaction) -> bool {
         let origin = if self.mutator.below(2) == 0 { Origin::Local } else { Origin::Network };
-        let (id, view) = (transaction.id(), Accounts(self.ledger.view()));
+        let id = transaction.id();
+        let view = Accounts(self.ledger.view());
         let inserted = self.pool.insert(transaction.clone(), origin, UnixMillis(0), &view);
         assert_eq!(inserted.is_ok(), self.pool.find(id).is_some(), "{inserted:?}");
         assert!(self.pool.bytes() <= POOL_BYTES);
@@ -196,8 +199,12 @@ fn s_b14_hostile_clients_break_neither_the_pool_nor_the_money() {
 }
 
 fn hostile_clients() {
-    let (total, memory) = (inputs(4_000), Memory::start());
-    let (mut tried, mut accepted, mut blocks, mut executed) = (0, 0, 0, 0);
+    let total = inputs(4_000);
+    let memory = Memory::start();
+    let mut tried = 0;
+    let mut accepted = 0;
+    let mut blocks = 0;
+    let mut executed = 0;
     while tried < total {
         let mut scene = Scene::new(seed().wrapping_mul(1_000_000).wrapping_add(tried));
         for number in 1..=ROUND.min(total - tried) {

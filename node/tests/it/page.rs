@@ -145,7 +145,8 @@ async fn local_names_are_served_only_where_the_page_may_send() {
         (r#"{"password":"secret"}"#, true, HOST, "{}"),
     ] {
         std::fs::write(network.path().join("names.json"), file).unwrap();
-        let (page, ready) = (Page::of(&config, testnet), Arc::new(ReadyView::default));
+        let page = Page::of(&config, testnet);
+        let ready = Arc::new(ReadyView::default);
         let server = WebServer::start(config.web.listen, 8, page, Arc::default(), ready).await.unwrap();
         let answer = fetch(&server, "/page/names.json", host).await;
         assert_eq!(answer.split_once("\r\n\r\n").unwrap().1, expected, "{testnet} {host}");

@@ -37,7 +37,8 @@ fn flip_a_byte(folder: &Path) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flipped_byte_in_the_block_log_is_repaired_from_a_peer() {
     let genesis = genesis(0x1f0f_ffff);
-    let (miner_folder, folder) = (folder_with(&genesis), folder_with(&genesis));
+    let miner_folder = folder_with(&genesis);
+    let folder = folder_with(&genesis);
     let miner_config = miner(miner_folder.path());
     let follower_config = dialling(follower(folder.path()), &miner_config);
 
@@ -85,8 +86,8 @@ async fn a_flipped_byte_in_the_block_log_is_repaired_from_a_peer() {
     for lost in ["blocks", "index"] {
         std::fs::remove_dir_all(folder.path().join(lost)).unwrap();
     }
-    let (third_miner, follower) =
-        (RunningNode::start(&miner_config).await, RunningNode::start(&follower_config).await);
+    let third_miner = RunningNode::start(&miner_config).await;
+    let follower = RunningNode::start(&follower_config).await;
     follower.status_until(|status| status["ready"] == true && height(status) >= grown).await;
     follower.stop().await;
     third_miner.stop().await;

@@ -159,7 +159,8 @@ async fn a_subscriber_hears_what_contracts_say() {
         .await;
     // Both events, first with one per page, then in one page.
     let question = |limit: u32, cursor: &Value| json!({ "from_height": 0, "limit": limit, "cursor": cursor });
-    let (mut found, mut cursor) = (Vec::new(), Value::Null);
+    let mut found = Vec::new();
+    let mut cursor = Value::Null;
     for _ in 0..2 {
         let page = asked(&node, "synod_logs", question(1, &cursor)).await.unwrap();
         found.extend(page["logs"].as_array().unwrap().clone());

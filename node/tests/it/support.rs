@@ -79,7 +79,9 @@ pub(crate) fn free_port() -> SocketAddr {
 
 pub(crate) fn follower(folder: &Path) -> Config {
     let mut config = Config { name: "solo".to_owned(), folder: folder.to_owned(), ..Config::default() };
-    (config.rpc.listen, config.web.listen, config.p2p.listen) = (free_port(), free_port(), vec![free_port()]);
+    config.rpc.listen = free_port();
+    config.web.listen = free_port();
+    config.p2p.listen = vec![free_port()];
     config.mining = MiningConfig { enabled: false, threads: 1, reward_to: Some(Address::repeat_byte(9)) };
     config
 }

@@ -93,7 +93,8 @@ async fn only_a_test_network_on_loopback_has_keys() {
 async fn pending_is_the_same_block_in_every_method() {
     with_node(genesis(), |_| (), async |tool| {
         let send = async |call: Value| tool.ask("eth_sendTransaction", json!([call])).await;
-        let (owner, created) = (stranger().address(), YOU.create(0));
+        let owner = stranger().address();
+        let created = YOU.create(0);
         let authorization = Authorization::signed(77, KEPT, 0, &stranger());
         let sent = [
             send(json!({ "from": ME, "to": NOBODY, "value": "0x5" })).await,
@@ -163,7 +164,8 @@ async fn a_simulation_builds_blocks_on_each_other_and_an_access_list_saves_gas()
         });
         let calls = json!([{ "from": NOBODY, "to": YOU, "value": "0x5" }, { "to": ME }]);
         let blocks = simulate(json!([first, { "blockOverrides": { "number": "0x3" }, "calls": calls }]), false).await.unwrap();
-        let (paid, reverted) = (&blocks[0]["calls"][0], &blocks[0]["calls"][1]);
+        let paid = &blocks[0]["calls"][0];
+        let reverted = &blocks[0]["calls"][1];
         assert_eq!((&paid["logs"][0]["address"], &paid["logs"][0]["data"]), (&json!(Address::repeat_byte(0xee)), &json!(word(4))));
         assert_eq!((&paid["logs"][1]["data"], &paid["logs"][1]["logIndex"]), (&json!(word(2)), &json!("0x1")));
         assert_eq!((&reverted["status"], &reverted["error"]["data"], &reverted["logs"]), (&json!("0x0"), &json!("0x00"), &json!([])));
@@ -219,7 +221,8 @@ async fn a_block_is_traced_whole_and_shows_transactions_of_every_kind() {
         };
         let raw = unprotected.sign(&stranger()).raw().clone();
         let receipt = tool.ask("eth_sendRawTransactionSync", json!([raw, "0xea60"])).await;
-        let (hash, index) = (&receipt["transactionHash"], &receipt["transactionIndex"]);
+        let hash = &receipt["transactionHash"];
+        let index = &receipt["transactionIndex"];
         let shown = tool.ask("eth_getTransactionByHash", json!([hash])).await;
         assert!([27, 28].contains(&number(&shown["v"])) && shown.get("chainId").is_none(), "{shown}");
         assert_eq!(tool.ask("eth_getRawTransactionByBlockHashAndIndex", json!([receipt["blockHash"], index])).await, json!(raw));

@@ -17,12 +17,14 @@ async fn a_peer_that_comes_late_hears_of_all_that_waits() {
     let mut genesis = genesis(0x1f0f_ffff);
     let pow = ProofOfWork::of_new_network(Ordering::Pow, genesis.pow.bits);
     genesis.pow = ProofOfWork { spacing_seconds: 1, half_life_seconds: 4, ..pow };
-    let (shop_folder, miner_folder) = (folder_with(&genesis), folder_with(&genesis));
+    let shop_folder = folder_with(&genesis);
+    let miner_folder = folder_with(&genesis);
     let shop = follower(shop_folder.path());
     let miner = dialling(miner(miner_folder.path()), &shop);
     let shop = RunningNode::start(&shop).await;
     for nonce in 0..PAYMENTS {
-        let (gas_limit, data) = (Gas(2_000_000), vec![0; DATA].into());
+        let gas_limit = Gas(2_000_000);
+        let data = vec![0; DATA].into();
         let payment = NativeTransaction { gas_limit, data, ..transfer(nonce, Address::repeat_byte(8)) };
         assert_eq!(shop.call("synod_submit", vec![signed(&genesis, payment)]).await["outcome"], "pending");
     }

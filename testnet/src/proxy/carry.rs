@@ -73,7 +73,8 @@ pub(super) async fn accept(listener: TcpListener, link: Link, links: watch::Rece
             continue;
         }
         let is_held = both.iter().any(|one| one.held);
-        let (link, links) = (Arc::clone(&link), links.clone());
+        let link = Arc::clone(&link);
+        let links = links.clone();
         tokio::spawn(async move {
             if is_held {
                 starve(near, &link, links).await;
@@ -127,7 +128,8 @@ async fn pump(
     let (queue, mut queued) = mpsc::channel::<(Instant, Vec<u8>)>(QUEUE);
     let read_links = links.clone();
     let reading = async move {
-        let (mut buffer, mut rng) = (vec![0; CHUNK], Rng::default());
+        let mut buffer = vec![0; CHUNK];
+        let mut rng = Rng::default();
         loop {
             // The link can become narrow while it is silent, so the size is chosen when data is there.
             if reader.readable().await.is_err() {

@@ -60,7 +60,8 @@ impl Active {
             (None, Some(_)) => false,
             (Some(own), Some(other)) => own <= other,
         };
-        let (own, other) = (&self.fault, &newer.fault);
+        let own = &self.fault;
+        let other = &newer.fault;
         own.name == other.name
             && (own.name == PARTITION
                 || lasts

@@ -141,7 +141,9 @@ fn lost_packets_come_later_and_more_of_them_later_still() {
     let mut mean =
         |loss, bytes| (0..2_000).map(|_| rng.retransmissions(loss, bytes)).sum::<Duration>() / 2_000;
     // A tenth of the packets waits 200 ms, a hundredth 600 ms.
-    let (few, many, long) = (mean(10, 100), mean(40, 100), mean(10, 14_480));
+    let few = mean(10, 100);
+    let many = mean(40, 100);
+    let long = mean(10, 14_480);
     assert!((15..40).contains(&few.as_millis()), "{few:?}");
     assert!(many > few * 3 && long > few * 4, "{few:?} {many:?} {long:?}");
     assert!(rng.retransmissions(99, 1) <= Duration::from_secs(60));
@@ -149,7 +151,8 @@ fn lost_packets_come_later_and_more_of_them_later_still() {
 
 #[test]
 fn of_two_faults_the_newer_counts_until_it_ends() {
-    let (mut table, now) = (Table::default(), Instant::now());
+    let mut table = Table::default();
+    let now = Instant::now();
     let after = |seconds| now + Duration::from_secs(seconds);
     let delay = |table: &Table| table.links().get(&(0, 1)).copied().unwrap_or_default().delay.as_millis();
     table.begin(on_links("delay", Effect::Delay(50), &BOTH), now).unwrap();
@@ -176,7 +179,8 @@ fn of_two_faults_the_newer_counts_until_it_ends() {
 
 #[test]
 fn the_faults_of_a_node_add_up_and_one_that_ended_by_itself_is_forgotten() {
-    let (mut table, now) = (Table::default(), Instant::now());
+    let mut table = Table::default();
+    let now = Instant::now();
     table.begin(on_nodes("clock", Effect::Clock(-5_000), &[1, 2]), now).unwrap();
     table.begin(on_nodes("disk", Effect::Disk, &[2]), now).unwrap();
     table.begin(on_nodes("crash", Effect::Crash, &[2]), now).unwrap();

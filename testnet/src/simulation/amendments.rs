@@ -58,7 +58,8 @@ impl Operator {
         for member in known_keys(signers) {
             change.approve(&current, rules.genesis, &member);
         }
-        let (key, nonce) = (key(OPERATOR), view.account(&account(OPERATOR)).nonce);
+        let key = key(OPERATOR);
+        let nonce = view.account(&account(OPERATOR)).nonce;
         Some(signed(
             rules,
             &key,

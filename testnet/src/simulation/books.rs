@@ -98,7 +98,9 @@ impl Books {
         }
         let balances: u128 = real.values().map(|account| account.1).sum();
         let system = entries.system;
-        let (immature, burnt, issued) = (system.immature, system.burnt, system.issued);
+        let immature = system.immature;
+        let burnt = system.burnt;
+        let issued = system.issued;
         let held = balances + immature.to::<u128>() + burnt.to::<u128>();
         let made = self.genesis.supply().to::<u128>() + issued.to::<u128>();
         if held != made || issued.to::<u128>() != book.issued || burnt.to::<u128>() != book.burnt {
@@ -166,7 +168,8 @@ impl Book {
         let Settings { free, fees, .. } = &self.settings;
         if before != (*free, fees.clone()) {
             self.base_fee = if *free { 0 } else { fees.base_fee_floor.into() };
-            (self.period, self.period_gas) = (age_ms / fees.period_ms, 0);
+            self.period = age_ms / fees.period_ms;
+            self.period_gas = 0;
         }
     }
 
@@ -204,7 +207,8 @@ impl Book {
         let period = time.saturating_sub(genesis.time.0) / fees.period_ms;
         let target = u128::from(fees.target_gas_per_second) * u128::from(fees.period_ms) / 1000;
         while self.period < period && !self.settings.free {
-            let (gas, fee) = (u128::from(self.period_gas), self.base_fee);
+            let gas = u128::from(self.period_gas);
+            let fee = self.base_fee;
             if gas > target {
                 self.base_fee += (fee * (gas - target).min(target) / target / 8).max(1);
             } else if gas < target {

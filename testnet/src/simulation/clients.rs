@@ -59,7 +59,8 @@ impl Clients {
             .or_insert_with(|| Wish { since: now, transfers: Vec::new() });
         let another = wish.transfers.len() < RIVALS && random.chance(100_000);
         if wish.transfers.is_empty() || another {
-            let (to, value) = (account(random.below(PAYEES)), u128::from(random.below(PAYMENT)));
+            let to = account(random.below(PAYEES));
+            let value = u128::from(random.below(PAYMENT));
             let key = key(client);
             let transfer = signed(rules, &key, unsigned(rules, key.public(), nonce, to, value));
             self.signed.insert(transfer.id());

@@ -129,7 +129,8 @@ where
     }
 
     fn validity(&self) -> Arc<dyn Validity> {
-        let (limits, rules) = (self.0.genesis.limits.clone(), self.0.rules.clone());
+        let limits = self.0.genesis.limits.clone();
+        let rules = self.0.rules.clone();
         Arc::new(Checks { limits, rules, randomness: Mutex::new(ChaCha20Rng::from_seed([7; 32])) })
     }
 
@@ -153,7 +154,8 @@ where
     fn double(payload: &Payload) -> Payload {
         let known: Decoded =
             codec::decode::<_, { codec::BLOCK_LIMIT }>(payload.bytes()).expect("a payload of our own making");
-        let (time, kept) = (UnixMillis(known.time.0 + 1), known.transactions.len() / 2);
+        let time = UnixMillis(known.time.0 + 1);
+        let kept = known.transactions.len() / 2;
         let transactions = known.transactions[..kept].to_vec();
         let other = Decoded { time, transactions, ..known };
         Payload::new(codec::encode(&other).into()).expect("shorter than the first")
@@ -431,7 +433,8 @@ impl<R: Kept> Node for MemberNode<R> {
     }
 
     fn is_over(&self, transfer: &Transfer) -> bool {
-        let (view, sender) = (self.below.view(), transfer.0.sender());
+        let view = self.below.view();
+        let sender = transfer.0.sender();
         view.account(&sender).nonce > transfer.0.body().nonce
             || !self.below.running().ledger.next_rules().permissions.may_send(&view, &sender)
     }

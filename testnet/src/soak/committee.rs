@@ -138,7 +138,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
         let name = self.nodes[primary].name.clone();
         let alive = (primary + 1) % self.nodes.len();
         self.load.submit(&self.clients[alive]).await;
-        let (killed, pulse) = (Instant::now(), term.is_none().then(|| Pulse::of(&self.clients[alive])));
+        let killed = Instant::now();
+        let pulse = term.is_none().then(|| Pulse::of(&self.clients[alive]));
         // The load goes on while the system clears the process away.
         process::running_pid(&self.nodes[primary]).into_iter().for_each(|pid| process::end(pid, true));
         report.kills += 1;
@@ -225,7 +226,8 @@ impl<F: FnMut(&SoakReport)> Soak<'_, F> {
     ) -> Result<(), TestnetError> {
         let status = self.clients[0].status().await?;
         let fact = |name: &str| status.facts.get(name).and_then(|text| text.parse::<usize>().ok());
-        let (members, quorum) = (fact("members").unwrap_or(0), fact("quorum").unwrap_or(0));
+        let members = fact("members").unwrap_or(0);
+        let quorum = fact("quorum").unwrap_or(0);
         let away: Vec<String> =
             self.nodes.iter().rev().take(members + 1 - quorum).map(|node| node.name.clone()).collect();
         for name in &away {

@@ -49,12 +49,16 @@ impl Readers {
     /// Starts one reader per node, all on one separate thread, since the soak's own thread blocks while it waits for
     /// processes.
     pub(super) fn start(clients: &[Client], payer: Address) -> std::io::Result<Self> {
-        let (over, reads) = (Arc::new(AtomicBool::new(false)), Arc::<Mutex<Vec<Read>>>::default());
+        let over = Arc::new(AtomicBool::new(false));
+        let reads = Arc::<Mutex<Vec<Read>>>::default();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (clients, is_over, found) = (clients.to_vec(), Arc::clone(&over), Arc::clone(&reads));
+        let clients = clients.to_vec();
+        let is_over = Arc::clone(&over);
+        let found = Arc::clone(&reads);
         let thread = std::thread::Builder::new().name("readers".to_owned()).spawn(move || {
             let readers = clients.into_iter().enumerate().map(|(node, client)| {
-                let (is_over, found) = (Arc::clone(&is_over), Arc::clone(&found));
+                let is_over = Arc::clone(&is_over);
+                let found = Arc::clone(&found);
                 runtime.spawn(async move {
                     while !is_over.load(Ordering::Relaxed) {
                         // A node that is down or has no quorum does not answer, so there is no read to check.
@@ -114,7 +118,8 @@ pub(super) fn judge(reads: &[Read], told: &[FinalAt], included: &BTreeMap<u64, u
     told.sort_unstable();
     let mut reads = reads.to_vec();
     reads.sort_unstable_by_key(|read| read.begun);
-    let (mut known, mut next) = (0, 0);
+    let mut known = 0;
+    let mut next = 0;
     for read in reads {
         while let Some((_, height)) = told.get(next).filter(|(at, _)| *at < read.begun) {
             known = known.max(*height);

@@ -18,8 +18,11 @@ pub(super) struct Pulse(watch::Receiver<Duration>);
 impl Pulse {
     pub(super) fn of(client: &Client) -> Self {
         let (longest, pulse) = watch::channel(Duration::ZERO);
-        let (client, mut since, mut height) = (client.clone(), Instant::now(), None);
-        let (payer, watched) = (client.clone(), longest.clone());
+        let client = client.clone();
+        let mut since = Instant::now();
+        let mut height = None;
+        let payer = client.clone();
+        let watched = longest.clone();
         tokio::spawn(async move {
             tokio::select! {
                 // If the node fails, the pause shows it.
@@ -50,7 +53,9 @@ impl Pulse {
 /// Keeps one payment waiting, from the account that the load leaves free. The load rests while it asks for its
 /// receipts, and that rest must not count as a pause.
 async fn keep_paying(client: &Client) -> Result<(), TestnetError> {
-    let (key, status, fees) = (dev_key(DEV_ACCOUNTS - 1), client.status().await?, client.fees().await?);
+    let key = dev_key(DEV_ACCOUNTS - 1);
+    let status = client.status().await?;
+    let fees = client.fees().await?;
     let fee = fees.next_base_fee.saturating_mul(4).saturating_add(fees.suggested_tip);
     let mut paid = None;
     loop {

@@ -40,7 +40,8 @@ fn transfer() -> Program {
 
 fn proxied_transfer() -> Program {
     let Program { world, transaction, .. } = transfer();
-    let (mut stage, token) = (Stage { world, vm: Vm::new() }, transaction.to.unwrap());
+    let mut stage = Stage { world, vm: Vm::new() };
+    let token = transaction.to.unwrap();
     let admin = Address::with_last_byte(0xad);
     let proxy = stage.create([&creation(PROXY)[..], &address(token), &address(admin)].concat().into());
     // The token has a constructor and no initializer, so its storage is moved to the proxy by hand.
@@ -51,7 +52,8 @@ fn proxied_transfer() -> Program {
 
 fn swap() -> Program {
     let mut stage = Stage::default();
-    let (gold, silver) = (stage.create(token_data(1_000_000)), stage.create(token_data(1_000_000)));
+    let gold = stage.create(token_data(1_000_000));
+    let silver = stage.create(token_data(1_000_000));
     let init = [creation(EXCHANGE), address(gold).to_vec(), address(silver).to_vec()].concat();
     let exchange = stage.create(init.into());
     for token in [gold, silver] {
@@ -67,7 +69,8 @@ fn swap() -> Program {
 fn pair_swap() -> Program {
     let whole = |tokens: u128| U256::from(tokens * 10u128.pow(18)).to_be_bytes::<32>();
     let mut stage = Stage::default();
-    let (gold, silver) = (stage.create(token_data(1_000_000)), stage.create(token_data(1_000_000)));
+    let gold = stage.create(token_data(1_000_000));
+    let silver = stage.create(token_data(1_000_000));
     // The pair reads its reserves when it is created, after these two transfers.
     let pair = crate::create_address(&CALLER, stage.world.accounts[&CALLER].nonce + 2);
     stage.run(Some(gold), method("transfer(address,uint256)", &[address(pair), whole(7_000)]));

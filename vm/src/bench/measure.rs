@@ -44,7 +44,8 @@ pub fn measure(program: &Program, round: Duration, clock: &dyn Fn() -> Duration)
         (revm, envelope)
     };
     #[cfg_attr(not(feature = "beside-revm"), allow(unused_mut))]
-    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    let mut ours = Vec::new();
+    let mut theirs = Vec::new();
     for _ in 0..ROUNDS {
         ours.push(time(round, clock, || drop(std::hint::black_box(vm.execute(world, block, transaction)))));
         #[cfg(feature = "beside-revm")]
@@ -64,7 +65,8 @@ pub fn geometric_mean(ratios: &[f64]) -> Option<f64> {
 
 /// How long a round took, and how many runs it had.
 pub(super) fn time(round: Duration, clock: &dyn Fn() -> Duration, mut run: impl FnMut()) -> (Duration, u32) {
-    let (begin, mut count) = (clock(), 0u32);
+    let begin = clock();
+    let mut count = 0u32;
     loop {
         run();
         count += 1;

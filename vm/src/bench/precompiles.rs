@@ -36,7 +36,8 @@ impl SlowCalls {
 
 /// All precompiled contracts.
 pub fn precompiles() -> Vec<SlowCalls> {
-    let (scalar, hashed) = (&keccak256("scalar")[..], vec![vec![], vec![7; 64], vec![7; 8_192]]);
+    let scalar = &keccak256("scalar")[..];
+    let hashed = vec![vec![], vec![7; 64], vec![7; 8_192]];
     let bn = output(7, &[&word(1)[..], &word(2), scalar].concat());
     let bn_other = output(7, &[&bn, scalar].concat());
     let (x, y) = ark_bn254::G2Affine::generator().xy().unwrap();

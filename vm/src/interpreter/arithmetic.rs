@@ -104,7 +104,8 @@ pub(super) fn addmod(a: &U256, b: &U256, modulus: &U256) -> U256 {
     if modulus.is_zero() {
         return U256::ZERO;
     }
-    let (a, b) = (reduced(a, modulus), reduced(b, modulus));
+    let a = reduced(a, modulus);
+    let b = reduced(b, modulus);
     let (sum, carried) = a.overflowing_add(b);
     if carried || sum >= *modulus { sum.wrapping_sub(*modulus) } else { sum }
 }
@@ -168,7 +169,8 @@ pub(super) fn shl(shift: &U256, value: &U256) -> U256 {
         2 => [0, 0, a, b],
         _ => [0, 0, 0, a],
     };
-    let (up, down) = (shift % 64, 63 - shift % 64);
+    let up = shift % 64;
+    let down = 63 - shift % 64;
     // Two shifts replace one by 64 − up, which would overflow if up is 0.
     U256::from_limbs([a << up, b << up | a >> 1 >> down, c << up | b >> 1 >> down, d << up | c >> 1 >> down])
 }
@@ -184,7 +186,8 @@ pub(super) fn shr(shift: &U256, value: &U256) -> U256 {
         2 => [c, d, 0, 0],
         _ => [d, 0, 0, 0],
     };
-    let (down, up) = (shift % 64, 63 - shift % 64);
+    let down = shift % 64;
+    let up = 63 - shift % 64;
     U256::from_limbs([
         a >> down | b << 1 << up,
         b >> down | c << 1 << up,
@@ -274,7 +277,9 @@ mod tests {
         #[test]
         fn shifts_agree_with_a_bit_by_bit_oracle(value in any_word(), shift in 0usize..300) {
             let amount = U256::from(shift);
-            let (mut left, mut right, mut signed) = (U256::ZERO, U256::ZERO, U256::ZERO);
+            let mut left = U256::ZERO;
+            let mut right = U256::ZERO;
+            let mut signed = U256::ZERO;
             for bit in 0..256usize {
                 left.set_bit(bit, bit >= shift && value.bit(bit - shift));
                 right.set_bit(bit, value.bit(bit + shift));

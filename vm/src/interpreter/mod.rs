@@ -193,17 +193,22 @@ pub(crate) fn run<T: Tracer>(
 
         // A segment can start here: where a frame goes on, after a jump, or after an instruction that none contains.
         if uses_segments && segments.find(&analysed, pc).is_some() {
-            (frame.pc, frame.gas, frame.stack_height) = (pc, gas, height);
+            frame.pc = pc;
+            frame.gas = gas;
+            frame.stack_height = height;
             attempt!(segments.run(frame, stack, scope));
-            (pc, gas, height) = (frame.pc, frame.gas, frame.stack_height);
+            pc = frame.pc;
+            gas = frame.gas;
+            height = frame.stack_height;
         }
         loop {
             let Some(&opcode) = code.get(pc) else { break 'run Exit::Return { offset: 0, len: 0 } };
             if T::STEPS {
                 let stack = &stack[..height];
                 let memory = scope.memory.window();
-                let (depth, return_data, refund) =
-                    (scope.depth, &scope.return_data[..], scope.journal.refund());
+                let depth = scope.depth;
+                let return_data = &scope.return_data[..];
+                let refund = scope.journal.refund();
                 scope.tracer.step(&Step { depth, pc, opcode, gas, stack, memory, return_data, refund });
             }
             pc = pc.wrapping_add(1);

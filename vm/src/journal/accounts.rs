@@ -102,7 +102,8 @@ impl Journal<'_> {
         let left = self.account(from).balance.checked_sub(value).expect("the balance was checked");
         self.set_balance(from, left);
         self.credit(to, value);
-        let (from, to) = (self.address(from), Some(self.address(to)));
+        let from = self.address(from);
+        let to = Some(self.address(to));
         self.tables.transfers.push(Transfer { from, to, value });
     }
 

@@ -32,7 +32,8 @@ impl Journal<'_> {
             let slots = storage.remove(&id).unwrap_or_default();
             self.read_off(id, slots, &mut diff);
         }
-        let (burnt, transfers) = (self.tables.burnt, std::mem::take(&mut self.tables.transfers));
+        let burnt = self.tables.burnt;
+        let transfers = std::mem::take(&mut self.tables.transfers);
         Finished { diff, logs: std::mem::take(&mut self.tables.logs), transfers, burnt }
     }
 

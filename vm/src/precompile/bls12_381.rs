@@ -83,7 +83,8 @@ pub(super) fn sum_of_multiples<G: Group>(input: &[u8], gas: u64, output: &mut Ve
     let terms = pieces(input, G::POINT_BYTES + SCALAR_BYTES)?;
     let discount = u64::from(G::DISCOUNTS[terms.len().min(G::DISCOUNTS.len()) - 1]);
     let left = charge(gas, (terms.len() as u64).saturating_mul(G::MULTIPLY_GAS * discount) / 1_000)?;
-    let (mut points, mut factors) = (Vec::new(), Vec::new());
+    let mut points = Vec::new();
+    let mut factors = Vec::new();
     for term in terms {
         let (point, factor) = term.split_at(G::POINT_BYTES);
         points.push(in_subgroup::<G>(point)?);
@@ -101,10 +102,12 @@ pub(super) fn sum_of_multiples<G: Group>(input: &[u8], gas: u64, output: &mut Ve
 pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u64, Halt> {
     let pairs = pieces(input, G1::POINT_BYTES + G2::POINT_BYTES)?;
     let left = charge(gas, PAIRING_GAS + PAIR_GAS * pairs.len() as u64)?;
-    let (mut left_points, mut right_points) = (Vec::new(), Vec::new());
+    let mut left_points = Vec::new();
+    let mut right_points = Vec::new();
     for pair in pairs {
         let (a, b) = pair.split_at(G1::POINT_BYTES);
-        let (a, b) = (in_subgroup::<G1>(a)?, in_subgroup::<G2>(b)?);
+        let a = in_subgroup::<G1>(a)?;
+        let b = in_subgroup::<G2>(b)?;
         // Infinity on either side contributes a factor of one.
         if !a.is_zero() && !b.is_zero() {
             left_points.push(a);
@@ -142,7 +145,8 @@ fn in_subgroup<G: Group>(bytes: &[u8]) -> Result<Affine<G>, Halt> {
 
 fn on_curve<G: Group>(bytes: &[u8]) -> Result<Affine<G>, Halt> {
     let (x, y) = bytes.split_at(G::COORDINATE_BYTES);
-    let (x, y) = (coordinate::<G>(x)?, coordinate::<G>(y)?);
+    let x = coordinate::<G>(x)?;
+    let y = coordinate::<G>(y)?;
     if x.is_zero() && y.is_zero() {
         return Ok(Affine::zero());
     }

@@ -43,9 +43,11 @@ pub(super) fn pairing(input: &[u8], gas: u64, output: &mut Vec<u8>) -> Result<u6
     if !input.len().is_multiple_of(PAIR_BYTES) {
         return Err(Halt::PrecompileFailed);
     }
-    let (mut left_points, mut right_points) = (Vec::new(), Vec::new());
+    let mut left_points = Vec::new();
+    let mut right_points = Vec::new();
     for pair in input.chunks_exact(PAIR_BYTES) {
-        let (a, b) = (g1(&padded(pair, 0))?, g2(&padded(pair, 64))?);
+        let a = g1(&padded(pair, 0))?;
+        let b = g2(&padded(pair, 64))?;
         // Infinity on either side contributes a factor of one.
         if !a.is_zero() && !b.is_zero() {
             left_points.push(a);
@@ -68,7 +70,8 @@ fn field(bytes: &[u8]) -> Result<Fq, Halt> {
 }
 
 fn g1(bytes: &[u8; 64]) -> Result<G1Affine, Halt> {
-    let (x, y) = (field(&bytes[..32])?, field(&bytes[32..])?);
+    let x = field(&bytes[..32])?;
+    let y = field(&bytes[32..])?;
     if x.is_zero() && y.is_zero() {
         return Ok(G1Affine::zero());
     }
@@ -112,7 +115,8 @@ mod tests {
     /// The generator is (1, 2). Doubling it in both ways gives the same point.
     #[test]
     fn adding_and_multiplying_agree() {
-        let (mut sum, mut product) = (Vec::new(), Vec::new());
+        let mut sum = Vec::new();
+        let mut product = Vec::new();
         assert_eq!(add(&words(&["1", "2", "1", "2"]), 150, &mut sum), Ok(0));
         assert_eq!(multiply(&words(&["1", "2", "2"]), 6_000, &mut product), Ok(0));
         assert_eq!(sum, product);

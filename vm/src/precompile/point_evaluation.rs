@@ -50,8 +50,10 @@ fn stands(input: &[u8; INPUT_BYTES]) -> Option<bool> {
     if hash != versioned_hash(commitment) {
         return Some(false);
     }
-    let (z, y) = (scalar(z)?, scalar(y)?);
-    let (commitment, proof) = (g1(commitment)?, g1(proof)?);
+    let z = scalar(z)?;
+    let y = scalar(y)?;
+    let commitment = g1(commitment)?;
+    let proof = g1(proof)?;
     let tau = G2Affine::deserialize_compressed_unchecked(&TAU_G2[..]).expect("the constant is a valid point");
 
     let value = (commitment - G1Affine::generator() * y).into_affine();

@@ -47,7 +47,9 @@ fn sum_of_multiples(a: Fr, b: Fr, key: Affine) -> Affine {
     for at in 1..16 {
         table[at] = if at < 4 { table[at - 1] + Affine::generator() } else { table[at - 4] + key };
     }
-    let (table, a, b) = (Projective::normalize_batch(&table), a.into_bigint().0, b.into_bigint().0);
+    let table = Projective::normalize_batch(&table);
+    let a = a.into_bigint().0;
+    let b = b.into_bigint().0;
     let mut sum = Projective::ZERO;
     for bit in (0..256).step_by(2).rev() {
         let digit = |limbs: &[u64; 4]| (limbs[bit / 64] >> (bit % 64)) as usize % 4;

@@ -190,7 +190,8 @@ impl Test {
     }
 
     pub(super) fn block(&self, fork: ForkName) -> Block {
-        let (env, rules) = (&self.env, Fork::named(fork));
+        let env = &self.env;
+        let rules = Fork::named(fork);
         let number = |number: Number| number.u64().unwrap_or(u64::MAX);
         let randao = env.current_random.or(env.current_difficulty).unwrap_or_default();
         let chain_id = self.config.as_ref().and_then(|config| config.chainid).and_then(Number::u64);
@@ -282,7 +283,8 @@ fn world(accounts: &BTreeMap<Address, PreAccount>) -> Result<World, FixtureError
     let mut world = World::default();
     for (&address, account) in accounts {
         let insert = |world: &mut World| {
-            let (balance, nonce) = (account.balance.word()?, account.nonce.u64()?);
+            let balance = account.balance.word()?;
+            let nonce = account.nonce.u64()?;
             let slots = account.storage.iter().map(|(key, value)| {
                 let key = serde_json::from_value::<Number>(key.as_str().into()).ok()?.word()?;
                 Some((key, value.word()?))

@@ -13,7 +13,9 @@ pub fn state_root(world: &World) -> B256 {
     state_root_unhashed(world.accounts.iter().map(|(address, account)| {
         let storage = world.storage.get(address).unwrap_or(&none);
         let storage_root = storage_root_unhashed(storage.iter().map(|(&slot, &value)| (slot.into(), value)));
-        let (nonce, balance, code_hash) = (account.nonce, account.balance, account.code_hash);
+        let nonce = account.nonce;
+        let balance = account.balance;
+        let code_hash = account.code_hash;
         (*address, TrieAccount { nonce, balance, storage_root, code_hash })
     }))
 }

@@ -24,14 +24,16 @@ pub(super) fn check(transaction: &Transaction, block: &Block) -> Result<(), Refu
     if blobs.hashes.is_empty() {
         return Err(Refusal::NoBlobs);
     }
-    let (count, limit) = (blobs.hashes.len(), block.rules().blobs_per_transaction);
+    let count = blobs.hashes.len();
+    let limit = block.rules().blobs_per_transaction;
     if count > limit {
         return Err(Refusal::TooManyBlobs { count, limit });
     }
     if blobs.hashes.iter().any(|hash| hash[0] != HASH_VERSION) {
         return Err(Refusal::BlobHashVersion);
     }
-    let (max_fee, base_fee) = (blobs.max_fee_per_gas, block.blob_base_fee);
+    let max_fee = blobs.max_fee_per_gas;
+    let base_fee = block.blob_base_fee;
     if max_fee < base_fee {
         return Err(Refusal::BlobFeeTooLow { max_fee, base_fee });
     }

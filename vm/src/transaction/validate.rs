@@ -35,7 +35,8 @@ pub(super) fn validate(
 
 /// Checks that need only the transaction.
 fn check_form(transaction: &Transaction, fork: &Fork) -> Result<(), Refusal> {
-    let (length, limit) = (transaction.data.len(), fork.init_code_limit_bytes);
+    let length = transaction.data.len();
+    let limit = fork.init_code_limit_bytes;
     let limit_is_off = synod_types::mutant!("evm-init-code-limit-off");
     if transaction.to.is_none() && length > limit && !limit_is_off {
         return Err(Refusal::InitCodeTooLong { length, limit });
@@ -55,7 +56,8 @@ fn check_form(transaction: &Transaction, fork: &Fork) -> Result<(), Refusal> {
 }
 
 fn check_sender(transaction: &Transaction, sender: &Account, is_contract: bool) -> Result<(), Refusal> {
-    let (expected, found) = (sender.nonce, transaction.nonce);
+    let expected = sender.nonce;
+    let found = transaction.nonce;
     match found.cmp(&expected) {
         std::cmp::Ordering::Less => return Err(Refusal::NonceTooLow { expected, found }),
         std::cmp::Ordering::Greater => return Err(Refusal::NonceTooHigh { expected, found }),
@@ -80,7 +82,8 @@ fn check_gas_limit(gas_limit: u64, block: &Block) -> Result<(), Refusal> {
 
 /// The price of gas (EIP-1559): the base fee and the tip, but at most the max fee.
 fn price(transaction: &Transaction, block: &Block, rules: Rules) -> Result<U256, Refusal> {
-    let (max_fee, tip) = (transaction.max_fee_per_gas, transaction.max_tip_per_gas);
+    let max_fee = transaction.max_fee_per_gas;
+    let tip = transaction.max_tip_per_gas;
     if tip > max_fee {
         return Err(Refusal::TipAboveFee);
     }

@@ -45,7 +45,8 @@ fn deploy(stage: &mut Stage, name: &str, arguments: &[DynSolValue], value: u64) 
         None => creation.to_vec(),
     };
     let mut transaction = stage.creating(data.into());
-    (transaction.gas_limit, transaction.value) = (10_000_000, U256::from(value));
+    transaction.gas_limit = 10_000_000;
+    transaction.value = U256::from(value);
     let execution = stage.execute(&transaction).unwrap();
     assert_eq!(execution.status, Status::Success, "{name}");
     Contract { address: execution.created.unwrap(), abi }
@@ -253,7 +254,8 @@ fn an_escrow_pays_one_side_once() {
 fn an_exchange_never_loses_by_a_swap() {
     let mut stage = stage();
     let stage = &mut stage;
-    let (gold, silver) = (token(stage), token(stage));
+    let gold = token(stage);
+    let silver = token(stage);
     let exchange = deploy(stage, "Exchange", &[address(gold.address), address(silver.address)], 0);
     for token in [&gold, &silver] {
         token.call(stage, SENDER, "approve", &[address(exchange.address), DynSolValue::Uint(U256::MAX, 256)]);

@@ -143,7 +143,8 @@ fn evm_17_random_programs_run_as_in_revm() {
     let mut vm = Vm::new();
     let mut coverage = Coverage { counts: [0; 256], endings: [0; 4], halts: BTreeMap::new() };
     let clock = Clock::start();
-    let (mut seed, mut minutes) = (first, 0);
+    let mut seed = first;
+    let mut minutes = 0;
     let mut spent = Duration::ZERO;
     while spent < budget || seed < first + 500 {
         let scene = Scene::new(seed);
@@ -234,13 +235,14 @@ fn summarize(programs: u64, time: Duration, coverage: &Coverage) {
 fn evm_9_code_that_begins_with_ef_halts_in_both() {
     let scene = (0..100).map(Scene::new).find(|scene| ours(&mut Vm::new(), scene, &scene.world()).is_some());
     let scene = scene.expect("most scenes are not refused");
-    let (mut world, to) = (scene.world(), Address::with_last_byte(0x99));
+    let mut world = scene.world();
+    let to = Address::with_last_byte(0x99);
     for code in [&[0xef][..], &[0xef, 1, 0], &[0xef, 1, 0, 7], &[0xef, 0, 1, 2]] {
         world.insert(to, U256::ZERO, 1, Bytes::copy_from_slice(code), []);
         let calling = Transaction { to: Some(to), data: Bytes::new(), ..scene.transaction() };
         let ours = Vm::new().execute(&world, &scene.block(), &calling).ok();
-        let (ours, theirs) =
-            (verdict(&world, ours.as_ref()), oracle::execute(&world, &scene.block(), &calling));
+        let ours = verdict(&world, ours.as_ref());
+        let theirs = oracle::execute(&world, &scene.block(), &calling);
         assert_eq!(ours.as_ref().map(|(outcome, _)| outcome), theirs.as_ref().map(|(outcome, _)| outcome));
         assert_eq!(ours.map(|(outcome, _)| outcome.ending), Some(Ending::Halt));
     }

@@ -23,7 +23,8 @@ fn evm_3_the_deepest_chain_of_calls_runs_on_a_small_thread() {
         let mut transaction = stage.calling(0xc0);
         transaction.gas_limit = 1 << 38;
         let mut tracer = CallTracer::default();
-        let (world, block) = (&stage.world, &stage.block);
+        let world = &stage.world;
+        let block = &stage.block;
         let watched = stage.vm.execute_traced(world, block, &transaction, &mut tracer).unwrap();
         assert_eq!(number(&watched), U256::from(1_025));
         assert_eq!(tracer.records().len(), 1_026);

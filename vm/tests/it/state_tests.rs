@@ -23,7 +23,8 @@ fn json_files(folder: &Path, files: &mut Vec<PathBuf>) {
 /// Runs files taken from `queue` until it is empty.
 fn work(fork: ForkName, root: &Path, queue: &Mutex<Vec<PathBuf>>) -> Summary {
     let mut summary = Summary::default();
-    let (mut vm, mut eager) = (Vm::new(), Vm::eager());
+    let mut vm = Vm::new();
+    let mut eager = Vm::eager();
     loop {
         let Some(path) = queue.lock().unwrap().pop() else { return summary };
         let text = std::fs::read_to_string(&path).unwrap();

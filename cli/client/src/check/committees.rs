@@ -33,7 +33,8 @@ impl Committees {
 
     /// Replaces what a status says about the genesis.
     pub(super) fn correct(&self, status: &mut StatusView) {
-        (status.chain_id, status.testnet) = (self.chain_id, self.testnet);
+        status.chain_id = self.chain_id;
+        status.testnet = self.testnet;
         if self.exist() == (status.ordering == "pow") {
             self.records.last().map_or("pow", |record| &record.ordering).clone_into(&mut status.ordering);
         }
@@ -109,7 +110,8 @@ impl Node {
 
     /// The committees that were kept, else that of the genesis.
     pub(super) fn first_committees(&self) -> Result<Committees, Fault> {
-        let (store, genesis_hash) = (&self.checks.store, self.checks.trust.genesis_hash);
+        let store = &self.checks.store;
+        let genesis_hash = self.checks.trust.genesis_hash;
         if let Some(kept) = store.committees().filter(|kept| kept.genesis_hash == genesis_hash) {
             return Ok(kept);
         }
@@ -139,7 +141,8 @@ impl Node {
 
     /// Checks a certificate's signatures.
     pub(super) fn certify(&self, certificate: &Certificate) -> Result<Check, Fault> {
-        let (epoch, height) = (certificate.statement.position.epoch, certificate.statement.height);
+        let epoch = certificate.statement.position.epoch;
+        let height = certificate.statement.height;
         certificate
             .verify(&self.committee(epoch)?)
             .map_err(|error| refuted(format!("certificate: {error}")))?;

@@ -47,7 +47,8 @@ impl Node {
         if !entries.iter().map(|entry| entry.receipt.transaction).eq([id]) {
             return Err(refuted("it is about another transaction"));
         }
-        let (mut headers, mut ends) = (Vec::new(), Vec::new());
+        let mut headers = Vec::new();
+        let mut ends = Vec::new();
         if self.checks_answers() {
             let certificate = certificate_in(inclusion.certificate.as_ref())?;
             headers = self.certified(&header, height, &certificate)?.value;
@@ -99,7 +100,8 @@ impl Node {
         certificate: &Certificate,
     ) -> Result<Checked<Vec<Bytes>>, Fault> {
         let check = self.certify(certificate)?;
-        let (distance, mut headers) = (certificate.statement.height.0.saturating_sub(height.0), Vec::new());
+        let distance = certificate.statement.height.0.saturating_sub(height.0);
+        let mut headers = Vec::new();
         for done in (0..distance).step_by(HEADERS as usize) {
             let count = HEADERS.min(distance - done);
             let page: Vec<Bytes> = self.call("synod_headers", json!([height.0 + 1 + done, count]))?;
@@ -195,8 +197,8 @@ pub(super) fn certificate_in(bytes: Option<&Bytes>) -> Result<Certificate, Fault
 
 /// The block that a view with whole transactions shows.
 pub(super) fn block_in(view: &BlockView) -> Result<Block, Fault> {
-    let (HeaderView { version, parent, commitment, time, bits, nonce, .. }, said) =
-        (view.header.clone(), &view.commitment);
+    let HeaderView { version, parent, commitment, time, bits, nonce, .. } = view.header.clone();
+    let said = &view.commitment;
     let whole = if let BlockTransactions::Full(whole) = &view.transactions { &whole[..] } else { &[] };
     let block = Block {
         header: Header { version, parent, commitment, time, bits, nonce },

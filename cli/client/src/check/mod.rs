@@ -304,8 +304,8 @@ impl Node {
             Fault::Unusable(reason) | Fault::Unproven(reason) => Ok(Some(reason)),
             Fault::Call(error) => Err(error),
             Fault::Refuted(claim) => {
-                let (url, problem) =
-                    (self.url().to_string(), format!("gave a false answer: {}", shown(&claim)));
+                let url = self.url().to_string();
+                let problem = format!("gave a false answer: {}", shown(&claim));
                 if self.ask_next(&problem) {
                     return Ok(None);
                 }

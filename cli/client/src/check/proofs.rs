@@ -57,7 +57,8 @@ pub fn account(view: &ProofView) -> Result<AccountProof, String> {
 
 /// Checks transactions and their receipts against the header in their proof.
 pub fn inclusion(view: &InclusionView) -> Result<Excerpt, String> {
-    let (header, commitment) = (header(&view.header)?, decode::<Commitment>("commitment", &view.commitment)?);
+    let header = header(&view.header)?;
+    let commitment = decode::<Commitment>("commitment", &view.commitment)?;
     if commitment.digest() != header.commitment {
         return Err("the commitment does not match the header".to_owned());
     }
@@ -82,7 +83,8 @@ pub fn inclusion(view: &InclusionView) -> Result<Excerpt, String> {
 
 /// Checks that the headers `above` a block lead to the block that a certificate names.
 pub fn link(block: &Header, above: &[Bytes], certificate: &Certificate) -> Result<(), String> {
-    let (mut hash, certified) = (block.hash(), certificate.statement);
+    let mut hash = block.hash();
+    let certified = certificate.statement;
     for bytes in above {
         let next = header(bytes)?;
         if next.parent != hash {

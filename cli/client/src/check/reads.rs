@@ -34,7 +34,8 @@ impl Node {
         address: Address,
         linearizable: bool,
     ) -> Result<Checked<AccountView>, CallError> {
-        let (seen, lowest) = (self.checks.store.height(), std::cell::Cell::new(Height(0)));
+        let seen = self.checks.store.height();
+        let lowest = std::cell::Cell::new(Height(0));
         let ask = || {
             if !linearizable {
                 return self.account(address);
@@ -110,7 +111,8 @@ impl Node {
                     return Err(Fault::Refuted(format!("it gives block {} for {reference}", view.height)));
                 }
                 let check = self.finality(&block)?;
-                (view.settled, view.depth) = (true, view.depth.max(1));
+                view.settled = true;
+                view.depth = view.depth.max(1);
                 Ok(check)
             },
         )
@@ -122,7 +124,8 @@ impl Node {
             || self.validators(),
             |view| {
                 let committee = self.committee(Epoch(view.epoch))?;
-                let (record, quorums) = (committee.record(), committee.record().check().map_err(refuted)?);
+                let record = committee.record();
+                let quorums = committee.record().check().map_err(refuted)?;
                 let said = view.members.iter().map(|one| json!([one.name, one.key, one.incarnation]));
                 let proven = record.members.iter().map(|one| json!([one.name, one.key, one.incarnation]));
                 compare("members", &Value::from_iter(said), &Value::from_iter(proven))?;
@@ -163,8 +166,9 @@ impl Node {
             compare("the address of its proof", &given.address, &address)?;
             let proof = proofs::account(&given).map_err(refuted)?;
             let Account { nonce, balance, code_hash } = proof.account;
-            let (height, block_hash, code_hash) =
-                (given.height, given.block_hash, code_hash.map(|hash| *hash));
+            let height = given.height;
+            let block_hash = given.block_hash;
+            let code_hash = code_hash.map(|hash| *hash);
             proven = AccountView { nonce, balance, code_hash, height, block_hash, ..proven };
             self.certified(&proof.header, height, &certificate_in(given.certificate.as_ref())?)?.check
         };
@@ -212,7 +216,10 @@ impl Node {
     fn check_unproven(&self, view: &mut TransactionStatusView, reason: &str) -> Result<Check, Fault> {
         view.settled = false;
         if view.status != TransactionStatus::Included {
-            (view.receipt, view.height, view.block_hash, view.depth) = (None, None, None, None);
+            view.receipt = None;
+            view.height = None;
+            view.block_hash = None;
+            view.depth = None;
         }
         if let (Some(said), Ok(committees)) = (&view.transaction, self.committees()) {
             let chain = Chain::native(committees.chain_id(), self.checks.trust.genesis_hash).at_its_widest();
@@ -233,7 +240,8 @@ impl Node {
         &self,
         places: impl Iterator<Item = Place>,
     ) -> Result<HashMap<TransactionId, Result<Checked<TransactionStatusView>, String>>, Fault> {
-        let (mut blocks, mut all) = (BTreeMap::<Height, Vec<Place>>::new(), HashMap::new());
+        let mut blocks = BTreeMap::<Height, Vec<Place>>::new();
+        let mut all = HashMap::new();
         places.for_each(|place| blocks.entry(place.height).or_default().push(place));
         for (height, places) in blocks {
             let Checked { value: excerpt, check } =
@@ -300,7 +308,8 @@ fn compare<T: Serialize + PartialEq>(name: &str, said: &T, proven: &T) -> Result
     if said == proven {
         return Ok(());
     }
-    let (said, proven) = (json!(said), json!(proven));
+    let said = json!(said);
+    let proven = json!(proven);
     for (key, field) in said.as_object().into_iter().flatten() {
         compare(format!("{name}.{key}").trim_start_matches('.'), field, &proven[key])?;
     }

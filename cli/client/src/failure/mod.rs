@@ -119,7 +119,8 @@ impl Failure {
     /// A failure with its exit code, its stable snake_case code and one sentence. The sentence may quote what the user
     /// typed, so tokens are taken out of it.
     pub fn new(exit: Exit, code: impl Into<Cow<'static, str>>, message: impl Into<String>) -> Self {
-        let (code, message) = (code.into(), shortened(&redacted(&message.into())));
+        let code = code.into();
+        let message = shortened(&redacted(&message.into()));
         Self(Box::new(Parts { exit, code, message, hint: None, details: None }))
     }
 

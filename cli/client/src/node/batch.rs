@@ -103,7 +103,8 @@ impl Node {
         mut arguments: &[A],
         params: impl Fn(&A) -> Value,
     ) -> Result<Answers<T>, CallError> {
-        let (mut answers, mut size) = (Vec::with_capacity(arguments.len()), BATCH);
+        let mut answers = Vec::with_capacity(arguments.len());
+        let mut size = BATCH;
         while !arguments.is_empty() {
             let (now, later) = arguments.split_at(size.min(arguments.len()));
             match self.one_batch(method, now.iter().map(&params)) {
@@ -122,7 +123,8 @@ impl Node {
         method: &str,
         params: impl ExactSizeIterator<Item = Value>,
     ) -> Result<Answers<T>, CallError> {
-        let (calls, request) = (params.len(), client::batch_request(method, params));
+        let calls = params.len();
+        let request = client::batch_request(method, params);
         let body = self.post(method, &request, self.timeout)?;
         client::batch_answer(&body, calls)
             .map_err(|error| self.garbled(method, &error))?

@@ -116,17 +116,21 @@ impl Attacks {
         let terms = Terms::of(&connection.call("synod_status", json!([]))?, &mut connection)?;
         let payers = Payers::funded(self.in_flight, &terms, &network)?;
         let (first_term, leader) = leadership(&mut connection)?;
-        let (mut nodes, mut urls) = (nodes.to_vec(), network.nodes.clone());
-        let (liar, _) = (nodes.remove(leader), urls.remove(leader));
+        let mut nodes = nodes.to_vec();
+        let mut urls = network.nodes.clone();
+        let liar = nodes.remove(leader);
+        urls.remove(leader);
         if let Some(attack) = attack {
             testnet.attack(&liar.name, attack).map_err(failure)?;
         }
         // Lies about old blocks need a member that lacks them.
         let absent = nodes.last().filter(|_| attack == Some(Attack::LyingSync));
         let loaded = &urls[..urls.len() - usize::from(absent.is_some())];
-        let (begun, length) = (Instant::now(), self.length);
+        let begun = Instant::now();
+        let length = self.length;
         let timed: Vec<Timed> = std::thread::scope(|scope| {
-            let (terms, shares) = (&terms, payers.keys.chunks(payers.keys.len().div_ceil(loaded.len())));
+            let terms = &terms;
+            let shares = payers.keys.chunks(payers.keys.len().div_ceil(loaded.len()));
             let keep = |(url, share)| scope.spawn(move || window::keep(url, share, terms, begun + length));
             let windows: Vec<_> = loaded.iter().zip(shares).map(keep).collect();
             if let Some(absent) = absent {
@@ -166,7 +170,9 @@ impl Run {
     fn line(&self, honest: &Self) -> String {
         let Self { kind, per_second, final_after, longest_ms, lost, leader_changes, memory_bytes } = self;
         let share = 100.0 * per_second / honest.per_second.max(1.0);
-        let (p50, p99, memory) = (final_after.p50 / 1_000, final_after.p99 / 1_000, memory_bytes / 1_000_000);
+        let p50 = final_after.p50 / 1_000;
+        let p99 = final_after.p99 / 1_000;
+        let memory = memory_bytes / 1_000_000;
         format!(
             "{kind:<13}{per_second:>8.0}{share:>5.0} %{p50:>8}{p99:>8}{longest_ms:>12}{lost:>6}{leader_changes:>13}{memory:>11}"
         )

@@ -75,7 +75,8 @@ impl EthereumBench {
         };
         let keys: Vec<EthereumKey> = (0..=self.senders).filter_map(key).collect();
         fund(&keys.iter().map(EthereumKey::address).collect::<Vec<_>>(), &terms, &network)?;
-        let (owner, senders) = (&keys[0], &keys[1..]);
+        let owner = &keys[0];
+        let senders = &keys[1..];
         let reads = deploy(owner, &terms, &mut connection)?;
         let sign = |keys: &[EthereumKey]| -> Vec<Item> {
             let turns = (0..EACH).flat_map(|nonce| keys.iter().map(move |key| (key, nonce)));
@@ -86,7 +87,8 @@ impl EthereumBench {
         let lanes: Vec<Vec<Item>> = senders.chunks(senders.len().div_ceil(LANES)).map(sign).collect();
 
         progress.say("submitting");
-        let (begun, mut times) = (Instant::now(), [Vec::new(), Vec::new()]);
+        let begun = Instant::now();
+        let mut times = [Vec::new(), Vec::new()];
         std::thread::scope(|scope| {
             let submit = |items| {
                 scope.spawn(move || {
@@ -134,7 +136,8 @@ fn deploy(
     terms: &Terms,
     connection: &mut Connection,
 ) -> Outcome<[(&'static str, Value); 2]> {
-    let (from, data) = (owner.address(), transfer_data(Address::repeat_byte(1), 1));
+    let from = owner.address();
+    let data = transfer_data(Address::repeat_byte(1), 1);
     let token = synod_vm::create_address(&from, 0);
     let mut items = vec![signed(owner, 0, None, token_data(1_000), terms)];
     items.extend((1..EACH).map(|nonce| signed(owner, nonce, Some(token), data.clone(), terms)));

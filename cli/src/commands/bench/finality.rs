@@ -94,7 +94,8 @@ impl Finality {
         let disk = DiskSync::measure(&scratch)?;
         let (nodes, synced) = self.measure_one(&scratch, true, progress)?;
         let (_, unsynced) = self.measure_one(&scratch, false, progress)?;
-        let (ordering, transfers) = (self.protocol.name(), self.transfers);
+        let ordering = self.protocol.name();
+        let transfers = self.transfers;
         let result = FinalityResult { ordering, nodes, transfers, disk, synced, unsynced };
         let text = format!(
             "a lone transfer is final under {ordering}, {nodes} nodes, {transfers} one after the other:\n{}\n{}\n{}",
@@ -115,7 +116,8 @@ impl Finality {
         let mut members = network.nodes.iter().map(Member::new).collect::<Outcome<Vec<_>>>()?;
         let status: StatusView = members[0].connection.call("synod_status", json!([]))?;
         let terms = Terms::of(&status, &mut members[0].connection)?;
-        let (from, to) = (dev_key(0), address_of(&dev_key(1).public()));
+        let from = dev_key(0);
+        let to = address_of(&dev_key(1).public());
         let mut times = Vec::with_capacity(self.transfers as usize);
         for number in 0..=self.transfers {
             go_on()?;

@@ -88,24 +88,29 @@ impl Growth {
             return self.run_part(part, folder, progress);
         }
         let scratch = Scratch::new(self.folder.clone())?;
-        let (folder, rpc) = (scratch.path.as_path(), unused().map_err(failed)?);
+        let folder = scratch.path.as_path();
+        let rpc = unused().map_err(failed)?;
         if folder.read_dir().is_ok_and(|mut files| files.next().is_some()) {
             return Err(Failure::usage("not_empty", format!("{} is not empty", folder.display()))
                 .hint("name a new folder"));
         }
         let cache = self.cache.map(|size| format!("storage.cache = \"{size}\"\n")).unwrap_or_default();
-        let (p2p, web) = (unused().map_err(failed)?, unused().map_err(failed)?);
+        let p2p = unused().map_err(failed)?;
+        let web = unused().map_err(failed)?;
         let settings = format!(
             "rpc.listen = \"{rpc}\"\np2p.listen = [\"{p2p}\"]\nweb.listen = \"{web}\"\nstorage.sync = false\n{cache}"
         );
         for (name, text) in [("node.toml", settings), ("genesis.json", growth::genesis().to_json())] {
             std::fs::write(folder.join(name), text).map_err(|error| Failure::file(folder, &error))?;
         }
-        let (mut written, mut load) = (None, None);
+        let mut written = None;
+        let mut load = None;
         progress.aside(|| {
-            (written, load) = (Some(self.part::<Written>("write", folder)), Some(self.part("load", folder)));
+            written = Some(self.part::<Written>("write", folder));
+            load = Some(self.part("load", folder));
         });
-        let (written, load) = (written.expect("it ran")?, load.expect("it ran")?);
+        let written = written.expect("it ran")?;
+        let load = load.expect("it ran")?;
         progress.say("starting a node");
         let (start, memory_bytes) = start_node(folder, &format!("http://{rpc}"))?;
         progress.say("catching up");
@@ -170,7 +175,8 @@ fn start_node(folder: &Path, url: &str) -> Outcome<(Duration, u64)> {
         }
     }
     let client = Node::new(Located { url: Url::parse(url).map_err(failed)?, how_to_start: String::new() });
-    let (log, mut command) = (folder.join("node.log"), synod()?);
+    let log = folder.join("node.log");
+    let mut command = synod()?;
     command.arg("node").arg("--config").arg(folder.join("node.toml")).arg("--log-file").arg(&log);
     let begun = Instant::now();
     let mut node = Killed(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().map_err(failed)?);
@@ -194,7 +200,8 @@ fn memory(process: u32, name: &str) -> u64 {
 
 impl GrowthResult {
     fn text(&self) -> String {
-        let (load, megabytes) = (&self.load.loaded, |bytes: u64| bytes / 1_000_000);
+        let load = &self.load.loaded;
+        let megabytes = |bytes: u64| bytes / 1_000_000;
         format!(
             "{} blocks, {} accounts\n\
              start     {} ms after kill -9 under load, for a member whose votes/ is full\n\

@@ -76,7 +76,8 @@ impl NodeBench {
     pub(super) fn measure(self, progress: &Progress) -> Outcome<Figures> {
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let scratch = Scratch::new(None)?;
-        let (idle, mining) = (scratch.path.join("idle"), scratch.path.join("mining"));
+        let idle = scratch.path.join("idle");
+        let mining = scratch.path.join("mining");
 
         progress.say("submitting solutions");
         // About a thousand hashes per block, at a difficulty that stays constant.
@@ -189,7 +190,8 @@ impl Started {
         };
         let mut times = Vec::new();
         for number in 0..YOUNG + count {
-            let (nonce, client) = (solve(&template)?, &self.client);
+            let nonce = solve(&template)?;
+            let client = &self.client;
             let (begun, (following, came)) = std::thread::scope(|scope| -> Outcome<_> {
                 // As with a real miner, the long poll is open before the solution is found.
                 let waiting = scope.spawn(|| (await_tip(client, &template), Instant::now()));

@@ -303,7 +303,8 @@ impl OrderingBench {
         let (sent, cpu, load_cpu, views) = std::thread::scope(|scope| {
             let sending: Vec<_> = (0..lanes)
                 .map(|lane| {
-                    let (urls, leader) = (&members.urls, members.leader);
+                    let urls = &members.urls;
+                    let leader = members.leader;
                     scope.spawn(move || {
                         let connection = Connection::open(&urls[leader])?;
                         let mut line = Line { urls, at: leader, connection, goes_on: false };
@@ -538,10 +539,15 @@ fn count(folders: impl Iterator<Item = PathBuf>, sent: &[Lane], quorum: usize) -
     // For each payload, how many members hold it, and in which slot.
     let mut holders: Vec<Vec<(usize, usize)>> =
         sent.iter().map(|lane| vec![(0, 0); lane.sent as usize]).collect();
-    let (mut twice, mut held, mut skipped, mut slots) = (0, Vec::new(), Vec::new(), Vec::<Decided>::new());
+    let mut twice = 0;
+    let mut held = Vec::new();
+    let mut skipped = Vec::new();
+    let mut slots = Vec::<Decided>::new();
     for folder in folders {
         let mut seen: Vec<Vec<bool>> = sent.iter().map(|lane| vec![false; lane.sent as usize]).collect();
-        let (mut own, mut lacks, mut slot) = (0, 0, 0);
+        let mut own = 0;
+        let mut lacks = 0;
+        let mut slot = 0;
         let read = synod_node::driver::ordered_log(&folder, |content| {
             let here = slot;
             slot += 1;

@@ -90,7 +90,8 @@ impl VmBench {
             progress.say(program.name.as_str());
             lines.push(line(program, round));
         }
-        let (begin, mut precompiles) = (Instant::now(), Vec::new());
+        let begin = Instant::now();
+        let mut precompiles = Vec::new();
         for contract in contracts {
             progress.say(contract.name);
             let million_gas_per_second = contract.gas_per_second(round, &|| begin.elapsed()) / 1e6;
@@ -150,7 +151,9 @@ impl fmt::Display for Lines {
         }
         writeln!(formatter, "{:28} {:>11} {:>12} {:>9}  times revm", "program", "gas", "µs", "Mgas/s")?;
         for line in &self.programs {
-            let (gas, time, speed) = (line.gas, line.microseconds, line.million_gas_per_second);
+            let gas = line.gas;
+            let time = line.microseconds;
+            let speed = line.million_gas_per_second;
             let ratio = line.ratio.map_or("-".to_owned(), |ratio| format!("{ratio:.2}"));
             writeln!(formatter, "{:28} {gas:>11} {time:>12.1} {speed:>9.0}  {ratio:>11}", line.program)?;
         }

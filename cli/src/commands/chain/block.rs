@@ -83,7 +83,8 @@ impl fmt::Display for Shown {
             writeln!(formatter, "  miner    {}", format_address(&commitment.fee_recipient))?;
             writeln!(formatter, "  reward   {} SYN", format_syn(block.reward))?;
         }
-        let (used, limit) = (commitment.gas_used, commitment.gas_limit);
+        let used = commitment.gas_used;
+        let limit = commitment.gas_limit;
         let base_fee = format_gwei(U256::from(commitment.base_fee));
         writeln!(formatter, "  gas      {used} of {limit}, base fee {base_fee} gwei")?;
         writeln!(formatter, "  size     {} bytes", block.size)?;

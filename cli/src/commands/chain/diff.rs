@@ -96,7 +96,8 @@ struct Side {
 
 impl Diff {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let (left, right) = (Side::new(&self.left, context)?, Side::new(&self.right, context)?);
+        let left = Side::new(&self.left, context)?;
+        let right = Side::new(&self.right, context)?;
         let hashes = (left.node.status().settle()?.genesis_hash, right.node.status().settle()?.genesis_hash);
         if hashes.0 != hashes.1 {
             return Err(Failure::new(
@@ -167,8 +168,8 @@ impl Side {
 
 fn compare(left: &Side, right: &Side) -> Outcome<Difference> {
     let common = last_common(left, right)?;
-    let (first_left, first_right) =
-        (left.first_block_after(common.height)?, right.first_block_after(common.height)?);
+    let first_left = left.first_block_after(common.height)?;
+    let first_right = right.first_block_after(common.height)?;
     let parted = first_left.is_some() && first_right.is_some();
     // If the chains part, compare the states at the two tips; otherwise at the last common block.
     let (at_left, at_right) =
@@ -184,7 +185,8 @@ fn compare(left: &Side, right: &Side) -> Outcome<Difference> {
         let holds = |side: &Side, at: Height| {
             side.node.account_at(*address, BlockReference::Height(at)).settle().map(Holding::from)
         };
-        let (left, right) = (holds(left, at_left)?, holds(right, at_right)?);
+        let left = holds(left, at_left)?;
+        let right = holds(right, at_right)?;
         if left != right {
             accounts.push(DifferentAccount { address: format_address(address), left, right });
         }
@@ -205,7 +207,8 @@ fn compare(left: &Side, right: &Side) -> Outcome<Difference> {
 
 /// The highest block that both have; at least the genesis block.
 fn last_common(left: &Side, right: &Side) -> Outcome<BlockView> {
-    let (mut agreed, mut parted) = (0, left.height.0.min(right.height.0) + 1);
+    let mut agreed = 0;
+    let mut parted = left.height.0.min(right.height.0) + 1;
     while agreed + 1 < parted {
         let middle = agreed + (parted - agreed) / 2;
         let equal = left.block(Height(middle))?.hash == right.block(Height(middle))?.hash;
@@ -218,7 +221,8 @@ fn last_common(left: &Side, right: &Side) -> Outcome<BlockView> {
 fn fields(one: &BlockView, other: &BlockView) -> Vec<String> {
     let value =
         |block: &BlockView| serde_json::json!({"header": block.header, "commitment": block.commitment});
-    let (one, other) = (value(one), value(other));
+    let one = value(one);
+    let other = value(other);
     let mut names = Vec::new();
     for part in ["header", "commitment"] {
         let members = one[part].as_object().into_iter().flatten();
@@ -286,7 +290,8 @@ impl fmt::Display for Difference {
         for account in &self.accounts {
             row!(formatter, "{}: {}", account.address, account.differences().join(", "))?;
         }
-        let (differ, compared) = (self.accounts.len(), self.accounts_compared);
+        let differ = self.accounts.len();
+        let compared = self.accounts_compared;
         let verb = if differ == 1 { "differs" } else { "differ" };
         write!(formatter, "{differ} of the {} in the last blocks {verb}", count(compared as u64, "account"))
     }

@@ -265,7 +265,8 @@ mod tests {
         for at in 0..32 {
             let mut other = hash;
             other.0[at] ^= 1;
-            let (one, other) = (format!("{hash} of view 3"), format!("{other} of view 3"));
+            let one = format!("{hash} of view 3");
+            let other = format!("{other} of view 3");
             let (one, other) = (shortened(&one, &other), shortened(&other, &one));
             assert!(one != other && other.contains("ab") && other.chars().count() <= 28, "{one} {other}");
         }

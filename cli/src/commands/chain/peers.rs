@@ -177,7 +177,8 @@ pub(crate) fn members_that_stay_apart(
     let begun = Instant::now();
     loop {
         let view = ask()?;
-        let (apart, waited) = (members_apart(&view), begun.elapsed());
+        let apart = members_apart(&view);
+        let waited = begun.elapsed();
         let is_known = waited >= reports || view.members.iter().all(|member| member.connected_to.is_some());
         if waited >= patience || apart.is_empty() && is_known {
             return Ok(apart);
@@ -226,7 +227,8 @@ fn are_apart(first: &MemberView, second: &MemberView) -> bool {
 }
 
 fn sentence(first: &MemberView, second: &MemberView) -> String {
-    let (one, other) = (shown(&first.name), shown(&second.name));
+    let one = shown(&first.name);
+    let other = shown(&second.name);
     let help = match (first.addresses.first(), second.addresses.first()) {
         (None, None) => {
             "neither announces an address: start one of them with `synod node --p2p-announce HOST:PORT`, or set \

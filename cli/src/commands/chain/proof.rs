@@ -100,14 +100,17 @@ impl Proof {
         let Some(id) = self.payment else {
             let account = session.names.account(self.account.as_deref().unwrap_or_default())?;
             let proof = session.node.proof(account.address).settle()?;
-            let (text, subject) = (pretty(&proof), Subject::Address(format_address(&account.address)));
+            let text = pretty(&proof);
+            let subject = Subject::Address(format_address(&account.address));
             let ProofView { height, block_hash, certificate, .. } = proof;
             return Ok(Fetched { text, subject, height, block_hash, certificate });
         };
         let proof = session.node.payment_proof(id)?;
         let block = proofs::inclusion(&proof.inclusion).map_err(super::verify::refuted)?;
-        let (text, subject) = (pretty(&proof), Subject::Id(id.to_string()));
-        let (height, block_hash) = (block.commitment.height, block.header.hash());
+        let text = pretty(&proof);
+        let subject = Subject::Id(id.to_string());
+        let height = block.commitment.height;
+        let block_hash = block.header.hash();
         Ok(Fetched { text, subject, height, block_hash, certificate: proof.inclusion.certificate })
     }
 }

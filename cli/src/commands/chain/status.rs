@@ -61,7 +61,8 @@ impl fmt::Display for Shown {
         row!(formatter, "  head     block {}, {}", head.height, block_age(head.time, status.ahead_ms()))?;
         row!(formatter, "           {}", head.hash)?;
         if status.ordering == "pow" {
-            let (safe, settled) = (status.safe_height, status.settled_height);
+            let safe = status.safe_height;
+            let settled = status.settled_height;
             row!(formatter, "  depth    safe at {safe}, settled at {settled}")?;
         } else {
             committee(formatter, status)?;
@@ -89,7 +90,8 @@ impl fmt::Display for Shown {
         row!(formatter, "  pool     {transactions}, {} bytes", pool.bytes)?;
         match &status.mining {
             Some(mining) if mining.enabled => {
-                let (rate, found) = (hash_rate(mining.hash_rate), mining.blocks_found);
+                let rate = hash_rate(mining.hash_rate);
+                let found = mining.blocks_found;
                 row!(
                     formatter,
                     "  mining   {rate} on {} ({}), {} found",
@@ -196,7 +198,8 @@ fn committee(formatter: &mut fmt::Formatter<'_>, status: &StatusView) -> fmt::Re
 /// another member's open payload.
 fn exchanges(facts: &BTreeMap<String, String>) -> String {
     let number = |name: &str| facts.get(name).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
-    let (fast, all) = (number("fast_commits"), number("fast_commits") + number("slow_commits"));
+    let fast = number("fast_commits");
+    let all = number("fast_commits") + number("slow_commits");
     if all == 0 {
         return "this node has proposed nothing since its start".to_owned();
     }

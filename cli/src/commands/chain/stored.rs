@@ -228,7 +228,8 @@ impl Export {
             let failure = Failure::usage("reversed_range", format!("--from {from} is above --to {to}"));
             return Err(failure.hint(format!("write --from {to} --to {from}")));
         }
-        let (folder, progress) = (node_folder(&self.folder, context)?, context.output.progress("exporting"));
+        let folder = node_folder(&self.folder, context)?;
+        let progress = context.output.progress("exporting");
         let selection = Selection { after: self.after, from: self.from.map(Height), to: self.to.map(Height) };
         let is_partial = selection.after.is_some() || selection.from.is_some();
         let exported = export_chain(&folder, &self.archive, &selection, &tell(&progress))
@@ -262,15 +263,16 @@ impl fmt::Display for Told<Exported> {
         if last < first {
             return write!(formatter, "the archive is empty: this node has no settled block from {first} on");
         }
-        let (written, size) = (count(blocks, "block"), bytes as f64 / 1e6);
+        let written = count(blocks, "block");
+        let size = bytes as f64 / 1e6;
         write!(formatter, "wrote {written}; the archive has blocks {first} to {last}, in {size:.1} MB")
     }
 }
 
 impl Import {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let (folder, progress) =
-            (node_folder(&self.folder, context)?, context.output.progress("opening the node's chain"));
+        let folder = node_folder(&self.folder, context)?;
+        let progress = context.output.progress("opening the node's chain");
         let imported = keeping_owner(&folder, || {
             import_chain(&folder, &self.archives, &tell(&progress)).map_err(|error| failure(&error))
         })?;

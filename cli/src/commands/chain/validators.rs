@@ -59,7 +59,8 @@ impl fmt::Display for Shown {
                 (false, true) => "connected",
                 (false, false) => "not heard",
             };
-            let (address, name) = (format_address(&member.address), shown(&member.name));
+            let address = format_address(&member.address);
+            let name = shown(&member.name);
             write!(formatter, "\n  {:<3} {name:<10} {address}  {state:<9}  {height}", member.index)?;
         }
         Ok(())

@@ -92,7 +92,8 @@ impl CallCommand {
 }
 
 fn undone(view: &CallView, found: &Found, contracts: &ContractSession) -> Failure {
-    let (stopped, address) = (view.reason.as_deref(), Some(found.account.address));
+    let stopped = view.reason.as_deref();
+    let address = Some(found.account.address);
     let reason = contracts.directory().reason(&view.output, stopped, address, found.abi.as_ref());
     Failure::new(Exit::Refused, "call_failed", format!("the contract reverted the call: {reason}"))
         .details(serde_json::json!({"reason": reason, "output": view.output}))
@@ -108,7 +109,8 @@ fn demand_code(found: &Found, contracts: &ContractSession) -> Outcome<()> {
 
 impl Answer {
     fn new(asked: &Asked, view: CallView, contracts: &ContractSession) -> Outcome<Self> {
-        let (mut texts, mut values) = (vec![view.output.to_string()], None);
+        let mut texts = vec![view.output.to_string()];
+        let mut values = None;
         if let Some(call) = &asked.call {
             let returned = call.returned(&view.output)?;
             let outputs = &call.function.outputs;

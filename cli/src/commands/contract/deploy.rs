@@ -87,8 +87,10 @@ impl Deploy {
         for library in libraries {
             transact.trial().demand_code(&Account { name: None, address: library.address })?;
         }
-        let (home, network) = (context.home()?, contracts.session.network.clone());
-        let (mut address, mut known) = (Address::ZERO, name.clone());
+        let home = context.home()?;
+        let network = contracts.session.network.clone();
+        let mut address = Address::ZERO;
+        let mut known = name.clone();
         // A resumed creation has taken its name itself.
         let is_free = || contracts.book.demand_free(&name, &contracts.session.names);
         // The name is stored before the wait begins, so that the contract is known even if the user stops waiting.
@@ -100,7 +102,8 @@ impl Deploy {
                 return Ok(());
             }
             is_free()?;
-            let (abi, transaction) = (artifact.abi.clone(), Some(sent.id().to_string()));
+            let abi = artifact.abi.clone();
+            let transaction = Some(sent.id().to_string());
             book.remember(Entry { name: known.clone(), address, abi, transaction })
         })?;
         if done.reason.is_some() {

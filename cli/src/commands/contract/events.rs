@@ -139,7 +139,8 @@ impl Watch<'_> {
         interrupt::arm();
         end_with_reader();
         let node = &self.contracts.session.node;
-        let (mut tip, mut silent) = (self.contracts.session.status.head.height.0, 0);
+        let mut tip = self.contracts.session.status.head.height.0;
+        let mut silent = 0;
         loop {
             if matches!(node.pause(LOOK_EVERY), Err(CallError::Interrupted)) {
                 return Ok(());

@@ -140,7 +140,8 @@ impl Found {
         let written = self.abi.is_none().then(|| Declaration::read(function)?.function()).flatten();
         let call = match written {
             Some(written) => {
-                let (name, functions) = (written.name.clone(), vec![written]);
+                let name = written.name.clone();
+                let functions = vec![written];
                 let abi = JsonAbi { functions: [(name.clone(), functions)].into(), ..JsonAbi::default() };
                 Call::read(&abi, &name, words, &contracts.directory())?
             }

@@ -102,13 +102,15 @@ impl SendCommand {
 
     /// A remark on a bare number that moves less than one token: it may be meant as whole tokens.
     fn remark(&self, call: &Call, contract: &Account, contracts: &ContractSession) -> Option<String> {
-        let (typed, (amount, _)) = (self.arguments.last()?, call.arguments.last()?.as_uint()?);
+        let typed = self.arguments.last()?;
+        let (amount, _) = call.arguments.last()?.as_uint()?;
         let is_bare = typed.bytes().all(|byte| byte.is_ascii_digit()) && !amount.is_zero();
         if !is_bare || !TOKEN_FUNCTIONS.contains(&call.function.signature().as_str()) {
             return None;
         }
         let token = Token::ask(&contracts.session, &[contract.address]).ok()?.pop()??;
-        let (places, name) = (token.decimals, contract.short());
+        let places = token.decimals;
+        let name = contract.short();
         (amount < U256::from(10).pow(U256::from(places))).then(|| {
             format!(
                 "{amount} counts in the token's smallest unit, so this is {}; for whole tokens write {amount}e{places}, \

@@ -76,7 +76,8 @@ impl<'a> Transact<'a> {
         check: impl FnOnce() -> Outcome<()>,
         submitted: impl FnOnce(&Sent<'_>) -> Outcome<()>,
     ) -> Outcome<Done<'a>> {
-        let (context, session) = (self.context, &self.contracts.session);
+        let context = self.context;
+        let session = &self.contracts.session;
         let from = self.signer.account();
         let payment = self
             .options

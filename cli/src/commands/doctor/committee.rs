@@ -157,7 +157,8 @@ fn concerns(view: &CommitteeView, status: &StatusView) -> Vec<Concern> {
 }
 
 fn calm(status: &StatusView) -> String {
-    let (height, waiting) = (status.head.height, status.mempool.transactions);
+    let height = status.head.height;
+    let waiting = status.mempool.transactions;
     match waiting {
         0 => {
             format!("block {height} is the tip, and no transactions are waiting for the next one")

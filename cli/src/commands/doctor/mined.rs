@@ -87,7 +87,8 @@ pub(super) fn examine(
     }
     let time = status.test_time.unwrap_or_default();
     let now = now + time.ahead_ms / 1_000;
-    let (height, age) = (status.head.height, now.saturating_sub(status.head.time.seconds()));
+    let height = status.head.height;
+    let age = now.saturating_sub(status.head.time.seconds());
     // Nobody could mine in the time that a test network has skipped.
     if age.min(now.saturating_sub(time.moved_to.seconds())) <= spacing.saturating_mul(PATIENCE) {
         let sentence = match height.0 {

@@ -198,7 +198,8 @@ fn illness(witnesses: &[Witness], status: &StatusView, now: u64) -> Option<Conce
 
 fn behind_or_not_ready(status: &StatusView) -> Outcome<()> {
     if let Some(sync) = &status.syncing {
-        let (current, target) = (sync.current_height, sync.target_height);
+        let current = sync.current_height;
+        let target = sync.target_height;
         let wait = "wait; `synod chain status` shows its progress";
         return Err(ill(
             "syncing",

@@ -32,7 +32,8 @@ pub(super) fn call(
     names: &BTreeMap<String, String>,
     warnings: &mut Vec<String>,
 ) -> Outcome<Vec<Witness>> {
-    let (nodes, begun) = (nodes(context, answering)?, Instant::now());
+    let nodes = nodes(context, answering)?;
+    let begun = Instant::now();
     loop {
         let (witnesses, denials) = ask(&nodes, &answering.status)?;
         let found = of_network(&witnesses, names, now());
@@ -71,7 +72,8 @@ fn ask(nodes: &[(Option<String>, Located)], first: &StatusView) -> Outcome<(Vec<
         let asked: Vec<_> = nodes.iter().map(|(_, node)| ask(node)).collect();
         asked.into_iter().map(|one| one.join()).collect::<Vec<_>>()
     });
-    let (mut witnesses, mut denials) = (Vec::with_capacity(nodes.len()), Vec::new());
+    let mut witnesses = Vec::with_capacity(nodes.len());
+    let mut denials = Vec::new();
     for ((name, node), told) in nodes.iter().zip(told) {
         let answer = match told {
             Ok(Ok(status)) if status.genesis_hash == first.genesis_hash => Answer::Status(Box::new(status)),

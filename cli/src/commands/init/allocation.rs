@@ -44,7 +44,8 @@ impl<'a> Allocation<'a> {
             return Err(Failure::usage("bad_alloc", format!("{text:?} is not an account with an amount"))
                 .hint("write NAME=AMOUNT or ADDRESS=AMOUNT, for example alice=1000000"));
         };
-        let (account, amount) = (unquoted(account), unquoted(amount));
+        let account = unquoted(account);
+        let amount = unquoted(amount);
         self.doubt = self.doubt.take().or_else(|| doubt(amount));
         let address = recipient(self.context, account, false)?;
         let amount = parse_amount(amount).map_err(|error| Failure::usage("bad_amount", error.to_string()))?;
@@ -63,7 +64,8 @@ impl<'a> Allocation<'a> {
         if ethereum_genesis::is_json(&text) {
             let accounts =
                 ethereum_genesis::read(&text).map_err(|failure| failure.at(&path.display().to_string()))?;
-            (self.balances, self.contracts) = (accounts.balances, accounts.contracts);
+            self.balances = accounts.balances;
+            self.contracts = accounts.contracts;
             return Ok(());
         }
         if super::table::is_table(&text) {

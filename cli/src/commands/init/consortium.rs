@@ -71,7 +71,8 @@ impl RuleOptions {
         let fees = [self.base_fee_floor, self.target_gas_per_second, self.fee_period_ms];
         let limits = [self.block_gas, self.block_bytes, self.block_transactions];
         fees.into_iter().chain(limits).flatten().for_each(|setting| settings.set(setting));
-        (genesis.fees, genesis.limits) = (settings.fees, settings.limits);
+        genesis.fees = settings.fees;
+        genesis.limits = settings.limits;
         genesis.fees.initial_base_fee = genesis.fees.base_fee_floor;
         genesis.ethereum_transactions = !self.no_ethereum_transactions;
         genesis.consortium = self.consortium(context)?;

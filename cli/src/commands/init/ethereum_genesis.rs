@@ -39,7 +39,8 @@ pub(super) fn read(text: &str) -> Outcome<Accounts> {
         None if all.iter().all(|(name, _)| name.parse::<Address>().is_ok()) => Members(all),
         None => return Err(refused("it has no \"alloc\"")),
     };
-    let (mut accounts, mut seen) = (Accounts::default(), std::collections::BTreeSet::new());
+    let mut accounts = Accounts::default();
+    let mut seen = std::collections::BTreeSet::new();
     for (name, value) in alloc {
         let address: Address = name.parse().map_err(|_| refused(format!("{name:?} is not an address")))?;
         if !seen.insert(address) {
@@ -53,7 +54,8 @@ pub(super) fn read(text: &str) -> Outcome<Accounts> {
 }
 
 fn account(json: &RawValue) -> Outcome<(U256, Contract)> {
-    let (mut balance, mut contract) = (U256::ZERO, Contract::default());
+    let mut balance = U256::ZERO;
+    let mut contract = Contract::default();
     for (name, value) in
         parse::<Members<'_>>(json.get())?.0.into_iter().filter(|(_, value)| value.get() != "null")
     {

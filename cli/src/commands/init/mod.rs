@@ -155,7 +155,8 @@ impl Init {
 
     fn make(mut self, context: &Context) -> Outcome<()> {
         let created = self.genesis.is_none() && self.invitation.is_none();
-        let (state, mut warnings) = (self.state()?, Vec::new());
+        let state = self.state()?;
+        let mut warnings = Vec::new();
         let is_own_money = created && state.is_none();
         let joined = match &self.invitation {
             Some(invitation) => {
@@ -331,7 +332,8 @@ impl fmt::Display for Made {
                 if *may_lie { "fail or lie" } else { "fail" }
             )?;
         }
-        let (supply, accounts) = (format_syn(self.supply.0), self.accounts);
+        let supply = format_syn(self.supply.0);
+        let accounts = self.accounts;
         match accounts {
             0 if self.consortium.mintable && self.consortium.free => {
                 writeln!(formatter, "  money    none until the committee mints some")?;

@@ -267,15 +267,16 @@ impl Configured {
         genesis: &Genesis,
         password: Option<&Password>,
     ) -> Outcome<(Vec<MadeNode>, Vec<String>)> {
-        let (mut made, mut warnings) = (Vec::new(), Vec::new());
+        let mut made = Vec::new();
+        let mut warnings = Vec::new();
         for (index, (node, config, keys)) in self.nodes.iter().enumerate() {
             let mut config = config.clone();
             config.p2p.peers.extend(self.others(index));
             private_folder(&node.folder)?;
             keys.write(&node.folder, password)?;
             let write = |file: &str, text: String, is_secret: bool| {
-                let (path, write) =
-                    (node.folder.join(file), if is_secret { write_private } else { write_public });
+                let path = node.folder.join(file);
+                let write = if is_secret { write_private } else { write_public };
                 write(&path, text.as_bytes(), Existing::Keep).map_err(|error| written(&path, &error))
             };
             write(CONFIG_FILE, config.to_toml(), config.getwork.enabled)?;

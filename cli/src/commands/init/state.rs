@@ -87,7 +87,8 @@ impl StateFile {
     /// # Errors
     /// When the new network has the old chain id.
     pub(super) fn apply(self, genesis: &mut Genesis) -> Outcome<Vec<String>> {
-        let (mut warnings, mut state) = (vec![self.warning()], self.state);
+        let mut warnings = vec![self.warning()];
+        let mut state = self.state;
         if genesis.chain_id == state.chain_id {
             let message = "--chain-id is the old network's, so transactions that were signed for it could run here, too";
             return Err(

@@ -43,7 +43,8 @@ pub(super) fn add(
     decimal: Option<Mark>,
     balances: &mut BTreeMap<Address, U256>,
 ) -> Outcome<()> {
-    let (file, units) = (path.display().to_string(), Units::of_coin());
+    let file = path.display().to_string();
+    let units = Units::of_coin();
     let resolve = |name: &str| recipient(context, name, false);
     let table = Reader::new(&units, decimal, MOST_ROWS, &resolve).read(text);
     let Table { rows, mut faults, doubt, ignored } = table.map_err(|failure| failure.at(&file))?;

@@ -123,8 +123,10 @@ impl Join {
         drop(genesis);
         context.output.result_and_stay(&joined)?;
 
-        let (client, output) = (context.within(local_url(config.rpc.listen)).node()?, context.output);
-        let (joined, (running, ended)) = (&joined, sync_channel(0));
+        let client = context.within(local_url(config.rpc.listen)).node()?;
+        let output = context.output;
+        let joined = &joined;
+        let (running, ended) = sync_channel(0);
         std::thread::scope(|scope| {
             scope.spawn(move || report::follow(output, &client, joined, &ended));
             let _running = running;
@@ -136,7 +138,8 @@ impl Join {
     /// Makes the folder as `synod init` does, but on free ports. Returns the password of its keys.
     fn make_folder(&self, context: &Context, folder: &Path, genesis: &Genesis) -> Outcome<Password> {
         init::check(genesis)?;
-        let (mut options, usual) = (self.settings.clone(), Config::default());
+        let mut options = self.settings.clone();
+        let usual = Config::default();
         if genesis.ordering.has_committee() {
             init::refuse_mining(genesis.ordering, &options.of_mining())?;
         }

@@ -129,7 +129,8 @@ struct State {
 impl State {
     /// `lowest` is the lowest height that a peer claims.
     fn of(status: &StatusView, joined: &Joined, lowest: Option<Height>) -> Self {
-        let (height, peers) = (status.head.height, status.peers);
+        let height = status.head.height;
+        let peers = status.peers;
         let (event, message) = if peers == 0 && status.links.iter().any(|link| link.refuses) {
             let command = allow_command(&joined.name, &joined.peer_id);
             (
@@ -204,7 +205,9 @@ impl EarningsPoll {
 /// Keeps a live line, and prints changes of state, earnings and losses, until the sender of `ended` is dropped.
 pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Receiver<()>) {
     let progress = output.progress("starting the node");
-    let (mut seen, mut told, mut told_at) = ("", "", Instant::now());
+    let mut seen = "";
+    let mut told = "";
+    let mut told_at = Instant::now();
     let mut notices = Notices::default();
     let mut earnings = EarningsPoll::default();
     while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
@@ -213,14 +216,16 @@ pub(super) fn follow(output: Output, node: &Node, joined: &Joined, ended: &Recei
         progress.say(state.message.lines().next().unwrap_or_default());
         // A node seems ready between its first connection and the first headers.
         let is_steady = std::mem::replace(&mut seen, state.event) == state.event;
-        let (is_new, is_due) = (state.event != told, told_at.elapsed() >= LINES);
+        let is_new = state.event != told;
+        let is_due = told_at.elapsed() >= LINES;
         let must_tell = match state.event {
             "alone" | "behind" => is_new && is_due && is_steady,
             "syncing" => is_new || is_due,
             _ => is_new && is_steady,
         };
         if must_tell {
-            (told, told_at) = (state.event, Instant::now());
+            told = state.event;
+            told_at = Instant::now();
             // The node runs on, even if nobody reads this.
             progress.aside(|| drop(output.result_and_stay(&state)));
         }

@@ -30,7 +30,9 @@ pub(super) fn usual_folder(genesis: B256) -> Outcome<PathBuf> {
 
 /// Records the node, and pins its network if the wallet has none. If it has another, returns the command that switches.
 pub(super) fn connect(config: &Config, genesis: &Genesis) -> Outcome<Option<String>> {
-    let (home, hash, rpc) = (Home::locate()?, genesis.hash(), local_url(config.rpc.listen));
+    let home = Home::locate()?;
+    let hash = genesis.hash();
+    let rpc = local_url(config.rpc.listen);
     private_folder(&home.networks())?;
     let path = usual_folder(hash)?.with_extension("json");
     let write = || {

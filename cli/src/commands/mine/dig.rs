@@ -154,7 +154,9 @@ impl<'a> Dig<'a> {
             self.miss("a new block arrived first".to_owned());
             return Ok(());
         };
-        let (extra_nonce, time, nonce) = (solution.extra_nonce, solution.time_s(), solution.nonce());
+        let extra_nonce = solution.extra_nonce;
+        let time = solution.time_s();
+        let nonce = solution.nonce();
         match self.nodes[node].solve(&template.template_id, extra_nonce, time, nonce) {
             Ok(view) if view.outcome == SolveOutcome::Accepted => {
                 let block_hash = view.block_hash.map(|hash| hash.to_string()).unwrap_or_default();
@@ -275,7 +277,8 @@ impl<'a> Dig<'a> {
 
     /// The summary of the whole run.
     pub(super) fn sum(&self) -> Mined {
-        let (hashes, elapsed) = (self.miner.snapshot().total(), self.begun.elapsed());
+        let hashes = self.miner.snapshot().total();
+        let elapsed = self.begun.elapsed();
         Mined {
             event: "stopped",
             blocks: self.found,

@@ -53,14 +53,17 @@ impl Follower<'_> {
     /// Asks for a template, and for the next one as soon as that is out of date, until Ctrl-C or until the main loop
     /// ends.
     pub(super) fn run(&self) {
-        let (mut at, mut failures) = (0, 0);
+        let mut at = 0;
+        let mut failures = 0;
         let mut current: Option<String> = None;
-        let (mut looked_back, mut estimated) = (Instant::now(), None);
+        let mut looked_back = Instant::now();
+        let mut estimated = None;
         loop {
             if at > 0 && looked_back.elapsed() >= LOOK_BACK {
                 looked_back = Instant::now();
                 if let Some(better) = (0..at).find(|index| self.check(*index).is_ok()) {
-                    (at, current) = (better, None);
+                    at = better;
+                    current = None;
                 }
             }
             let sent = match self.template(at, current.as_deref()) {
@@ -72,7 +75,8 @@ impl Follower<'_> {
                 }
                 Err(CallError::Interrupted) => return,
                 Err(error) => {
-                    (current, failures) = (None, failures + 1);
+                    current = None;
+                    failures = failures + 1;
                     let failed = at;
                     at = (at + 1) % self.nodes.len();
                     self.events.send(Event::NoTemplate(failed, error))

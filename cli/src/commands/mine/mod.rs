@@ -101,7 +101,8 @@ impl Mine {
         let genesis_hash = session.network.genesis_hash;
         let earnings = || nodes.iter().find_map(|node| Earnings::ask(node, genesis_hash, reward_to));
         let mut mined = std::thread::scope(|scope| {
-            let (earned, first) = (events.clone(), &nodes[0]);
+            let earned = events.clone();
+            let first = &nodes[0];
             scope.spawn(move || {
                 while earned.send(Event::Earnings(earnings())).is_ok()
                     && first.pause(Earnings::INTERVAL).is_ok()

@@ -149,7 +149,8 @@ impl Display for Going {
 
 impl Display for Mined {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        let (rate, Self { blocks, stale, seconds, .. }) = (hash_rate(self.hash_rate), self);
+        let rate = hash_rate(self.hash_rate);
+        let Self { blocks, stale, seconds, .. } = self;
         write!(formatter, "{} accepted, {stale} stale, in {seconds} s at {rate}; ", count(*blocks, "block"))?;
         match &self.earnings {
             Some(earnings) => earnings.fmt(formatter),

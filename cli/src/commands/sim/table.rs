@@ -82,7 +82,9 @@ impl fmt::Display for Table {
         for Hunted { fate, cpu_seconds } in &self.fates {
             let oracle = fate.oracle.as_deref().unwrap_or("SURVIVED");
             let shown_by = fate.shown_by.as_deref().unwrap_or("");
-            let (seeds, mutant, meaning) = (fate.seeds, &fate.mutant, &fate.meaning);
+            let seeds = fate.seeds;
+            let mutant = &fate.mutant;
+            let meaning = &fate.meaning;
             writeln!(
                 formatter,
                 "{mutant:<26} {oracle:<9} {seeds:>5} {cpu_seconds:>6.2}  {meaning:<64} {shown_by}"

@@ -74,7 +74,8 @@ fn order(session: &Session, context: &Context, blocks: u64) -> Outcome<u64> {
     let key = AccountKey::Native(key);
     let _lock = locks::lock(&context.wallet()?, &session.network, address, &session.node, &context.output)?;
     let account = session.node.account(address).settle()?;
-    let (begin, mut height) = (account.height.0, account.height.0);
+    let begin = account.height.0;
+    let mut height = account.height.0;
     let progress = context.output.progress(bar(0, blocks, "block"));
     for nonce in account.pending_nonce.. {
         if height >= begin + blocks {

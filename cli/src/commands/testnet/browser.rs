@@ -29,7 +29,8 @@ struct Currency {
 impl AddedChain {
     /// The network through its first node.
     pub(super) fn of(endpoints: &Endpoints) -> Option<Self> {
-        let (node, number) = (endpoints.nodes.first()?, endpoints.chain_id);
+        let node = endpoints.nodes.first()?;
+        let number = endpoints.chain_id;
         Some(Self {
             chain_id: format!("{number:#x}"),
             chain_name: format!("Synod {number}"),

@@ -101,13 +101,15 @@ impl Faucet {
 
 /// A contract runs its code when money arrives, so it needs more gas than a plain account.
 fn gas(payment: &Payment<'_>, from: &Account, to: &Account, value: U256) -> Outcome<u64> {
-    let (context, session) = (payment.context, payment.session);
+    let context = payment.context;
+    let session = payment.session;
     if !runs_code(session, to.address)? {
         return Ok(TRANSFER_GAS);
     }
     let book = Book::open(&context.home()?, &session.network).unwrap_or_default();
     let abi = book.at(to.address).and_then(|entry| entry.abi.as_ref());
-    let (from, to) = (Some(from.address), Some(to.address));
+    let from = Some(from.address);
+    let to = Some(to.address);
     let request = CallRequest { from, to, value, ..CallRequest::default() };
     Trial { context, session, book: &book, abi, force: false }.gas(request, &FeeOptions::default())
 }

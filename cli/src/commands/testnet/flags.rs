@@ -197,8 +197,10 @@ impl Flags {
             present.sync = settings.storage.sync;
         }
         if made.ordering.has_committee() {
-            (present.ordering, present.fork) = (self.ordering.unwrap_or(made.ordering), self.fork);
-            (present.consortium.closed, present.consortium.free) = (true, true);
+            present.ordering = self.ordering.unwrap_or(made.ordering);
+            present.fork = self.fork;
+            present.consortium.closed = true;
+            present.consortium.free = true;
         }
         let unmet: Vec<String> = self.beyond(&present).into_iter().map(|(flag, has)| flag + &has).collect();
         if unmet.is_empty() {

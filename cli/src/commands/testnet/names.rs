@@ -30,7 +30,8 @@ fn write(context: &Context) -> Option<()> {
         context.keystore().ok()?.all().ok()?.into_iter().map(|key| (key.name.to_string(), key.address()));
     let names: BTreeMap<String, String> =
         contracts.chain(accounts).map(|(name, address)| (name, format_address(&address))).collect();
-    let (path, text) = (home.testnet().join(NAMES_FILE), serde_json::to_string_pretty(&names).ok()? + "\n");
+    let path = home.testnet().join(NAMES_FILE);
+    let text = serde_json::to_string_pretty(&names).ok()? + "\n";
     let is_current = std::fs::read_to_string(&path).map_or(names.is_empty(), |written| written == text);
     if is_current { Some(()) } else { write_private(&path, text.as_bytes(), Existing::Replace).ok() }
 }

@@ -75,7 +75,8 @@ impl Snapshot {
 
 impl Restore {
     pub(super) fn run(self, testnet: &Testnet, context: &Context) -> Outcome<()> {
-        let (beside, before) = (beside(testnet, context)?, testnet.endpoints().ok());
+        let beside = beside(testnet, context)?;
+        let before = testnet.endpoints().ok();
         let ((saved, started), ended_faults) = name_ended(testnet, context, || {
             let _progress = context.output.progress("going back");
             testnet.restore(&self.name, &scope(&beside)).map_err(failure)
@@ -170,8 +171,10 @@ impl fmt::Display for List {
 impl fmt::Display for Row {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Saved { name, nodes, created_at, bytes, .. } = &self.saved;
-        let (nodes, size) = (count(nodes.len() as u64, "node"), megabytes(*bytes));
-        let (height, made) = (height(&self.saved), ago(UnixMillis(*created_at)));
+        let nodes = count(nodes.len() as u64, "node");
+        let size = megabytes(*bytes);
+        let height = height(&self.saved);
+        let made = ago(UnixMillis(*created_at));
         write!(formatter, "{name:<16} {height:<12} {nodes:<8} {size:>8}  {made}")
     }
 }
@@ -179,7 +182,8 @@ impl fmt::Display for Row {
 impl fmt::Display for Made {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Saved { name, nodes, bytes, .. } = &self.saved;
-        let (nodes, size) = (count(nodes.len() as u64, "node"), megabytes(*bytes));
+        let nodes = count(nodes.len() as u64, "node");
+        let size = megabytes(*bytes);
         write!(formatter, "saved {name}: {}, {nodes}, {size}", height(&self.saved))
     }
 }

@@ -123,7 +123,8 @@ fn write_committee(found: &CommitteeReport, formatter: &mut fmt::Formatter<'_>) 
     writeln!(formatter, "reads            {} linearizable reads answered and checked", found.reads)?;
     writeln!(formatter, "all killed       next block after {}", ms(found.after_all_ms))?;
     if let Some(behind) = found.paused_behind {
-        let (gap, caught_up) = (ms(found.paused_gap_ms), ms(found.paused_caught_up_ms));
+        let gap = ms(found.paused_gap_ms);
+        let caught_up = ms(found.paused_caught_up_ms);
         writeln!(
             formatter,
             "one paused       longest gap {gap}; {behind} blocks behind, caught up after {caught_up}"

@@ -62,7 +62,8 @@ impl Time {
             }
             testnet.advance(by).map_err(failure)?;
         }
-        let (ahead_ms, begun) = (testnet.ahead().map_err(failure)?.as_millis() as u64, Instant::now());
+        let ahead_ms = testnet.ahead().map_err(failure)?.as_millis() as u64;
+        let begun = Instant::now();
         while self.by.is_some()
             && let Some(name) = first_below(ahead_ms)?
         {

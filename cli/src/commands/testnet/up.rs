@@ -71,7 +71,8 @@ impl Up {
 
     fn start(&self, testnet: &Testnet, context: &Context) -> Outcome<()> {
         let progress = context.output.progress("measuring this machine, starting nodes");
-        let (existing, before) = (testnet.options().ok(), testnet.endpoints().ok());
+        let existing = testnet.options().ok();
+        let before = testnet.endpoints().ok();
         let options = match &existing {
             Some(made) => self.fit(testnet, made)?,
             None => prepared(&self.flags, self.flags.first())?,
@@ -96,7 +97,8 @@ impl Up {
 
     /// Checks the flags against an existing network, and gives it their ports.
     fn fit(&self, testnet: &Testnet, made: &Options) -> Outcome<Options> {
-        let (flags, wanted) = (&self.flags, self.flags.over(made));
+        let flags = &self.flags;
+        let wanted = self.flags.over(made);
         if wanted.ordering.has_committee() != made.ordering.has_committee() {
             let message =
                 format!("the existing network was made with {}, not with {}", made.ordering, wanted.ordering);
@@ -138,16 +140,20 @@ impl Up {
         if endpoints.has_miners() {
             return Ok(());
         }
-        let (mut closed, mut free, mut fork) =
-            (made.consortium.closed, made.consortium.free, made.fork.unwrap_or_default());
+        let mut closed = made.consortium.closed;
+        let mut free = made.consortium.free;
+        let mut fork = made.fork.unwrap_or_default();
         let told = statuses(endpoints.nodes.clone(), context)?;
         if let Some((node, status)) = told.into_iter().max_by_key(|(_, status)| status.head.height) {
             endpoints.ordering = status.ordering;
             if let Ok(rules) = client(&node)?.rules(None, None) {
-                (closed, free, fork) = (rules.settings.closed, rules.settings.free, rules.settings.fork);
+                closed = rules.settings.closed;
+                free = rules.settings.free;
+                fork = rules.settings.fork;
             }
         }
-        let (flags, present) = (&self.flags, &endpoints.ordering);
+        let flags = &self.flags;
+        let present = &endpoints.ordering;
         let refuse = |code, problem: String, change: String| {
             Err(Failure::failed(code, format!("the existing network {problem}"))
                 .hint(format!("start it with `synod testnet up`{change}; or {}", flags.anew(made))))
@@ -228,7 +234,8 @@ type Missed = (usize, &'static str, u16, u16);
 fn missed(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = Missed> {
     let has = endpoints.nodes.first().map(ports::of_node).unwrap_or_default();
     flags.ports().into_iter().enumerate().filter_map(move |(kind, given)| {
-        let ((flag, port), has) = (given?, has[kind]?.port());
+        let (flag, port) = given?;
+        let has = has[kind]?.port();
         (port != has && port != 0).then_some((kind, flag, port, has))
     })
 }

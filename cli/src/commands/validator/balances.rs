@@ -173,7 +173,8 @@ pub(super) fn unreadable(code: &'static str, error: &BalancesError) -> Failure {
 
 impl fmt::Display for Written {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (file, accounts) = (self.file.display(), count(self.accounts as u64, "account"));
+        let file = self.file.display();
+        let accounts = count(self.accounts as u64, "account");
         writeln!(formatter, "✓ {file}: {accounts} with {} SYN in all", format_syn(self.total.0))?;
         let after = format!("  after      block {} of network {}", self.height, self.chain_id);
         match self.uncertified_blocks {

@@ -130,7 +130,8 @@ impl CarryOptions {
         signed: &SignedChange,
         what: &str,
     ) -> Outcome<()> {
-        let (approvals, needed) = (signed.approvals.len(), standing.quorum);
+        let approvals = signed.approvals.len();
+        let needed = standing.quorum;
         if approvals < needed {
             return Err(Failure::new(
                 Exit::Refused,
@@ -208,7 +209,8 @@ impl CarryOptions {
         signed: &SignedChange,
         what: &str,
     ) -> Outcome<()> {
-        let (context, approvals) = (payment.context, signed.approvals.len());
+        let context = payment.context;
+        let approvals = signed.approvals.len();
         let (view, paid) = payment.watch(&mut sent).map_err(|failure| explained(context, signed, failure))?;
         let paid = paid.titled("the change".to_owned()).without_assumption();
         if let Some(receipt) = view.receipt.as_ref().filter(|receipt| !receipt.succeeded) {

@@ -51,7 +51,8 @@ impl Standing {
     /// # Errors
     /// When no node answers, or the network has no committee.
     pub(super) fn ask(context: &Context) -> Outcome<Self> {
-        let (session, begun) = (context.session()?, Instant::now());
+        let session = context.session()?;
+        let begun = Instant::now();
         loop {
             let view = Self::committee(&session)?;
             if !view.ends || begun.elapsed() > PATIENCE {

@@ -131,11 +131,14 @@ pub(super) fn is_foreign(standing: &Standing, signed: &SignedChange) -> bool {
 
 fn ask(standing: &Standing, signed: &SignedChange) -> Outcome<Fate> {
     let change = &signed.change;
-    let (node, present) = (&standing.session.node, &standing.record);
+    let node = &standing.session.node;
+    let present = &standing.record;
     if change.epoch >= present.epoch {
         return Ok(if change.epoch == present.epoch { Fate::Pending } else { Fate::Ahead(present.epoch) });
     }
-    let (pruned, mut at, mut repeated) = (node.status().settle()?.base_height, present.base, None);
+    let pruned = node.status().settle()?.base_height;
+    let mut at = present.base;
+    let mut repeated = None;
     while at > pruned {
         let block = node.checked_block(BlockReference::Height(at), true)?.value;
         if !block.settled {

@@ -87,7 +87,8 @@ impl Submit {
 
 /// Describes the change for the members who approve it.
 fn difference(standing: &Standing, signed: &SignedChange) -> Outcome<String> {
-    let (before, after) = (&standing.record.members, &signed.change.members);
+    let before = &standing.record.members;
+    let after = &signed.change.members;
     let replaces = |new: &Member, old: &Member, after: &[Member]| {
         new.name == old.name
             && !after.iter().any(|one| one.key == old.key)

@@ -40,7 +40,8 @@ pub(crate) struct Order {
 impl Order {
     /// The arguments that determine the change, and the other flags.
     pub(super) fn request(&mut self) -> (String, &mut ChangeOptions) {
-        let (add, remove) = (self.add.join(","), self.remove.join(","));
+        let add = self.add.join(",");
+        let remove = self.remove.join(",");
         (format!("order {} --add {add} --remove {remove}", self.ordering.name()), &mut self.options)
     }
 

@@ -54,7 +54,8 @@ pub(super) fn check(
     review(standing, change, amended.as_ref())?.iter().for_each(|warning| context.output.warning(warning));
     let change = &CommitteeChange { ordering: ordering_of(change), ..change.clone() };
     let model = Ordering::from_name(&change.ordering).and_then(fault_model).unwrap_or(FaultModel::Byzantine);
-    let (present, until) = (&standing.record, Instant::now() + PATIENCE);
+    let present = &standing.record;
+    let until = Instant::now() + PATIENCE;
     let is_switch = change.ordering != present.ordering;
     let told = loop {
         let Some(told) = ask(context, standing, is_switch)? else { return Ok(()) };
@@ -128,7 +129,8 @@ pub(super) fn newcomer(
 
 fn readiness(context: &Context, standing: &Standing) -> Result<ReadinessView, CallError> {
     let _progress = context.output.progress("asking the members");
-    let (node, until) = (&standing.session.node, Instant::now() + 3 * PATIENCE);
+    let node = &standing.session.node;
+    let until = Instant::now() + 3 * PATIENCE;
     let mut told = node.readiness();
     while matches!(&told, Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::Busy)
         && Instant::now() < until
@@ -456,7 +458,8 @@ mod tests {
     #[test]
     fn a_caught_liar_is_not_taken_to_where_nobody_may_lie() {
         let caught = |view: &mut ReadinessView| {
-            let (name, proves) = ("node3".to_owned(), "attested two blocks at one place".to_owned());
+            let name = "node3".to_owned();
+            let proves = "attested two blocks at one place".to_owned();
             view.caught.push(CaughtView { name, key: key(3), epoch: 0, proves });
         };
         assert!(

@@ -132,7 +132,8 @@ fn next_key(folder: &Path, password: &PasswordSource) -> Outcome<PublicKey> {
     {
         return Ok(key.public());
     }
-    let (path, seed) = (folder.join(NEXT_VALIDATOR_KEY_FILE), random_secret()?);
+    let path = folder.join(NEXT_VALIDATOR_KEY_FILE);
+    let seed = random_secret()?;
     let key = SecretKey::from_seed(&seed).public();
     // The note comes first: only a key that does not exist yet is sure to have signed nothing.
     note_next_key(folder, &key).map_err(|error| Failure::failed("file", error.to_string()))?;

@@ -70,11 +70,13 @@ impl State {
         let found = keeping_owner(&folder, || {
             certified_state(&folder).map_err(|error| unreadable("no_state", &error))
         })?;
-        let (uncertified_blocks, file) = (found.uncertified, StateFile::new(found));
+        let uncertified_blocks = found.uncertified;
+        let file = StateFile::new(found);
         write_public(&self.out, file.text()?.as_bytes(), Existing::Keep)
             .map_err(|error| Failure::file(&self.out, &error))?;
         drop(progress);
-        let (state, warnings) = (&file.state, vec![file.warning()]);
+        let state = &file.state;
+        let warnings = vec![file.warning()];
         warnings.iter().for_each(|warning| context.output.warning(warning));
         context.output.result(&Written {
             file: self.out,
@@ -119,8 +121,8 @@ impl fmt::Display for Written {
             count(self.contracts, "contract"),
             count(self.slots, "slot")
         )?;
-        let (nodes, accounts) =
-            (count(self.listed_nodes, "listed node"), count(self.listed_accounts, "listed account"));
+        let nodes = count(self.listed_nodes, "listed node");
+        let accounts = count(self.listed_accounts, "listed account");
         writeln!(formatter, "  rules      all, with {nodes} and {accounts}")?;
         writeln!(formatter, "  checksum   {}", self.checksum)?;
         write!(

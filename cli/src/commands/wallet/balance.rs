@@ -204,8 +204,8 @@ impl fmt::Display for Held {
         if others.is_empty() {
             return Ok(());
         }
-        let (tokens, more) =
-            (count(others.len() as u64, "other token"), if others.len() > LISTED { ", …" } else { "" });
+        let tokens = count(others.len() as u64, "other token");
+        let more = if others.len() > LISTED { ", …" } else { "" };
         writeln!(
             formatter,
             "  and {tokens} without a name here: {}{more}",

@@ -53,7 +53,8 @@ pub(crate) struct SendOptions {
 impl SendOptions {
     /// The defaults, for a command that pays from a funded account of a test network.
     pub(crate) fn of_testnet(waiting: WaitOptions, again: bool) -> Self {
-        let (fees, password) = (FeeOptions::default(), PasswordSource::from_file(None));
+        let fees = FeeOptions::default();
+        let password = PasswordSource::from_file(None);
         Self { again, yes: true, waiting, fees, password }
     }
 
@@ -242,7 +243,9 @@ pub(super) fn demand_funds(
     if held.balance >= needed {
         return Ok(());
     }
-    let (name, has, immature) = (from.short(), format_syn(held.balance), held.immature);
+    let name = from.short();
+    let has = format_syn(held.balance);
+    let immature = held.immature;
     let message =
         format!("{name} can spend {has} SYN, but this needs {} SYN with the fee", format_syn(needed));
     let failure = lack_of_funds(message, check)

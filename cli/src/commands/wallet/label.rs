@@ -38,7 +38,8 @@ impl Label {
         if let Ok(other @ Account { name: Some(_), .. }) = names.account(&self.label)
             && other.address != account.address
         {
-            let (name, address) = (other.short(), format_address(&other.address));
+            let name = other.short();
+            let address = format_address(&other.address);
             context
                 .output
                 .warning(format_args!("a label is only a note: in commands, {name} still means {address}"));

@@ -34,13 +34,13 @@ struct Changed {
 
 impl ChangePassword {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
-        let (stored, keystore) =
-            (stored_key(&Names::offline(context.home()?), &self.name)?, context.keystore()?);
+        let stored = stored_key(&Names::offline(context.home()?), &self.name)?;
+        let keystore = context.keystore()?;
         let name = &stored.name;
         let key = stored.open(&self.passwords.old.ask(name.as_ref())?)?;
         keystore.reseal(name, &key, &self.passwords.choose(name.as_ref(), &context.output)?)?;
-        let (address, key_file) =
-            (format_address(&stored.address()), keystore.path(name).display().to_string());
+        let address = format_address(&stored.address());
+        let key_file = keystore.path(name).display().to_string();
         context.output.result(&Changed { name: name.to_string(), address, key_file });
         Ok(())
     }

@@ -191,7 +191,8 @@ impl<'a> Payment<'a> {
         if let Some(arrived) = arrived.filter(|arrived| *arrived != transfer.amount) {
             title += &format!(", of which {} arrived", token.told(arrived));
         }
-        let (paid, arrived) = (Paid { title, succeeded, ..paid }, arrived.map(|amount| amount.to_string()));
+        let paid = Paid { title, succeeded, ..paid };
+        let arrived = arrived.map(|amount| amount.to_string());
         self.report(sent, &TokenPaid { paid, recipient, token: token.amount(transfer.amount), arrived })?;
         verdict(view)?;
         let failure = match effect {

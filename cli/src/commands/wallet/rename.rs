@@ -52,7 +52,8 @@ impl Rename {
                 (key.name.clone(), key.address())
             }
         };
-        let (name, old_name) = (name.to_string(), old_name.to_string());
+        let name = name.to_string();
+        let old_name = old_name.to_string();
         context.output.result(&Renamed { name, old_name, address: format_address(&address) });
         Ok(())
     }

@@ -86,7 +86,8 @@ impl Send {
         let wei = wei.map_err(|error| Failure::usage("usage", error.to_string()))?;
         let session = context.session()?;
         let signer = session.names.signer(&self.from)?;
-        let (from, to) = (signer.account(), session.names.account(&self.to)?);
+        let from = signer.account();
+        let to = session.names.account(&self.to)?;
         let payment = self.options.payment(context, &session, from.address)?.with_reference(&self.reference);
         let sending = Sending { command: &self, payment, signer, from, to };
         match (&self.token, wei) {
@@ -103,7 +104,8 @@ impl Send {
 
 impl Sending<'_> {
     fn coins(&self, amount: U256) -> Outcome<()> {
-        let (question, data) = (format!("Pay {} to {}?", both(amount), self.to.short()), Bytes::new());
+        let question = format!("Pay {} to {}?", both(amount), self.to.short());
+        let data = Bytes::new();
         let mut sent = self.payment.make(&self.intent(amount, &data, &question), || self.gas(amount))?;
         self.payment.finish(&mut sent)
     }
@@ -134,7 +136,8 @@ impl Sending<'_> {
         let node = &self.payment.session.node;
         let flags = &self.command.options.fees;
         let Checked { value: account, check } = node.checked_account(self.from.address, false)?;
-        let (spendable, seen) = (account.balance.saturating_sub(account.pending_out), suggested(node)?);
+        let spendable = account.balance.saturating_sub(account.pending_out);
+        let seen = suggested(node)?;
         let salt = random_salt()?;
         let fees_for = |gas: u64| {
             let mut fees = flags.decide(Some(&seen), gas)?;
@@ -144,7 +147,9 @@ impl Sending<'_> {
         let after_fee = |gas: u64| {
             let fee = fees_for(gas)?.most_at(seen.next_base_fee);
             spendable.checked_sub(fee).filter(|rest| !rest.is_zero()).ok_or_else(|| {
-                let (name, has, fee) = (self.from.short(), format_syn(spendable), format_syn(fee));
+                let name = self.from.short();
+                let has = format_syn(spendable);
+                let fee = format_syn(fee);
                 let message =
                     format!("{name} can spend {has} SYN, and the fee is {fee} SYN: nothing is left to send");
                 lack_of_funds(message, &check)
@@ -152,8 +157,10 @@ impl Sending<'_> {
         };
         let gas = self.gas(after_fee(TRANSFER_GAS)?)?;
         let amount = after_fee(gas)?;
-        let (question, data) = (format!("Pay all, {}, to {}?", both(amount), self.to.short()), Bytes::new());
-        let (action, request) = (Some("send all that the account can spend"), Some(request));
+        let question = format!("Pay all, {}, to {}?", both(amount), self.to.short());
+        let data = Bytes::new();
+        let action = Some("send all that the account can spend");
+        let request = Some(request);
         let intent =
             Intent { action, request, fees: Some(fees_for(gas)?), ..self.intent(amount, &data, &question) };
         self.payment.make(&intent, || Ok(gas))
@@ -191,7 +198,8 @@ impl Sending<'_> {
             }
             self.check_recipient(Some(token))?;
             let transfer = Transfer { token: Some(token.contract.address), to: self.to.address, amount };
-            let (request, force) = (request_for(self.from.address, &transfer), self.command.force);
+            let request = request_for(self.from.address, &transfer);
+            let force = self.command.force;
             let gas = token_gas(&self.payment, request.clone(), &self.command.options.fees, force)?;
             let warning = match self.payment.session.node.call_contract(&request).settle() {
                 Err(failure) if force && failure.code() == "limit_exceeded" => None,
@@ -204,12 +212,16 @@ impl Sending<'_> {
     }
 
     fn intent<'a>(&'a self, value: U256, data: &'a Bytes, question: &'a str) -> Intent<'a> {
-        let (signer, to, options) = (&self.signer, Some(&self.to), &self.command.options);
+        let signer = &self.signer;
+        let to = Some(&self.to);
+        let options = &self.command.options;
         Intent { signer, to, value, data, action: None, request: None, fees: None, question, options }
     }
 
     fn check_recipient(&self, token: Option<&Token>) -> Outcome<()> {
-        let (session, from, to) = (self.payment.session, self.from.address, self.to.address);
+        let session = self.payment.session;
+        let from = self.from.address;
+        let to = self.to.address;
         if session.names.name_of(to)?.is_some() {
             return Ok(());
         }

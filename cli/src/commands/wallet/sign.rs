@@ -75,8 +75,10 @@ impl Sign {
     pub(super) fn run(self, context: &Context) -> Outcome<()> {
         let network = self.network(context)?;
         let names = Names::on(context.home()?, &network);
-        let (signer, to) = (names.signer(&self.from)?, names.account(&self.to)?);
-        let (from, fees) = (signer.account(), self.fees.decide(None, TRANSFER_GAS)?);
+        let signer = names.signer(&self.from)?;
+        let to = names.account(&self.to)?;
+        let from = signer.account();
+        let fees = self.fees.decide(None, TRANSFER_GAS)?;
         demand_gas_offline(context, &network, &to, &self.fees)?;
         // Checked before the question for a password.
         if let Some(path) = self.out.as_deref().filter(|path| path.exists()) {

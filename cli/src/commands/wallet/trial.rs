@@ -133,7 +133,9 @@ pub(super) fn payment_gas(
     fees: &FeeOptions,
     force: bool,
 ) -> Outcome<u64> {
-    let (context, session, book) = (payment.context, payment.session, payment.session.names.book());
+    let context = payment.context;
+    let session = payment.session;
+    let book = payment.session.names.book();
     if runs_code(session, to.address)? {
         let abi = book.at(to.address).and_then(|entry| entry.abi.as_ref());
         let request = CallRequest { from: Some(from), to: Some(to.address), value, ..CallRequest::default() };
@@ -160,7 +162,9 @@ pub(super) fn token_gas(
     fees: &FeeOptions,
     force: bool,
 ) -> Outcome<u64> {
-    let (context, session, book) = (payment.context, payment.session, payment.session.names.book());
+    let context = payment.context;
+    let session = payment.session;
+    let book = payment.session.names.book();
     let abi = request.to.and_then(|token| book.at(token)?.abi.as_ref());
     Trial { context, session, book, abi, force }.gas(request, fees)
 }

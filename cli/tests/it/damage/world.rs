@@ -122,7 +122,8 @@ pub(super) fn committee() -> Net {
     run_to(&net, 4, OLDER, || grow(None, OLDER));
     for blocks in (1..4).map(|node| net.folder(node).join("blocks")) {
         fs::rename(&blocks, blocks.with_extension("large")).unwrap();
-        let (large, mut small) = (small_log(&blocks.with_extension("large")), small_log(&blocks));
+        let large = small_log(&blocks.with_extension("large"));
+        let mut small = small_log(&blocks);
         large.base().unwrap().filter(|base| base.height.0 > 0).inspect(|base| small.restart(*base).unwrap());
         for one in (large.heights().start.0..=OLDER).map(|height| large.block_at(Height(height)).unwrap()) {
             small.append(one.block, one.parent, &one.bytes).unwrap();
@@ -156,8 +157,8 @@ pub(super) fn mined() -> Net {
 fn mine(folder: &Path, genesis: &Genesis, tip: u64, has_forks: bool) {
     let rules = Rules::new(&genesis.pow, &genesis_block(genesis).header).unwrap();
     let log = LoggedHistory::new(small_log(&folder.join("blocks")), genesis);
-    let (mut ledger, key) =
-        (Ledger::open(genesis.clone(), log, Options::new([1; 32])).unwrap().0, testing::key(0));
+    let mut ledger = Ledger::open(genesis.clone(), log, Options::new([1; 32])).unwrap().0;
+    let key = testing::key(0);
     for height in ledger.head().height().0 + 1..=tip {
         let parent = ledger.head();
         let target = rules.asert.next_target(height - 1, parent.header.time);

@@ -211,7 +211,8 @@ fn uncompiled(path: &str, contract: Option<&str>) -> Option<Failure> {
         let failure = Failure::usage("bad_artifact", format!("{} is a folder", shown(path)));
         return Some(failure.hint(format!("give the artifact in it: {artifact}")));
     }
-    let (source, built) = (shell_word(path), format!("{stem}.json"));
+    let source = shell_word(path);
+    let built = format!("{stem}.json");
     let artifact = contract.map_or_else(|| shell_word(&built), |name| word(&built, name));
     let hint =
         format!("compile it with `{compiler} {source} > {}`, and give {artifact} instead", shell_word(built));

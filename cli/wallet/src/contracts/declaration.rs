@@ -139,7 +139,9 @@ fn list(text: &str) -> Option<Vec<Declared<'_>>> {
     if text.trim().is_empty() {
         return Some(Vec::new());
     }
-    let (mut parts, mut open, mut from) = (Vec::new(), 0_usize, 0);
+    let mut parts = Vec::new();
+    let mut open = 0_usize;
+    let mut from = 0;
     for (at, letter) in text.char_indices() {
         match letter {
             '(' => open += 1,

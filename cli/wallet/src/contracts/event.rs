@@ -43,7 +43,8 @@ pub fn raw_text(topics: &[B256], data: &[u8]) -> String {
 /// # Errors
 /// When the interface has none.
 pub fn selectors(abi: &JsonAbi, name: &str) -> Outcome<Vec<B256>> {
-    let (name, declared) = (name.trim(), Declaration::read(name));
+    let declared = Declaration::read(name);
+    let name = name.trim();
     let plain = declared.as_ref().map_or(name, |declared| declared.name);
     let has_inputs =
         |event: &Event| declared.as_ref().is_none_or(|declared| declared.is_of_event(&event.inputs));
@@ -69,7 +70,8 @@ fn read(event: &Event, topics: &[B256], data: &[u8], titles: &dyn Titles) -> Opt
     }
     is_small(event.inputs.iter().filter(|param| !param.indexed), data).then_some(())?;
     let decoded = event.decode_log_parts(topics.iter().copied(), data).ok()?;
-    let (mut indexed, mut body) = (decoded.indexed.into_iter(), decoded.body.into_iter());
+    let mut indexed = decoded.indexed.into_iter();
+    let mut body = decoded.body.into_iter();
     let mut next = |is_indexed: bool| if is_indexed { indexed.next() } else { body.next() };
     let values: Option<Vec<DynSolValue>> = event.inputs.iter().map(|param| next(param.indexed)).collect();
     let values = values?;
@@ -107,10 +109,12 @@ mod tests {
 
     #[test]
     fn an_event_is_told_with_its_arguments_in_their_order() {
-        let (alice, bob) = (Address::repeat_byte(0xa1), Address::repeat_byte(0xb0));
+        let alice = Address::repeat_byte(0xa1);
+        let bob = Address::repeat_byte(0xb0);
         let topics = [abi().events["Transfer"][0].selector(), alice.into_word(), bob.into_word()];
         let told = tell_one(&topics, &U256::from(5).to_be_bytes::<32>()).unwrap();
-        let (alice, bob) = (format_address(&alice), format_address(&bob));
+        let alice = format_address(&alice);
+        let bob = format_address(&bob);
         assert_eq!(told.text, format!("Transfer(from: alice ({alice}), value: 5, to: {bob})"));
         assert_eq!(told.arguments, json!({"from": alice, "value": "5", "to": bob}));
     }

@@ -350,7 +350,8 @@ pub(super) mod tests {
             Call::read(&abi, "f", &words.iter().map(ToString::to_string).collect::<Vec<_>>(), &Nobody)
                 .unwrap()
         };
-        let (doubtful, plain) = (read(&["[2,500e18]", "1.000", "SYN"]), read(&["[2, 500e18]", "1syn"]));
+        let doubtful = read(&["[2,500e18]", "1.000", "SYN"]);
+        let plain = read(&["[2, 500e18]", "1syn"]);
         assert_eq!((doubtful.data, doubtful.doubts.len()), (plain.data, 2), "{:?}", doubtful.doubts);
         assert_eq!(plain.doubts, Vec::<String>::new());
         assert_eq!(creation(&Bytes::new(), Some(&abi), &["1.500e18".into()], &Nobody).unwrap().1.len(), 1);

@@ -150,7 +150,8 @@ fn demand_one(contract: &str, library: &Library, marks: &[Mark], needed: &[&str]
         marks.iter().filter(|mark| library.is_meant(mark)).map(|mark| mark.name.as_str()).collect();
     meant.sort_unstable();
     meant.dedup();
-    let (contract, name) = (shown(contract), shown(&library.name));
+    let contract = shown(contract);
+    let name = shown(&library.name);
     match meant.len() {
         0 => {
             let failure = Failure::usage("no_library", format!("{contract} uses no library called {name}"));
@@ -262,7 +263,8 @@ mod tests {
 
     #[test]
     fn what_is_missing_unused_or_unclear_is_named() {
-        let (known, both) = ([MATH.to_owned(), OTHER.to_owned()], code(&[&mark_of(MATH), &mark_of(OTHER)]));
+        let known = [MATH.to_owned(), OTHER.to_owned()];
+        let both = code(&[&mark_of(MATH), &mark_of(OTHER)]);
         let told = |libraries: &[Library]| {
             let error = link("Box", &both, libraries, &known).unwrap_err();
             format!("{} {error} {}", error.code(), error.next_step().unwrap())

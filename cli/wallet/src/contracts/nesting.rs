@@ -23,7 +23,9 @@ pub(crate) fn of_json(abi: &Value) -> usize {
 /// The same for a type or a declaration.
 pub(crate) fn of_text(text: &str) -> usize {
     // For each open bracket, the deepest of its types before the current one.
-    let (mut open, mut current, mut deepest) = (Vec::new(), 0, 0);
+    let mut open = Vec::new();
+    let mut current = 0;
+    let mut deepest = 0;
     for byte in text.bytes() {
         match (byte, open.last_mut()) {
             (b'(', _) => open.push(std::mem::take(&mut current)),

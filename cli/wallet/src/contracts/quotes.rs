@@ -58,8 +58,11 @@ pub(super) fn member(text: &str) -> Option<(&str, &str)> {
 /// The places of `mark` outside of brackets and quotes. In an object, a value also begins after a colon.
 fn places(text: &str, mark: char, is_object: bool) -> Result<Vec<usize>, String> {
     let unbalanced = || format!("the brackets or quotes in {text:?} do not match");
-    let (mut places, mut open) = (Vec::new(), Vec::new());
-    let (mut closing, mut is_escaped, mut begins) = (None, false, true);
+    let mut places = Vec::new();
+    let mut open = Vec::new();
+    let mut closing = None;
+    let mut is_escaped = false;
+    let mut begins = true;
     for (at, letter) in text.char_indices() {
         if let Some(closers) = closing {
             match letter {
@@ -140,8 +143,13 @@ pub(super) fn demand_whole_numbers(parts: &[&str]) -> Result<Option<String>, Str
         run.len() > 1 && begins_number(run[0].trim()) && run[1..].iter().all(|piece| is_piece(piece))
     };
     let Some(run) = runs.iter().find(may_be_one) else { return Ok(None) };
-    let (text, whole, apart) = (run.join(","), run.concat(), run.join(", "));
-    let (text, whole, apart, count) = (text.trim(), whole.trim(), apart.trim(), run.len());
+    let text = run.join(",");
+    let whole = run.concat();
+    let apart = run.join(", ");
+    let text = text.trim();
+    let whole = whole.trim();
+    let apart = apart.trim();
+    let count = run.len();
     if several || run[1..].iter().any(|piece| piece.starts_with('0')) {
         return Err(format!("{text:?} can be one number or {count}: write {whole} or {apart}"));
     }

@@ -21,7 +21,8 @@ fn derive(seed: &[u8], path: &[u32]) -> EthereumKey {
     let (secret, mut chain_code) = split(b"Bitcoin seed", &[seed]);
     let mut key = EthereumKey::from_bytes(&secret).expect(A_KEY);
     for step in path {
-        let (public, secret) = (key.public_bytes(), key.to_bytes());
+        let public = key.public_bytes();
+        let secret = key.to_bytes();
         let parent: [&[u8]; 2] = if *step < HARDENED { [&[], &public] } else { [&[0], secret.as_slice()] };
         let (tweak, below) = split(chain_code.as_slice(), &[parent[0], parent[1], &step.to_be_bytes()]);
         key = key.plus(&tweak).expect(A_KEY);
@@ -37,7 +38,8 @@ fn split(mac_key: &[u8], parts: &[&[u8]]) -> (Zeroizing<[u8; 32]>, Zeroizing<[u8
     let mut mac = Hmac::<Sha512>::new_from_slice(mac_key).expect("HMAC takes keys of any length");
     parts.iter().for_each(|part| mac.update(part));
     let digest = Zeroizing::new(<[u8; 64]>::from(mac.finalize().into_bytes()));
-    let (mut number, mut chain_code) = (Zeroizing::new([0; 32]), Zeroizing::new([0; 32]));
+    let mut number = Zeroizing::new([0; 32]);
+    let mut chain_code = Zeroizing::new([0; 32]);
     number.copy_from_slice(&digest[..32]);
     chain_code.copy_from_slice(&digest[32..]);
     (number, chain_code)

@@ -144,7 +144,8 @@ impl Keystore {
     /// # Errors
     /// When the disk fails; then the file is as it was.
     pub fn reseal(&self, name: &Name, key: &AccountKey, password: &Password) -> Outcome<()> {
-        let (text, path) = (seal_key(key, password)?.to_json(), self.path(name));
+        let text = seal_key(key, password)?.to_json();
+        let path = self.path(name);
         let written =
             path.canonicalize().and_then(|file| write_private(&file, text.as_bytes(), Existing::Replace));
         written.map_err(|error| Failure::file(&path, &error))

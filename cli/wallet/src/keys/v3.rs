@@ -101,7 +101,8 @@ impl Keystore {
     }
 
     fn open(&self, password: &[u8]) -> Result<EthereumKey, KeystoreError> {
-        let (crypto, derived) = (&self.crypto, self.crypto.kdf.derive(password)?);
+        let crypto = &self.crypto;
+        let derived = self.crypto.kdf.derive(password)?;
         if keccak256([&derived[16..], &crypto.ciphertext[..]].concat())[..] != crypto.mac[..] {
             return Err(KeystoreError::Password);
         }
@@ -155,7 +156,9 @@ mod tests {
     /// Keystores whose password has its "ä" as an a and two dots, as a Mac may type it, or a byte order mark.
     #[test]
     fn a_keystore_opens_with_the_password_in_any_form() {
-        let (salt, iv, secret) = ([5; 32], [6; 16], [7; 32]);
+        let salt = [5; 32];
+        let iv = [6; 16];
+        let secret = [7; 32];
         for sealed_with in ["B\u{E4}r", "Ba\u{308}r", "\u{FEFF}Ba\u{308}r"] {
             let kdf = Kdf::Pbkdf2 { c: 2, salt: Bytes::from(salt) };
             let derived = kdf.derive(sealed_with.as_bytes()).unwrap();

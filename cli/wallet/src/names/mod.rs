@@ -112,7 +112,9 @@ pub struct Names {
 impl Names {
     /// Knows the names of this home's keys and contacts and, with `testnet`, the `devN` accounts. Knows no contracts.
     pub fn new(home: Home, testnet: bool) -> Self {
-        let (book, contacts, titles) = (OnceLock::new(), OnceLock::new(), OnceLock::new());
+        let book = OnceLock::new();
+        let contacts = OnceLock::new();
+        let titles = OnceLock::new();
         Self {
             keystore: Keystore::new(&home.wallet()),
             home,
@@ -144,7 +146,8 @@ impl Names {
         if let Some(address) = address_in(text)? {
             return Ok(Account { name: self.title(address)?, address });
         }
-        let (contract, key) = (self.contract(text)?, self.signer(text).map(|signer| signer.account()));
+        let contract = self.contract(text)?;
+        let key = self.signer(text).map(|signer| signer.account());
         // A damaged file of contacts must not stop the use of the other names.
         let contact = self.contact(text).or_else(|failure| match key.is_ok() || contract.is_some() {
             true => Ok(None),
@@ -157,7 +160,8 @@ impl Names {
             return Ok(account);
         };
         let article = if kind == "account" { "an" } else { "a" };
-        let (address, other) = (format_address(&account.address), format_address(&other.address));
+        let address = format_address(&account.address);
+        let other = format_address(&other.address);
         Err(Failure::usage(
             "ambiguous_name",
             format!("{text} names both {article} {kind} and a {other_kind}"),
@@ -385,7 +389,8 @@ mod tests {
     #[test]
     fn a_label_leads_to_its_address_and_never_to_a_new_account() {
         let folder = tempfile::tempdir().unwrap();
-        let (home, address) = (Home::at(folder.path()), Address::repeat_byte(0xab));
+        let home = Home::at(folder.path());
+        let address = Address::repeat_byte(0xab);
         Labels::read(&home.wallet()).unwrap().set(address, "Landlord").unwrap();
         for typed in ["landlord", "Landlord", "landlrod"] {
             let failure = Names::new(home.clone(), true).account(typed).unwrap_err();

@@ -53,7 +53,8 @@ impl Diagnosis {
         }
         let queue = || {
             let sender = transaction.sender;
-            let (account, mut waiting) = (node.account(sender).ok()?, node.pool(Some(sender)).ok()?.entries);
+            let account = node.account(sender).ok()?;
+            let mut waiting = node.pool(Some(sender)).ok()?.entries;
             // A Byzantine node could list the payment as an earlier payment. Bumping that one and sending this one again would pay twice.
             waiting.retain(|entry| !ids.contains(&entry.id));
             Some(Queue { account, waiting, base_fee: node.fees().ok()?.next_base_fee })
@@ -167,7 +168,8 @@ mod tests {
 
     /// The diagnosis of a payment of 1 SYN with nonce 1, behind one of 1 SYN with nonce 0, at a base fee of 2 gwei.
     fn diagnose(earlier_fee: Option<u128>, own_fee: u128, balance: u128) -> Option<Diagnosis> {
-        let (sender, value) = (Address::repeat_byte(1), U256::from(SYN));
+        let sender = Address::repeat_byte(1);
+        let value = U256::from(SYN);
         let earlier = earlier_fee.map(|fee| PoolEntry {
             id: TransactionId(B256::repeat_byte(0xee)),
             sender,

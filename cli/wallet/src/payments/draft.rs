@@ -140,7 +140,8 @@ impl Unsigned {
             }
             AccountKey::Ethereum(_) if valid_until.is_some() => Err(no_expiry()),
             AccountKey::Ethereum(key) => {
-                let (kind, chain_id) = (EthereumKind::DynamicFee, Some(chain_id));
+                let kind = EthereumKind::DynamicFee;
+                let chain_id = Some(chain_id);
                 let request = EthereumRequest {
                     kind,
                     chain_id,
@@ -177,7 +178,8 @@ impl fmt::Display for Draft<'_> {
             writeln!(formatter, "  data     {}", count(transaction.data.len() as u64, "byte"))?;
         }
         writeln!(formatter, "  fee      at most {}", both(fees.most()))?;
-        let (max_fee, tip) = (gwei(fees.max_fee), gwei(fees.max_tip));
+        let max_fee = gwei(fees.max_fee);
+        let tip = gwei(fees.max_tip);
         writeln!(
             formatter,
             "           {} gas, at most {max_fee} gwei each, {tip} of it a tip",

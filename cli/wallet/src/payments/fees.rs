@@ -172,7 +172,8 @@ pub fn random_salt() -> Outcome<u64> {
 /// # Errors
 /// When the node does not answer.
 pub fn suggested(node: &Node) -> Outcome<FeesView> {
-    let (url, said) = (node.url(), node.fees()?);
+    let url = node.url();
+    let said = node.fees()?;
     let highest = said.suggested_tip.max(said.next_base_fee);
     if !node.checks_answers() || highest <= CAP * GWEI {
         return Ok(said);

@@ -42,7 +42,8 @@ impl Recipients {
         }
         let mut known =
             Self(RunPayment::all(store.journal()).map(|payment| key(payment.transfer.to)).collect());
-        let (mut pages, mut items) = (Pages::new(node, sender, HistoryKinds::All, None), Vec::new());
+        let mut pages = Pages::new(node, sender, HistoryKinds::All, None);
+        let mut items = Vec::new();
         for size in SEARCHED {
             if wanted.iter().all(|to| known.0.contains(&key(*to))) {
                 break;
@@ -77,7 +78,8 @@ impl Recipients {
         }
         let (ends, _) = Some(key(to)).filter(|key| !self.0.contains(key))?;
         let (_, paid) = self.0.range((ends, Address::ZERO)..).next().filter(|(other, _)| *other == ends)?;
-        let (to, paid) = (format_address(&to), format_address(paid));
+        let to = format_address(&to);
+        let paid = format_address(paid);
         Some(format!("{to} only looks like {paid}, which this account has paid before: compare every digit"))
     }
 }

@@ -41,7 +41,8 @@ impl<'a> Pages<'a> {
                 if refusal.code == ErrorCode::Malformed && self.kinds != HistoryKinds::Transactions =>
             {
                 let page = ask(HistoryKinds::Transactions)?;
-                (self.kinds, self.is_whole) = (HistoryKinds::Transactions, false);
+                self.kinds = HistoryKinds::Transactions;
+                self.is_whole = false;
                 page
             }
             page => page?,

@@ -42,9 +42,11 @@ struct Used {
 /// # Errors
 /// When the node does not answer.
 pub fn ask(session: &Session, calls: &[(CallRequest, BlockReference)]) -> Outcome<Vec<Option<Bytes>>> {
-    let (mut used, mut outputs) = (session.questions.used(), vec![None; calls.len()]);
+    let mut used = session.questions.used();
+    let mut outputs = vec![None; calls.len()];
     for (group, outputs) in calls.chunks(QUESTIONS).zip(outputs.chunks_mut(QUESTIONS)) {
-        let (mut asked, mut places) = (Vec::new(), Vec::new());
+        let mut asked = Vec::new();
+        let mut places = Vec::new();
         for ((call, at), place) in group.iter().zip(outputs) {
             let token = call.to.unwrap_or_default();
             let is_in_full = used.time < GENEROUS || session.names.title(token)?.is_some();
@@ -91,8 +93,8 @@ impl Questions {
     pub fn warning(&self) -> Option<String> {
         let tokens = &self.used().left_out;
         let listed = Vec::from_iter(tokens.iter().take(LISTED).map(format_address)).join(", ");
-        let (all, more) =
-            (count(tokens.len() as u64, "token"), if tokens.len() > LISTED { ", …" } else { "" });
+        let all = count(tokens.len() as u64, "token");
+        let more = if tokens.len() > LISTED { ", …" } else { "" };
         (!tokens.is_empty()).then(|| {
             format!(
                 "{all} did not answer within the limits, so balances and symbols may be left out, and amounts be in the \

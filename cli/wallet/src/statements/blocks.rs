@@ -43,7 +43,8 @@ impl<'a> Blocks<'a> {
     /// The first block above the base whose time has reached `millis`, or the one after the tip. Later blocks do not
     /// change it, whatever their times are.
     pub(super) fn first_from(&mut self, millis: i64) -> Outcome<u64> {
-        let (mut low, mut first) = (self.base.saturating_add(1), self.tip.saturating_add(1));
+        let mut low = self.base.saturating_add(1);
+        let mut first = self.tip.saturating_add(1);
         match millis {
             i64::MIN => return Ok(low),
             i64::MAX => return Ok(first),

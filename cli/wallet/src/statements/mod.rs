@@ -93,19 +93,25 @@ pub fn make(output: &dyn Observer, book: &mut Book<'_>, period: &Period, mark: M
 }
 
 fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outcome<Counted<'a>> {
-    let (session, holder) = (book.session, book.of.address);
+    let session = book.session;
+    let holder = book.of.address;
     let progress = output.progress("reading the history");
     let mut pages = Pages::new(&session.node, holder, HistoryKinds::All, None);
     let mut next = pages.next(PAGE).settle()?;
     let (tip, base) = next.as_ref().map(|page| (page.height, page.base_height)).unwrap_or_default();
     let account = session.node.account_at(holder, BlockReference::Height(tip)).settle()?;
     let mut blocks = Blocks::new(session, base, tip);
-    let (start, end) = (blocks.first_from(period.start)?, blocks.first_from(period.end)?);
+    let start = blocks.first_from(period.start)?;
+    let end = blocks.first_from(period.end)?;
     let mut rest = wide(account.balance) + wide(account.immature);
-    let (mut rows, mut tokens, mut opening, mut seen) = (Vec::new(), BTreeMap::new(), rest, 0);
+    let mut rows = Vec::new();
+    let mut tokens = BTreeMap::new();
+    let mut opening = rest;
+    let mut seen = 0;
     while let Some(page) = next {
         book.learn_tokens(&page.items)?;
-        (blocks.base, seen) = (blocks.base.max(page.base_height.0), seen + page.items.len() as u64);
+        blocks.base = blocks.base.max(page.base_height.0);
+        seen = seen + page.items.len() as u64;
         for item in page.items {
             let Height(height) = item.height;
             let is_kept = (start..end).contains(&height) || height <= blocks.base;
@@ -128,7 +134,8 @@ fn read<'a>(output: &dyn Observer, book: &mut Book<'a>, period: &Period) -> Outc
     let heights = blocks.or_base(start, period.start)?..blocks.or_base(end, period.end)?;
     rows.retain(|row| row.height.is_some_and(|height| heights.contains(&height)));
     rows.reverse();
-    let (span, immature) = (Span { heights, base: blocks.base }, account.immature);
+    let span = Span { heights, base: blocks.base };
+    let immature = account.immature;
     Ok(Counted { blocks, span, rows, tokens, rest, opening, immature, is_whole: pages.is_whole() })
 }
 
@@ -139,7 +146,8 @@ impl Counted<'_> {
 
     /// The items, the tokens' differences, and each asset's opening and closing balance, in order.
     fn all_rows(&mut self, book: &mut Book<'_>) -> Outcome<Vec<Row>> {
-        let (mut items, [first, last]) = (std::mem::take(&mut self.rows), self.span.ends());
+        let mut items = std::mem::take(&mut self.rows);
+        let [first, last] = self.span.ends();
         let opening = first.map_or(self.span.before_base(), |_| narrow(self.opening));
         let closing = items.iter().rfind(|row| row.token.is_none()).map_or(opening, |row| row.balance);
         let mut rows = vec![
@@ -187,7 +195,8 @@ impl Counted<'_> {
     }
 
     fn remarks(&self) -> impl Iterator<Item = String> {
-        let (base, immature) = (self.span.base, format_syn(self.immature));
+        let base = self.span.base;
+        let immature = format_syn(self.immature);
         let remarks = [
             (base > 0).then(|| {
                 format!("this node has pruned the blocks up to {base}, so the history begins there, with an opening balance")
@@ -201,8 +210,8 @@ impl Counted<'_> {
 
 fn written(book: &Book<'_>, row: &Row, time: UnixMillis, base: u64, mark: Mark) -> Outcome<String> {
     let item = if let Cause::Item(item) = &row.cause { Some(&**item) } else { None };
-    let (token, nft) =
-        (book.token(row.token), item.filter(|item| item.kind == HistoryKind::Nft).map(|item| item.value));
+    let token = book.token(row.token);
+    let nft = item.filter(|item| item.kind == HistoryKind::Nft).map(|item| item.value);
     let places = if nft.is_some() { 0 } else { token.map_or(SYN_DECIMALS, |token| token.decimals) };
     let sign = if row.amount.is_negative() { "-" } else { "" };
     let other = item.map(|item| book.other(item)).transpose()?.flatten();

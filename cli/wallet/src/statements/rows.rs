@@ -48,7 +48,8 @@ impl Row {
         let if_holder = |side| if side == Some(holder) && item.succeeded { wide(moved) } else { I512::ZERO };
         let amount = if_holder(item.to) - if_holder(item.sender);
         let fee = if item.token.is_none() && item.sender == Some(holder) { item.fee } else { U256::ZERO };
-        let (height, token) = (Some(item.height.0), item.token);
+        let height = Some(item.height.0);
+        let token = item.token;
         Self { cause: Cause::Item(Box::new(item)), height, token, amount, fee, balance: None }
     }
 

@@ -83,7 +83,8 @@ impl<'a> Tokens<'a> {
     }
 
     fn named(&self, cell: &str, most: usize) -> Outcome<Rc<Named>> {
-        let (text, mut found) = (as_meant(cell), self.found.borrow_mut());
+        let text = as_meant(cell);
+        let mut found = self.found.borrow_mut();
         let text = if text.starts_with("0x") { text } else { text.to_ascii_lowercase() };
         if found.len() >= most && !found.contains_key(&text) {
             return Err(Failure::usage("bad_table", format!("the file names more than {most} tokens")));
@@ -96,11 +97,13 @@ impl<'a> Tokens<'a> {
 impl Reader<'_> {
     /// Reads the amount of a row, in the asset that the row names.
     pub(super) fn amount(&self, layout: &Layout, row: &Record) -> Outcome<Amount> {
-        let (named, chosen) = (self.named_token(layout, row)?, self.tokens.and_then(|tokens| tokens.chosen));
+        let named = self.named_token(layout, row)?;
+        let chosen = self.tokens.and_then(|tokens| tokens.chosen);
         let token = chosen.or(named.as_ref().map(|named| named.token.contract.address));
         let units = named.as_ref().filter(|_| chosen.is_none()).map_or(self.units, |named| &named.units);
         let mut stated: Vec<&str> = layout.units.iter().map(String::as_str).collect();
-        let (mut is_stated, mut others) = (token.is_some(), Vec::new());
+        let mut is_stated = token.is_some();
+        let mut others = Vec::new();
         for (column, role, cell) in layout.others(row) {
             let refusal =
                 |problem: &str| Failure::usage("foreign_unit", format!("{}: {problem}", layout.name(column)));
@@ -137,7 +140,9 @@ impl Reader<'_> {
                     );
                 }
                 Role::Contract | Role::Asset => {
-                    let (amount, unit, own) = (quote(row.cell(layout.amount)), quote(cell), units.main());
+                    let amount = quote(row.cell(layout.amount));
+                    let unit = quote(cell);
+                    let own = units.main();
                     let message = format!(
                         "{amount} is in a foreign unit, {unit} by {}, not in {own}",
                         layout.name(column)
@@ -248,8 +253,8 @@ impl Reader<'_> {
 
     /// A word of a title above the table that names another asset: `USDC payouts`, or a token's address.
     fn other_asset_in<'c>(&self, cell: &'c str) -> Option<&'c str> {
-        let (chosen, says_unit) =
-            (self.tokens.and_then(|tokens| tokens.chosen), cell.to_lowercase().contains("amounts in"));
+        let chosen = self.tokens.and_then(|tokens| tokens.chosen);
+        let says_unit = cell.to_lowercase().contains("amounts in");
         words(cell).find(|word| match word.starts_with("0x") {
             true => self.token_in(word, MOST_SUSPECTS).is_some_and(|token| Some(token) != chosen),
             false => {

@@ -107,7 +107,8 @@ impl Layout {
     /// The amount that a row means if a comma without quotes has split it: `12,50` or `1,234.50`.
     pub(super) fn split_amount(&self, row: &Record) -> Option<String> {
         let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-        let (whole, next) = (row.cell(self.amount), row.cell(self.amount + 1));
+        let whole = row.cell(self.amount);
+        let next = row.cell(self.amount + 1);
         let digits = next.split(['.', ' ']).next().unwrap_or_default();
         let is_split = self.separator == b',' && is_digits(whole) && is_digits(digits) && digits.len() <= 3;
         is_split.then(|| format!("{whole},{}", crate::text::briefly(next)))
@@ -156,7 +157,8 @@ impl Layout {
         let first = sample.iter().find(|row| reader.is_payment(row.cells())).ok_or_else(no_rows)?;
         if Standard::of(first.cell(0)).is_some() && is_address_like(first.cell(2)) {
             // Safe's columns, without their header.
-            let (roles, first_row) = (vec![Role::Standard, Role::Contract], sample[0].number);
+            let roles = vec![Role::Standard, Role::Contract];
+            let first_row = sample[0].number;
             return Ok(Self {
                 separator,
                 first_row,
@@ -176,7 +178,8 @@ impl Layout {
             let without_header = || several(first, &recipients, "recipients").hint(ADD_A_HEADER);
             return Err(unknown_header(sample, first, reader).unwrap_or_else(without_header));
         };
-        let (mut numbers, mut texts) = (BTreeSet::new(), BTreeSet::new());
+        let mut numbers = BTreeSet::new();
+        let mut texts = BTreeSet::new();
         for row in records(text, separator).skip_while(|row| row.number < first.number).take(reader.most_rows)
         {
             for (column, cell) in row
@@ -201,7 +204,8 @@ impl Layout {
         let titles =
             above.iter().rfind(|row| row.number < first_row && (separator != PAIRS || row.cell(0) != "#"));
         if let Some(row) = titles.filter(|row| !row.cell(to).is_empty() && !row.cell(amount).is_empty()) {
-            let (to, amount) = (quote(row.cell(to)), quote(row.cell(amount)));
+            let to = quote(row.cell(to));
+            let amount = quote(row.cell(amount));
             let message =
                 format!("row {}: {to} and {amount} are neither a payment nor known titles", row.number);
             return Err(Failure::usage("bad_table", message).hint("call these columns to and amount"));

@@ -136,8 +136,10 @@ impl<'a> Reader<'a> {
 
     /// Reads each row, and notes in `table` what is wrong or ignored.
     fn candidates(&self, text: &str, layout: &Layout, table: &mut Table) -> Outcome<Vec<Candidate>> {
-        let (mut candidates, mut remarks, mut columns, mut rows) =
-            (Vec::<Candidate>::new(), Vec::new(), BTreeSet::new(), 0);
+        let mut candidates = Vec::<Candidate>::new();
+        let mut remarks = Vec::new();
+        let mut columns = BTreeSet::new();
+        let mut rows = 0;
         let mut other_unit = None;
         for row in records(text, layout.separator).filter(|row| !layout.is_header(row)) {
             if layout.is_remark(&row, self) {
@@ -242,7 +244,8 @@ impl<'a> Reader<'a> {
         if layout.separator == PAIRS && !is_one_number(record.cell(layout.amount)) {
             return fault("bad_row", "it has more than a recipient and an amount", ONE_FORM);
         }
-        let (filled, split) = (record.filled_width(), layout.split_amount(record));
+        let filled = record.filled_width();
+        let split = layout.split_amount(record);
         // In Safe's files the next cell is the number of an NFT, which other rows leave empty unless the file numbers its rows.
         let is_fungible = |(_, role, cell)| {
             role == Role::Standard && Standard::of(cell).is_some_and(|kind| kind != Standard::Nft)

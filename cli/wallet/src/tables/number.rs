@@ -193,7 +193,8 @@ impl Number {
                 Failure::usage("bad_amount", format!("{text} does not fit --decimal {}", mark.name()))
             })?,
             (Marks::Shown(mark, row), _) => self.reading(*mark).ok_or_else(|| {
-                let (own, other) = (mark.other().name(), mark.name());
+                let own = mark.other().name();
+                let other = mark.name();
                 Failure::usage(
                     "bad_amount",
                     format!("{text} needs a decimal {own}, but row {row} a decimal {other}"),
@@ -308,7 +309,8 @@ fn narrow(cell: &str) -> String {
 
 fn ambiguous(text: &str) -> Failure {
     let mark = if text.contains('.') { Mark::Point } else { Mark::Comma };
-    let (thousands, fraction) = (text.replace(mark.sign(), ""), text.replace(',', "."));
+    let thousands = text.replace(mark.sign(), "");
+    let fraction = text.replace(',', ".");
     let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
     let message = format!(
         "{text} is ambiguous: it is {fraction} with --decimal {}, and {thousands} with --decimal {}",

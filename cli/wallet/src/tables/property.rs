@@ -67,9 +67,12 @@ proptest! {
         ),
     ) {
         let (header, pattern) = FORMS[form];
-        let (mut text, mut written, mut last_header) = (String::new(), Vec::new(), String::new());
+        let mut text = String::new();
+        let mut written = Vec::new();
+        let mut last_header = String::new();
         for (index, (unit, hundredths, has_exponent)) in rows.iter().copied().enumerate() {
-            let ((word, meaning), to) = (UNITS[unit], Address::repeat_byte(0x11 + index as u8));
+            let (word, meaning) = UNITS[unit];
+            let to = Address::repeat_byte(0x11 + index as u8);
             // Tables that were pasted together have several headers.
             let header = header.replace('|', separator).replace("{u}", word) + "\n";
             if header != last_header {

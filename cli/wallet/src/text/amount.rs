@@ -46,7 +46,8 @@ impl Units {
             text.split_at(text.find(|character| !is_number(character)).unwrap_or(text.len()));
         let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
         let is_plain = !whole.is_empty() && !fraction.is_empty() && !fraction.contains('.');
-        let (text, main) = (in_quotes(text), self.main());
+        let text = in_quotes(text);
+        let main = self.main();
         let Some(places) = self.places(unit.trim()).filter(|_| is_plain) else {
             return Err(format!(
                 "{text} is not an amount of {main}: write 12.5, without commas or exponents"

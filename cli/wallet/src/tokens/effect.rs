@@ -97,7 +97,8 @@ fn by_receipt((transfer, _, receipt): &Included<'_>) -> Option<Effect> {
 
 /// `None` if the token reports no transfer at all.
 pub fn by_events(transfer: &Transfer, logs: &[LogView]) -> Option<Effect> {
-    let (mut arrived, mut has_moved) = (U256::ZERO, false);
+    let mut arrived = U256::ZERO;
+    let mut has_moved = false;
     for log in logs.iter().filter(|log| Some(log.address) == transfer.token) {
         let ([TRANSFER, from, to], Some(value)) = (&log.topics[..], number(&log.data)) else { continue };
         has_moved |= !value.is_zero();

@@ -135,7 +135,8 @@ impl Token {
     /// Stores the decimals at the token's first use, and refuses others later. Nothing proves them, and they scale every amount.
     fn pin_decimals(&self, session: &Session) -> Outcome<()> {
         let Some(folder) = &session.decimals else { return Ok(()) };
-        let (path, said) = (decimals_file(folder, self.contract.address), self.decimals.to_string());
+        let path = decimals_file(folder, self.contract.address);
+        let said = self.decimals.to_string();
         if !path.exists() {
             private_folder(folder)?;
             match write_private(&path, said.as_bytes(), Existing::Keep) {
@@ -147,7 +148,9 @@ impl Token {
         if first.trim() == said {
             return Ok(());
         }
-        let (url, name, first) = (session.node.url(), self.contract.short(), briefly(first.trim()));
+        let url = session.node.url();
+        let name = self.contract.short();
+        let first = briefly(first.trim());
         let message = format!(
             "the node at {url} says that {name} has {said} decimals, but it had {first} at its first use"
         );
@@ -176,7 +179,8 @@ impl Token {
             let contract = Account { name: session.names.title(*address)?, address: *address };
             let places = decimals.as_ref().and_then(number).and_then(|places| usize::try_from(places).ok());
             let places = places.filter(|places| *places <= MOST_DECIMALS);
-            let (decimals, has_decimals) = (places.unwrap_or_default(), places.is_some());
+            let decimals = places.unwrap_or_default();
+            let has_decimals = places.is_some();
             let symbol = symbol.as_ref().map(symbol_in).unwrap_or_default();
             let is_token = has_decimals || balance.as_ref().and_then(number).is_some();
             Ok(is_token.then_some(Self { contract, symbol, decimals, has_decimals }))
@@ -334,8 +338,8 @@ impl Holdings {
 
 /// The tokens in an account's newest transfers; `None` if the node does not list transfers.
 fn met(session: &Session, holder: Address) -> Outcome<Option<Vec<Address>>> {
-    let (mut pages, mut tokens) =
-        (Pages::new(&session.node, holder, HistoryKinds::Tokens, None), BTreeSet::new());
+    let mut pages = Pages::new(&session.node, holder, HistoryKinds::Tokens, None);
+    let mut tokens = BTreeSet::new();
     for _ in 0..SEARCHED_PAGES {
         let Some(page) = pages.next(PAGE).settle()? else { break };
         if !pages.is_whole() {
@@ -370,7 +374,8 @@ fn unknown(session: &Session, text: &str, failure: Failure) -> Failure {
     let names = |fits: &dyn Fn(&&Token) -> bool| {
         known.iter().filter(fits).map(|token| token.contract.short()).collect::<Vec<_>>()
     };
-    let (claimants, all) = (names(&|token| token.symbol.eq_ignore_ascii_case(text)), names(&|_| true));
+    let claimants = names(&|token| token.symbol.eq_ignore_ascii_case(text));
+    let all = names(&|_| true);
     let add = "`synod contract add NAME ADDRESS` gives a token a name";
     let hint = match () {
         () if is_coin_unit(text) => "leave out --token to pay SYN".to_owned(),

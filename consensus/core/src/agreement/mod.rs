@@ -335,8 +335,11 @@ fn within<P: Member, T>(
     outer: &mut Context<'_, Agreement>,
     step: impl FnOnce(&mut Context<'_, P>) -> T,
 ) -> T {
-    let (mut records, mut restates, mut effects) = (Vec::new(), false, Vec::new());
-    let (now, wall) = (outer.now(), outer.wall());
+    let mut records = Vec::new();
+    let mut restates = false;
+    let mut effects = Vec::new();
+    let now = outer.now();
+    let wall = outer.wall();
     let mut inner = Context::new(now, wall, outer.random(), &mut records, &mut restates, &mut effects);
     let result = step(&mut inner);
     let records = records.into_iter().map(P::record);
@@ -508,7 +511,8 @@ mod tests {
             .map(|signer| (signer.index(), Attestation::new(&committee, &signer, statement).signature))
             .collect();
         let certificate = Certificate { statement, signatures: Signatures::new(&signed) };
-        let (validity, limits) = (Arc::new(Any), Limits::default());
+        let validity = Arc::new(Any);
+        let limits = Limits::default();
         let config = committee::Config { committee, signer: None, validity, limits, horizon: Arc::default() };
         (Config::of(config).unwrap(), certificate)
     }

@@ -157,7 +157,8 @@ impl<V> Leadership<V> {
         common: &Common,
         cx: &mut Context<'_, P>,
     ) -> bool {
-        let (now, recent_ms) = (cx.now(), common.limits().base_timeout_ms.saturating_mul(2));
+        let now = cx.now();
+        let recent_ms = common.limits().base_timeout_ms.saturating_mul(2);
         let Role::Probing { ballot: ours, willing } = &mut self.role else { return false };
         if *ours != ballot {
             return false;
@@ -396,7 +397,8 @@ impl<V> Leadership<V> {
         cx: &mut Context<'_, P>,
     ) -> Option<Ballot> {
         let Role::Leading { ballot, followers } = &self.role else { return None };
-        let (ballot, now) = (*ballot, cx.now());
+        let ballot = *ballot;
+        let now = cx.now();
         let patience_ms = common.limits().base_timeout_ms.saturating_mul(2);
         let following = followers.values().filter(|at| now.ms_since(**at) < patience_ms).count();
         let is_alone = following + 1 < common.quorum() && !mutant!("mpx-12-no-step-down");

@@ -56,7 +56,8 @@ impl Timers {
         let timeout = self.timeout_ms(limits);
         let is_due = self.failed_at.is_none_or(|at| now.ms_since(at) >= timeout);
         if is_due || mutant!("zab-early-end-doubles") {
-            (self.failed, self.failed_at) = (self.failed.saturating_add(1), Some(now));
+            self.failed = self.failed.saturating_add(1);
+            self.failed_at = Some(now);
         }
     }
 
@@ -66,6 +67,7 @@ impl Timers {
 
     /// Notes progress, which resets the back-off.
     pub(crate) fn made_progress(&mut self) {
-        (self.failed, self.failed_at) = (0, None);
+        self.failed = 0;
+        self.failed_at = None;
     }
 }

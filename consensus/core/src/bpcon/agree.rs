@@ -29,7 +29,8 @@ impl Bpcon {
             self.note_proposal(vote, cx)
         } else {
             // The lowest ballot above the current one is the next that can begin.
-            let (current, state) = (self.ballot, self.slots.entry(slot).or_default());
+            let current = self.ballot;
+            let state = self.slots.entry(slot).or_default();
             let known = state.early.map(|early| early.choice.view).filter(|early| *early >= current);
             let is_next = known.is_none_or(|known| ballot < known);
             if is_next {
@@ -184,7 +185,8 @@ impl Bpcon {
 
     /// As primary, sends the proof to all once a quorum has echoed the proposal (PREPARE).
     fn check_proven(&mut self, slot: Slot, cx: &mut Cx<'_>) {
-        let (ballot, quorum) = (self.ballot, self.common.quorum());
+        let ballot = self.ballot;
+        let quorum = self.common.quorum();
         if !self.is_active || self.common.me() != Some(self.primary()) {
             return;
         }
@@ -252,7 +254,8 @@ impl Bpcon {
 
     /// Decides a slot once a quorum has accepted one choice. The primary sends the commit certificate to all.
     fn check_decided(&mut self, slot: Slot, cx: &mut Cx<'_>) {
-        let (committee, quorum) = (&self.common.config.committee, self.common.quorum());
+        let committee = &self.common.config.committee;
+        let quorum = self.common.quorum();
         let needed = if mutant!("bpx-3-few") { committee.faults() + 1 } else { quorum };
         let state = self.slots.get(&slot);
         let Some(decision) = state.and_then(|state| state.gather_decision(needed)) else { return };

@@ -22,7 +22,8 @@ impl Bpcon {
     pub(super) fn weigh_complaints(&mut self, cx: &mut Cx<'_>) {
         loop {
             self.common.progress.open_since = self.open_since();
-            let (ballot, promises) = (self.ballot, &self.promises);
+            let ballot = self.ballot;
+            let promises = &self.promises;
             let deadline = self.common.view_deadline(&self.timers, self.is_active);
             let has_left = |member| promises.get(&member).is_some_and(|promise| promise.view() > ballot);
             match self.complaints.weigh(ballot, deadline, has_left, &self.common, cx.now()) {
@@ -69,7 +70,8 @@ impl Bpcon {
     }
 
     pub(super) fn on_promise(&mut self, promise: Promise, cx: &mut Cx<'_>) {
-        let (member, ballot) = (promise.member, promise.view());
+        let member = promise.member;
+        let ballot = promise.view();
         if let Some(known) = self.promises.get(&member) {
             // Two signatures of the same content are no contradiction.
             if known.view() == ballot && known.content != promise.content {
@@ -141,7 +143,8 @@ impl Bpcon {
 
     /// Begins the ballot if this member is its primary and a quorum wants it.
     fn begin_ballot(&mut self, cx: &mut Cx<'_>) {
-        let (committee, ballot) = (&self.common.config.committee, self.ballot);
+        let committee = &self.common.config.committee;
+        let ballot = self.ballot;
         let Some(signer) = self.common.config.signer.as_ref() else { return };
         // A ballot begins only once. This matters for the highest one: a member can leave it, but it has no
         // successor.
@@ -221,7 +224,9 @@ impl Bpcon {
 
     /// Gives up this member's proposals that the ballot does not carry over.
     pub(super) fn abandon_proposals(&mut self, cx: &mut Cx<'_>) {
-        let (slots, ballot, low) = (&self.slots, self.ballot, self.common.certified());
+        let slots = &self.slots;
+        let ballot = self.ballot;
+        let low = self.common.certified();
         let is_kept = |slot: Slot, digest: B256| {
             let state = slots.get(&slot);
             let decided = state.and_then(|state| state.decision.as_ref()).map(|known| known.choice.digest);

@@ -106,7 +106,8 @@ fn check_decision(committee: &Committee, decision: &Decision) -> Result<(), Faul
 }
 
 fn check_promise(config: &Config, promise: &Promise) -> Result<(), Fault> {
-    let (committee, content) = (&config.committee, &promise.content);
+    let committee = &config.committee;
+    let content = &promise.content;
     if !committee.has(promise.member) {
         return Err(Fault::NotAMember);
     }
@@ -152,7 +153,8 @@ fn are_in_place(choices: impl Iterator<Item = Choice>, content: &CarriedOver, wi
 /// (BPX-4).
 fn check_new_ballot(config: &Config, new_ballot: &NewBallot) -> Result<(), Fault> {
     let NewBallot { view: ballot, view_changes: promises, pre_prepares, signature } = new_ballot;
-    let (committee, primary) = (&config.committee, ballot.primary(&config.committee));
+    let committee = &config.committee;
+    let primary = ballot.primary(&config.committee);
     if promises.len() < committee.quorum() || promises.len() > committee.len() {
         return Err(Fault::wrong("beginning of a ballot", "it has no quorum of promises"));
     }

@@ -28,7 +28,8 @@ mod tests {
     /// The largest NEW-BALLOT that honest members send. Each member of its quorum accepted a proposal in
     /// every slot of the window, and echoed another one.
     fn largest_new_ballot(config: &Config) -> Message {
-        let (quorum, signature) = (config.committee.quorum() as u8, Signature([7; 64]));
+        let quorum = config.committee.quorum() as u8;
+        let signature = Signature([7; 64]);
         let signed = || {
             let signed = (0..quorum).map(|member| (MemberIndex(member), signature));
             Signatures::new(&signed.collect::<BTreeMap<_, _>>())

@@ -29,7 +29,8 @@ impl Bpcon {
                 if let Some(stable) = &promise.content.stable {
                     self.common.attestations.adopt(stable);
                 }
-                (self.ballot, self.is_active) = (promise.view(), false);
+                self.ballot = promise.view();
+                self.is_active = false;
                 self.promises.insert(promise.member, promise);
             }
             Record::NewBallot(new_ballot) => {

@@ -147,7 +147,8 @@ impl Rules for Bpcon {
     /// PRE-PREPARE. Many slots can be in flight. The ballot survives a restart, so a proposal is a promise
     /// like any vote.
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
-        let (slot, digest) = (self.common.proposing.next, payload.digest());
+        let slot = self.common.proposing.next;
+        let digest = payload.digest();
         let may_propose = self.may_propose() && self.common.has_room_at(slot);
         let choice = Choice { view: self.ballot, slot, digest: Some(digest) };
         let Some(vote) = self.sign(Phase::PrePrepare, choice).filter(|_| may_propose) else {
@@ -212,7 +213,8 @@ impl Rules for Bpcon {
     /// Includes this member's last vote in each undecided slot of the current ballot, unless it was just
     /// sent.
     fn pending(&mut self, _: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
-        let (ballot, limits) = (self.ballot, self.common.limits());
+        let ballot = self.ballot;
+        let limits = self.common.limits();
         let mut messages = vec![Message::Standing(self.standing())];
         let Some(me) = self.common.me() else { return messages };
         if !self.is_active {

@@ -80,7 +80,8 @@ impl Bpcon {
 
     /// The condition that the next ballot waits for; `None` if the current one has begun.
     fn attempt(&self) -> Option<String> {
-        let (quorum, ballot) = (self.common.quorum(), self.ballot);
+        let quorum = self.common.quorum();
+        let ballot = self.ballot;
         if self.is_active {
             return None;
         }
@@ -94,7 +95,9 @@ impl Bpcon {
 
     /// The condition that the next slot waits for. Only the primary knows how many votes there are.
     fn waits_for(&self) -> String {
-        let (quorum, ballot, primary) = (self.common.quorum(), self.ballot, self.primary());
+        let quorum = self.common.quorum();
+        let ballot = self.ballot;
+        let primary = self.primary();
         let slot = Slot(self.common.executed.0 + 1);
         let Some(state) = self.slots.get(&slot).filter(|state| state.in_ballot(ballot).is_some()) else {
             return match self.common.proposing.demand.oldest_since {

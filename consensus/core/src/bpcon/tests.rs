@@ -45,7 +45,9 @@ fn bpx_3_a_member_echoes_accepts_delivers_and_attests_to_the_primary_alone() {
 /// its next payload in a later slot. In an executed slot, the payload would be neither decided nor given up.
 #[test]
 fn a6_a_primary_proposes_nothing_for_an_executed_slot() {
-    let (mut stage, others, own) = (Stage::new(0), body("of its twin"), body("its own"));
+    let mut stage = Stage::new(0);
+    let others = body("of its twin");
+    let own = body("its own");
     stage.hear(1, stage.decision(choice(0, 1, &others)));
     stage.hear(1, Message::Body(others));
     stage.execute(1);
@@ -60,7 +62,8 @@ fn a6_a_primary_proposes_nothing_for_an_executed_slot() {
 /// BPX-2, BPX-3: the same at the primary, which answers with three certificates.
 #[test]
 fn bpx_2_the_primary_gathers_echoes_acceptances_and_attestations() {
-    let (mut stage, payload) = (Stage::new(0), body("one"));
+    let mut stage = Stage::new(0);
+    let payload = body("one");
     let one = choice(0, 1, &payload);
     stage.offer(&payload);
     assert!(stage.has_said(|said| matches!(said, Message::PrePrepare { body: Some(_), .. })));
@@ -94,7 +97,8 @@ fn bpx_2_the_primary_gathers_echoes_acceptances_and_attestations() {
 #[test]
 fn bpx_1_invalid_proposals_are_not_echoed() {
     let mut stage = Stage::new(1);
-    let (payload, other) = (body("one"), body("two"));
+    let payload = body("one");
+    let other = body("two");
     let one = choice(0, 1, &payload);
     let vote = stage.pre_prepare(one);
     assert_eq!(stage.refuse(0, Message::PrePrepare { vote, body: Some(other) }), Fault::WrongBody);
@@ -124,7 +128,8 @@ fn bpx_1_invalid_proposals_are_not_echoed() {
 #[test]
 fn bpx_2_a_proof_that_proves_nothing_is_refused() {
     let stage = Stage::new(1);
-    let (one, other) = (choice(0, 1, &body("one")), choice(0, 1, &body("other")));
+    let one = choice(0, 1, &body("one"));
+    let other = choice(0, 1, &body("other"));
     let good = stage.proof(one);
     let with = |echoes| Message::Prepare(Proof { echoes, ..good.clone() });
     let (bits, list) = good.echoes.parts();
@@ -146,7 +151,8 @@ fn bpx_2_a_proof_that_proves_nothing_is_refused() {
 /// BPX-1: a member asks for a missing payload, and votes once it has it.
 #[test]
 fn bpx_1_votes_wait_for_the_body() {
-    let (mut stage, payload) = (Stage::new(1), body("one"));
+    let mut stage = Stage::new(1);
+    let payload = body("one");
     let one = choice(0, 1, &payload);
     stage.hear(0, Message::PrePrepare { vote: stage.pre_prepare(one), body: None });
     stage.hear(0, Message::Prepare(stage.proof(one)));
@@ -173,7 +179,8 @@ fn caught(stage: &Stage) -> committee::Evidence {
 #[test]
 fn a9_a_primary_that_equivocates_is_caught_by_its_own_proof() {
     let mut stage = Stage::new(1);
-    let (mine, proven) = (body("mine"), body("proven"));
+    let mine = body("mine");
+    let proven = body("proven");
     stage.propose(choice(0, 1, &mine), &mine);
     stage.hear(0, Message::Prepare(stage.proof(choice(0, 1, &proven))));
     let evidence = caught(&stage);
@@ -189,7 +196,8 @@ fn a9_a_primary_that_equivocates_is_caught_by_its_own_proof() {
 /// A9: neither proposal got a quorum. Members that leave the ballot report the proposals that they echoed.
 #[test]
 fn a9_a_primary_that_equivocates_is_caught_when_its_ballot_is_left() {
-    let (mut one, mut other) = (Stage::new(1), Stage::new(2));
+    let mut one = Stage::new(1);
+    let mut other = Stage::new(2);
     one.propose(choice(0, 1, &body("one")), &body("one"));
     other.propose(choice(0, 1, &body("other")), &body("other"));
     one.step(Input::Demand { oldest_since: Some(one.now), turn_since: Some(one.now), bytes: 10 });
@@ -254,8 +262,10 @@ fn bpx_7_a_silent_primary_is_left_when_there_is_demand() {
 #[test]
 fn bpx_4_a_new_primary_proposes_what_follows() {
     let mut stage = Stage::new(2);
-    let (old, new) = (body("old"), body("new"));
-    let (first, later) = (stage.proof(choice(0, 2, &old)), stage.proof(choice(1, 2, &new)));
+    let old = body("old");
+    let new = body("new");
+    let first = stage.proof(choice(0, 2, &old));
+    let later = stage.proof(choice(1, 2, &new));
     let fourth = stage.proof(choice(0, 4, &old));
     stage.hear(1, Message::Promise(stage.promise(1, 2, vec![first, fourth])));
     stage.hear(3, Message::Promise(stage.promise(3, 2, vec![later])));
@@ -418,7 +428,8 @@ fn gen_3_a_learner_follows_and_does_not_vote() {
 #[test]
 fn an_epoch_ends_with_its_last_block() {
     let mut stage = Stage::new(1);
-    let (one, two) = (choice(0, 1, &body("one")), choice(0, 2, &body("two")));
+    let one = choice(0, 1, &body("one"));
+    let two = choice(0, 2, &body("two"));
     stage.propose(one, &body("one"));
     stage.hear(0, stage.decision(one));
     let position = stage.appended[0].0;

@@ -80,7 +80,8 @@ impl Common {
 
     /// Halts if this member has another block than a certificate.
     fn compare<P: CommitteeProtocol>(&mut self, certified: &Attested, cx: &mut Context<'_, P>) {
-        let (slot, theirs) = (certified.position.slot, certified.block_hash);
+        let slot = certified.position.slot;
+        let theirs = certified.block_hash;
         if let Some(ours) = self.attestations.hashes.get(&slot).filter(|ours| **ours != theirs) {
             self.diverge(slot, ours.to_string(), theirs.to_string(), cx);
         }
@@ -94,7 +95,8 @@ impl Common {
         theirs: String,
         cx: &mut Context<'_, P>,
     ) {
-        let (position, height) = (self.position(slot), self.height(slot));
+        let position = self.position(slot);
+        let height = self.height(slot);
         self.halted = Some(format!("slot {slot} holds {ours} here and {theirs} elsewhere"));
         cx.tell(Event::Diverged { position, ours, theirs, height });
     }
@@ -174,7 +176,9 @@ impl Common {
         cx: &mut Context<'_, P>,
     ) -> bool {
         let Attestation { statement, member, .. } = attestation;
-        let (slot, low, quorum) = (statement.position.slot, self.certified(), self.quorum());
+        let slot = statement.position.slot;
+        let low = self.certified();
+        let quorum = self.quorum();
         let high = low.max(self.executed).0.saturating_add(self.config.limits.window.saturating_mul(2));
         if slot.0.saturating_add(LATE) <= low.0 || slot.0 > high {
             return false;

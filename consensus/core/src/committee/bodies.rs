@@ -200,8 +200,10 @@ impl Common {
         mut holders: Vec<MemberIndex>,
         cx: &mut Context<'_, P>,
     ) {
-        let (all, me) = (self.config.committee.indexes(), self.config.me());
-        let (now, transit_ms) = (cx.now(), self.transit_ms(cx.now()));
+        let all = self.config.committee.indexes();
+        let me = self.config.me();
+        let now = cx.now();
+        let transit_ms = self.transit_ms(cx.now());
         let Some(wanted) = self.bodies.wanted.get_mut(&digest) else { return };
         if now < wanted.since.get_or_insert(now).plus_ms(transit_ms) {
             return;
@@ -225,7 +227,8 @@ impl Common {
         to: Peer,
         cx: &mut Context<'_, P>,
     ) {
-        let (now, limits) = (cx.now(), &self.config.limits);
+        let now = cx.now();
+        let limits = &self.config.limits;
         if self.in_flight.since(digest).is_some_and(|at| now < at.plus_ms(2 * self.transit_ms(now))) {
             // The proposal is still on its way there.
             return;

@@ -200,7 +200,8 @@ impl Certificate {
     /// Whether one of its signatures is this key's, in the network of this genesis. It needs no committee, and proves
     /// nothing about the other signatures.
     pub fn is_signed_by(&self, key: &synod_types::PublicKey, genesis: alloy_primitives::B256) -> bool {
-        let (epoch, content) = (self.statement.position.epoch, codec::encode(&self.statement));
+        let epoch = self.statement.position.epoch;
+        let content = codec::encode(&self.statement);
         let signed = synod_types::committee::statement_bytes(ATTESTATION_TAG, genesis, epoch, &content);
         self.signatures.iter().any(|(_, signature)| synod_types::signature::verify(key, &signed, signature))
     }
@@ -212,7 +213,8 @@ impl Certificate {
     /// The reason why it proves nothing.
     pub fn verify(&self, committee: &Committee) -> Result<(), CertificateError> {
         if !self.statement.is_of(committee) {
-            let (position, epoch) = (self.statement.position, committee.epoch().0);
+            let position = self.statement.position;
+            let epoch = committee.epoch().0;
             return Err(CertificateError::Foreign { position, epoch });
         }
         let content = codec::encode(&self.statement);

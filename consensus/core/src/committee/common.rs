@@ -204,7 +204,8 @@ impl Common {
     /// The slot up to which all state is dropped. A member whose ledger lags by more than a window fetches
     /// the missing slots as blocks, so it keeps no more state than others (A7).
     pub(crate) fn floor(&self) -> Slot {
-        let (certified, limits) = (self.certified(), &self.config.limits);
+        let certified = self.certified();
+        let limits = &self.config.limits;
         let done = self.done().0.saturating_sub(limits.retained_slots);
         let far = certified.0.saturating_sub(limits.window.max(limits.retained_slots));
         Slot(if mutant!("gen-9-keep-all") { done } else { done.max(far) })

@@ -34,7 +34,8 @@ fn delays<P: CommitteeProtocol>(stages: &mut [Stage<P>], proposer: usize) -> Del
     }
     stages[proposer].offer(&body("one"));
     let none = || vec![None; stages.len()];
-    let (mut decided, mut certified) = (none(), none());
+    let mut decided = none();
+    let mut certified = none();
     let mut under_way: Vec<(usize, Option<Peer>, P::Message)> = Vec::new();
     for delay in 0..=7 {
         for (from, to, message) in std::mem::take(&mut under_way) {

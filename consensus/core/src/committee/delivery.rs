@@ -113,8 +113,10 @@ impl Common {
         let has_block = position.epoch == self.config.committee.epoch() && slot > self.executed;
         self.repeats.note_fetch(has_block || mutant!("gen-8-no-fetch-back-off"));
         if has_block {
-            (self.executed, self.delivered) = (slot, slot);
-            (self.proposing.block_at, self.watch.moved_at) = (cx.now(), cx.now());
+            self.executed = slot;
+            self.delivered = slot;
+            self.proposing.block_at = cx.now();
+            self.watch.moved_at = cx.now();
             self.repeats.begin_anew();
             let lost = self.proposing.skipped(slot);
             self.give_up(lost, cx);

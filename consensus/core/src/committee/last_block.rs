@@ -105,7 +105,8 @@ impl<P: CommitteeProtocol> Members<P> {
 fn becomes_final<P: CommitteeProtocol>(ends: bool, moment: u64, distance: usize) -> Option<bool> {
     let mut members = Members::<P>::new(ends);
     let proposer = members.propose();
-    let (absent, dead) = ((proposer + 1) % MEMBERS, (proposer + distance) % MEMBERS);
+    let absent = (proposer + 1) % MEMBERS;
+    let dead = (proposer + distance) % MEMBERS;
     let is_executed = (0..2_000 / DELAY_MS).any(|_| {
         members.exchange(Some(absent));
         members.executed != [0; MEMBERS]

@@ -54,7 +54,8 @@ impl Progress {
 
     /// Notes that the ledger has finished a block.
     pub(super) fn note_block(&mut self) {
-        (self.stuck_at, self.is_stuck) = (None, false);
+        self.stuck_at = None;
+        self.is_stuck = false;
     }
 
     /// Whether this member's ledger is stuck. It then neither leads nor stands for election.

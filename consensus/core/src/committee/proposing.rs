@@ -65,7 +65,8 @@ pub(crate) struct Proposing {
 
 impl Proposing {
     pub(crate) fn starting_at(next: Slot, now: Time) -> Self {
-        let (demand, own) = (Demand::default(), BTreeMap::new());
+        let demand = Demand::default();
+        let own = BTreeMap::new();
         Self {
             demand,
             next,
@@ -150,15 +151,16 @@ impl Common {
         let at = self.proposing.proposed_at.map_or(cx.now(), |at| at.plus_ms(pause_ms));
         if self.proposing.is_due(at, cx.now()) {
             let limits = &self.config.limits;
-            let (max_bytes, max_transactions) =
-                (self.in_flight.payload_bytes(limits), limits.batch_transactions);
+            let max_bytes = self.in_flight.payload_bytes(limits);
+            let max_transactions = limits.batch_transactions;
             self.request(Job::Assemble { max_bytes, max_transactions }, cx);
         }
     }
 
     /// The milliseconds from the last proposal to the next; `None` if too little waits, or too much is in flight.
     fn pause_before_proposal(&self, is_busy: bool) -> Option<u64> {
-        let (limits, waiting) = (&self.config.limits, self.proposing.demand.bytes);
+        let limits = &self.config.limits;
+        let waiting = self.proposing.demand.bytes;
         if waiting == 0 || (is_busy && self.in_flight.is_full()) {
             return None;
         }

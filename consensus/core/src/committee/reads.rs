@@ -108,7 +108,8 @@ mod tests {
     /// each height in `lies`. Honest signers report the signed height.
     fn every_case(members: u8, model: FaultModel, lies: &[u64]) -> u64 {
         let committee = committee(members, model);
-        let (quorum, faults) = (committee.quorum(), committee.faults());
+        let quorum = committee.quorum();
+        let faults = committee.faults();
         let liars_most = if model == FaultModel::Byzantine { faults } else { 0 };
         let mut cases = 0;
         for signed in subsets(members).filter(|signed| signed.len() == quorum) {

@@ -139,7 +139,8 @@ pub trait Rules: Sized + Debug {
         let common = self.common_mut();
         match input {
             Input::Message { from, message } => {
-                let (member, message) = (common.config.committee.member(from), message.into_inner());
+                let member = common.config.committee.member(from);
+                let message = message.into_inner();
                 if let Some(member) = member {
                     if let Some(executed) = message.executed() {
                         common.note_answer(member, executed, cx.now());
@@ -296,7 +297,8 @@ impl<R: Rules> Protocol for R {
         common.watch_ledger(cx.now());
         common.proposing.due = None;
         self.pursue(cx);
-        let (is_pending, proposer) = (self.common().repeats.is_idle() && self.is_pending(), self.proposer());
+        let is_pending = self.common().repeats.is_idle() && self.is_pending();
+        let proposer = self.proposer();
         let common = self.common_mut();
         common.urge(proposer, cx);
         if is_pending {

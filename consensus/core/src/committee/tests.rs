@@ -191,10 +191,8 @@ fn a1_a_member_that_diverged_attests_nothing() {
 /// Code that two protocols share is in `committee`, `ballots` or `views`.
 #[test]
 fn no_protocol_imports_another() {
-    let (source, protocols) = (
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("src"),
-        ["bpcon", "epaxos", "fast_paxos", "paxos", "pbft", "pow", "zab"],
-    );
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let protocols = ["bpcon", "epaxos", "fast_paxos", "paxos", "pbft", "pow", "zab"];
     for one in protocols {
         for file in fs::read_dir(source.join(one)).unwrap() {
             let path = file.unwrap().path();

@@ -50,7 +50,8 @@ impl Common {
     /// Notes that a slot is passed to the ledger.
     pub(super) fn watch_delivery(&mut self, now: Time) {
         if self.delivered == self.executed {
-            (self.watch.busy_since, self.watch.busy_ms) = (now, 0);
+            self.watch.busy_since = now;
+            self.watch.busy_ms = 0;
             if let Some(oldest) = self.proposing.demand.oldest_since {
                 self.timeout.decided_after(now.ms_since(oldest.max(self.watch.moved_at)), now);
             }
@@ -66,7 +67,8 @@ impl Common {
             self.watch.excused_until = from.plus_ms(took_ms).min(now);
             self.watch.busy_ms = took_ms.min(self.limits().timeout_cap_ms);
         }
-        (self.watch.busy_since, self.watch.moved_at) = (now, now);
+        self.watch.busy_since = now;
+        self.watch.moved_at = now;
     }
 
     /// Blocks that take this long are heavy. Lighter ones excuse nothing, because a liar can make empty blocks for free.
@@ -92,7 +94,8 @@ impl Common {
         leader: Option<MemberIndex>,
         cx: &mut Context<'_, P>,
     ) {
-        let (now, timeout_ms) = (cx.now(), self.limits().base_timeout_ms.max(1));
+        let now = cx.now();
+        let timeout_ms = self.limits().base_timeout_ms.max(1);
         self.watch.due = None;
         let is_asked = self.votes() && self.ended_at.is_none() && !mutant!("gen-16-no-urge");
         let Some(leader) = leader.filter(|leader| is_asked && Some(*leader) != self.me()) else {

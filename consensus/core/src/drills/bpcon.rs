@@ -50,7 +50,8 @@ pub fn proofs_of_six_need_four() -> bool {
 
 /// A primary whose own payload is proven, and accepted by itself and by `others`.
 fn accepted_by(others: &[u8]) -> Stage {
-    let (mut stage, payload) = (Stage::new(0), body("one"));
+    let mut stage = Stage::new(0);
+    let payload = body("one");
     let one = choice(0, 1, &payload);
     stage.offer(&payload);
     for member in [1, 2] {
@@ -85,7 +86,8 @@ pub fn a_new_primary_cannot_choose() -> bool {
 /// If a slot has two proofs, the one of the higher ballot wins.
 pub fn the_highest_ballot_wins() -> bool {
     let mut stage = Stage::new(2);
-    let (old, new) = (choice(0, 1, &body("old")), choice(1, 1, &body("new")));
+    let old = choice(0, 1, &body("old"));
+    let new = choice(1, 1, &body("new"));
     stage.hear(1, Message::Promise(stage.promise(1, 2, vec![stage.proof(old)])));
     stage.hear(3, Message::Promise(stage.promise(3, 2, vec![stage.proof(new)])));
     let forced = Choice { view: Ballot(2), ..new };
@@ -190,7 +192,8 @@ pub fn whoever_is_behind_is_shown_the_ballot() -> bool {
 /// With the certificate it stays.
 pub fn a_ballot_without_certificates_is_left() -> bool {
     let leaves = |has_ended: bool, is_certified: bool| {
-        let (mut stage, one) = (Stage::new(1), choice(0, 1, &body("one")));
+        let mut stage = Stage::new(1);
+        let one = choice(0, 1, &body("one"));
         stage.propose(one, &body("one"));
         stage.hear(0, stage.decision(one));
         stage.execute(1);

@@ -12,7 +12,9 @@ use crate::epaxos::{Quorums, Vertex};
 
 /// EPX-5.
 pub fn what_was_accepted_keeps_its_ballot() -> bool {
-    let (mut stage, id, one) = (Stage::with(3, 1), payload(1, 0), body("one"));
+    let mut stage = Stage::with(3, 1);
+    let id = payload(1, 0);
+    let one = body("one");
     stage.hear_proposal(0, 1, vec![0, 0, 0], &one);
     stage.hear(2, Message::Accept { id, ballot: ballot(1, 2), value: value(&one, vec![0, 0, 0]) });
     stage.hear(0, Message::Recover { id, ballot: ballot(3, 0) });
@@ -23,7 +25,9 @@ pub fn what_was_accepted_keeps_its_ballot() -> bool {
 
 /// EPX-5.
 pub fn what_was_proposed_stays() -> bool {
-    let (mut stage, id, one) = (Stage::with(3, 1), payload(1, 0), body("one"));
+    let mut stage = Stage::with(3, 1);
+    let id = payload(1, 0);
+    let one = body("one");
     stage.hear_proposal(0, 1, vec![0, 0, 0], &one);
     stage.hear(2, Message::Accept { id, ballot: ballot(1, 2), value: value(&one, vec![0, 0, 3]) });
     stage.remembered(id).initial == Some(value(&one, vec![0, 0, 0]))
@@ -57,8 +61,10 @@ pub fn a_covered_instance_is_not_unknown() -> bool {
 }
 
 fn reported(deps: Vec<u64>) -> State {
-    let (one, none) = (body("one"), vec![0; deps.len()]);
-    let (value, initial) = (Some(value(&one, deps)), Some(value(&one, none)));
+    let one = body("one");
+    let none = vec![0; deps.len()];
+    let initial = Some(value(&one, none));
+    let value = Some(value(&one, deps));
     State { phase: Phase::PreAccepted, value, initial, ..State::default() }
 }
 
@@ -78,6 +84,7 @@ pub fn a_coordinator_that_reports_did_not_commit() -> bool {
 /// EPX-32.
 pub fn a_cut_depends_on_nothing_above_it() -> bool {
     let at = Vertex { number: 1, member: MemberIndex(0) };
-    let (from, deps) = (reach(vec![0, 0]), reach(vec![0, 1]));
+    let from = reach(vec![0, 0]);
+    let deps = reach(vec![0, 1]);
     largest_cut(&from, |other| (other == at).then_some(&deps)) == from
 }

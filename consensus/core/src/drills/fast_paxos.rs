@@ -10,7 +10,9 @@ use crate::fast_paxos::stage::{Stage, ballot, classic, fast};
 
 /// FPX-1: in a fast round of three members, all three must vote for the same value.
 pub fn two_of_three_decide_nothing() -> bool {
-    let (mut stage, first, one) = (Stage::with(3, 1), ballot(1, 0), body("one"));
+    let mut stage = Stage::with(3, 1);
+    let first = ballot(1, 0);
+    let one = body("one");
     stage.follow(first);
     stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     stage.hear(2, Message::Voted(fast(first, 1, &one)));
@@ -29,7 +31,8 @@ pub fn only_what_nobody_reports_is_open() -> bool {
 
 /// FPX-4.
 pub fn one_vote_for_each_round() -> bool {
-    let (mut stage, first) = (Stage::new(1), ballot(1, 0));
+    let mut stage = Stage::new(1);
+    let first = ballot(1, 0);
     stage.follow(first);
     stage.hear(2, Message::Propose { slot: Slot(1), body: Some(body("one")) });
     stage.hear(0, Message::Accept { vote: classic(first, 1, &body("one")), body: None });
@@ -39,13 +42,17 @@ pub fn one_vote_for_each_round() -> bool {
 
 /// FPX-5: two of three reported votes are for one value, and the fourth member may have voted for it, too.
 pub fn what_may_be_chosen_is_proposed_again() -> bool {
-    let (first, one, other) = (ballot(1, 0), body("one"), body("other"));
+    let first = ballot(1, 0);
+    let one = body("one");
+    let other = body("other");
     pick(&[fast(first, 1, &other), fast(first, 1, &one), fast(first, 1, &one)]) == Some(Some(one.digest()))
 }
 
 /// FPX-6.
 pub fn rounds_do_not_add_up() -> bool {
-    let (mut stage, first, one) = (Stage::new(1), ballot(1, 0), body("one"));
+    let mut stage = Stage::new(1);
+    let first = ballot(1, 0);
+    let one = body("one");
     stage.follow(first);
     stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     stage.hear(0, Message::Voted(classic(first, 1, &one)));
@@ -55,7 +62,8 @@ pub fn rounds_do_not_add_up() -> bool {
 
 /// FPX-8: three different votes are a collision, but members with three other votes would pick another value.
 pub fn members_pick_from_all_votes() -> bool {
-    let (mut stage, first) = (Stage::new(1), ballot(1, 0));
+    let mut stage = Stage::new(1);
+    let first = ballot(1, 0);
     stage.hear(0, Message::AnyUncoordinated { ballot: first, from: Slot(1) });
     for (member, text) in [(0, "one"), (2, "two"), (3, "three")] {
         stage.hear(member, Message::Propose { slot: Slot(1), body: Some(body(text)) });
@@ -70,7 +78,10 @@ pub fn members_pick_from_all_votes() -> bool {
 
 /// FPX-12: the no-op replaces a payload that is missing, but not one that is here and waits for its round.
 pub fn the_no_op_replaces_a_missing_payload() -> bool {
-    let (mut stage, first, lost, here) = (Stage::new(1), ballot(1, 0), body("lost"), body("here"));
+    let mut stage = Stage::new(1);
+    let first = ballot(1, 0);
+    let lost = body("lost");
+    let here = body("here");
     stage.hear(3, Message::Voted(fast(first, 1, &lost)));
     stage.hear(2, Message::Propose { slot: Slot(2), body: Some(here.clone()) });
     for slot in [1, 2] {

@@ -71,7 +71,8 @@ pub fn a_payload_in_transit_is_not_asked_for() -> bool {
 
 /// A new primary takes nothing from its pool until the slot that it has carried over is executed.
 pub fn carried_slots_come_first() -> bool {
-    let (mut stage, payload) = (Stage::new(1), body("one"));
+    let mut stage = Stage::new(1);
+    let payload = body("one");
     stage.propose(choice(0, 1, &payload), payload.clone());
     stage.step(Input::Demand { oldest_since: Some(stage.now), turn_since: Some(stage.now), bytes: 1 << 20 });
     for member in [2, 3] {
@@ -89,7 +90,8 @@ pub fn carried_slots_come_first() -> bool {
 /// After a large payload, a primary lets the next one fill up for a bounded time. A lone payment and a batch never wait.
 pub fn a_loaded_primary_lingers() -> bool {
     let linger_ms = |payload_bytes: usize, decision_ms: Option<u64>, waiting_bytes: u64| {
-        let (mut stage, payload) = (Stage::new(0), body(&"x".repeat(payload_bytes)));
+        let mut stage = Stage::new(0);
+        let payload = body(&"x".repeat(payload_bytes));
         let members = (1..4).map(MemberIndex).map(far).collect();
         stage.step(Input::Done(Outcome::Measured(Measurements { sync_ms: 0, members })));
         stage.offer(&payload);

@@ -32,7 +32,8 @@ pub fn no_ballot_is_used_twice() -> bool {
 /// MPX-8: a member learns that a slot is chosen before it gets the proposal. The proposal then brings the
 /// body.
 pub fn a_body_that_comes_with_its_proposal_is_delivered() -> bool {
-    let (mut stage, payload) = (Stage::new(1), body("one"));
+    let mut stage = Stage::new(1);
+    let payload = body("one");
     stage.hear(2, Message::Chosen { slot: Slot(1), digest: Some(payload.digest()) });
     let is_early = !stage.appended.is_empty();
     stage.hear(0, Message::Accept { vote: vote(1, 0, 1, &payload), body: Some(payload) });
@@ -82,7 +83,8 @@ pub fn trimming_is_told() -> bool {
 pub fn the_highest_ballot_wins() -> bool {
     let mut stage = Stage::with(5, 0, Limits::default());
     stage.hear(1, Message::Heartbeat { ballot: ballot(5, 1) });
-    let (old, new) = (vote(1, 1, 1, &body("old")), vote(2, 2, 1, &body("new")));
+    let old = vote(1, 1, 1, &body("old"));
+    let new = vote(2, 2, 1, &body("new"));
     let ours = stage.lead(&[(1, vec![old]), (2, vec![new])]);
     let expected = Vote { ballot: ours, ..new };
     stage.has_said(|said| matches!(said, Message::Accept { vote, .. } if *vote == expected))

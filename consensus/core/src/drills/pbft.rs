@@ -96,19 +96,22 @@ pub fn proposals_above_the_window_wait() -> bool {
 pub fn a_laggard_keeps_little() -> bool {
     let mut stage = Stage::new(1);
     for slot in 1..=60 {
-        let (payload, ahead) = (body(&slot.to_string()), stage.certificate(slot));
+        let payload = body(&slot.to_string());
+        let ahead = stage.certificate(slot);
         stage.propose(choice(0, slot, &payload), payload);
         stage.hear(2, Message::Certified(ahead));
     }
     let machine = stage.replica.protocol();
-    let (slots, [bodies, ..]) = (machine.slots(), machine.common().sizes());
+    let slots = machine.slots();
+    let [bodies, ..] = machine.common().sizes();
     slots <= 36 && bodies <= 36
 }
 
 /// If a slot has two certificates, the one of the higher view is carried over.
 pub fn highest_view_wins() -> bool {
     let mut stage = Stage::new(2);
-    let (old, new) = (body("old"), body("new"));
+    let old = body("old");
+    let new = body("new");
     let first = stage.prepared(choice(0, 1, &old));
     let later = stage.prepared(choice(1, 1, &new));
     stage.hear(1, Message::ViewChange(stage.change(1, 2, vec![first])));
@@ -289,7 +292,8 @@ pub fn the_last_copy_of_a_body_is_kept() -> bool {
 /// If a compacted journal no longer has a body, the next vote for that body writes it again. This happens
 /// when a liar proposes a decided payload once more.
 pub fn a_body_left_out_is_written_again() -> bool {
-    let (mut bodies, payload) = (Bodies::default(), body("one"));
+    let mut bodies = Bodies::default();
+    let payload = body("one");
     let waited = bodies.hold(payload.clone(), Slot(1));
     let is_written = bodies.begin_journalling(payload.digest()).is_some();
     let is_left_out = bodies.begin_anew_above(Slot(1)).count() == 0;
@@ -306,7 +310,8 @@ pub fn a_body_left_out_is_written_again() -> bool {
 
 /// PBFT-10: the commits arrive before the proposal, which brings the body. The slot is executed then.
 pub fn a_body_that_comes_after_the_commits_is_delivered() -> bool {
-    let (mut stage, payload) = (Stage::new(1), body("one"));
+    let mut stage = Stage::new(1);
+    let payload = body("one");
     let one = choice(0, 1, &payload);
     for member in [0, 2, 3] {
         stage.hear(member, Message::Commit(stage.vote(member, Phase::Commit, one)));
@@ -319,8 +324,10 @@ pub fn a_body_that_comes_after_the_commits_is_delivered() -> bool {
 /// A report from the pool that arrives while a payload is being assembled is newer than that payload, which
 /// is therefore not subtracted from it.
 pub fn a_word_of_the_pool_stands() -> bool {
-    let (mut stage, payload) = (Stage::new(0), body("one"));
-    let (oldest_since, bytes) = (Some(stage.now), payload.bytes().len() as u64);
+    let mut stage = Stage::new(0);
+    let payload = body("one");
+    let oldest_since = Some(stage.now);
+    let bytes = payload.bytes().len() as u64;
     stage.step(Input::Demand { oldest_since, turn_since: oldest_since, bytes });
     stage.step(Input::Demand { oldest_since, turn_since: oldest_since, bytes });
     let first = choice(0, 1, &payload);

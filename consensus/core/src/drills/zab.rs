@@ -85,7 +85,8 @@ pub fn the_log_comes_before_the_epoch() -> bool {
 
 /// ZAB-4, ZOOKEEPER-3911 and 4646: acknowledgements wait for the journal.
 pub fn acknowledgements_wait_for_the_journal() -> bool {
-    let (epoch, through) = (ZabEpoch(1), Slot(1));
+    let epoch = ZabEpoch(1);
+    let through = Slot(1);
     let acknowledged = [Message::Ack { epoch, through }, Message::AckLeader { epoch, through }];
     !acknowledged.iter().any(Zab::is_promise_free)
 }
@@ -94,14 +95,16 @@ pub fn acknowledgements_wait_for_the_journal() -> bool {
 /// the history.
 pub fn no_proposal_is_acknowledged_before_the_history() -> bool {
     let mut stage = Stage::new(1);
-    let (one, two) = (body("one"), body("two"));
+    let one = body("one");
+    let two = body("two");
     stage.take(0, 1, Basis::Diff(Point::default()), vec![entry(1, 1, 1, &one)]);
     stage.propose(0, entry(1, 2, 2, &two), &two);
     let is_early = stage.has_said(|said| matches!(said, Message::Ack { .. }));
     stage.hear(0, Message::Body(one));
     let acknowledged: Vec<Message> = stage.take_said();
     let of = |wanted: &Message| acknowledged.iter().position(|said| said == wanted);
-    let (epoch, leader) = (ZabEpoch(1), Message::AckLeader { epoch: ZabEpoch(1), through: Slot(1) });
+    let leader = Message::AckLeader { epoch: ZabEpoch(1), through: Slot(1) };
+    let epoch = ZabEpoch(1);
     let proposal = Message::Ack { epoch, through: Slot(2) };
     !is_early && of(&leader).is_some() && of(&leader) < of(&proposal)
 }
@@ -146,7 +149,8 @@ pub fn who_joins_late_is_told_how_far_the_leader_is() -> bool {
 /// is rejected.
 pub fn a_hole_is_not_skipped() -> bool {
     let mut stage = with_one_committed();
-    let (two, three) = (body("two"), body("three"));
+    let two = body("two");
+    let three = body("three");
     stage.take_said();
     stage.propose(0, entry(1, 3, 3, &three), &three);
     let is_skipped =
@@ -173,7 +177,9 @@ pub fn what_is_committed_stays() -> bool {
 /// the member has acknowledged the later transactions.
 pub fn a_late_truncation_cuts_nothing() -> bool {
     let mut stage = Stage::new(1);
-    let (one, two, three) = (body("one"), body("two"), body("three"));
+    let one = body("one");
+    let two = body("two");
+    let three = body("three");
     stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
     stage.propose(0, entry(1, 1, 1, &one), &one);
     stage.propose(0, entry(1, 2, 2, &two), &two);
@@ -189,7 +195,8 @@ pub fn a_late_truncation_cuts_nothing() -> bool {
 pub fn half_a_history_is_dropped() -> bool {
     let mut stage = with_one_committed();
     stage.pass_ms(5_000);
-    let (two, three) = (body("two"), body("three"));
+    let two = body("two");
+    let three = body("three");
     let entries = vec![entry(2, 1, 2, &two), entry(2, 2, 3, &three)];
     stage.take(2, 2, Basis::Diff(point(1, 1, 1)), entries);
     stage.hear(2, Message::Body(two));
@@ -201,7 +208,8 @@ pub fn half_a_history_is_dropped() -> bool {
 /// when the body arrives.
 pub fn a_role_that_was_left_logs_nothing() -> bool {
     let mut stage = with_one_committed();
-    let (two, three) = (body("two"), body("three"));
+    let two = body("two");
+    let three = body("three");
     stage.hear(0, Message::Propose { entry: entry(1, 2, 2, &two), body: None });
     stage.propose(0, entry(1, 3, 3, &three), &three);
     stage.pass_ms(5_000);
@@ -239,7 +247,8 @@ pub fn whoever_looks_late_follows_who_gathers() -> bool {
 /// After many failed attempts, a member follows a leader that then stays silent. The member gives it up soon.
 pub fn a_silent_leader_is_given_up_soon() -> bool {
     let limits = Limits { timeout_cap_ms: 6_400, ..Limits::default() };
-    let (base, cap) = (limits.base_timeout_ms, limits.timeout_cap_ms);
+    let base = limits.base_timeout_ms;
+    let cap = limits.timeout_cap_ms;
     let mut stage = Stage::of(3, 1, limits);
     for epoch in 1..=12 {
         stage.follow(0, epoch);

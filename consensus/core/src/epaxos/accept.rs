@@ -126,7 +126,9 @@ impl EPaxos {
 
     fn accept(&mut self, id: Id, ballot: Ballot, value: Value, cx: &mut Cx<'_>) {
         self.change(id, cx, |state| {
-            (state.promised, state.accepted, state.phase) = (ballot, ballot, Phase::Accepted);
+            state.promised = ballot;
+            state.accepted = ballot;
+            state.phase = Phase::Accepted;
             if mutant!("epx-5-initial-changes") && state.initial.is_some() {
                 state.initial = Some(value.clone());
             }
@@ -189,7 +191,8 @@ impl EPaxos {
         let Some(state) = self.state(id) else { return };
         if state.phase == Phase::Committed {
             if state.value.as_ref() != Some(&value) {
-                let (ours, slot) = (format!("{:?} as {id}", state.value), Slot(self.common.delivered.0 + 1));
+                let ours = format!("{:?} as {id}", state.value);
+                let slot = Slot(self.common.delivered.0 + 1);
                 self.common.diverge(slot, ours, format!("{value:?}"), cx);
             }
             return;

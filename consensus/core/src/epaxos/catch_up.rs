@@ -40,7 +40,8 @@ impl Instance {
                 (Message::PreAccept { id, initial, body: None }, replies.keys().copied().collect())
             }
             Lead::Accepting { ballot, accepted } => {
-                let (ballot, value): (Ballot, _) = (*ballot, self.state.value.clone()?);
+                let ballot: Ballot = *ballot;
+                let value = self.state.value.clone()?;
                 (Message::Accept { id, ballot, value }, accepted.clone())
             }
             Lead::Recovering { ballot, reports } => {

@@ -122,7 +122,8 @@ impl EPaxos {
     /// Receives a cut that this member may lack.
     pub(super) fn on_cut(&mut self, cut: Cut, cx: &mut Cx<'_>) {
         let newest = self.newest();
-        let (last, here) = (newest.last(), newest.last().max(self.common.delivered));
+        let last = newest.last();
+        let here = newest.last().max(self.common.delivered);
         let adds = !cut.covered.is_within(&newest.covered) || !cut.seals.is_within(&newest.seals);
         if cut.last() < here || (cut.last() == last && !adds) {
             return;

@@ -144,8 +144,10 @@ impl System {
         mut journal: Vec<Record>,
         act: impl FnOnce(&[Record], &mut Cx<'_>) -> EPaxos,
     ) -> (u32, Vec<u32>) {
-        let (mut random, mut records, mut restates, mut effects) =
-            (Random::new(0), Vec::new(), false, Vec::new());
+        let mut random = Random::new(0);
+        let mut records = Vec::new();
+        let mut restates = false;
+        let mut effects = Vec::new();
         let mut cx = Context::new(Time(0), WALL, &mut random, &mut records, &mut restates, &mut effects);
         let run = || act(&journal, &mut cx);
         let machine = match self.wrong_line {
@@ -198,7 +200,8 @@ impl System {
             }),
             Action::Deliver(letter) => {
                 let Letter { from, message, .. } = &tables.letters[letter as usize];
-                let (from, message) = (Peer(u64::from(*from)), Verified::new(message.clone()));
+                let from = Peer(u64::from(*from));
+                let message = Verified::new(message.clone());
                 self.act(tables, me, journal, |_, cx| {
                     machine.step(Input::Message { from, message }, cx);
                     machine
@@ -327,7 +330,8 @@ impl Model for System {
     }
 
     fn next_state(&self, whole: &Whole, action: Action) -> Option<Whole> {
-        let (mut next, mut at_once) = (whole.clone(), vec![action]);
+        let mut next = whole.clone();
+        let mut at_once = vec![action];
         while let Some(action) = at_once.pop() {
             let mut tables = self.tables();
             let (me, number, said) = self.outcome(&mut tables, &next.members, action);

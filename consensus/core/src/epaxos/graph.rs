@@ -91,16 +91,21 @@ impl Graph {
     fn connect(&self) -> (Vec<usize>, usize) {
         const NONE: usize = usize::MAX;
         let all = self.vertices.len();
-        let (mut seen_at, mut low, mut component_of) = (vec![NONE; all], vec![NONE; all], vec![NONE; all]);
-        let (mut seen, mut count) = (0, 0);
-        let (mut open, mut path) = (Vec::new(), Vec::new());
+        let mut seen_at = vec![NONE; all];
+        let mut low = vec![NONE; all];
+        let mut component_of = vec![NONE; all];
+        let mut seen = 0;
+        let mut count = 0;
+        let mut open = Vec::new();
+        let mut path = Vec::new();
         for root in 0..all {
             if seen_at[root] == NONE {
                 path.push((root, 0));
             }
             while let Some((vertex, edge)) = path.pop() {
                 if edge == 0 {
-                    (seen_at[vertex], low[vertex]) = (seen, seen);
+                    seen_at[vertex] = seen;
+                    low[vertex] = seen;
                     seen += 1;
                     open.push(vertex);
                 }
@@ -133,7 +138,8 @@ impl Graph {
     /// Kahn's algorithm over the components.
     fn sort(&self, component_of: &[usize], count: usize) -> Vec<Vec<Vertex>> {
         let mut components = vec![Vec::new(); count];
-        let (mut waits_for, mut awaited_by) = (vec![0_usize; count], vec![Vec::new(); count]);
+        let mut waits_for = vec![0_usize; count];
+        let mut awaited_by = vec![Vec::new(); count];
         for (vertex, component) in component_of.iter().copied().enumerate() {
             components[component].push(self.vertices[vertex]);
             for next in self.edges[vertex].iter().map(|next| component_of[*next]) {

@@ -92,7 +92,8 @@ impl EPaxos {
     pub(super) fn on_link(&mut self, peer: Peer, is_there: bool, cx: &mut Cx<'_>) {
         let Some(member) = self.common.config.committee.member(peer) else { return };
         self.links.insert(member, is_there);
-        (self.now, self.has_news) = (cx.now(), true);
+        self.now = cx.now();
+        self.has_news = true;
         if is_there {
             return;
         }
@@ -118,8 +119,8 @@ impl EPaxos {
     /// An instance that was only heard of is not in the journal. So this is also necessary after a start, and
     /// when a cut makes room for more instances.
     pub(super) fn expect_dependencies(&mut self, cx: &mut Cx<'_>) {
-        let (mut payloads, mut seals) =
-            (self.covered(Kind::Payload).clone(), self.covered(Kind::Seal).clone());
+        let mut payloads = self.covered(Kind::Payload).clone();
+        let mut seals = self.covered(Kind::Seal).clone();
         let committed = self.open.iter().filter(|(_, instance)| instance.state.phase == Phase::Committed);
         for (id, value) in committed.filter_map(|(id, instance)| Some((id, instance.state.value.as_ref()?))) {
             let needed = if id.kind == Kind::Payload { &mut payloads } else { &mut seals };
@@ -247,7 +248,8 @@ impl EPaxos {
     /// Finishes the instance once a quorum has reported and the payload is here.
     fn judge(&mut self, id: Id, cx: &mut Cx<'_>) {
         let Some(Lead::Recovering { ballot, reports }) = self.lead_of(id) else { return };
-        let (ballot, reports) = (*ballot, reports.clone());
+        let ballot = *ballot;
+        let reports = reports.clone();
         if reports.len() < self.quorums.classic {
             return;
         }

@@ -151,7 +151,8 @@ impl Rules for EPaxos {
 
     /// Drops cuts and payloads that no member needs any more.
     fn on_settled(&mut self, _: &mut Cx<'_>) {
-        let (floor, newest) = (self.common.floor(), self.newest().last());
+        let floor = self.common.floor();
+        let newest = self.newest().last();
         self.cuts = self.cuts.split_off(&floor.min(newest));
         self.common.forget(self.common.done(), floor);
     }
@@ -223,7 +224,8 @@ impl Rules for EPaxos {
     /// Late instances get their second exchange.
     fn repeat(&mut self, cx: &mut Cx<'_>) {
         // Between far continents, an answer takes a quarter of a second.
-        let (now, late_ms) = (cx.now(), self.common.limits().base_timeout_ms * 5 / 8);
+        let now = cx.now();
+        let late_ms = self.common.limits().base_timeout_ms * 5 / 8;
         let late = self.open.iter().filter(|(_, instance)| now.ms_since(instance.since) >= late_ms);
         for id in late.map(|(id, _)| *id).collect::<Vec<Id>>() {
             self.count_pre_accepted(id, true, cx);

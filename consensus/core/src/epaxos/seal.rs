@@ -38,12 +38,14 @@ impl EPaxos {
     /// together, which is the union of theirs.
     fn next_cut(&mut self) -> Option<Cut> {
         let newest = self.newest();
-        let (first, covered) = (Slot(newest.last().0 + 1), newest.covered.clone());
+        let first = Slot(newest.last().0 + 1);
+        let covered = newest.covered.clone();
         let mut seals = newest.seals.clone();
         let deps_of = |at| self.deps_of(Kind::Seal, at);
         let groups = components(&seals, &largest_cut(&seals, deps_of), deps_of);
         for group in groups {
-            let (mut reach, mut sealer) = (covered.clone(), None);
+            let mut reach = covered.clone();
+            let mut sealer = None;
             for at in group {
                 seals.raise(at);
                 if let Some(Command::Seal(cut)) = self.command(Kind::Seal, at) {
@@ -109,7 +111,8 @@ impl EPaxos {
     /// The end of the seal's wait for this member's uncommitted payloads. It waits if all of them should be committed within
     /// half a round trip, because they would wait longer for the next seal. So under steady load it never waits.
     pub(super) fn seal_waits_until(&self, now: Time) -> Option<Time> {
-        let (since, half_ms) = (self.unsealed_since?, self.common.timeout.distance_ms()? / 2);
+        let since = self.unsealed_since?;
+        let half_ms = self.common.timeout.distance_ms()? / 2;
         let is_close = since.ms_since(self.common.in_flight.last_sent()?) >= half_ms;
         Some(since.plus_ms(half_ms))
             .filter(|until| is_close && now < *until && !mutant!("gen-15-seal-never-waits"))

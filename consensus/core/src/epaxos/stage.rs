@@ -33,7 +33,8 @@ impl Stage {
 
     /// Delivers a proposal of another member.
     pub(crate) fn hear_proposal(&mut self, from: u8, number: u64, deps: Vec<u64>, body: &Payload) {
-        let (id, initial) = (payload(number, from), value(body, deps));
+        let id = payload(number, from);
+        let initial = value(body, deps);
         self.hear(from, Message::PreAccept { id, initial, body: Some(body.clone()) });
     }
 }

@@ -59,7 +59,9 @@ fn epx_3_payloads_that_cross_each_other_have_one_order() {
 /// seemed newer than a later one.
 #[test]
 fn epx_5_a_promise_does_not_raise_the_ballot_of_what_was_accepted() {
-    let (mut stage, id, one) = (Stage::with(3, 1), payload(1, 0), body("one"));
+    let mut stage = Stage::with(3, 1);
+    let id = payload(1, 0);
+    let one = body("one");
     stage.hear_proposal(0, 1, vec![0, 0, 0], &one);
     let accept = Message::Accept { id, ballot: ballot(1, 2), value: value(&one, vec![0, 0, 0]) };
     stage.hear(2, accept);
@@ -98,7 +100,9 @@ fn pre_accepted(body: &Payload, initial: Vec<u64>, deps: Vec<u64>) -> State {
 /// committed without them.
 #[test]
 fn epx_20_what_one_member_added_is_never_taken_over() {
-    let (id, one, quorums) = (payload(1, 0), body("one"), Quorums::new(3, 1));
+    let id = payload(1, 0);
+    let one = body("one");
+    let quorums = Quorums::new(3, 1);
     let added = pre_accepted(&one, vec![0, 0, 0], vec![0, 0, 4]);
     let reports = |second: State| BTreeMap::from([(MemberIndex(1), added.clone()), (MemberIndex(2), second)]);
     assert_eq!(conclude(id, &reports(State::default()), quorums), Verdict::Accept(Value::nop(3)));
@@ -116,7 +120,9 @@ fn epx_20_what_one_member_added_is_never_taken_over() {
 /// A published bug: the check whether enough members agree looked at the wrong ones, and always passed.
 #[test]
 fn epx_20_a_recovery_counts_those_who_agree_and_not_those_who_answer() {
-    let (id, one, quorums) = (payload(1, 0), body("one"), Quorums::new(5, 2));
+    let id = payload(1, 0);
+    let one = body("one");
+    let quorums = Quorums::new(5, 2);
     let states = [
         pre_accepted(&one, vec![0; 5], vec![0; 5]),
         pre_accepted(&one, vec![0; 5], vec![0, 0, 0, 0, 1]),
@@ -132,7 +138,9 @@ fn epx_20_a_recovery_counts_those_who_agree_and_not_those_who_answer() {
 /// A published bug: the answer to a proposal was not durable, and a power cut erased it.
 #[test]
 fn epx_5_an_answer_survives_a_power_cut() {
-    let (mut stage, id, one) = (Stage::with(3, 1), payload(1, 0), body("one"));
+    let mut stage = Stage::with(3, 1);
+    let id = payload(1, 0);
+    let one = body("one");
     stage.hear_proposal(2, 1, vec![0, 0, 0], &body("other"));
     stage.hear_proposal(0, 1, vec![0, 0, 0], &one);
     let said = stage.take_said();
@@ -186,7 +194,8 @@ fn epx_8_what_execution_waits_for_is_recovered_meanwhile() {
 /// the missing one, because nothing can be cut before that.
 #[test]
 fn epx_8_what_is_missing_is_recovered_after_a_power_cut() {
-    let (mut stage, one) = (Stage::with(3, 1), body("one"));
+    let mut stage = Stage::with(3, 1);
+    let one = body("one");
     stage.hear_proposal(2, 1, vec![0, 0, 0], &one);
     stage.hear(2, Message::Commit { id: payload(1, 2), value: value(&one, vec![1, 0, 0]) });
     stage.restart(History::default());
@@ -257,7 +266,8 @@ fn epx_5_no_id_is_used_twice() {
 /// committed value.
 #[test]
 fn epx_6_one_member_that_knows_more_costs_a_second_exchange() {
-    let (mut stage, one) = (Stage::with(3, 0), body("one"));
+    let mut stage = Stage::with(3, 0);
+    let one = body("one");
     stage.offer(&one);
     let id = payload(1, 0);
     stage.hear(1, Message::PreAccepted { id, deps: reach(vec![0, 1, 0]) });
@@ -301,7 +311,8 @@ fn the_lowest_member_picks_up_first() {
 /// EPX-7: when an instance is given up, its payload goes back to the pool.
 #[test]
 fn epx_7_what_was_given_up_goes_back_to_the_pool() {
-    let (mut stage, one) = (Stage::with(3, 0), body("one"));
+    let mut stage = Stage::with(3, 0);
+    let one = body("one");
     stage.offer(&one);
     stage.hear(1, Message::Commit { id: payload(1, 0), value: Value::nop(3) });
     assert!(stage.told.contains(&Event::Abandoned { digest: one.digest() }));
@@ -349,7 +360,8 @@ fn epx_32_whoever_fetched_blocks_goes_on_from_their_cut() {
 #[test]
 fn epx_32_a_cut_is_attested_by_its_last_block() {
     let mut stage = Stage::with(3, 2);
-    let (one, two) = (body("one"), body("two"));
+    let one = body("one");
+    let two = body("two");
     stage.hear_proposal(0, 1, vec![0, 0, 0], &one);
     stage.hear_proposal(1, 1, vec![1, 0, 0], &two);
     stage.hear(0, Message::Commit { id: payload(1, 0), value: value(&one, vec![0, 0, 0]) });
@@ -376,7 +388,8 @@ fn epx_32_a_cut_is_attested_by_its_last_block() {
 /// last block once it gets the cut that ends there.
 #[test]
 fn epx_32_a_cut_that_is_learned_late_is_attested() {
-    let (mut stage, block_hash) = (Stage::with(3, 2), crate::committee::stage::hash(1));
+    let mut stage = Stage::with(3, 2);
+    let block_hash = crate::committee::stage::hash(1);
     stage.restart(History {
         executed: Slot(1),
         block_hash,
@@ -385,7 +398,8 @@ fn epx_32_a_cut_that_is_learned_late_is_attested() {
     });
     let attests = |stage: &Stage| stage.has_said(|said| matches!(said, Message::Attestation(_)));
     assert!(!attests(&stage));
-    let (covered, seals) = (reach(vec![1, 0, 0]), reach(vec![1, 0, 0]));
+    let covered = reach(vec![1, 0, 0]);
+    let seals = reach(vec![1, 0, 0]);
     let cut = messages::Cut { first: Slot(1), payloads: vec![body("one").digest()], covered, seals };
     stage.hear(0, Message::Cut(cut));
     assert!(attests(&stage));
@@ -393,7 +407,8 @@ fn epx_32_a_cut_that_is_learned_late_is_attested() {
 
 #[test]
 fn what_is_out_of_bounds_or_another_s_is_refused() {
-    let (stage, one) = (Stage::with(3, 1), body("one"));
+    let stage = Stage::with(3, 1);
+    let one = body("one");
     let propose = |id, initial| Message::PreAccept { id, initial, body: None };
     let of = |deps| value(&one, deps);
     assert_eq!(stage.refuse(0, propose(payload(1, 2), of(vec![0; 3]))), Fault::Impersonation(MemberIndex(2)));

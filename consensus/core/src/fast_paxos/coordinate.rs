@@ -95,8 +95,8 @@ impl FastPaxos {
     /// Finishes slots that have been open for long. Either too few members answer for a fast quorum, or a
     /// slot below is a gap, or members wait for a payload whose only holder has crashed (FPX-12).
     fn end_what_waits(&mut self, cx: &mut Cx<'_>) {
-        let (now, late_ms) =
-            (cx.now(), self.common.limits().base_timeout_ms / 4 + self.common.timeout.farthest_ms());
+        let now = cx.now();
+        let late_ms = self.common.limits().base_timeout_ms / 4 + self.common.timeout.farthest_ms();
         let next = Slot(self.common.delivered.0 + 1);
         let open = self.slots.range(next..).filter(|(slot, _)| self.common.decided(**slot).is_none());
         let late = open.filter(|(_, state)| state.since.is_some_and(|at| now.ms_since(at) >= late_ms));

@@ -34,7 +34,8 @@ impl FastPaxos {
     /// This member's promises.
     pub fn promises(&self) -> Promises {
         let voted = self.slots.iter().filter_map(|(slot, state)| Some((*slot, state.voted?)));
-        let (promised, certified) = (self.leadership.promised(), self.common.certified());
+        let promised = self.leadership.promised();
+        let certified = self.common.certified();
         Promises { promised, voted: voted.collect(), certified }
     }
 

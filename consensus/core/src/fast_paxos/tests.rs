@@ -29,15 +29,18 @@ fn fpx_1_quorums_share_enough_members() {
 /// FPX-2: a ballot's classic round follows its fast one, and no other round lies between.
 #[test]
 fn fpx_2_each_ballot_has_a_fast_round_and_a_classic_one() {
-    let (one, other) = (ballot(3, 1), ballot(3, 2));
+    let one = ballot(3, 1);
+    let other = ballot(3, 2);
     assert!(Round::fast(one) < Round::classic(one) && Round::classic(one) < Round::fast(other));
 }
 
 /// FPX-4: the normal case of one payload, at a member that did not propose it.
 #[test]
 fn fpx_4_a_member_votes_for_the_first_that_it_hears_and_learns_by_counting() {
-    let (mut stage, first) = (Stage::new(1), ballot(1, 0));
-    let (one, other) = (body("one"), body("other"));
+    let mut stage = Stage::new(1);
+    let first = ballot(1, 0);
+    let one = body("one");
+    let other = body("other");
     stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     assert!(stage.votes().is_empty(), "no round is open");
     stage.follow(first);
@@ -55,8 +58,10 @@ fn fpx_4_a_member_votes_for_the_first_that_it_hears_and_learns_by_counting() {
 /// FPX-4: a member remembers its vote after a power cut.
 #[test]
 fn fpx_4_a_vote_survives_a_power_cut() {
-    let (mut stage, first) = (Stage::new(1), ballot(1, 0));
-    let (one, other) = (body("one"), body("other"));
+    let mut stage = Stage::new(1);
+    let first = ballot(1, 0);
+    let one = body("one");
+    let other = body("other");
     stage.follow(first);
     stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     let before = stage.replica.protocol().promises();
@@ -71,7 +76,9 @@ fn fpx_4_a_vote_survives_a_power_cut() {
 /// For a member that missed the proposal, a vote replaces it.
 #[test]
 fn a_vote_is_a_proposal_too() {
-    let (mut stage, first, one) = (Stage::new(1), ballot(1, 0), body("one"));
+    let mut stage = Stage::new(1);
+    let first = ballot(1, 0);
+    let one = body("one");
     stage.follow(first);
     stage.hear(3, Message::Voted(fast(first, 1, &one)));
     assert!(stage.has_said(|said| matches!(said, Message::AskBody { .. })) && stage.votes().is_empty());
@@ -82,8 +89,10 @@ fn a_vote_is_a_proposal_too() {
 /// FPX-5: the leader proposes the value that may be chosen already, otherwise the one with the most votes.
 #[test]
 fn fpx_5_what_may_be_chosen_is_proposed_again() {
-    let (old, new) = (ballot(1, 0), ballot(2, 1));
-    let (one, other) = (body("one"), body("other"));
+    let old = ballot(1, 0);
+    let new = ballot(2, 1);
+    let one = body("one");
+    let other = body("other");
     assert_eq!(pick(&[]), None, "nobody voted");
     let votes = [fast(old, 1, &other), fast(old, 1, &one), fast(old, 1, &one)];
     assert_eq!(pick(&votes), Some(Some(one.digest())), "the fourth may have voted for it, too");
@@ -95,7 +104,8 @@ fn fpx_5_what_may_be_chosen_is_proposed_again() {
 /// FPX-3: the leader proposes the reported values and fills gaps. Only the slots above are open.
 #[test]
 fn fpx_3_only_what_nobody_reports_is_open() {
-    let (mut stage, one) = (Stage::new(0), body("one"));
+    let mut stage = Stage::new(0);
+    let one = body("one");
     stage.hear(1, Message::Heartbeat { ballot: ballot(1, 1) });
     let ours = stage.lead(&[(1, vec![fast(ballot(1, 1), 2, &one)]), (2, Vec::new())]);
     let gap = Vote { digest: None, ..classic(ours, 1, &one) };
@@ -109,7 +119,8 @@ fn fpx_7_a_collision_is_ended_by_the_leader() {
     let mut stage = Stage::new(0);
     stage.step(Input::Disconnected(Peer(3)));
     let ours = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
-    let (one, other) = (body("one"), body("other"));
+    let one = body("one");
+    let other = body("other");
     stage.hear(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     stage.hear(1, Message::Voted(fast(ours, 1, &one)));
     stage.hear(2, Message::Propose { slot: Slot(1), body: Some(other.clone()) });
@@ -137,7 +148,9 @@ fn collided(one: &Payload, other: &Payload) -> Stage {
 /// FPX-8: two members vote for each payload. Both sides pick the same one, without a proposal of the leader.
 #[test]
 fn fpx_8_members_end_a_collision_themselves() {
-    let (first, a, b) = (ballot(1, 0), body("one"), body("other"));
+    let first = ballot(1, 0);
+    let a = body("one");
+    let b = body("other");
     let picked = classic(first, 1, if a.digest() < b.digest() { &a } else { &b });
     for (one, other) in [(&a, &b), (&b, &a)] {
         let mut stage = collided(one, other);
@@ -155,7 +168,9 @@ fn fpx_8_members_end_a_collision_themselves() {
 /// FPX-8: a member that missed a fast vote learns the picked value from a classic one.
 #[test]
 fn fpx_8_a_classic_vote_shows_the_picked_value() {
-    let (first, one, other) = (ballot(1, 0), body("one"), body("other"));
+    let first = ballot(1, 0);
+    let one = body("one");
+    let other = body("other");
     let mut stage = collided(&one, &other);
     stage.hear(3, Message::Voted(classic(first, 1, &other)));
     assert_eq!(stage.votes(), [fast(first, 1, &one), classic(first, 1, &other)]);
@@ -166,7 +181,8 @@ fn fpx_8_a_classic_vote_shows_the_picked_value() {
 fn fpx_8_the_leader_falls_back_when_a_vote_stays_away() {
     let mut stage = Stage::new(0);
     let first = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
-    let (one, other) = (body("one"), body("other"));
+    let one = body("one");
+    let other = body("other");
     stage.hear(1, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     let votes = [(1, fast(first, 1, &one)), (2, fast(first, 1, &other))];
     for _ in 0..4 {
@@ -183,7 +199,9 @@ fn fpx_8_the_leader_falls_back_when_a_vote_stays_away() {
 /// FPX-6: votes of a fast round and of the classic one after it do not add up.
 #[test]
 fn fpx_6_rounds_are_counted_apart() {
-    let (mut stage, first, one) = (Stage::new(1), ballot(1, 0), body("one"));
+    let mut stage = Stage::new(1);
+    let first = ballot(1, 0);
+    let one = body("one");
     stage.follow(first);
     stage.hear(2, Message::Propose { slot: Slot(1), body: Some(one.clone()) });
     stage.hear(0, Message::Voted(classic(first, 1, &one)));
@@ -197,7 +215,8 @@ fn fpx_9_after_many_collisions_the_leader_proposes_alone() {
     let mut stage = Stage::new(0);
     let first = stage.lead(&[(1, Vec::new()), (2, Vec::new())]);
     for slot in 1..=3 {
-        let (one, other) = (body(&format!("one {slot}")), body(&format!("other {slot}")));
+        let one = body(&format!("one {slot}"));
+        let other = body(&format!("other {slot}"));
         stage.hear(1, Message::Propose { slot: Slot(slot), body: Some(one.clone()) });
         for (member, payload) in [(1, &one), (2, &other), (3, &other)] {
             stage.hear(member, Message::Voted(fast(first, slot, payload)));
@@ -252,7 +271,8 @@ fn silent_members_cost_a_delay_and_not_the_order() {
 
 #[test]
 fn what_is_out_of_bounds_or_another_s_is_refused() {
-    let (stage, bad) = (Stage::new(1), body("bad"));
+    let stage = Stage::new(1);
+    let bad = body("bad");
     assert_eq!(
         stage.refuse(0, Message::Any { ballot: ballot(1, 2), from: Slot(1) }),
         Fault::Impersonation(MemberIndex(2))

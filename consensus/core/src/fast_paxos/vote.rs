@@ -91,7 +91,8 @@ impl FastPaxos {
     /// This member's next vote in a slot: for the leader's value, or for the first proposed value if the
     /// round is open.
     fn next_vote(&self, slot: Slot) -> Option<Vote> {
-        let (state, ballot) = (self.slots.get(&slot)?, self.leadership.promised());
+        let state = self.slots.get(&slot)?;
+        let ballot = self.leadership.promised();
         let proposed = state.proposed.filter(|vote| vote.round.ballot == ballot);
         let offered = state.offered.filter(|_| self.is_open(slot));
         let offered = offered.map(|digest| Vote { round: Round::fast(ballot), slot, digest });

@@ -147,7 +147,8 @@ impl Rules for Paxos {
     }
 
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
-        let (slot, digest) = (self.common.proposing.next, payload.digest());
+        let slot = self.common.proposing.next;
+        let digest = payload.digest();
         let Some(ballot) = self.may_propose().filter(|_| self.common.has_room_at(slot)) else {
             return self.common.give_up([digest], cx);
         };
@@ -244,7 +245,8 @@ impl Paxos {
                     self.common.bodies.extend_to(digest, vote.slot);
                 }
                 let state = self.slots.entry(vote.slot).or_default();
-                (state.accepted, state.heard) = (Some(vote), Some(vote));
+                state.accepted = Some(vote);
+                state.heard = Some(vote);
             }
             Record::Stable(certificate) => drop(self.common.attestations.adopt(&certificate)),
         }

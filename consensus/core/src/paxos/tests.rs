@@ -50,7 +50,8 @@ fn mpx_2_a_follower_accepts_learns_delivers_and_attests() {
 fn mpx_2_the_promise_rises_on_accept_too() {
     let mut stage = Stage::new(1);
     let payload = body("one");
-    let (low, high) = (vote(1, 0, 1, &payload), vote(2, 2, 1, &payload));
+    let low = vote(1, 0, 1, &payload);
+    let high = vote(2, 2, 1, &payload);
     stage.hear(2, Message::Accept { vote: high, body: Some(payload.clone()) });
     assert!(stage.has_said(is_accepted(high)));
     stage.take_said();
@@ -234,7 +235,8 @@ fn mpx_4_an_acceptor_tells_what_it_trimmed() {
 /// above that one are free.
 #[test]
 fn mpx_5_the_highest_ballot_decides_and_gaps_are_filled() {
-    let (old, new) = (body("old"), body("new"));
+    let old = body("old");
+    let new = body("new");
     let votes = [vote(2, 1, 2, &new), vote(1, 0, 2, &old), vote(1, 0, 4, &old), vote(9, 0, 1, &old)];
     let planned: Vec<_> = plan(Slot(1), &votes).into_iter().collect();
     let digests = [Some(new.digest()), None, Some(old.digest())];

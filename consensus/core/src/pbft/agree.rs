@@ -24,7 +24,8 @@ impl Pbft {
         if !self.common.is_buffered(slot) {
             return;
         }
-        let (current, now) = (self.view, cx.now());
+        let current = self.view;
+        let now = cx.now();
         let state = self.slots.entry(slot).or_default();
         if view > current || !(self.is_active || mutant!("pbft-6-vote-between-views")) {
             // The lowest view above the current one is the next that can begin.

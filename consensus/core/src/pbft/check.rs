@@ -106,11 +106,13 @@ fn check_prepared(committee: &Committee, prepared: &Prepared) -> Result<(), Faul
 }
 
 fn check_view_change(config: &Config, change: &ViewChange) -> Result<(), Fault> {
-    let (committee, content) = (&config.committee, &change.content);
+    let committee = &config.committee;
+    let content = &change.content;
     if !committee.has(change.member) {
         return Err(Fault::NotAMember);
     }
-    let (stable, window) = (content.stable_slot(), config.limits.window);
+    let stable = content.stable_slot();
+    let window = config.limits.window;
     if content.view.0 == 0 || content.prepared.len() as u64 > window {
         return Err(Fault::wrong("view change", "its view or its length is out of bounds"));
     }
@@ -136,7 +138,8 @@ fn check_view_change(config: &Config, change: &ViewChange) -> Result<(), Fault> 
 
 /// Checks that V is a quorum of valid view changes, and that O follows from it (PBFT-8).
 fn check_new_view(config: &Config, new_view: &NewView) -> Result<(), Fault> {
-    let (committee, view) = (&config.committee, new_view.view);
+    let committee = &config.committee;
+    let view = new_view.view;
     let primary = view.primary(committee);
     let changes = &new_view.view_changes;
     if changes.len() < committee.quorum() || changes.len() > committee.len() {

@@ -39,7 +39,8 @@ impl Pbft {
                 if let Some(stable) = &change.content.stable {
                     self.common.attestations.adopt(stable);
                 }
-                (self.view, self.is_active) = (change.view(), false);
+                self.view = change.view();
+                self.is_active = false;
                 self.view_changes.insert(change.member, change);
             }
             Record::NewView(new_view) => {

@@ -93,7 +93,9 @@ impl Pbft {
 
     /// Releases this member's proposals that the view does not repeat.
     pub(super) fn abandon_proposals(&mut self, cx: &mut Cx<'_>) {
-        let (slots, view, low) = (&self.slots, self.view, self.common.certified());
+        let slots = &self.slots;
+        let view = self.view;
+        let low = self.common.certified();
         let is_kept = |slot: Slot, digest: B256| {
             let state = slots.get(&slot);
             let decided = state.and_then(|state| state.decision.as_ref()).map(|known| known.choice.digest);

@@ -140,7 +140,8 @@ impl Rules for Pbft {
     /// Sends PRE-PREPAREs for many slots at a time (PBFT-22). The view survives a restart, so a proposal is a
     /// promise like any vote.
     fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
-        let (slot, digest) = (self.common.proposing.next, payload.digest());
+        let slot = self.common.proposing.next;
+        let digest = payload.digest();
         let may_propose = self.may_propose() && self.common.has_room_at(slot);
         let choice = Choice { view: self.view, slot, digest: Some(digest) };
         let Some(vote) = self.sign(Phase::PrePrepare, choice).filter(|_| may_propose) else {
@@ -198,7 +199,8 @@ impl Rules for Pbft {
     /// Includes this member's votes of the current view for undecided slots, except those that it has just
     /// sent.
     fn pending(&mut self, to: Option<Peer>, cx: &mut Cx<'_>) -> Vec<Message> {
-        let (view, limits) = (self.view, self.common.limits());
+        let view = self.view;
+        let limits = self.common.limits();
         let mut messages = vec![Message::Standing(self.standing())];
         let Some(me) = self.common.me() else { return messages };
         if !self.is_active {

@@ -79,7 +79,8 @@ impl Pbft {
 
     /// The cause of the next view's wait, during a view change.
     fn attempt(&self) -> Option<String> {
-        let (quorum, view) = (self.common.quorum(), self.view);
+        let quorum = self.common.quorum();
+        let view = self.view;
         if self.is_active {
             return None;
         }
@@ -92,7 +93,8 @@ impl Pbft {
     }
 
     fn waits_for(&self) -> String {
-        let (quorum, view) = (self.common.quorum(), self.view);
+        let quorum = self.common.quorum();
+        let view = self.view;
         let slot = Slot(self.common.executed.0 + 1);
         let Some(state) = self.slots.get(&slot).filter(|state| state.in_view(view).is_some()) else {
             return match self.common.proposing.demand.oldest_since {

@@ -52,7 +52,8 @@ fn pbft_3_a_backup_prepares_commits_delivers_and_attests() {
 #[test]
 fn pbft_2_invalid_proposals_are_not_accepted() {
     let mut stage = Stage::new(1);
-    let (payload, other) = (body("one"), body("two"));
+    let payload = body("one");
+    let other = body("two");
     let vote = stage.vote(0, Phase::PrePrepare, choice(0, 1, &payload));
     let refused = stage.refuse(0, Message::PrePrepare { vote, body: Some(other.clone()) });
     assert_eq!(refused, Fault::WrongBody);
@@ -147,7 +148,8 @@ fn pbft_18_a_silent_primary_is_left_when_there_is_demand() {
 #[test]
 fn pbft_8_a_new_primary_carries_over_what_was_prepared() {
     let mut stage = Stage::new(2);
-    let (old, new) = (body("old"), body("new"));
+    let old = body("old");
+    let new = body("new");
     let first = stage.prepared(choice(0, 2, &old));
     let later = stage.prepared(choice(1, 2, &new));
     let fourth = stage.prepared(choice(0, 4, &old));

@@ -18,7 +18,8 @@ impl Pbft {
     pub(super) fn weigh_complaints(&mut self, cx: &mut Cx<'_>) {
         loop {
             self.common.progress.open_since = self.open_since();
-            let (view, changes) = (self.view, &self.view_changes);
+            let view = self.view;
+            let changes = &self.view_changes;
             let deadline = self.common.view_deadline(&self.timers, self.is_active);
             let has_left = |member| changes.get(&member).is_some_and(|change| change.view() > view);
             match self.complaints.weigh(view, deadline, has_left, &self.common, cx.now()) {

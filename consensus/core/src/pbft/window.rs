@@ -28,7 +28,8 @@ mod tests {
 
     /// The largest NEW-VIEW that follows the rules: every member of a quorum has prepared the whole window.
     fn largest_new_view(config: &Config) -> Message {
-        let (quorum, signature) = (config.committee.quorum() as u8, Signature([7; 64]));
+        let quorum = config.committee.quorum() as u8;
+        let signature = Signature([7; 64]);
         let signed = |count: u8| {
             Signatures::new(
                 &(0..count).map(|member| (MemberIndex(member), signature)).collect::<BTreeMap<_, _>>(),

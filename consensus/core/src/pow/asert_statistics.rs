@@ -73,7 +73,8 @@ fn pow_4_a_tenfold_change_is_met_within_twenty_blocks() {
 
 #[test]
 fn pow_4_steady_power_keeps_the_target_within_a_factor_of_six() {
-    let (mut chain, mut random) = (Chain::new(), Random::new(8));
+    let mut chain = Chain::new();
+    let mut random = Random::new(8);
     let mut eases: Vec<f64> = (0..20 * runs())
         .map(|_| {
             chain.mine(1.0, &mut random);
@@ -81,7 +82,8 @@ fn pow_4_steady_power_keeps_the_target_within_a_factor_of_six() {
         })
         .collect();
     eases.sort_by(f64::total_cmp);
-    let (low, high) = (eases[eases.len() / 100], eases[eases.len() * 99 / 100]);
+    let low = eases[eases.len() / 100];
+    let high = eases[eases.len() * 99 / 100];
     println!("steady: p99/p1 of the target = {:.2}", high / low);
     assert!(high / low <= 6.0, "{}", high / low);
     let mean = (chain.time - GENESIS_TIME) / chain.height as f64;

@@ -105,7 +105,8 @@ mod model {
     }
 
     pub(super) fn more(left: &Big, right: &Big) -> bool {
-        let (left, right) = (trimmed(left.clone()), trimmed(right.clone()));
+        let left = trimmed(left.clone());
+        let right = trimmed(right.clone());
         (left.len(), left.iter().rev().collect::<Vec<_>>()) > (right.len(), right.iter().rev().collect())
     }
 }
@@ -117,7 +118,8 @@ fn modelled(rule: &Asert, parent_height: u64, parent_time: u32) -> model::Big {
         - i128::from(rule.spacing) * (i128::from(parent_height - rule.anchor_height) + 1);
     let magnitude = late.unsigned_abs() * 65_536 / u128::from(rule.half_life);
     let exponent = if late < 0 { -(magnitude as i128) } else { magnitude as i128 };
-    let (octaves, fraction) = (exponent.div_euclid(65_536), exponent.rem_euclid(65_536) as u128);
+    let octaves = exponent.div_euclid(65_536);
+    let fraction = exponent.rem_euclid(65_536) as u128;
     let cubic = 195_766_423_245_049 * fraction
         + 971_821_376 * fraction.pow(2)
         + 5_127 * fraction.pow(3)
@@ -141,8 +143,10 @@ fn pow_4_the_rule_equals_its_big_integer_model() {
         let bits = [0x1f00_ffff, 0x207f_ffff, 0x1d00_ffff, 0x0101_0000, 0x1802_aee8][round % 5];
         let mut rule = rule(bits);
         rule.half_life = random.between(1, 200_000) as u32;
-        let (height_bits, drift_bits) = (random.below(22), random.below(16));
-        let (height, drift) = (random.below(1 << height_bits), random.below(1 << drift_bits));
+        let height_bits = random.below(22);
+        let drift_bits = random.below(16);
+        let height = random.below(1 << height_bits);
+        let drift = random.below(1 << drift_bits);
         let ideal = 1_000_000 + 2 * height;
         let time = if random.chance(500_000) { ideal + drift } else { ideal.saturating_sub(drift) };
         let found = rule.next_target(height, time as u32).to_number();

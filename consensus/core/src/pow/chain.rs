@@ -118,9 +118,11 @@ impl ProofOfWork {
     fn rewind(&mut self, fork: BlockHash, fork_height: u64, cx: &mut Cx<'_>) {
         let undone = self.tree.rewind_spine(fork_height);
         let depth = undone.len() as u64;
-        let (mut to, mut block_hash) = (position(fork_height), fork);
+        let mut to = position(fork_height);
+        let mut block_hash = fork;
         if mutant!("pow-9-rewind-too-little") && depth > 1 {
-            (to, block_hash) = (position(fork_height + 1), *undone.last().expect("some were undone"));
+            to = position(fork_height + 1);
+            block_hash = *undone.last().expect("some were undone");
         }
         cx.effect(Effect::Rewind { to, block_hash });
         cx.tell(Event::Reorganised { fork, fork_height: Height(fork_height), depth });
@@ -173,7 +175,8 @@ impl ProofOfWork {
         self.tree.log_body(hash);
         self.tree.extend_spine(hash, self.config.limits.recent_blocks);
         let tip = self.tree.tip();
-        let (height, work) = (tip.height, tip.work);
+        let height = tip.height;
+        let work = tip.work;
         let settled = height.saturating_sub(self.config.rules.settled_depth);
         self.chain.settled = self.chain.settled.max(settled);
         if work > self.advertised.work {
@@ -208,7 +211,8 @@ impl ProofOfWork {
         self.chain.in_flight.truncate(before);
         self.chain.abandon_route();
         let Some(node) = self.tree.node(hash) else { return };
-        let (height, from) = (Height(node.height), node.from);
+        let height = Height(node.height);
+        let from = node.from;
         self.condemned.insert(hash);
         if !mutant!("gen-2-forget-condemned") {
             cx.persist(Record::Condemned { block_hash: hash });

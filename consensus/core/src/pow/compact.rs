@@ -37,7 +37,8 @@ pub enum CompactError {
 impl Target {
     /// The target that `bits` name, without a check of the network's limit.
     pub fn from_compact(bits: u32) -> Result<Self, CompactError> {
-        let (length, mantissa) = (bits >> 24, bits & 0x007f_ffff);
+        let length = bits >> 24;
+        let mantissa = bits & 0x007f_ffff;
         if bits & 0x0080_0000 != 0 {
             return Err(CompactError::Negative(bits));
         }

@@ -46,7 +46,9 @@ fn pow_1_every_retarget_of_bitcoin_is_met_in_official_vectors() {
             panic!("headers come in pairs: a period's first and last")
         };
         assert_eq!(first_height + 2016, *height);
-        let (first, last, next) = (header(first), header(last), header(next));
+        let first = header(first);
+        let last = header(last);
+        let next = header(next);
         assert_eq!(next.parent(), last.hash());
         let old = Target::from_compact(first.header().bits).unwrap();
         let bits = retargeted(old, first.header().time, last.header().time);
@@ -78,7 +80,8 @@ fn pow_3_two_real_periods_chain_up_and_pass_the_median_rule_in_official_vectors(
 #[test]
 #[ignore = "needs SYNOD_VECTORS"]
 fn pow_2_bitcoins_cumulative_work_is_met_in_official_vectors() {
-    let (rows, headers) = (table("chainwork.tsv"), table("retarget_boundary_headers.tsv"));
+    let rows = table("chainwork.tsv");
+    let headers = table("retarget_boundary_headers.tsv");
     let mut checked = 0;
     for pair in rows.windows(2) {
         let [(height, below), (next, above)] = pair else { unreachable!("windows of two") };

@@ -56,7 +56,8 @@ impl ProofOfWork {
     }
 
     fn admit_one(&mut self, newcomer: Newcomer, cx: &mut Cx<'_>) -> Verdict {
-        let (hash, parent) = (newcomer.header.hash(), newcomer.header.parent());
+        let hash = newcomer.header.hash();
+        let parent = newcomer.header.parent();
         if self.tree.contains(hash) {
             self.take_body(newcomer, cx);
             return Verdict::Known;
@@ -145,7 +146,8 @@ impl ProofOfWork {
             peer.passed_on = peer.passed_on.max(work);
         }
         if work > tip {
-            (peer.side_headers, peer.steps_back) = (0, 0);
+            peer.side_headers = 0;
+            peer.steps_back = 0;
             return Room::Free;
         }
         peer.steps_back += usize::from(goes_back);

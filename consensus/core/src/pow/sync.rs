@@ -116,7 +116,8 @@ impl ProofOfWork {
 
     /// Takes a new block, whole or as a header.
     pub(super) fn introduce(&mut self, newcomer: Newcomer, cx: &mut Cx<'_>) {
-        let (header, from) = (newcomer.header, newcomer.from);
+        let header = newcomer.header;
+        let from = newcomer.from;
         let orphan = newcomer.clone();
         match self.admit(newcomer, cx) {
             Verdict::Orphan => {
@@ -179,7 +180,8 @@ impl ProofOfWork {
     fn go_on_after(&mut self, from: Peer, headers: &[HashedHeader], cx: &mut Cx<'_>) {
         let last = headers.last().map(|header| header.hash());
         let Some(peer) = self.peers.get_mut(&from) else { return };
-        let (claim, session) = (peer.claim, peer.session.take());
+        let claim = peer.claim;
+        let session = peer.session.take();
         if let (Some(last), Some(session)) = (last, session)
             && headers.len() >= self.config.limits.headers_per_message.min(HEADERS_LIMIT)
         {

@@ -189,7 +189,8 @@ fn tip_of(chain: &[Body]) -> Header {
 
 /// An empty block above `below`. The protocol executes nothing, so its state root may be anything.
 fn child(config: &Config, below: &[Body], time: u32, tag: u8) -> Body {
-    let (parent, height) = (tip_of(below), below.len() as u64);
+    let parent = tip_of(below);
+    let height = below.len() as u64;
     let commitment = Commitment {
         format: FORMAT_VERSION,
         position: chain_position(height + 1),
@@ -229,7 +230,8 @@ fn easy(config: &Config, below: &[Body], length: usize, tag: u8) -> Vec<Body> {
 #[test]
 fn pow_9_a_reorganisation_deeper_than_the_spine_comes_out_of_the_trunk() {
     let config = config(Limits { recent_blocks: 4, ..Limits::default() });
-    let (old, new) = (easy(&config, &[], 40, 1), easy(&config, &[], 41, 2));
+    let old = easy(&config, &[], 40, 1);
+    let new = easy(&config, &[], 41, 2);
     let mut story = Story::new(config);
     old.iter().for_each(|body| story.hear(1, Message::NewBlock(body.clone())));
     assert_eq!(story.tip(), old[39].hash());
@@ -271,7 +273,8 @@ fn pow_3_where_the_genesis_says_so_times_never_go_back() {
 #[test]
 fn pow_2_of_equal_branches_the_first_stays() {
     let config = config(Limits::default());
-    let (first, second) = (easy(&config, &[], 3, 1), easy(&config, &[], 3, 2));
+    let first = easy(&config, &[], 3, 1);
+    let second = easy(&config, &[], 3, 2);
     let mut story = Story::new(config);
     first.iter().chain(&second).for_each(|body| story.hear(1, Message::NewBlock(body.clone())));
     assert_eq!(story.tip(), first[2].hash());
@@ -302,7 +305,8 @@ fn pow_7_a_refused_block_condemns_its_subtree_over_a_restart() {
 #[test]
 fn pow_9_a_node_cut_off_amid_a_reorganisation_finds_the_heavier_branch_in_its_log() {
     let config = config(Limits::default());
-    let (old, new) = (easy(&config, &[], 6, 1), easy(&config, &[], 7, 2));
+    let old = easy(&config, &[], 6, 1);
+    let new = easy(&config, &[], 7, 2);
     let chain = new[..2].iter().map(|body| *body.header().header()).collect();
     let undone = old.iter().map(|body| *body.header().header()).collect();
     let log: Vec<Body> = old.iter().chain(&new[..2]).cloned().collect();
@@ -390,7 +394,8 @@ fn p2p_9_sync_ends_with_one_honest_peer_among_liars() {
 #[test]
 fn a9_pow_5_an_honest_peer_with_a_long_light_branch_is_not_accused() {
     let config = config(Limits { side_headers_per_peer: 8, ..Limits::default() });
-    let (ours, theirs) = (easy(&config, &[], 20, 1), easy(&config, &[], 30, 2));
+    let ours = easy(&config, &[], 20, 1);
+    let theirs = easy(&config, &[], 30, 2);
     let mut story = Story::new(config);
     for peer in [1, 2, 3] {
         story.give(Input::Connected(Peer(peer)));
@@ -477,7 +482,8 @@ fn pow_12_a_block_is_as_deep_as_what_stands_on_it_and_has_its_work_on_top() {
 #[test]
 fn a7_a_branch_larger_than_memory_is_executed_while_it_is_fetched() {
     let config = config(Limits { body_bytes: 4_000, requests: 4, ..Limits::default() });
-    let (old, new) = (easy(&config, &[], 20, 1), easy(&config, &[], 24, 2));
+    let old = easy(&config, &[], 20, 1);
+    let new = easy(&config, &[], 24, 2);
     let mut story = Story::new(config);
     old.iter().for_each(|body| story.hear(1, Message::NewBlock(body.clone())));
     story.give(Input::Connected(Peer(2)));

@@ -162,7 +162,8 @@ impl Tree {
             });
         }
         let height = self.trunk.height_of(hash)?;
-        let (times, work) = (self.trunk.times_at(height), self.trunk.work_at(height));
+        let times = self.trunk.times_at(height);
+        let work = self.trunk.work_at(height);
         Some(Place { hash, time: times[0], height, work, times, complete: true })
     }
 
@@ -370,7 +371,8 @@ impl Tree {
     /// The blocks between the executed chain and `hash`, lowest first, and the block below them. If the path
     /// meets `stop`, it ends there, and `stop` is the block below.
     pub(super) fn branch(&self, hash: BlockHash, stop: Option<BlockHash>) -> (BlockHash, Vec<BlockHash>) {
-        let (mut at, mut path) = (hash, Vec::new());
+        let mut at = hash;
+        let mut path = Vec::new();
         while Some(at) != stop && !self.is_on_chain(at) {
             let Some(node) = self.nodes.get(&at) else { break };
             path.push(at);

@@ -76,7 +76,8 @@ impl Complaints {
         common: &Common,
         now: Time,
     ) -> Verdict {
-        let (committee, limits) = (&common.config.committee, common.limits());
+        let committee = &common.config.committee;
+        let limits = common.limits();
         let memory_ms = limits.base_timeout_ms.saturating_mul(2);
         let is_fresh = |at: Time| now < at.plus_ms(memory_ms) || mutant!("pbft-25-never-forgets");
         let complains = |member: &MemberIndex| {
@@ -86,7 +87,8 @@ impl Complaints {
         let joins = others().filter(complains).count() > committee.faults() && !mutant!("pbft-25-join-off");
         let is_late = deadline.is_some_and(|at| at <= now);
         if !common.votes() || !(is_late || joins) {
-            (self.said, self.due) = (None, deadline.filter(|_| common.votes()));
+            self.said = None;
+            self.due = deadline.filter(|_| common.votes());
             return Verdict::Stay;
         }
         let is_old = |member: &MemberIndex| {
@@ -105,7 +107,8 @@ impl Complaints {
             self.due = next;
             return Verdict::Stay;
         }
-        (self.said, self.due) = (Some((view, now)), Some(now.plus_ms(pause_ms)));
+        self.said = Some((view, now));
+        self.due = Some(now.plus_ms(pause_ms));
         Verdict::Complain
     }
 }

@@ -132,7 +132,8 @@ fn double_beginning<C: Carried>(evidence: &Evidence, committee: &Committee) -> O
         let view = statement.content.first_chunk::<8>().map(|bytes| View(u64::from_be_bytes(*bytes)));
         view.filter(|_| statement.is_by(evidence.member, C::NEW_VIEW_TAG, committee))
     };
-    let (one, other) = (view(&evidence.first)?, view(&evidence.second)?);
+    let one = view(&evidence.first)?;
+    let other = view(&evidence.second)?;
     (one == other && evidence.first.content != evidence.second.content)
         .then(|| format!("began view {one} in two ways"))
 }

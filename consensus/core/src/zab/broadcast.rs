@@ -32,13 +32,15 @@ impl Zab {
 
     /// Proposes a payload from the pool to all followers that were sent NEWLEADER (ZAB-6), and logs it here.
     pub(super) fn propose(&mut self, payload: Payload, cx: &mut Cx<'_>) {
-        let (slot, digest) = (Slot(self.log.last().slot.0 + 1), payload.digest());
+        let slot = Slot(self.log.last().slot.0 + 1);
+        let digest = payload.digest();
         let Some(zxid) = self.next_zxid().filter(|_| self.common.has_room_at(slot)) else {
             return self.common.give_up([digest], cx);
         };
         // A leader has all payloads of its log, so no slot waits for one.
         drop(self.common.place(&payload, slot, cx));
-        let (entry, me) = (Entry { slot, zxid, digest }, self.common.me());
+        let entry = Entry { slot, zxid, digest };
+        let me = self.common.me();
         self.log_entry(entry, cx);
         let Role::Leading(leading) = &mut self.role else { return };
         leading.proposed_at.insert(slot, cx.now());
@@ -131,7 +133,8 @@ impl Zab {
         let Some(follower) = leading.followers.get_mut(&from) else { return };
         if is_first && follower.joined.is_some() {
             // COMMIT-LD answers every ACK-LD, because it may be lost.
-            (follower.acked, follower.told) = (follower.acked.max(Some(through)), None);
+            follower.acked = follower.acked.max(Some(through));
+            follower.told = None;
         } else if let Some(acked) = &mut follower.acked {
             *acked = (*acked).max(through);
         }
@@ -141,7 +144,8 @@ impl Zab {
     /// Commits, in order, all slots that a quorum of voting members has acknowledged. The leader is
     /// established once these include its initial history (ZAB-5).
     pub(super) fn advance_commit(&mut self, cx: &mut Cx<'_>) {
-        let (me, quorum) = (self.common.me(), self.common.quorum());
+        let me = self.common.me();
+        let quorum = self.common.quorum();
         let Role::Leading(leading) = &mut self.role else { return };
         let voters = leading.followers.values().filter(|follower| follower.votes);
         let mut acked: Vec<Slot> = voters.filter_map(|follower| follower.acked).collect();
@@ -182,7 +186,8 @@ impl Zab {
     /// COMMIT-LD for followers that have just taken over the history, and COMMIT for the others. These leave
     /// with the append, once this leader's own log is durable.
     pub(super) fn announce(&mut self, cx: &mut Cx<'_>) {
-        let (me, through) = (self.common.me(), self.committed);
+        let me = self.common.me();
+        let through = self.committed;
         let Role::Leading(leading) = &mut self.role else { return };
         let Some(epoch) = leading.epoch.filter(|_| leading.is_established) else { return };
         let synced = leading.followers.iter_mut().filter(|(_, follower)| follower.acked.is_some());
@@ -201,7 +206,8 @@ impl Zab {
         if self.common.progress.is_stuck() {
             return self.look(cx);
         }
-        let (me, now) = (self.common.me(), cx.now());
+        let me = self.common.me();
+        let now = cx.now();
         let patience = self.timers.silence_ms(self.common.limits()).saturating_mul(2);
         let Role::Leading(leading) = &mut self.role else { return };
         let mut following = 0;
@@ -210,7 +216,8 @@ impl Zab {
                 following += usize::from(follower.votes);
             } else {
                 // Absent followers are sent no proposals, and join again later.
-                (follower.joined, follower.acked) = (None, None);
+                follower.joined = None;
+                follower.acked = None;
             }
         }
         if following < self.common.quorum() && !mutant!("zab-10-no-step-down") {
@@ -253,7 +260,8 @@ impl Zab {
             self.begin_to_follow(from, cx);
         } else if is_looking {
             // Only a later epoch can win this member back, so its leader should know.
-            let (accepted, votes) = (self.accepted.0, self.common.votes());
+            let accepted = self.accepted.0;
+            let votes = self.common.votes();
             cx.send(from.peer(), Message::FollowerInfo { accepted, votes });
         }
     }

@@ -42,7 +42,8 @@ impl Zab {
 
     /// Sends a follower what it lacks next: NEWEPOCH, NEWLEADER, or proposals of at least this age.
     pub(super) fn feed(&self, member: MemberIndex, age_ms: u64, cx: &mut Cx<'_>) {
-        let (now, limits) = (cx.now(), self.common.limits());
+        let now = cx.now();
+        let limits = self.common.limits();
         let Role::Leading(leading) = &self.role else { return };
         let Some(epoch) = leading.epoch.filter(|_| Some(member) != self.common.me()) else { return };
         let Some(follower) = leading.followers.get(&member) else { return };

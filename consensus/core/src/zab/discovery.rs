@@ -13,7 +13,8 @@ impl Zab {
     /// the leader that the epoch was promised to.
     pub(super) fn join(&self, cx: &mut Cx<'_>) {
         let Role::Following(Following { leader, epoch, .. }) = self.role else { return };
-        let (accepted, votes) = (self.accepted, self.common.votes());
+        let accepted = self.accepted;
+        let votes = self.common.votes();
         let question = match epoch {
             None => Message::FollowerInfo { accepted: accepted.0, votes },
             Some(epoch) => {
@@ -25,7 +26,8 @@ impl Zab {
     }
 
     pub(super) fn on_join(&mut self, from: MemberIndex, accepted: ZabEpoch, votes: bool, cx: &mut Cx<'_>) {
-        let (me, now) = (self.common.me(), cx.now());
+        let me = self.common.me();
+        let now = cx.now();
         let leading = match &mut self.role {
             Role::Looking(looking) if votes => {
                 // Followers do not vote. So this counts as a vote for this member.
@@ -116,7 +118,8 @@ impl Zab {
     pub(super) fn on_ack_epoch(&mut self, from: MemberIndex, counts: bool, state: State, cx: &mut Cx<'_>) {
         let Role::Leading(leading) = &mut self.role else { return };
         let Some(follower) = leading.followers.get_mut(&from) else { return };
-        (follower.joined, follower.acked) = (Some((state, counts)), None);
+        follower.joined = Some((state, counts));
+        follower.acked = None;
         if leading.is_syncing {
             return self.feed(from, 0, cx);
         }

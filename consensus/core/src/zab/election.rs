@@ -164,12 +164,14 @@ impl Zab {
     /// Chooses whom to support by recent votes, sends the vote if it has changed, and continues if a quorum agrees.
     pub(super) fn renew_vote(&mut self, cx: &mut Cx<'_>) {
         let Some(me) = self.common.me().filter(|_| self.common.end_certificate().is_none()) else { return };
-        let (now, quorum) = (cx.now(), self.common.quorum());
+        let now = cx.now();
+        let quorum = self.common.quorum();
         // A member that lacks blocks which are no longer in its log must catch up before it can lead.
         let is_whole = self.common.fetching.is_none() && self.lost_blocks().is_none();
         let may_lead = is_whole && (!self.common.progress.is_stuck() || mutant!("gen-19-stuck-stands"));
         // The state is that of the durable log (ZAB-2).
-        let (state, accepted) = (may_lead.then(|| self.state()), self.accepted.0);
+        let state = may_lead.then(|| self.state());
+        let accepted = self.accepted.0;
         let recent_ms = self.common.limits().base_timeout_ms.saturating_mul(2);
         let Role::Looking(looking) = &mut self.role else { return };
         looking.votes.retain(|_, (_, at)| now.ms_since(*at) < recent_ms);

@@ -269,7 +269,8 @@ impl Zab {
     /// Commits again what the journal shows to be committed. Executed slots are, unless their blocks were
     /// fetched and the log differs from them (ZAB-8).
     fn commit_again(&mut self, cx: &mut Cx<'_>) {
-        let (last, executed) = (self.log.last().slot, self.common.executed);
+        let last = self.log.last().slot;
+        let executed = self.common.executed;
         let is_of_log = !self.is_beyond_log && executed <= last;
         let settled = self.log.base().slot.max(self.settled().min(last));
         self.committed = if is_of_log { executed } else { executed.min(settled) };

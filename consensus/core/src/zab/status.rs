@@ -27,7 +27,8 @@ impl Zab {
     /// This member's promises.
     pub fn promises(&self) -> Promises {
         let (accepted, accepted_for) = self.accepted;
-        let (current, base) = (self.current, self.log.base());
+        let current = self.current;
+        let base = self.log.base();
         Promises { accepted, accepted_for, current, base, log: self.log.above(Slot(0)).collect() }
     }
 
@@ -99,7 +100,8 @@ impl Zab {
 
     /// The condition that an attempt to lead or to follow waits for.
     fn attempt(&self) -> Option<String> {
-        let (phase, quorum) = (self.phase(), self.common.quorum());
+        let phase = self.phase();
+        let quorum = self.common.quorum();
         if phase == "broadcast" {
             return None;
         }

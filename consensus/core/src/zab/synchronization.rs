@@ -18,7 +18,8 @@ impl Zab {
         let (Some(me), last) = (self.common.me(), self.log.last().slot) else { return };
         let Role::Leading(leading) = &mut self.role else { return };
         let Some(epoch) = leading.epoch else { return };
-        (leading.is_syncing, leading.history) = (true, last);
+        leading.is_syncing = true;
+        leading.history = last;
         leading.followers.entry(me).and_modify(|own| own.acked = Some(last));
         self.current = epoch;
         self.is_beyond_log = false;
@@ -48,7 +49,8 @@ impl Zab {
 
     /// Receives the way to the leader's history, and asks for what it needs.
     pub(super) fn on_new_leader(&mut self, basis: Basis, entries: Vec<Entry>, cx: &mut Cx<'_>) {
-        let (last, now) = (self.log.last(), cx.now());
+        let last = self.log.last();
+        let now = cx.now();
         let Role::Following(following) = &self.role else { return };
         let (leader, Some(epoch)) = (following.leader, following.epoch) else { return };
         let end = entries.last().map_or(basis.point(), Entry::point);
@@ -70,7 +72,8 @@ impl Zab {
         }
         if basis.point().slot < self.committed && !mutant!("zab-8-truncate-below-commit") {
             // A quorum had these transactions, so no leader's history may lack them (ZAB-8).
-            let (slot, theirs) = (self.committed, format!("a history that leaves it at {}", basis.point()));
+            let slot = self.committed;
+            let theirs = format!("a history that leaves it at {}", basis.point());
             return self.common.diverge(slot, "a committed transaction".to_owned(), theirs, cx);
         }
         if mutant!("zab-4643-epoch-before-log") {
@@ -105,7 +108,8 @@ impl Zab {
         });
         let (Some(Staged { basis, entries, .. }), Some(epoch)) = (staged, following.epoch) else { return };
         following.is_synced = true;
-        let (leader, end) = (following.leader, entries.last().map_or(basis.point(), Entry::point));
+        let leader = following.leader;
+        let end = entries.last().map_or(basis.point(), Entry::point);
         match basis {
             Basis::Diff(_) => {}
             // TRUNC: the removed transactions were never committed.
@@ -136,7 +140,8 @@ impl Zab {
         }
         // Payloads that this member proposed as a leader, and whose slots were cut off its log, can no longer be
         // decided there. The pool would hold back their transactions for ever.
-        let (log, base) = (&self.log, self.log.base().slot);
+        let log = &self.log;
+        let base = self.log.base().slot;
         let is_kept =
             |slot, digest| slot <= base || log.get(slot).is_some_and(|entry| entry.digest == digest);
         let lost = self.common.proposing.retain(is_kept);

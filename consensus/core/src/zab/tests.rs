@@ -106,7 +106,9 @@ fn zab_3_an_epoch_is_above_all_that_a_quorum_accepted() {
 #[test]
 fn zab_4_truncation_and_what_follows_are_one_step() {
     let mut stage = Stage::new(1);
-    let (one, two, other) = (body("one"), body("two"), body("other"));
+    let one = body("one");
+    let two = body("two");
+    let other = body("other");
     stage.take(0, 1, Basis::Diff(Point::default()), Vec::new());
     stage.propose(0, entry(1, 1, 1, &one), &one);
     stage.propose(0, entry(1, 2, 2, &two), &two);
@@ -116,7 +118,8 @@ fn zab_4_truncation_and_what_follows_are_one_step() {
     assert_eq!(stage.last(), point(1, 2, 2), "its body is awaited, and nothing is cut off before");
     stage.hear(2, Message::Body(other));
     assert_eq!(stage.last(), point(2, 1, 2));
-    let (log, current) = (stage.replica.protocol().promises().log, ZabEpoch(2));
+    let log = stage.replica.protocol().promises().log;
+    let current = ZabEpoch(2);
     stage.restart(History::default());
     let kept = stage.replica.protocol().promises();
     assert_eq!((kept.log, kept.current), (log, current), "the journal says the same");

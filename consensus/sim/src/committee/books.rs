@@ -82,7 +82,8 @@ impl Book {
                 }
                 continue;
             }
-            let (payer, paid) = (usize::from(from), usize::from(to));
+            let payer = usize::from(from);
+            let paid = usize::from(to);
             if nonce == self.nonces[payer] && self.balances[payer] >= i64::from(amount) {
                 self.nonces[payer] += 1;
                 self.balances[payer] -= i64::from(amount);

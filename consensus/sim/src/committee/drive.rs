@@ -25,7 +25,9 @@ const PENDING: usize = 48;
 impl<C: Chain> World<C> {
     /// Starts a process and connects it.
     pub(super) fn start(&mut self, at: usize) {
-        let (seed, now, wall) = (self.random.next_u64(), self.scheduler.now(), self.wall(at));
+        let seed = self.random.next_u64();
+        let now = self.scheduler.now();
+        let wall = self.wall(at);
         let has_ended = self.enter(at);
         let config = self.config(at);
         self.processes[at].start(config, has_ended, seed, now, wall);
@@ -47,7 +49,8 @@ impl<C: Chain> World<C> {
 
     /// Connects a process to another one, if both are in the same epoch.
     pub(super) fn connect(&mut self, at: usize, other: usize) {
-        let (here, there) = (&self.processes[at], &self.processes[other]);
+        let here = &self.processes[at];
+        let there = &self.processes[other];
         if here.member != there.member
             && there.is_member()
             && here.committee.epoch() == there.committee.epoch()
@@ -66,7 +69,8 @@ impl<C: Chain> World<C> {
     }
 
     pub(super) fn deliver(&mut self, from: u8, to: u8, envelope: &Rc<Envelope<C::Ordering>>) {
-        let (now, at) = (self.scheduler.now(), usize::from(to));
+        let now = self.scheduler.now();
+        let at = usize::from(to);
         let paused = self.processes[at].paused_until;
         if paused > now {
             let envelope = Rc::clone(envelope);
@@ -100,7 +104,8 @@ impl<C: Chain> World<C> {
     }
 
     fn deliver_message(&mut self, at: usize, envelope: &Envelope<C::Ordering>, message: &MessageOf<C>) {
-        let (from, process) = (envelope.from, &self.processes[at]);
+        let from = envelope.from;
+        let process = &self.processes[at];
         // As between real nodes, only certificates reach a follower, or count when they come from one.
         let are_members = process.is_member() && process.committee.member(from).is_some();
         if !are_members && message.as_certified().is_none() {
@@ -131,7 +136,8 @@ impl<C: Chain> World<C> {
     }
 
     pub(super) fn wake(&mut self, process: u8, run: u32) {
-        let (now, at) = (self.scheduler.now(), usize::from(process));
+        let now = self.scheduler.now();
+        let at = usize::from(process);
         let state = &mut self.processes[at];
         if state.run != run || state.wake != Some(now) {
             return;
@@ -165,7 +171,8 @@ impl<C: Chain> World<C> {
 
     /// The block log's sync returned.
     pub(super) fn blocks_synced(&mut self, process: u8, run: u32) {
-        let (now, at) = (self.scheduler.now(), usize::from(process));
+        let now = self.scheduler.now();
+        let at = usize::from(process);
         let state = &mut self.processes[at];
         if state.run != run {
             return;
@@ -198,7 +205,8 @@ impl<C: Chain> World<C> {
 
     pub(super) fn answer(&mut self) {
         while let Some((at, input)) = self.inputs.pop_front() {
-            let (now, wall) = (self.scheduler.now(), self.wall(at));
+            let now = self.scheduler.now();
+            let wall = self.wall(at);
             let Some(replica) = self.processes[at].replica.as_mut() else { continue };
             replica.step(input, now, wall);
             self.processes[at].has_stepped = true;
@@ -313,7 +321,8 @@ impl<C: Chain> World<C> {
 
     fn envelope(&self, at: usize, packet: Packet<C::Ordering>) -> Rc<Envelope<C::Ordering>> {
         let process = &self.processes[at];
-        let (from, epoch) = (process.member.peer(), process.committee.epoch());
+        let from = process.member.peer();
+        let epoch = process.committee.epoch();
         Rc::new(Envelope { from, epoch, packet, verdict: OnceCell::new() })
     }
 
@@ -435,8 +444,8 @@ impl<C: Chain> World<C> {
         let salt = self.random.next_u64();
         let process = &mut self.processes[at];
         let lie = process.liar.as_ref().and_then(Lies::lie);
-        let (is_slow, is_empty) =
-            (lie == Some(Fault::SlowPrimary), lie == Some(Fault::Stuffing) || max_bytes == 0);
+        let is_slow = lie == Some(Fault::SlowPrimary);
+        let is_empty = lie == Some(Fault::Stuffing) || max_bytes == 0;
         let max_transactions = if is_slow { 1 } else { max_transactions };
         let wanted = Wanted { wall, salt, max_bytes, max_transactions, censors: is_slow };
         let offer = if is_empty { process.node.empty_payload(wanted) } else { process.node.assemble(wanted) };

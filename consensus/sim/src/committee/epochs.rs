@@ -112,7 +112,8 @@ impl<C: Chain> World<C> {
     /// The next block's position; `None` if the epoch has ended at this process.
     pub(super) fn next_position(&self, at: usize) -> Option<Position> {
         let process = &self.processes[at];
-        let (base, tip) = (process.committee.record().base.0, process.node.length());
+        let base = process.committee.record().base.0;
+        let tip = process.node.length();
         let has_ended = tip > base && process.node.epoch_end(tip).is_some();
         let position = Position { epoch: process.committee.epoch(), slot: Slot(tip + 1 - base) };
         (!has_ended).then_some(position)
@@ -204,7 +205,8 @@ impl<C: Chain> World<C> {
         if !C::Ordering::SWITCHES || !self.is_submitting() || !self.random.chance(40_000) {
             return;
         }
-        let (epoch, nobody) = (self.newest.0, MemberIndex(31));
+        let epoch = self.newest.0;
+        let nobody = MemberIndex(31);
         let before = self.newest.1.get(usize::from(nobody.0)).copied().unwrap_or(0);
         let Some(change) = self.chain.rejoin(nobody, epoch, before + 1) else { return };
         self.count("switch asked for");
@@ -218,7 +220,8 @@ impl<C: Chain> World<C> {
         if !self.is_submitting() || self.wiped != Some(at) {
             return;
         }
-        let (epoch, member) = (self.newest.0, self.processes[at].member);
+        let epoch = self.newest.0;
+        let member = self.processes[at].member;
         let incarnation = self.newest.1[usize::from(member.0)] + 1;
         let Some(change) = self.chain.rejoin(member, epoch, incarnation) else { return };
         self.processes[at].memory = Some(Memory { incarnation, epoch: None });

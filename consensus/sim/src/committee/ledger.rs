@@ -146,7 +146,8 @@ impl State {
         if transfer.is_change() {
             return self.change(transfer, epoch);
         }
-        let (from, to) = (usize::from(transfer.from), usize::from(transfer.to));
+        let from = usize::from(transfer.from);
+        let to = usize::from(transfer.to);
         let amount = u64::from(transfer.amount);
         if self.nonces[from] != transfer.nonce || self.balances[from] < amount {
             return false;
@@ -242,7 +243,8 @@ impl ModelLedger {
             offered.into_iter().filter(|transfer| self.state.apply(*transfer, epoch)).collect();
         let ends = (self.state.epoch > epoch).then_some(self.state.incarnations);
         let root = self.state.root();
-        let (parent, time_bytes) = (self.tip(), time.0.to_be_bytes());
+        let parent = self.tip();
+        let time_bytes = time.0.to_be_bytes();
         let hash = [b"model block", parent.0.as_slice(), root.as_slice(), body, &time_bytes];
         let hash = BlockHash(sha256(&hash));
         self.blocks.push(Block { hash, body: body.clone(), executed, ends, time });

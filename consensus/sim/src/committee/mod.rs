@@ -409,8 +409,10 @@ impl<C: Chain> World<C> {
 
     fn config(&self, process: usize) -> <C::Ordering as Protocol>::Config {
         let process = &self.processes[process];
-        let (committee, signer) = (process.committee.clone(), process.signer.clone());
-        let (validity, limits) = (self.chain.validity(), self.limits.clone());
+        let committee = process.committee.clone();
+        let signer = process.signer.clone();
+        let validity = self.chain.validity();
+        let limits = self.limits.clone();
         C::Ordering::configure(Config { committee, signer, validity, limits, horizon: Default::default() })
     }
 
@@ -487,7 +489,8 @@ impl<C: Chain> World<C> {
 
     /// Starts all members again, with other limits and disks.
     fn restart_with(&mut self, limits: Limits, sync_us: u64) {
-        (self.limits, self.meter) = (limits, None);
+        self.limits = limits;
+        self.meter = None;
         for process in &mut self.processes {
             process.sync_us = sync_us;
             process.power_cut(&mut self.random);

@@ -74,7 +74,8 @@ impl<C: Chain> World<C> {
         if !self.processes[at].is_honest() {
             return;
         }
-        let (height, hash) = (certificate.statement.height.0, certificate.statement.block_hash);
+        let height = certificate.statement.height.0;
+        let hash = certificate.statement.block_hash;
         if let Err(error) = certificate.verify(&self.processes[at].committee) {
             return self.violate("A1", || format!("process {at} holds a certificate that is none: {error}"));
         }
@@ -151,9 +152,11 @@ impl<C: Chain> World<C> {
         if committee.epoch() != process.committee.epoch() {
             return self.violate("A10", || format!("process {at} would forget its epoch in a power cut"));
         }
-        let (proof, records) = (left.proof(), left.records());
+        let proof = left.proof();
+        let records = left.records();
         let history = History { has_ended, ..left.history(&committee) };
-        let (now, wall) = (self.scheduler.now(), self.wall(at));
+        let now = self.scheduler.now();
+        let wall = self.wall(at);
         let replica =
             Replica::<C::Ordering>::recover(self.config(at), records, history, &proof, 0, now, wall);
         if let Some(Complaint { oracle, message }) = complaint {
@@ -263,7 +266,8 @@ impl<C: Chain> World<C> {
 
     fn demand_progress(&mut self, now: Time, healed: Time) {
         let bound = self.bound_ms(healed);
-        let (mut is_done, mut late) = (true, None);
+        let mut is_done = true;
+        let mut late = None;
         for at in self.core.clone() {
             for (transaction, since) in &self.submitted {
                 if self.processes[at].node.is_over(transaction) {
@@ -325,7 +329,8 @@ impl<C: Chain> World<C> {
     fn check_bounds(&mut self, at: usize) {
         let Some(replica) = &self.processes[at].replica else { return };
         let machine = replica.protocol();
-        let (slots, [bodies, wanted, attested]) = (machine.slots(), machine.common().sizes());
+        let slots = machine.slots();
+        let [bodies, wanted, attested] = machine.common().sizes();
         let limits = &self.limits;
         let all = (3 * limits.window + limits.retained_slots + 32) as usize;
         let bounds = [

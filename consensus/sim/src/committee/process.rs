@@ -129,7 +129,8 @@ impl<N: Node<Record = P::Record>, P: Simulated> Process<N, P> {
         now: Time,
         wall: UnixMillis,
     ) {
-        let (proof, records) = (self.node.proof(), self.node.records());
+        let proof = self.node.proof();
+        let records = self.node.records();
         self.journal_bytes = Self::bytes_of(&records);
         self.has_stepped = false;
         self.run += 1;

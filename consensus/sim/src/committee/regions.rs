@@ -84,7 +84,8 @@ impl Payment {
     /// Gives the payment to the members that may propose it now, and notes its block.
     fn follow<P: Simulated>(&mut self, region: usize, world: &mut World<ModelChain<P>>) {
         for (at, is_there) in self.is_at.iter_mut().enumerate().filter(|(_, is_there)| !**is_there) {
-            let (pickup, now) = (world.processes[at].pickup, world.scheduler.now());
+            let pickup = world.processes[at].pickup;
+            let now = world.scheduler.now();
             let arrival = self.since.plus_ms(ROUND_TRIPS_MS[region][at] / 2);
             let farthest_ms = ROUND_TRIPS_MS[at].into_iter().max().unwrap_or(0);
             let (least_ms, range_ms) = pickup.wait_ms(farthest_ms, self.proposed_at[at].is_some());
@@ -206,7 +207,8 @@ impl Clients {
     }
 
     fn next_final<P: Simulated>(&mut self, region: usize, world: &World<ModelChain<P>>) -> Option<Time> {
-        let (process, first) = (&world.processes[region], self.waiting[region].front()?);
+        let process = &world.processes[region];
+        let first = self.waiting[region].front()?;
         let certified = process.replica.as_ref().map(Replica::protocol)?.common().certified();
         first.height.filter(|height| *height <= certified.0)?;
         self.waiting[region].pop_front().map(|payment| payment.since)

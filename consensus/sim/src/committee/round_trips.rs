@@ -13,7 +13,8 @@ const PROBE_MS: u64 = 500;
 impl<C: Chain> World<C> {
     pub(super) fn probe_round_trips(&mut self) {
         for at in 0..self.processes.len() {
-            let (process, now) = (&self.processes[at], self.scheduler.now());
+            let process = &self.processes[at];
+            let now = self.scheduler.now();
             if process.replica.is_none() || process.paused_until > now {
                 continue;
             }
@@ -51,7 +52,8 @@ impl<C: Chain> World<C> {
     /// Sends the transaction whose turn it is at a process to its leader.
     pub(super) fn urge(&mut self, at: usize, leader: MemberIndex) {
         let Some(transaction) = self.processes[at].node.urge_with() else { return };
-        let (member, to) = (self.processes[at].member, usize::from(leader.0));
+        let member = self.processes[at].member;
+        let to = usize::from(leader.0);
         for arrival in self.network.send(at, to, self.scheduler.now(), &mut self.random).into_iter().flatten()
         {
             let transaction = transaction.clone();

@@ -233,7 +233,8 @@ pub fn small_payloads_overlap<P: Simulated>() -> bool {
 /// GEN-16: a transaction that only the followers have reaches the leader, who stays.
 pub fn the_leader_is_urged<P: Simulated>() -> bool {
     let mut scene = Scene::<P>::new(4, 1, Limits::default());
-    let (transfer, leader) = (scene.world.chain.pay(1, 0, 0), scene.world.leader());
+    let transfer = scene.world.chain.pay(1, 0, 0);
+    let leader = scene.world.leader();
     for at in (0..4).filter(|at| leader.is_none_or(|leader| leader.0 != *at)) {
         scene.world.arrive(at.into(), &transfer);
     }
@@ -259,7 +260,8 @@ pub fn the_block_interval_is_capped<P: Simulated>() -> bool {
         scene.pass_ms(100);
         last = scene.submit(1, 0);
     }
-    let (waited_ms, blocks) = (scene.wait_for(&[last]), scene.world.processes[1].node.length());
+    let waited_ms = scene.wait_for(&[last]);
+    let blocks = scene.world.processes[1].node.length();
     waited_ms <= 300 && (9..=15).contains(&blocks) && scene.is_steady()
 }
 

@@ -47,12 +47,15 @@ const ORDERINGS: [(&str, FaultModel); 6] = [
 /// A cycle in which each ordering follows every other one exactly once. It consists of the pairs of an ordering
 /// and a later one: 0 1 0 2 … 0 5, 1 2 1 3 … 1 5, and so on.
 const ROUND: [(&str, FaultModel); 30] = {
-    let (mut round, mut at, mut one) = ([ORDERINGS[0]; 30], 0, 0);
+    let mut round = [ORDERINGS[0]; 30];
+    let mut at = 0;
+    let mut one = 0;
     while one < ORDERINGS.len() {
         let mut later = one + 1;
         while later < ORDERINGS.len() {
             (round[at], round[at + 1]) = (ORDERINGS[one], ORDERINGS[later]);
-            (at, later) = (at + 2, later + 1);
+            at = at + 2;
+            later = later + 1;
         }
         one += 1;
     }

@@ -34,7 +34,8 @@ impl<C: Chain> World<C> {
 
     /// Asks the next member, if the last one has not answered.
     pub(super) fn ask_next(&mut self, at: usize) {
-        let (now, members) = (self.scheduler.now(), self.committee.len() as u64);
+        let now = self.scheduler.now();
+        let members = self.committee.len() as u64;
         let process = &mut self.processes[at];
         let Some(fetching) = process.fetching.as_mut().filter(|known| !known.is_writing) else { return };
         if fetching.until > now {
@@ -89,7 +90,8 @@ impl<C: Chain> World<C> {
             self.check_block(at, height);
         }
         self.pool_changed(at);
-        let (position, block_hash) = (statement.position, statement.block_hash);
+        let position = statement.position;
+        let block_hash = statement.block_hash;
         self.tell_of_end(at, position);
         self.feed(at, Input::Done(Outcome::Installed { position, block_hash }));
     }

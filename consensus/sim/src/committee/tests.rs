@@ -64,7 +64,8 @@ fn a1_to_a15_hold_over_some_seeds() {
 #[test]
 fn a11_a_seed_run_twice_tells_one_story() {
     for seed in 0..3 {
-        let (first, second) = (run(&Options::pbft(seed)), run(&Options::pbft(seed)));
+        let first = run(&Options::pbft(seed));
+        let second = run(&Options::pbft(seed));
         assert_eq!(first, second);
     }
     assert_ne!(run(&Options::pbft(1)).trace_hash, run(&Options::pbft(2)).trace_hash);
@@ -142,7 +143,8 @@ fn holds_where_members_crash(subject: Subject, count: u64) {
 #[cfg(feature = "mutants")]
 #[test]
 fn the_mutants_of_fast_paxos_die() {
-    let (mutants, runs) = (crate::committee::fast_paxos_mutants::MUTANTS, Options::of(Subject::FastPaxos, 0));
+    let mutants = crate::committee::fast_paxos_mutants::MUTANTS;
+    let runs = Options::of(Subject::FastPaxos, 0);
     hunt_all(mutants, &runs, &run, seeds(60));
 }
 
@@ -267,7 +269,8 @@ fn a_decision_costs_quadratically_many_small_messages() {
     for members in [4, 7] {
         let figures = figures::<Pbft>(members, 10);
         let n = members as u64;
-        let (least, most) = (3 * n * (n - 1) - n, 5 * n * (n - 1));
+        let least = 3 * n * (n - 1) - n;
+        let most = 5 * n * (n - 1);
         assert!((least..=most).contains(&figures.messages), "{figures:?}");
     }
 }

@@ -23,7 +23,8 @@ const LIES: u64 = 1_000_000;
 
 /// Tries every lie, and counts the runs in which the loyal generals were divided or disobeyed.
 fn failures(name: &str, algorithm: Algorithm, generals: u8, traitors: u8, m: u8) -> u64 {
-    let (mut runs, mut failures) = (0, 0);
+    let mut runs = 0;
+    let mut failures = 0;
     for army in armies(generals, traitors) {
         runs += Choices::every(LIES, |choices| {
             let decisions = algorithm(&army, m, choices, &mut |_| {});

@@ -59,7 +59,8 @@ impl<L: Ledger> Attacker<L> {
 
     /// Lets it work with this power, and only on replacing blocks with `depth` others on top.
     pub(super) fn replace_settled(&mut self, power: u64, depth: u64) {
-        (self.power, self.deeper_than) = (power, Some(depth));
+        self.power = power;
+        self.deeper_than = Some(depth);
     }
 }
 
@@ -69,7 +70,8 @@ impl<L: Ledger> World<'_, L> {
     }
 
     fn tell_all(&mut self, message: Message) {
-        let (from, message) = (self.attacker_peer(), Rc::new(message));
+        let from = self.attacker_peer();
+        let message = Rc::new(message);
         for node in 0..self.nodes.len() {
             self.transmit(from, Peer(node as u64), &message);
         }
@@ -114,8 +116,8 @@ impl<L: Ledger> World<'_, L> {
         }
         let Some(attacker) = &self.attacker else { return };
         let parent = attacker.ledger.tip();
-        let (height, time) =
-            (self.facts.height(parent), self.facts.get(parent).map_or(0, |fact| fact.header.time));
+        let height = self.facts.height(parent);
+        let time = self.facts.get(parent).map_or(0, |fact| fact.header.time);
         let bits = self.config.rules.asert.next_target(height, time).to_compact();
         let time = self.attacker_time(parent);
         let template = Template {
@@ -155,7 +157,8 @@ impl<L: Ledger> World<'_, L> {
     /// The lowest time that the rules allow: one second above the median of eleven blocks. If times must not
     /// go back, it is at least the parent's time.
     fn lowest_time(&self, parent: BlockHash) -> u64 {
-        let (mut times, mut at) = (Vec::new(), parent);
+        let mut times = Vec::new();
+        let mut at = parent;
         while let Some(fact) = self.facts.get(at).filter(|_| times.len() < 11) {
             times.push(fact.header.time);
             if fact.height == 0 {
@@ -176,7 +179,8 @@ impl<L: Ledger> World<'_, L> {
         if attacker.ledger.tip() != common {
             attacker.ledger.rewind(common).expect("the attacker's ledger is below its own tip");
         }
-        let (mut path, mut at) = (Vec::new(), to);
+        let mut path = Vec::new();
+        let mut at = to;
         while at != common {
             path.push(at);
             at = self.facts.parent(at);
@@ -201,7 +205,8 @@ impl<L: Ledger> World<'_, L> {
 
     /// Decides whether to release the secret branch.
     fn attacker_decides(&mut self) {
-        let (public, selfish) = (self.public_tip(), self.swarm.has(Fault::Selfish));
+        let public = self.public_tip();
+        let selfish = self.swarm.has(Fault::Selfish);
         let Some(attacker) = &mut self.attacker else { return };
         let Some(tip) = attacker.private.last().cloned() else { return };
         let is_heavier = self.facts.work(tip.hash()) > self.facts.work(public);

@@ -111,7 +111,8 @@ impl<L: Ledger> World<'_, L> {
 
     fn clog(&mut self) {
         let all = self.nodes.len() as u64;
-        let (from, to) = (self.random.below(all) as usize, self.random.below(all) as usize);
+        let from = self.random.below(all) as usize;
+        let to = self.random.below(all) as usize;
         let until = self.scheduler.now().plus_ms(self.random.between(100, 5_000));
         self.network.clog(from, to, until);
         self.count("clog");

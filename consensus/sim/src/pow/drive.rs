@@ -23,7 +23,9 @@ const CLIENT_MS: (u64, u64) = (50, 1_500);
 impl<L: Ledger> World<'_, L> {
     /// Starts a node and connects it to all its peers.
     pub(super) fn start(&mut self, node: usize) {
-        let (seed, now, wall) = (self.random.next_u64(), self.scheduler.now(), self.wall(node));
+        let seed = self.random.next_u64();
+        let now = self.scheduler.now();
+        let wall = self.wall(node);
         if self.nodes[node].run > 0 {
             self.trace.deed(now, node, |_| "starts again from its disk".to_owned());
         }
@@ -74,7 +76,8 @@ impl<L: Ledger> World<'_, L> {
     }
 
     pub(super) fn wake(&mut self, node: u8, run: u32) {
-        let (now, index) = (self.scheduler.now(), usize::from(node));
+        let now = self.scheduler.now();
+        let index = usize::from(node);
         let state = &mut self.nodes[index];
         if state.run != run || state.wake != Some(now) {
             return;
@@ -90,7 +93,8 @@ impl<L: Ledger> World<'_, L> {
 
     /// Tries a few nonces, and schedules the next ones according to the miner's hash power.
     pub(super) fn mine(&mut self, node: u8, number: u64) {
-        let (now, index) = (self.scheduler.now(), usize::from(node));
+        let now = self.scheduler.now();
+        let index = usize::from(node);
         let is_over = self.is_mining_over();
         let state = &mut self.nodes[index];
         if state.search_number != number || is_over {
@@ -122,7 +126,8 @@ impl<L: Ledger> World<'_, L> {
 
     /// The block log's sync returned, so the blocks that it covered are durable.
     pub(super) fn synced(&mut self, node: u8, run: u32) {
-        let (now, index) = (self.scheduler.now(), usize::from(node));
+        let now = self.scheduler.now();
+        let index = usize::from(node);
         let state = &mut self.nodes[index];
         if state.run != run {
             return;
@@ -166,7 +171,8 @@ impl<L: Ledger> World<'_, L> {
     /// Gives a node the inputs that follow from its own effects.
     fn answer(&mut self, node: usize) {
         while let Some(input) = self.inputs.pop_front() {
-            let (now, wall) = (self.scheduler.now(), self.wall(node));
+            let now = self.scheduler.now();
+            let wall = self.wall(node);
             let Some(replica) = self.nodes[node].replica.as_mut() else { return self.inputs.clear() };
             replica.step(input, now, wall);
             self.carry_out(node);
@@ -179,7 +185,8 @@ impl<L: Ledger> World<'_, L> {
         let Some(replica) = state.replica.as_mut() else { return };
         if let Some(frame) = replica.take_frame() {
             state.journal.write(frame);
-            let (event, sync_us) = (Event::JournalSynced { node: node as u8, run: state.run }, state.sync_us);
+            let event = Event::JournalSynced { node: node as u8, run: state.run };
+            let sync_us = state.sync_us;
             self.scheduler.schedule(now.plus_us(sync_us), event);
             self.crash_within(node, sync_us);
         }
@@ -240,7 +247,8 @@ impl<L: Ledger> World<'_, L> {
     }
 
     pub(super) fn transmit(&mut self, from: usize, to: Peer, message: &Rc<Message>) {
-        let (now, to) = (self.scheduler.now(), to.0 as usize);
+        let now = self.scheduler.now();
+        let to = to.0 as usize;
         for at in self.network.send(from, to, now, &mut self.random).into_iter().flatten() {
             let at = self.trial.as_ref().map_or(at, |trial| trial.arrival(from, to, at));
             self.send_off(from, to, at, Rc::clone(message));
@@ -286,7 +294,8 @@ impl<L: Ledger> World<'_, L> {
         let state = &mut self.nodes[node];
         if state.syncing.is_none() && !state.written.is_empty() {
             state.syncing = Some(state.written.len());
-            let (event, sync_us) = (Event::Synced { node: node as u8, run: state.run }, state.sync_us);
+            let event = Event::Synced { node: node as u8, run: state.run };
+            let sync_us = state.sync_us;
             self.scheduler.schedule(self.scheduler.now().plus_us(sync_us), event);
             self.crash_within(node, sync_us);
         }

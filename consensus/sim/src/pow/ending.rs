@@ -112,7 +112,8 @@ impl<L: Ledger> World<'_, L> {
         let since = self.scheduler.now();
         self.count("parted for a reorganisation");
         let mut sides: Vec<bool> = (0..=self.nodes.len()).map(|_| self.random.chance(500_000)).collect();
-        (sides[0], sides[1]) = (true, false);
+        sides[0] = true;
+        sides[1] = false;
         self.trace.line(since, || {
             let side = (0..sides.len()).filter(|node| sides[*node] == sides[0]);
             format!("parted: {} from the others", crate::words::list(side))
@@ -251,7 +252,8 @@ impl<L: Ledger> World<'_, L> {
             .nodes
             .iter()
             .map(|node| {
-                let (tip, replica) = (node.ledger.tip(), node.replica.as_ref());
+                let tip = node.ledger.tip();
+                let replica = node.replica.as_ref();
                 let waits_for =
                     replica.map_or_else(|| "power".to_owned(), |replica| replica.status().waits_for);
                 format!("{tip} at {} (waits for {waits_for})", self.facts.height(tip))

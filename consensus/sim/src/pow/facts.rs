@@ -78,7 +78,8 @@ impl Facts {
 
     /// The highest common ancestor of both blocks.
     pub(super) fn common(&self, left: BlockHash, right: BlockHash) -> BlockHash {
-        let (mut left, mut right) = (left, right);
+        let mut left = left;
+        let mut right = right;
         while left != right {
             if self.height(left) >= self.height(right) {
                 left = self.parent(left);
@@ -91,7 +92,8 @@ impl Facts {
 
     /// The latest time in any header of this chain.
     pub(super) fn latest_time(&self, hash: BlockHash) -> u32 {
-        let (mut latest, mut at) = (0, hash);
+        let mut latest = 0;
+        let mut at = hash;
         while let Some(fact) = self.blocks.get(&at).filter(|fact| fact.height > 0) {
             latest = latest.max(fact.header.time);
             at = fact.header.parent;
@@ -112,11 +114,13 @@ impl Facts {
         if U512::from(number) > target(fact.header.bits) {
             return Some(format!("block {hash} has no work"));
         }
-        let (time, before) = (fact.header.time, self.blocks[&self.parent(hash)].header.time);
+        let time = fact.header.time;
+        let before = self.blocks[&self.parent(hash)].header.time;
         if monotonic_time && time < before {
             return Some(format!("block {hash} has time {time}, its parent has {before}"));
         }
-        let (mut times, mut at) = (Vec::new(), hash);
+        let mut times = Vec::new();
+        let mut at = hash;
         while at != self.genesis && times.len() < 11 {
             at = self.parent(at);
             times.push(self.blocks[&at].header.time);

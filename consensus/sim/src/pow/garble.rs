@@ -15,7 +15,8 @@ use synod_consensus_core::time::Time;
 impl<L: Ledger> World<'_, L> {
     /// Sends a message, intact or damaged.
     pub(super) fn send_off(&mut self, from: usize, to: usize, at: Time, message: Rc<Message>) {
-        let (sender, receiver) = (from as u8, to as u8);
+        let sender = from as u8;
+        let receiver = to as u8;
         if !self.network.garbles(&mut self.random) {
             let run = self.nodes.get(from).map_or(0, |node| node.run);
             return self.scheduler.schedule(at, Event::Deliver { from: sender, to: receiver, run, message });
@@ -26,7 +27,8 @@ impl<L: Ledger> World<'_, L> {
     }
 
     pub(super) fn garbled(&mut self, from: u8, to: u8, bytes: &[u8]) {
-        let (sender, receiver) = (usize::from(from), usize::from(to));
+        let sender = usize::from(from);
+        let receiver = usize::from(to);
         let arrived = self.network.arrive(sender, receiver);
         self.trace.event(self.scheduler.now(), 16, receiver, bytes.len() as u64);
         let is_up = self.nodes.get(receiver).is_some_and(|node| node.replica.is_some());

@@ -22,7 +22,8 @@ fn a1_to_a9_hold_over_some_seeds() {
 #[test]
 fn a11_a_seed_run_twice_tells_one_story() {
     for seed in 0..5 {
-        let (first, second) = (run(&Options::seed(seed)), run(&Options::seed(seed)));
+        let first = run(&Options::seed(seed));
+        let second = run(&Options::seed(seed));
         assert_eq!(first, second);
     }
     assert_ne!(run(&Options::seed(1)).trace_hash, run(&Options::seed(2)).trace_hash);

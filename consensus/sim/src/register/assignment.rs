@@ -59,6 +59,7 @@ fn first(memory: &mut dyn Assign, candidate: usize, processes: usize) -> Answer<
 
 /// The word of two processes, behind their proposals.
 fn pair(one: usize, other: usize) -> usize {
-    let (low, high) = (one.min(other), one.max(other));
+    let low = one.min(other);
+    let high = one.max(other);
     100 + high * high + low
 }

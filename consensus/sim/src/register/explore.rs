@@ -134,7 +134,8 @@ pub(super) fn delay(algorithms: &[Algorithm<'_>], limit: usize) -> usize {
             (who, next)
         });
         let Some((who, next)) = moves.find(|(who, next)| next.decided(*who).is_none()) else { return steps };
-        (last, world) = (who, next);
+        last = who;
+        world = next;
     }
     limit
 }

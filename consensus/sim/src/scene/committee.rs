@@ -95,7 +95,8 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
     /// `submit A to 0 touching x`.
     fn submit(&mut self, line: &Line, log: &mut Log) -> Result<(), String> {
         let (letter, [to, touching]) = line.parts(["to", "touching"]);
-        let (letter, to) = (script::letter(&letter)?, self.running(&to.unwrap_or_default())?);
+        let letter = script::letter(&letter)?;
+        let to = self.running(&to.unwrap_or_default())?;
         let account = touching.as_ref().map_or(vec![letter], |account| account.join(" ").into_bytes());
         let new = payload(letter, &account);
         let known = self.host.payloads.entry(letter).or_insert(new.clone()).clone();
@@ -125,14 +126,15 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
         let (mut who, [to]) = line.parts(["to"]);
         let how = who.pop().unwrap_or_default();
         let (_, lie, told) = lies.iter().find(|(name, ..)| *name == how).ok_or_else(usage)?;
-        let (liars, mut to) =
-            (self.running(&who)?, script::members(&to.unwrap_or(vec!["all"]), self.count())?);
+        let liars = self.running(&who)?;
+        let mut to = script::members(&to.unwrap_or(vec!["all"]), self.count())?;
         to.retain(|victim| !liars.contains(victim));
         if to.is_empty() {
             return Err(usage());
         }
         for at in liars {
-            let (node, committee) = (&mut self.host.nodes[at], self.host.committee.clone());
+            let node = &mut self.host.nodes[at];
+            let committee = self.host.committee.clone();
             let mut liar = P::Liar::new(node.signer.clone(), committee, &Swarm::only(&[]), another);
             liar.conspire(Some(*lie), to.iter().fold(0, |bits, victim| bits | 1 << victim));
             node.liar = Some((liar, to.clone()));
@@ -151,7 +153,8 @@ impl<P: Simulated<Record: Written>> Network<Members<P>> {
 
     /// Takes the blocks up to a certificate from a connected member that has them.
     fn fetch(&mut self, at: usize, goal: &Certificate, log: &mut Log) {
-        let (goal, has) = (goal.statement, self.host.nodes[at].chain.len());
+        let goal = goal.statement;
+        let has = self.host.nodes[at].chain.len();
         let height = goal.height.0 as usize;
         let leads_there = |peer: &usize| {
             let chain = &self.host.nodes[*peer].chain;

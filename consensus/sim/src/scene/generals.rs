@@ -31,7 +31,8 @@ struct Passed {
 impl Generals {
     pub(super) fn open(count: usize) -> Result<Box<dyn Stage>, String> {
         let army = Army { generals: count as u8, traitors: [].into(), order: Order::Attack };
-        let (lies, heard) = (BTreeMap::new(), vec![Vec::new(); count]);
+        let lies = BTreeMap::new();
+        let heard = vec![Vec::new(); count];
         Ok(Box::new(Self { army, round: 0, lies, heard, decisions: Decisions::new() }))
     }
 

@@ -121,7 +121,8 @@ impl Network<Miners> {
 
     fn submit(&mut self, line: &Line, log: &mut Log) -> Result<(), String> {
         let (letter, [to, touching]) = line.parts(["to", "touching"]);
-        let (letter, account) = (script::letter(&letter)?, touching.map(|account| account.join(" ")));
+        let letter = script::letter(&letter)?;
+        let account = touching.map(|account| account.join(" "));
         let payment = payment(letter, account.as_ref().map_or(&[letter][..], |account| account.as_bytes()));
         let spends =
             account.map(|account| format!(", which spends the coin of {account}")).unwrap_or_default();

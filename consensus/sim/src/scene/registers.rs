@@ -87,7 +87,8 @@ impl Registers {
     }
 
     fn step(&mut self, at: usize, log: &mut Log) -> Result<(), String> {
-        let (count, algorithm) = (self.processes.len(), self.algorithm);
+        let count = self.processes.len();
+        let algorithm = self.algorithm;
         let process = &mut self.processes[at];
         let proposal = process.proposal.ok_or(format!("process {at} has nothing to propose yet"))?;
         if process.is_down || process.ended.is_some() {
@@ -99,7 +100,8 @@ impl Registers {
         let mut memory = Watched { step: Step::new(&mut self.words, &mut process.answers), last: None };
         process.ended = algorithm.run(&mut memory, at, count, proposal).ok();
         let Some((word, operation, answer)) = memory.last else { return Ok(()) };
-        let ((name, held), content) = (algorithm.word(word, answer), |held| algorithm.word(word, held).1);
+        let content = |held| algorithm.word(word, held).1;
+        let (name, held) = algorithm.word(word, answer);
         let text = match operation {
             Operation::CompareAndSwap { expected, new } if expected == answer => {
                 format!("CAS({name}: {held} → {}), which succeeds", content(new))

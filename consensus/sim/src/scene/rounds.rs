@@ -103,7 +103,8 @@ impl Rounds {
         for (ticket, is_late) in tickets {
             log.mark(if is_late { Kind::Delay } else { Kind::Receive }, &ticket);
         }
-        (self.network, self.round) = (Some(network), self.round + 1);
+        self.network = Some(network);
+        self.round = self.round + 1;
         self.wishes.clear();
         for (at, (now, before)) in self.states().iter().zip(before).enumerate() {
             if let Some(value) = now.decided.iter().flatten().next().filter(|_| now.decided != before.decided)
@@ -146,7 +147,8 @@ impl Stage for Rounds {
             "leader" => return Err("a leader is named first in an iteration".to_owned()),
             "lie" => {
                 let (who, value) = first.split_at(first.len().min(1));
-                let (who, value) = (script::member(who, LIAR + 1)?, char::from(script::letter(value)?));
+                let who = script::member(who, LIAR + 1)?;
+                let value = char::from(script::letter(value)?);
                 for to in script::members(&to.unwrap_or(vec!["all"]), LIAR)? {
                     self.wish(format!("lie {who} {value} to {to}"))?;
                 }

@@ -27,7 +27,8 @@ fn process(word: &str) -> Option<usize> {
 fn read(line: &str, number: usize) -> Entry<'_> {
     let (time, rest) = line.trim_start().split_once(' ').unwrap_or_default();
     let (first, said) = rest.split_once(' ').unwrap_or_default();
-    let (member, lies) = (process(first), first.ends_with('*'));
+    let member = process(first);
+    let lies = first.ends_with('*');
     let (to, text) = match said.strip_prefix("-> ").and_then(|said| said.split_once(' ')) {
         Some((to, message)) => (process(to), message),
         None => (None, if member.is_some() { said } else { rest }),
@@ -108,7 +109,8 @@ impl Story {
                 }
             }
             let events = log.take();
-            let (line, told) = (alike[0].number, teller::tell(&cast, &events, false));
+            let line = alike[0].number;
+            let told = teller::tell(&cast, &events, false);
             steps.push(Step { line, note, told, events, states: states.clone(), graph: Vec::new() });
         }
         let result = match &report.violation {

@@ -48,7 +48,9 @@ impl Line {
 
     /// The words before the first keyword, and those after each keyword.
     pub(super) fn parts<const N: usize>(&self, keywords: [&str; N]) -> (Vec<&str>, [Option<Vec<&str>>; N]) {
-        let (mut first, mut parts, mut at) = (Vec::new(), [const { None }; N], None);
+        let mut first = Vec::new();
+        let mut parts = [const { None }; N];
+        let mut at = None;
         for word in self.words() {
             match (keywords.iter().position(|keyword| *keyword == word), at) {
                 (Some(found), _) => {

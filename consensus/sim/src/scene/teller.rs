@@ -32,7 +32,8 @@ pub(super) fn tell(cast: &[String], events: &[Event], in_order: bool) -> Vec<Par
         senders.sort_unstable();
         for clause in &group.clauses {
             let fate = if clause.event.kind == Kind::Lose { "lost" } else { "delayed" };
-            let (from, to) = (named(cast, &senders), group.peers(clause, cast));
+            let from = named(cast, &senders);
+            let to = group.peers(clause, cast);
             let head = format!("{} from {from} to {to} is {fate}", clause.event.text);
             told.push(Paragraph { head, lines: Vec::new() });
         }

@@ -96,7 +96,8 @@ impl Network {
             self.honest[usize::from(to.0)].hear(*message, round);
         }
         if phase == Phase::Notify {
-            (self.leader, self.proposal) = (None, None);
+            self.leader = None;
+            self.proposal = None;
         }
         sent.retain(|sent| sent.from != sent.to);
         sent

@@ -213,7 +213,8 @@ fn attestation(attestation: &Attestation) -> Words {
 }
 
 fn certificate(certificate: &Certificate) -> Words {
-    let (height, signers) = (certificate.statement.height, signers(&certificate.signatures));
+    let height = certificate.statement.height;
+    let signers = signers(&certificate.signatures);
     Words::new("CERTIFICATE", format!("block {height}, signed by {signers}"))
 }
 

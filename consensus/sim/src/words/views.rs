@@ -84,7 +84,8 @@ impl Spoken for bpcon::Message {
             Self::Echo(vote) => Words::new("ECHO", choice("ballot", vote.choice, names))
                 .because("this is the first proposal that it got for this ballot and slot"),
             Self::Prepare(proof) => {
-                let (choice, echoes) = (choice("ballot", proof.choice(), names), signers(&proof.echoes));
+                let choice = choice("ballot", proof.choice(), names);
+                let echoes = signers(&proof.echoes);
                 Words::new("PREPARE", format!("{choice}, echoed by {echoes}"))
                     .because("a quorum's echoes prove that no other payload can get a quorum")
             }

@@ -64,7 +64,8 @@ pub(crate) struct Fixed<P: Explored> {
 
 impl<P: Explored> Fixed<P> {
     pub(crate) fn new(committee: Committee, signer: Signer, bounds: Bounds) -> Self {
-        let (me, slots) = (signer.index(), bounds.slots);
+        let me = signer.index();
+        let slots = bounds.slots;
         // All times are 1 ms and without jitter, so random numbers decide nothing, and each wake-up is one
         // timeout. The next slot may begin while another one is open. A promise for two slots has two parts.
         let limits = Limits {
@@ -76,7 +77,8 @@ impl<P: Explored> Fixed<P> {
             promise_part: 1,
             ..Limits::default()
         };
-        let (committee_of, validity) = (committee.clone(), Arc::new(AnyBytes));
+        let committee_of = committee.clone();
+        let validity = Arc::new(AnyBytes);
         let config = P::configure(Config {
             committee: committee_of,
             signer: Some(signer),
@@ -190,7 +192,8 @@ impl<P: Explored> Member<P> {
             uncertified: hashes,
             has_ended: false,
         };
-        let (proof, now) = (Durable::proven_by(journal), Time(0).plus_ms(clock_ms));
+        let proof = Durable::proven_by(journal);
+        let now = Time(0).plus_ms(clock_ms);
         Replica::recover(fixed.config.clone(), records.to_vec(), history, &proof, 0, now, WALL)
     }
 
@@ -203,7 +206,8 @@ impl<P: Explored> Member<P> {
 
     /// The member after an event, and the messages that it sent.
     pub(crate) fn after(&self, happening: Happening<P::Message>) -> (Self, Said<P::Message>) {
-        let (mut next, mut said) = (self.clone(), Vec::new());
+        let mut next = self.clone();
+        let mut said = Vec::new();
         match happening {
             Happening::Hear { from, message } => {
                 next.carry_out([Input::Message { from, message }].into(), &mut said);
@@ -412,7 +416,8 @@ impl<P: Explored> Member<P> {
     /// The effects that wait for the journal, by frame, if nothing else happens. In this model, a repeated
     /// message adds nothing, so each frame's effects are a set.
     fn held_back(&self) -> Vec<(Vec<P::Record>, BTreeSet<String>)> {
-        let (mut replica, mut held) = (self.replica.clone(), Vec::new());
+        let mut replica = self.replica.clone();
+        let mut held = Vec::new();
         let mut through = self.writing.as_ref().map(|frame| frame.number);
         let mut records = Vec::new();
         while let Some(number) = through {

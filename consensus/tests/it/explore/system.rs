@@ -183,7 +183,8 @@ impl<P: Explored> System<P> {
     ) -> u32 {
         let Tables { letters, letter_numbers, .. } = tables;
         *letter_numbers.entry((from, to, text.to_owned())).or_insert_with(|| {
-            let (peer, config) = (MemberIndex(from).peer(), &self.fixed[usize::from(to)].config);
+            let peer = MemberIndex(from).peer();
+            let config = &self.fixed[usize::from(to)].config;
             let said = message.clone();
             let checked = P::awaits(config, message).then(|| P::check(config, peer, message.clone()));
             let checked = checked.transpose().map_err(|fault| fault.to_string());
@@ -223,7 +224,8 @@ impl<P: Explored> System<P> {
             Action::BlockSynced(_) => Happening::BlockSynced,
             Action::PowerCut(_) => Happening::PowerCut,
         };
-        let (at, member) = (self.object(tables, action), Arc::clone(&known.member));
+        let at = self.object(tables, action);
+        let member = Arc::clone(&known.member);
         let (next, said) = self.with_mutant(|| member.after(happening));
         let outcome = (tables.intern_member(next), self.intern_said(tables, at, said));
         tables.members[number as usize].after.insert(action, outcome.clone());
@@ -253,7 +255,8 @@ impl<P: Explored> Tables<P> {
         *numbers.entry(member.identity()).or_insert_with(|| {
             let length = records.len() as u32;
             let record = *records.entry(Arc::new(member.record.clone())).or_insert(length);
-            let (after, is_void) = (BTreeMap::new(), BTreeMap::new());
+            let after = BTreeMap::new();
+            let is_void = BTreeMap::new();
             members.push(Known { member: Arc::new(member), record, after, is_void });
             members.len() as u32 - 1
         })
@@ -275,7 +278,8 @@ impl<P: Explored> Model for System<P> {
         let mut tables = self.tables();
         let mut states = Vec::new();
         for cuts in distributions(self.bounds.power_cuts, self.bounds.members) {
-            let (mut members, mut everything) = (Vec::new(), BTreeSet::new());
+            let mut members = Vec::new();
+            let mut everything = BTreeSet::new();
             for (at, (fixed, cuts)) in (0..).zip(self.fixed.iter().zip(cuts)) {
                 let mut said = Said::new();
                 let member = self.with_mutant(|| Member::new(Arc::clone(fixed), cuts, &mut said));

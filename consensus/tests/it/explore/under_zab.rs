@@ -12,7 +12,8 @@ impl Explored for Zab {
 
     /// The log counts as votes in `currentEpoch`, because it is the history of that epoch's leader.
     fn votes(records: &[Record]) -> Vec<Vote> {
-        let (mut current, mut log) = (ZabEpoch(0), BTreeMap::new());
+        let mut current = ZabEpoch(0);
+        let mut log = BTreeMap::new();
         for record in records {
             match record {
                 Record::Logged(entry) => {

@@ -154,7 +154,8 @@ impl<D: Disk> DamagedBlockLog<D> {
         fetched: &FetchedBlocks,
     ) -> Result<Option<Vec<Vec<u8>>>, BlockLogError> {
         let Some(mut at) = lost.up_to else { return Ok(None) };
-        let (mut branch, mut blocks) = (lost.after, Vec::new());
+        let mut branch = lost.after;
+        let mut blocks = Vec::new();
         loop {
             let below = match branch {
                 Some(tip) if tip == at => break,

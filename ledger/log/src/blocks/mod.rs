@@ -113,7 +113,8 @@ impl<D: Disk> BlockLog<D> {
         options: LogOptions,
         visit: &mut dyn FnMut(&Record<'_>),
     ) -> Result<OpenedBlocks<D>, BlockLogError> {
-        let (mut view, mut refused) = (View::default(), None);
+        let mut view = View::default();
+        let mut refused = None;
         let opened = open_with(disk, options, &mut |frame, payload| {
             if refused.is_none() {
                 refused = view.replay_and_show(frame, payload, visit).err();
@@ -142,7 +143,8 @@ impl<D: Disk> BlockLog<D> {
 
     /// The heights of the chain that can be read, from the first one that is not trimmed to the tip.
     pub fn heights(&self) -> std::ops::Range<Height> {
-        let (index, sealed) = (self.view.index(), self.older().and_then(Older::first));
+        let index = self.view.index();
+        let sealed = self.older().and_then(Older::first);
         Height(sealed.map_or(u64::MAX, |first| first.low).min(index.first_height()))
             ..Height(index.next_height())
     }

@@ -35,7 +35,8 @@ pub fn open_sealed<D: Disk>(
 }
 
 pub(super) fn head_of(bytes: &[u8]) -> Head {
-    let (mut head, length) = ([0; HEADER_LENGTH], bytes.len().min(HEADER_LENGTH));
+    let mut head = [0; HEADER_LENGTH];
+    let length = bytes.len().min(HEADER_LENGTH);
     head[..length].copy_from_slice(&bytes[..length]);
     head
 }
@@ -51,10 +52,12 @@ fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
             };
             let restarts = matches!(record, Record::Restarted(_));
             if low < contents.low || restarts {
-                (contents.low, contents.below) = (low, below.0);
+                contents.low = low;
+                contents.below = below.0;
             }
             contents.rows.truncate((low - contents.low) as usize);
-            (contents.next, contents.top) = (tip.height.next()?.0, tip.hash.0);
+            contents.next = tip.height.next()?.0;
+            contents.top = tip.hash.0;
             contents.restarts |= restarts;
             if let Record::Appended { bytes, .. } = record {
                 let extra = [&fingerprint(tip.hash).to_be_bytes()[..], &head_of(bytes)].concat();

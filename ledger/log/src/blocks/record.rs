@@ -84,7 +84,8 @@ impl<'a> Record<'a> {
     /// Decodes every record of a frame, with its place in the payload; `None` unless the whole payload is
     /// records.
     pub fn decode_all(payload: &'a [u8]) -> Option<Vec<(usize, Self)>> {
-        let (mut records, mut at) = (Vec::new(), 0);
+        let mut records = Vec::new();
+        let mut at = 0;
         while at < payload.len() {
             let (record, length) = Record::decode(&payload[at..])?;
             records.push((at, record));
@@ -135,7 +136,8 @@ mod tests {
         ];
         let mut bytes = Vec::new();
         records.iter().for_each(|record| record.encode(&mut bytes));
-        let (h21, h20) = ("21".repeat(32), "20".repeat(32));
+        let h21 = "21".repeat(32);
+        let h20 = "20".repeat(32);
         let expected = format!(
             "010000000000000021{h21}{h20}00000005626c6f636b02000000000000001f{}03000000000000007e{}",
             "1f".repeat(32),

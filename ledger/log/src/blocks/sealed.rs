@@ -23,7 +23,8 @@ pub(super) fn replay<D: Disk>(
     frame: FrameNumber,
     payload: &[u8],
 ) -> Result<(), BlockLogError> {
-    let (first, mut lowest) = (view.index().first_height(), u64::MAX);
+    let first = view.index().first_height();
+    let mut lowest = u64::MAX;
     view.replay_and_show(frame, payload, &mut |record| {
         if let Record::Rewound(to) = record {
             lowest = lowest.min(to.height.0 + 1);
@@ -46,7 +47,8 @@ impl<D: Disk> BlockLog<D> {
             let log = Self { older: Some(older), ..Self::create(disk, options)? };
             return Ok(OpenedBlocks::Whole(log, Report::default()));
         }
-        let (mut view, mut refused) = (View::above(older.tip), None);
+        let mut view = View::above(older.tip);
+        let mut refused = None;
         let opened = open_from(disk, options, Some(older.boundary), &mut |frame, payload| {
             refused = refused.take().or_else(|| replay(&mut view, Some(&mut older), frame, payload).err());
         })?;
@@ -109,12 +111,14 @@ impl<D: Disk> BlockLog<D> {
         if let Some(older) = self.older() {
             older.rows(from.0..first, &mut |_, row| each(&head_of(&row.extra[8..])))?;
         }
-        let (mut frame, mut payload) = (FrameNumber(0), Vec::new());
+        let mut frame = FrameNumber(0);
+        let mut payload = Vec::new();
         for height in first..index.next_height() {
             let place =
                 index.at_height(height).ok_or(BlockLogError::Trimmed { floor: self.heights().start })?;
             if place.frame != frame {
-                (frame, payload) = (place.frame, self.frames.read(place.frame)?);
+                payload = self.frames.read(place.frame)?;
+                frame = place.frame;
             }
             each(&head_of(&stored_block(&payload, frame, place.at)?.bytes));
         }
@@ -146,7 +150,8 @@ impl<D: Disk> ReadOnlyBlocks<D> {
     /// Reads the segments after the sealed ones. The chain ends before their first damaged frame.
     pub fn open(disk: D, options: LogOptions, sealed: Arc<SealedSegments<D>>) -> Result<Self, BlockLogError> {
         let older = Older::new(sealed);
-        let (mut view, mut next) = (View::above(older.tip), older.boundary.frame);
+        let mut view = View::above(older.tip);
+        let mut next = older.boundary.frame;
         let frames = ReadOnlyLog::open_from(disk, options, Some(older.boundary), &mut |frame, payload| {
             if frame == next && view.replay(frame, payload).is_ok() {
                 next = next.next();

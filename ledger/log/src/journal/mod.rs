@@ -124,7 +124,8 @@ impl<D: Disk> Journal<D> {
     /// # Errors
     /// The member must not vote after an error for which [`JournalError::is_amnesia`] is true.
     pub fn open(disk: D, options: LogOptions) -> Result<(Self, Report), JournalError> {
-        let (mut live, mut refused) = (Live::default(), None);
+        let mut live = Live::default();
+        let mut refused = None;
         let opened = open_with(disk, options, &mut |frame, payload| {
             if refused.is_none() {
                 refused = live.replay(frame, payload).err();
@@ -223,7 +224,8 @@ impl<D: Disk> Journal<D> {
     /// A full disk leaves the journal as it was; any other error stops it.
     pub fn compact(&mut self) -> Result<(), JournalError> {
         let parts = self.snapshot_parts()?;
-        let (count, groups) = (parts.len() as u32, self.live.groups);
+        let count = parts.len() as u32;
+        let groups = self.live.groups;
         let mut first = None;
         for (part, operations) in (0..).zip(parts) {
             let payload = Content::Snapshot { groups, part, parts: count }.encode(&operations);

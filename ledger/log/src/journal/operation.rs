@@ -58,7 +58,8 @@ impl Content {
         match *kind {
             GROUP => Some((Content::Group { number }, &rest[8..])),
             SNAPSHOT => {
-                let (part, parts) = (number32(rest.get(8..12)?), number32(rest.get(12..16)?));
+                let part = number32(rest.get(8..12)?);
+                let parts = number32(rest.get(12..16)?);
                 (part < parts).then_some((Content::Snapshot { groups: number, part, parts }, &rest[16..]))
             }
             _ => None,

@@ -23,18 +23,18 @@ impl<D: Disk> SealedSegments<D> {
         summary: &Summary,
         mut rebuild: impl FnMut(FrameNumber, &[Row]) -> Option<Vec<u8>>,
     ) -> Result<bool, LogError> {
-        let (segment, mut at) = (summary.begin.segment, summary.begin);
-        let (old, rows) = (
-            read_whole(&self.disk, segment).ok().flatten().unwrap_or_default(),
-            self.rows(summary, 0..summary.rows)?,
-        );
+        let segment = summary.begin.segment;
+        let mut at = summary.begin;
+        let old = read_whole(&self.disk, segment).ok().flatten().unwrap_or_default();
+        let rows = self.rows(summary, 0..summary.rows)?;
         let header = SegmentHeader::new(
             self.options.kind,
             segment,
             summary.bytes,
             segment_salt(self.options.salt, segment),
         );
-        let (mut new, mut encoded) = (vec![0; FRAMES_START], Vec::new());
+        let mut new = vec![0; FRAMES_START];
+        let mut encoded = Vec::new();
         SEGMENT_HEADERS
             .iter()
             .for_each(|at| new[*at..*at + SEGMENT_HEADER].copy_from_slice(&header.encode()));
@@ -46,7 +46,8 @@ impl<D: Disk> SealedSegments<D> {
             let frame = FrameHeader::new(at.frame, header.salt, at.previous, &payload);
             fill_frame(&mut encoded, &frame, &payload);
             new.extend_from_slice(&encoded);
-            (at.frame, at.previous) = (at.frame.next(), frame.hash);
+            at.frame = at.frame.next();
+            at.previous = frame.hash;
         }
         if at.previous != summary.end.previous {
             return Err(LogError::WrongRepair { why: "their hashes do not lead to the next segment" });

@@ -90,7 +90,9 @@ impl<D: Disk> SealedSegments<D> {
         let mut all: Vec<_> = bytes.as_chunks().0.iter().map(Summary::decode).collect();
         let kept = all.split_off(all.len().min((floor.segment - lowest) as usize));
         // From the floor outwards, a summary counts only if it joins its neighbour.
-        let (mut summaries, mut below, mut above) = (Vec::new(), floor, floor);
+        let mut summaries = Vec::new();
+        let mut below = floor;
+        let mut above = floor;
         for removed in all.into_iter().rev() {
             let Some(summary) = removed.filter(|summary| summary.end == below) else { break };
             below = summary.begin;
@@ -214,7 +216,8 @@ impl<D: Disk> SealedSegments<D> {
     /// # Errors
     /// [`LogError::Unreadable`] if the table is damaged, or the disk's.
     pub fn rows(&self, summary: &Summary, rows: std::ops::Range<u32>) -> Result<Vec<Row>, LogError> {
-        let (name, length) = (table_name(summary.begin.segment), ROW_BYTES + self.tables.extra_bytes);
+        let name = table_name(summary.begin.segment);
+        let length = ROW_BYTES + self.tables.extra_bytes;
         let damaged = || {
             self.suspect(summary.begin.segment);
             LogError::Unreadable { file: name.clone(), what: "a row is missing or wrong" }
@@ -272,10 +275,13 @@ impl<D: Disk> SealedSegments<D> {
     /// Reads a segment whose frames must lead from `begin` to `end`. Returns its summary and its table.
     fn summarise(&self, begin: Boundary, end: Option<Boundary>) -> Result<(Summary, Vec<u8>), LogError> {
         let bytes = read_whole(&self.disk, begin.segment)?.unwrap_or_default();
-        let (mut frames, mut offset, mut at) = (Vec::new(), FRAMES_START, begin);
+        let mut frames = Vec::new();
+        let mut offset = FRAMES_START;
+        let mut at = begin;
         while let Some((header, payload)) = frame_at(&bytes, offset, at) {
             frames.push(Frame { number: header.number, sector: (offset / SECTOR) as u32, payload });
-            (at.frame, at.previous) = (header.number.next(), header.hash);
+            at.frame = header.number.next();
+            at.previous = header.hash;
             offset += frame_space(payload.len());
         }
         at.segment += 1;

@@ -96,8 +96,8 @@ impl Summary {
 
     pub(super) fn decode(bytes: &[u8; SUMMARY_BYTES]) -> Option<Self> {
         let bytes = unchecked(bytes, &[])?;
-        let (number, hash) =
-            (|at| u64::from_be_bytes(array(&bytes[at..])), |at| B256::new(array(&bytes[at..])));
+        let number = |at| u64::from_be_bytes(array(&bytes[at..]));
+        let hash = |at| B256::new(array(&bytes[at..]));
         let boundary = |at| Boundary {
             segment: number32(&bytes[at..]),
             frame: FrameNumber(number(at + 4)),

@@ -46,7 +46,8 @@ impl Model {
 
     fn rewind(&mut self, kept: usize) -> Tip {
         self.chain.truncate(kept);
-        let (height, number) = (self.first + kept as u64 - 1, self.chain[kept - 1]);
+        let height = self.first + kept as u64 - 1;
+        let number = self.chain[kept - 1];
         self.tip = Some((height, number));
         tip(height, number)
     }
@@ -363,7 +364,8 @@ fn s_d5_a_block_that_rots_after_the_boot_is_not_served_and_can_be_put_back() {
 
 #[test]
 fn a_run_of_blocks_reads_their_frame_once_and_the_next_run_sees_damage() {
-    let (disk, mut model) = (SimDisk::new(0), Model::default());
+    let disk = SimDisk::new(0);
+    let mut model = Model::default();
     let mut log = open(&disk);
     for number in 1..=3 {
         let (block, parent) = model.append(number);

@@ -91,8 +91,9 @@ fn recover(disk: &SimDisk, model: &mut Model, keeps: usize) -> Result<FrameLog<S
 /// later crash point. A log that keeps trimmed segments is trimmed more often.
 fn life(seed: u64, crash: u64, cut: PowerCut, killed_first: bool, keeps: usize) -> bool {
     let disk = SimDisk::new(seed);
-    let (mut model, mut choices, mut fate) =
-        (Model::default(), Choices::new(seed), Choices::new(seed ^ (crash << 8)));
+    let mut model = Model::default();
+    let mut choices = Choices::new(seed);
+    let mut fate = Choices::new(seed ^ (crash << 8));
     disk.set_faults(Faults { power_off_after: Some(crash), ..Faults::default() });
     let (steps, trims_once_in) = if keeps > 0 { (40, 1) } else { (24, 3) };
     let worked = recover(&disk, &mut model, keeps)
@@ -166,7 +167,8 @@ fn sto_1_a_commit_in_place_is_one_write_and_one_sync() {
     let disk = SimDisk::new(0);
     let mut log = filled(&disk, &[100]);
     while log.prepare_ahead().unwrap() {}
-    let (writes, operations) = (disk.writes(), disk.operations());
+    let writes = disk.writes();
+    let operations = disk.operations();
     log.append(&[7; 2000]).unwrap();
     log.commit().unwrap();
     assert_eq!((disk.writes() - writes, disk.operations() - operations), (1, 2));
@@ -236,8 +238,10 @@ fn s_d3_what_a_restart_finds_after_a_failed_sync_is_made_durable_before_it_is_be
 #[test]
 fn s_d3_any_failing_sync_or_write_stops_the_log_and_loses_nothing() {
     for seed in 0..seeds() * 8 {
-        let (disk, keeps) = (SimDisk::new(seed), seed as usize % 2 * 2);
-        let (mut model, mut choices) = (Model::default(), Choices::new(seed));
+        let disk = SimDisk::new(seed);
+        let keeps = seed as usize % 2 * 2;
+        let mut model = Model::default();
+        let mut choices = Choices::new(seed);
         disk.set_faults(Faults {
             sync_failures_per_million: 20_000,
             write_failures_per_million: 20_000,

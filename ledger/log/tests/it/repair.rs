@@ -34,8 +34,8 @@ impl Story {
     /// Writes a log of some hundred blocks, a few in each commit. A reorganisation is sometimes committed together with
     /// its new blocks, and sometimes before them.
     fn write(disk: &SimDisk, choices: &mut Choices) -> Self {
-        let (mut story, mut log) =
-            (Story::default(), whole(BlockLog::open(disk.clone(), options(1)).unwrap()));
+        let mut story = Story::default();
+        let mut log = whole(BlockLog::open(disk.clone(), options(1)).unwrap());
         for commit in 0..120 {
             let undone = if choices.below(6) == 0 { choices.below(3) as usize } else { 0 };
             if undone > 0 && story.chain.len() > undone {
@@ -59,7 +59,8 @@ impl Story {
 
     /// Asks for one lost block after the other, as a node asks its peers.
     fn fetch(&self, log: &DamagedBlockLog<SimDisk>) -> FetchedBlocks {
-        let (mut fetched, mut from) = (FetchedBlocks::new(), log.tip().unwrap());
+        let mut fetched = FetchedBlocks::new();
+        let mut from = log.tip().unwrap();
         while let Some(lost) = log.first_lost(from) {
             let given = self.blocks[&lost.hash].clone();
             assert_eq!(given.block, lost);
@@ -101,7 +102,8 @@ fn rot(disk: &SimDisk, segments: &[String], choices: &mut Choices) {
 
 #[test]
 fn s_d5_what_rot_took_comes_back_in_place_or_as_a_copy() {
-    let (mut in_place, mut copied) = (0, 0);
+    let mut in_place = 0;
+    let mut copied = 0;
     for seed in 0..seeds() * 4 {
         let disk = SimDisk::new(0);
         let mut choices = Choices::new(seed);
@@ -208,7 +210,8 @@ fn start(home: &SimDisk, story: &Story) -> Result<BlockLog<SimDisk>, BlockLogErr
 fn beyond_repair_in_place() -> (SimDisk, Story) {
     for seed in 0.. {
         let home = SimDisk::new(0);
-        let (blocks, mut choices) = (home.folder("blocks"), Choices::new(seed));
+        let blocks = home.folder("blocks");
+        let mut choices = Choices::new(seed);
         let story = Story::write(&blocks, &mut choices);
         rot(&blocks, &segment_names(&blocks), &mut choices);
         let before = home.image();
@@ -261,7 +264,8 @@ fn check_to_the_ground(log: &BlockLog<SimDisk>, story: &Story) {
 
 #[test]
 fn s_d5_a_log_that_is_cut_before_its_damage_has_the_chain_up_to_there() {
-    let (mut cut, mut emptied) = (0, 0);
+    let mut cut = 0;
+    let mut emptied = 0;
     for seed in 0..seeds() * 4 {
         let disk = SimDisk::new(0);
         let mut choices = Choices::new(seed);
@@ -310,7 +314,8 @@ fn s_d5_a_cut_that_a_power_cut_ends_loses_nothing_that_was_good() {
     let OpenedBlocks::Damaged(log) = BlockLog::open(home.folder("blocks"), options(7)).unwrap() else {
         panic!("whole")
     };
-    let (before, end) = (log.lost()[0].after, log.tip());
+    let before = log.lost()[0].after;
+    let end = log.tip();
     assert!(before.unwrap().height < end.unwrap().height);
     drop(log);
     for cut in [PowerCut::LoseUnsynced, PowerCut::KeepUnsynced, PowerCut::Tear] {

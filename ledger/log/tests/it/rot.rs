@@ -16,7 +16,8 @@ fn sto_1_a_log_cut_at_any_byte_is_repaired_as_a_torn_tail() {
     drop(filled(&disk, &LENGTHS));
     let image = disk.image();
     let names = segment_names(&disk);
-    let (mut tails, mut middles) = (0, 0);
+    let mut tails = 0;
+    let mut middles = 0;
     for name in &names {
         for length in (0..SEGMENT).step_by(if seeds() > 4 { 1 } else { 89 }).chain(8180..8200) {
             disk.restore(&image);
@@ -151,7 +152,8 @@ fn s_d5_a_run_of_frames_and_a_lost_segment_are_repaired_by_the_chain() {
 #[test]
 fn s_d5_misdirected_zeroed_and_forgotten_sectors_are_never_served() {
     let lengths = [700, 0, 3000, 100, 2500, 600, 50];
-    let (mut refused, mut served) = (0, 0);
+    let mut refused = 0;
+    let mut served = 0;
     for seed in 0..seeds() * 60 {
         let mut choices = Choices::new(seed);
         let disk = SimDisk::new(seed);
@@ -162,7 +164,8 @@ fn s_d5_misdirected_zeroed_and_forgotten_sectors_are_never_served() {
             log.commit().unwrap();
         }
         drop(log);
-        let (from, to) = (choices.below(u64::from(SEGMENT)), choices.below(u64::from(SEGMENT)));
+        let from = choices.below(u64::from(SEGMENT));
+        let to = choices.below(u64::from(SEGMENT));
         match seed % 3 {
             0 => disk.misdirect("0000000000.seg", from, to),
             1 => disk.zero_sector("0000000000.seg", to),

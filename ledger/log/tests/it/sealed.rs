@@ -26,8 +26,8 @@ fn open(disk: &SimDisk) -> (BlockLog<SimDisk>, u64) {
 /// Appends some blocks in one frame, and seals what is due. `chain` begins with the block below the first.
 fn grow(log: &mut BlockLog<SimDisk>, chain: &mut Vec<Fetched>, choices: &mut Choices) {
     for _ in 0..=choices.below(3) {
-        let (below, bytes) =
-            (chain.last().unwrap().block, payload(choices.bits(), 100 + choices.below(600) as usize));
+        let below = chain.last().unwrap().block;
+        let bytes = payload(choices.bits(), 100 + choices.below(600) as usize);
         let block = Tip { height: Height(below.height.0 + 1), hash: BlockHash(sha256(&[&bytes])) };
         log.append(block, below.hash, &bytes).unwrap();
         chain.push(Fetched { block, parent: below.hash, bytes: bytes.into() });
@@ -57,11 +57,14 @@ fn check(log: &BlockLog<SimDisk>, chain: &[Fetched]) {
 #[test]
 fn appends_rewinds_removals_and_another_release_leave_one_chain() {
     for seed in 0..4 * seeds() {
-        let (disk, mut choices, mut chain) = (SimDisk::new(seed), Choices::new(seed), base(0));
+        let disk = SimDisk::new(seed);
+        let mut choices = Choices::new(seed);
+        let mut chain = base(0);
         let mut log = open(&disk).0;
         for _ in 0..200 {
             grow(&mut log, &mut chain, &mut choices);
-            let (first, end) = (log.heights().start.0, chain.len() as u64);
+            let first = log.heights().start.0;
+            let end = chain.len() as u64;
             match choices.below(30) {
                 0 => {
                     let undone = chain.split_off((first + choices.below(end - first)) as usize);
@@ -81,7 +84,8 @@ fn appends_rewinds_removals_and_another_release_leave_one_chain() {
             }
             check(&log, &chain);
         }
-        let (log, mut heads) = (open(&disk).0, Vec::new());
+        let log = open(&disk).0;
+        let mut heads = Vec::new();
         log.heads(&mut |head| heads.push(head.to_vec())).unwrap();
         assert!(
             heads.iter().eq(chain[1..].iter().map(|one| &one.bytes[..80])),
@@ -102,7 +106,9 @@ fn appends_rewinds_removals_and_another_release_leave_one_chain() {
 }
 
 fn long_log(disk: &SimDisk, first: u64) -> (BlockLog<SimDisk>, Vec<Fetched>) {
-    let (mut log, mut chain, mut choices) = (open(disk).0, base(first), Choices::new(1));
+    let mut log = open(disk).0;
+    let mut chain = base(first);
+    let mut choices = Choices::new(1);
     if first > 0 {
         log.restart(chain[0].block).unwrap();
     }
@@ -129,7 +135,8 @@ fn a_summary_of_a_segment_that_was_written_again_is_not_used() {
     let OpenedBlocks::Damaged(damaged) = BlockLog::open(disk.clone(), options(3)).unwrap() else {
         panic!("it is damaged")
     };
-    let (mut old, mut choices) = (whole(damaged.discard_from_damage(options(3)).unwrap()).0, Choices::new(2));
+    let mut old = whole(damaged.discard_from_damage(options(3)).unwrap()).0;
+    let mut choices = Choices::new(2);
     chain.truncate(old.heights().end.0 as usize);
     (0..120).for_each(|_| grow(&mut old, &mut chain, &mut choices));
     check(&open(&disk).0, &chain);
@@ -138,7 +145,8 @@ fn a_summary_of_a_segment_that_was_written_again_is_not_used() {
 #[test]
 fn a_damaged_or_missing_segment_is_found_and_takes_back_only_its_own_blocks() {
     for (first, segment, is_missing) in [(0, 3, false), (0, 3, true), (500, 0, true)] {
-        let (disk, name) = (SimDisk::new(0), format!("{segment:010}.seg"));
+        let disk = SimDisk::new(0);
+        let name = format!("{segment:010}.seg");
         let chain = long_log(&disk, first).1;
         if is_missing {
             disk.remove(&name).unwrap();

@@ -95,9 +95,11 @@ fn a_full_disk_at_any_step_loses_nothing() {
 
 #[test]
 fn a_flipped_bit_in_a_table_is_never_an_answer_and_the_table_is_made_again() {
-    let (story, mut noticed) = (Story::new(20, None), 0);
+    let story = Story::new(20, None);
+    let mut noticed = 0;
     for seed in 0..12 {
-        let (disk, mut choices) = (SimDisk::new(seed), Choices::new(seed));
+        let disk = SimDisk::new(seed);
+        let mut choices = Choices::new(seed);
         Machine::start(&disk).unwrap().follow(&story.blocks).unwrap();
         let past = disk.folder("index").folder("past");
         let mut names = past.list().unwrap();
@@ -119,12 +121,14 @@ fn a_flipped_bit_in_a_table_is_never_an_answer_and_the_table_is_made_again() {
 /// "An empty account" would be a fork.
 #[test]
 fn sto_5_a_failed_read_of_an_account_gives_no_value() {
-    let (story, disk) = (Story::new(30, None), SimDisk::new(0));
+    let story = Story::new(30, None);
+    let disk = SimDisk::new(0);
     Machine::start(&disk).unwrap().follow(&story.blocks).unwrap();
     let machine = Machine::start(&disk).unwrap();
     let pages = machine.ledger.index.as_ref().unwrap().accounts.pages();
     pages.write(pages.keys(b"q").unwrap().into_iter().map(|key| (key, Some(Vec::new()))).collect()).unwrap();
-    let (view, mut failed) = (machine.ledger.view(), 0);
+    let view = machine.ledger.view();
+    let mut failed = 0;
     for (address, account) in story.ledger.view().entries().accounts {
         match catch_unwind(AssertUnwindSafe(|| view.account(&address))) {
             Ok(found) => assert_eq!(found, account),

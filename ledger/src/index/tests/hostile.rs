@@ -17,8 +17,8 @@ fn read_entry(bytes: &[u8]) -> Option<Vec<u8>> {
 #[test]
 fn sto_9_hostile_bytes_in_the_index_cause_no_panic() {
     alone(module_path!(), "sto_9_hostile_bytes_in_the_index_cause_no_panic", || {
-        let (block, mut batch) =
-            (Story::new(3, None).ledger.reader().state_at(Height(3)).unwrap(), Batch::default());
+        let block = Story::new(3, None).ledger.reader().state_at(Height(3)).unwrap();
+        let mut batch = Batch::default();
         batch.receipts(&block);
         batch.state(&block);
         let samples = batch.sorted().map(|(key, value)| [&[key.len() as u8], key, value].concat()).collect();

@@ -42,21 +42,23 @@ impl Story {
     pub(super) fn new(length: u64, fork: Option<u64>) -> Self {
         let options = Options { layers: 1_000, ..Options::new([1; 32]) };
         let mut ledger = Ledger::open(genesis(), MemoryHistory::default(), options).unwrap().0;
-        let (rules, contract, mut blocks) = (ledger.rules().clone(), account(0).create(0), Vec::new());
-        let (keys, people) = ([0, 1, 2, 3].map(key), people().collect::<Vec<_>>());
+        let rules = ledger.rules().clone();
+        let contract = account(0).create(0);
+        let mut blocks = Vec::new();
+        let keys = [0, 1, 2, 3].map(key);
+        let people = people().collect::<Vec<_>>();
         for height in 1..=length {
             let branch = u64::from(fork.is_some_and(|fork| height > fork));
             let mut choices = Choices::new(2 * height + branch);
             let mut one = |from: usize| {
-                let (public, nonce) = (keys[from].public(), height - 1);
+                let public = keys[from].public();
+                let nonce = height - 1;
                 let run = |to, data: Vec<u8>| NativeTransaction {
                     value: U256::from(1_000),
                     ..running(&rules, public, nonce, to, data)
                 };
-                let (stranger, known) = (
-                    Address::left_padding_from(&choices.bits().to_be_bytes()),
-                    people[choices.below(8) as usize],
-                );
+                let stranger = Address::left_padding_from(&choices.bits().to_be_bytes());
+                let known = people[choices.below(8) as usize];
                 let words = [choices.below(12), choices.below(3)].map(|word| B256::from(U256::from(word)));
                 let transaction = match if (height, from) == (1, 0) { 99 } else { choices.below(10) } {
                     99 => run(None, deploying(&MIXER).to_vec()),
@@ -68,8 +70,8 @@ impl Story {
                 };
                 signed(&rules, &keys[from], transaction)
             };
-            let (time, fee_recipient) =
-                (UnixMillis(ledger.head().time().0 + 2_000), people[(4 + (height + branch) % 3) as usize]);
+            let time = UnixMillis(ledger.head().time().0 + 2_000);
+            let fee_recipient = people[(4 + (height + branch) % 3) as usize];
             let transactions = (0..4).map(&mut one).collect();
             let block = ledger
                 .build(Proposal { time, proposer: fee_recipient, fee_recipient, transactions }, 0)
@@ -175,15 +177,17 @@ impl Machine {
 
     /// Checks that everything it claims to have is as in the story.
     pub(super) fn compare(&self, story: &Story) {
-        let (reader, oracle) = (self.ledger.reader(), story.ledger.reader());
-        let (base, head) = (reader.base(), reader.head().height());
+        let reader = self.ledger.reader();
+        let oracle = story.ledger.reader();
+        let base = reader.base();
+        let head = reader.head().height();
         assert_eq!(
             (self.ledger.log().height(), reader.head().hash),
             (head, oracle.header_at(head).unwrap().unwrap().hash())
         );
         for height in (reader.state_base().0..=head.0).map(Height) {
-            let (view, expected) =
-                (reader.state_at(height).unwrap().view.clone(), oracle.view_at(height).unwrap());
+            let view = reader.state_at(height).unwrap().view.clone();
+            let expected = oracle.view_at(height).unwrap();
             let slot = B256::from(U256::from(height.0 % 12));
             assert!(people().all(|who| view.account(&who) == expected.account(&who)), "{height}");
             assert_eq!(
@@ -191,7 +195,8 @@ impl Machine {
                 (expected.system(), expected.slot(&story.contract, &slot))
             );
             if height.0 % 7 == head.0 % 7 {
-                let (found, expected) = (view.entries(), expected.entries());
+                let found = view.entries();
+                let expected = expected.entries();
                 assert_eq!(
                     (found.accounts, found.records),
                     (expected.accounts, expected.records),
@@ -211,7 +216,8 @@ impl Machine {
         for who in people() {
             assert_eq!(self.ledger.proof(&who).verify(), Ok(reader.head().hash));
             let all = Movements { transactions: true, money: true, tokens: true };
-            let (mut found, mut last) = (Vec::new(), Some(MovementPlace::end_of(head)));
+            let mut found = Vec::new();
+            let mut last = Some(MovementPlace::end_of(head));
             while let Some(place) = last {
                 let page = reader.movements(&who, all, place, 23).unwrap();
                 last = page.last().and_then(|one| one.place.previous());

@@ -56,7 +56,8 @@ pub(super) fn encode(above: Prefix, links: &[Link]) -> Vec<u8> {
 
 /// Reads a branch from the disk. The caller compares its hash.
 pub(super) fn decode(above: Prefix, bytes: &[u8]) -> Option<Vec<Link>> {
-    let (mut links, mut next) = (Vec::with_capacity(bytes.len() / LINK_BYTES), 0_u16);
+    let mut links = Vec::with_capacity(bytes.len() / LINK_BYTES);
+    let mut next = 0_u16;
     for bytes in bytes.chunks(LINK_BYTES) {
         let link = decode_link(above, u8::try_from(next).ok()?, bytes)?;
         next += 1 << (8 - (link.prefix.length - above.length));
@@ -83,7 +84,8 @@ fn decode_link(above: Prefix, bits: u8, bytes: &[u8]) -> Option<Link> {
     }
     let mut prefix = Prefix { length: above.length.checked_add(more)?, ..above };
     prefix.bits[usize::from(above.length / 8)] = bits;
-    let (pack, hash) = (u64::from_be_bytes(input.array()?), B256::new(input.array()?));
+    let pack = u64::from_be_bytes(input.array()?);
+    let hash = B256::new(input.array()?);
     // Otherwise damage could pass for an empty bucket.
     (pack > 0 || (hash.is_zero() && kind == 0)).then_some(Link { prefix, is_branch: kind == 1, pack, hash })
 }

@@ -123,7 +123,8 @@ impl Bucket {
 
 /// Reads items that have a prefix. The caller compares their hash.
 pub(super) fn decode(prefix: Prefix, bytes: &[u8]) -> Option<Vec<Entry>> {
-    let (mut input, mut entries) = (Input(bytes), Vec::<Entry>::with_capacity(bytes.len() / 32));
+    let mut input = Input(bytes);
+    let mut entries = Vec::<Entry>::with_capacity(bytes.len() / 32);
     while !input.is_empty() {
         let item = Item::read(&mut input)?;
         let leaf = item.leaf().filter(|leaf| prefix.covers(&leaf.key))?;

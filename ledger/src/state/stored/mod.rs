@@ -193,7 +193,8 @@ impl Version {
     }
 
     pub(crate) fn item(&self, name: &Name) -> Result<Option<Item>, StoreError> {
-        let (key, mut link) = (name.key(), self.manifest.top);
+        let key = name.key();
+        let mut link = self.manifest.top;
         while link.is_branch {
             link = self.store.child(&link, key)?;
         }
@@ -212,7 +213,8 @@ impl Version {
 
     /// Every leaf in the order of the keys. It leaves the cache as it is.
     pub(crate) fn items(&self) -> impl Iterator<Item = Result<Entry, StoreError>> + '_ {
-        let (mut ahead, mut open) = (vec![self.manifest.top], Vec::new().into_iter());
+        let mut ahead = vec![self.manifest.top];
+        let mut open = Vec::new().into_iter();
         std::iter::from_fn(move || {
             loop {
                 if let Some(entry) = open.next() {

@@ -42,7 +42,8 @@ fn publish(versions: &Versions, whole: &mut Trie, values: BTreeMap<Address, u64>
         .map(|(key, item)| Change { key: *key, value: item.as_ref().and_then(Item::value_hash) })
         .collect();
     whole.apply(&changes);
-    let (mut block, mut update) = (genesis_block(&genesis()), versions.update());
+    let mut block = genesis_block(&genesis());
+    let mut update = versions.update();
     block.commitment.state_root = whole.root();
     block.header.commitment = block.commitment.digest();
     update.apply(&items).unwrap();
@@ -56,7 +57,8 @@ fn listed(version: &Version) -> Vec<Item> {
 
 /// Every page of a version, as it is on the disk.
 fn live_pages(version: &Version) -> Vec<(Link, Vec<u8>)> {
-    let (mut ahead, mut pages) = (vec![version.manifest.top], Vec::new());
+    let mut ahead = vec![version.manifest.top];
+    let mut pages = Vec::new();
     while let Some(link) = ahead.pop() {
         if link.is_branch {
             ahead.extend(version.store.load_branch(&link).unwrap());
@@ -70,15 +72,16 @@ fn live_pages(version: &Version) -> Vec<(Link, Vec<u8>)> {
 fn a_cold_trie_has_the_roots_and_proofs_of_a_whole_one() {
     let addresses = addresses();
     for seed in 0..8 {
-        let (mut choices, pages) =
-            (Choices::new(seed), Arc::new(MemoryPages::open(&SimDisk::new(0)).unwrap()));
-        let (versions, mut whole) =
-            (Versions::open(pages.clone(), B256::ZERO, 2_000).unwrap(), Trie::default());
+        let mut choices = Choices::new(seed);
+        let pages = Arc::new(MemoryPages::open(&SimDisk::new(0)).unwrap());
+        let versions = Versions::open(pages.clone(), B256::ZERO, 2_000).unwrap();
+        let mut whole = Trie::default();
         publish(&versions, &mut whole, addresses.iter().map(|address| (*address, 1)).collect());
         let mut cold = Trie::cold(whole.root());
         for round in 0..60 {
             let before = versions.newest().unwrap();
-            let (kept, mut pick) = (listed(&before), || addresses[1 + choices.below(89) as usize]);
+            let kept = listed(&before);
+            let mut pick = || addresses[1 + choices.below(89) as usize];
             let values = (0..12).map(|at| (pick(), (round + at) % 2 * round)).collect();
             let changes = publish(&versions, &mut whole, values);
             cold.warm(changes.iter().map(|change| &change.key), &*before);
@@ -101,10 +104,12 @@ fn sto_7_cleaning_bounds_the_packs_and_loses_nothing() {
     let addresses = addresses();
     let seeds = std::env::var("SYNOD_STORE_SEEDS").map_or(12, |text| text.parse().unwrap());
     for seed in 0..seeds {
-        let (mut choices, pages) =
-            (Choices::new(seed), Arc::new(MemoryPages::open(&SimDisk::new(0)).unwrap()));
+        let mut choices = Choices::new(seed);
+        let pages = Arc::new(MemoryPages::open(&SimDisk::new(0)).unwrap());
         let open = || Versions::open(pages.clone(), B256::ZERO, (1 << (seed % 12 * 2)) - 1).unwrap();
-        let (mut versions, mut whole, mut held) = (open(), Trie::default(), Vec::new());
+        let mut versions = open();
+        let mut whole = Trie::default();
+        let mut held = Vec::new();
         let mut model: BTreeMap<_, _> = addresses.iter().map(|address| (*address, 1)).collect();
         publish(&versions, &mut whole, model.clone());
         for round in 0..120 {
@@ -124,7 +129,8 @@ fn sto_7_cleaning_bounds_the_packs_and_loses_nothing() {
                 }
                 _ => {}
             }
-            let (busy, count) = (if round / 30 % 2 == 0 { 89 } else { 3 }, choices.below(20));
+            let busy = if round / 30 % 2 == 0 { 89 } else { 3 };
+            let count = choices.below(20);
             let mut value = || (addresses[1 + choices.below(busy) as usize], choices.below(3));
             let values: BTreeMap<_, _> = (0..count).map(|_| value()).collect();
             model.extend(&values);
@@ -150,7 +156,8 @@ fn sto_7_cleaning_bounds_the_packs_and_loses_nothing() {
 fn the_cache_keeps_what_fits_and_what_is_used_and_never_gives_another_page() {
     let link =
         |number: u16| Link { hash: B256::right_padding_from(&number.to_be_bytes()), ..Link::default() };
-    let (page, mut cache) = (|number: u16| number.to_be_bytes().repeat(34), Cache::new(40_000));
+    let page = |number: u16| number.to_be_bytes().repeat(34);
+    let mut cache = Cache::new(40_000);
     let found = |cache: &mut Cache| {
         let has =
             |number: &u16| cache.get(&link(*number)).inspect(|it| assert_eq!(*it, page(*number))).is_some();
@@ -204,7 +211,9 @@ fn write_format_1(version: &Version, into: &dyn Pages) {
 
 #[test]
 fn a_store_of_format_1_works_as_it_is_until_a_start_has_room_to_copy_it() {
-    let (home, addresses, mut whole) = (tempfile::tempdir().unwrap(), addresses(), Trie::default());
+    let home = tempfile::tempdir().unwrap();
+    let addresses = addresses();
+    let mut whole = Trie::default();
     let source =
         Versions::open(Arc::new(MemoryPages::open(&SimDisk::new(0)).unwrap()), B256::ZERO, 0).unwrap();
     publish(&source, &mut whole, addresses.iter().map(|address| (*address, 1)).collect());
@@ -229,14 +238,16 @@ fn a_store_of_format_1_works_as_it_is_until_a_start_has_room_to_copy_it() {
 #[test]
 fn sto_7_a_start_copies_a_swollen_store() {
     let home = tempfile::tempdir().unwrap();
-    let (folder, mut whole) = (home.path().to_owned(), Trie::default());
+    let folder = home.path().to_owned();
+    let mut whole = Trie::default();
     let size = || std::fs::metadata(folder.join("accounts/db")).unwrap().len();
     let versions = folder.accounts(B256::ZERO, 1 << 20).unwrap();
     for number in 0..1_000_u32 {
         versions.pages().write(vec![(number.to_be_bytes().to_vec(), Some(vec![7; 16_000]))]).unwrap();
     }
     publish(&versions, &mut whole, addresses().into_iter().map(|address| (address, 1)).collect());
-    let (items, swollen) = (listed(&versions.newest().unwrap()), size());
+    let items = listed(&versions.newest().unwrap());
+    let swollen = size();
     drop(versions);
     assert_eq!(listed(&folder.accounts(B256::ZERO, 1 << 20).unwrap().newest().unwrap()), items);
     assert!(size() < swollen / 2, "{} of {swollen}", size());

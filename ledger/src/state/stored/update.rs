@@ -19,7 +19,9 @@ impl Versions {
     pub(crate) fn update(&self) -> Update<'_> {
         let mut update = self.begin_anew();
         if let Some(Version { manifest, .. }) = self.newest().as_deref() {
-            (update.top, update.leaves, update.bytes) = (manifest.top, manifest.leaves, manifest.bytes);
+            update.top = manifest.top;
+            update.leaves = manifest.leaves;
+            update.bytes = manifest.bytes;
         }
         update
     }
@@ -65,7 +67,9 @@ impl Update<'_> {
     /// Applies changes that are sorted by key.
     pub(crate) fn apply(&mut self, changes: &[(B256, Option<Item>)]) -> Result<(), StoreError> {
         self.versions.sweep()?;
-        let (first, mut cleaned, mut top) = (self.packs.first, Vec::new(), Vec::new());
+        let first = self.packs.first;
+        let mut cleaned = Vec::new();
+        let mut top = Vec::new();
         let oldest = self.take_oldest_packs()?;
         for (pack, bytes) in (first..).zip(&oldest) {
             cleaned.extend(pack::pages(bytes).map(|(prefix, bytes)| Cleaned { prefix, pack, bytes }));
@@ -111,8 +115,9 @@ impl Update<'_> {
 
     /// Takes the packs out of this version that are due for cleaning.
     fn take_oldest_packs(&mut self) -> Result<Vec<Vec<u8>>, StoreError> {
-        let (goal, store, mut oldest) =
-            (self.packs.cleaning_goal(self.bytes), &self.versions.store, Vec::new());
+        let goal = self.packs.cleaning_goal(self.bytes);
+        let store = &self.versions.store;
+        let mut oldest = Vec::new();
         while self.packs.bytes > goal {
             let pack = store.pages.page(&pack::key(self.packs.first))?.ok_or_else(|| store.damaged())?;
             let bytes = pack::pages(&pack).map(|(_, page)| page.len() as u64).sum();
@@ -132,8 +137,8 @@ impl Update<'_> {
         mut cleaned: &[Cleaned<'_>],
         links: &mut Vec<Link>,
     ) -> Result<(), StoreError> {
-        let (is_changed, must_move) =
-            (!changes.is_empty(), (FIRST_PACK..self.packs.first).contains(&link.pack));
+        let is_changed = !changes.is_empty();
+        let must_move = (FIRST_PACK..self.packs.first).contains(&link.pack);
         if !is_changed && (cleaned.is_empty() || !link.is_branch) {
             links.push(if must_move { self.move_bucket(link, cleaned)? } else { link });
             return Ok(());

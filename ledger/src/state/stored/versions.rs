@@ -64,7 +64,8 @@ impl Versions {
         self.pages().write(vec![(MANIFEST_KEY.to_vec(), Some(synod_types::codec::encode(&manifest)))])?;
         let version = Arc::new(Version { store: Arc::clone(&self.store), manifest });
         if let Some(before) = self.newest.write().unwrap_or_else(PoisonError::into_inner).replace(version) {
-            let (version, first_pack) = (Arc::downgrade(&before), before.manifest.packs.first);
+            let version = Arc::downgrade(&before);
+            let first_pack = before.manifest.packs.first;
             older.versions.push_back(Replaced { version, first_pack, pages: replaced });
         }
         Ok(())

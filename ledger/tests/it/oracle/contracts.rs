@@ -97,7 +97,8 @@ impl Oracle {
                 continue;
             }
             let entry: &mut Entry = self.accounts.entry(*address).or_default();
-            (entry.nonce, entry.balance) = (account.info.nonce, account.info.balance.to());
+            entry.nonce = account.info.nonce;
+            entry.balance = account.info.balance.to();
             if let Some(code) = account.info.code.as_ref().filter(|code| !code.is_empty()) {
                 entry.code = code.original_bytes().to_vec();
             }

@@ -134,7 +134,8 @@ impl Oracle {
         let tip = std::cmp::min(transaction.max_tip, transaction.max_fee - self.base_fee);
         let paid = u128::from(gas) * (self.base_fee + tip);
         let payer = self.accounts.entry(sender).or_default();
-        (payer.nonce, payer.balance) = (nonce + 1, balance - paid - value);
+        payer.nonce = nonce + 1;
+        payer.balance = balance - paid - value;
         self.accounts.entry(to).or_default().balance += value;
         self.accounts.entry(tips_to).or_default().balance += u128::from(gas) * tip;
         self.burnt += u128::from(gas) * self.base_fee;
@@ -170,7 +171,8 @@ impl Oracle {
         let mut leaves: BTreeMap<B256, B256> = BTreeMap::new();
         for (address, entry) in &self.accounts {
             let code = if entry.code.is_empty() { B256::ZERO } else { keccak256(&entry.code) };
-            let (nonce, balance) = (entry.nonce.to_be_bytes(), entry.balance.to_be_bytes());
+            let nonce = entry.nonce.to_be_bytes();
+            let balance = entry.balance.to_be_bytes();
             let value = [&nonce[..], &[0; 16], &balance, code.as_slice()].concat();
             leaves.insert(hash(&[b"synod/state/account/v1", address.as_slice()]), hash(&[&value]));
             for (slot, value) in &entry.storage {

@@ -94,7 +94,8 @@ impl From<Json> for Authorization {
 
 impl From<Authorization> for Json {
     fn from(Authorization { chain_id, address, nonce, y_parity, r, s }: Authorization) -> Self {
-        let (nonce, y_parity) = (U64::from(nonce), Some(U8::from(y_parity)));
+        let nonce = U64::from(nonce);
+        let y_parity = Some(U8::from(y_parity));
         Self { chain_id, address, nonce, y_parity, v: None, r, s }
     }
 }

@@ -100,7 +100,8 @@ fn access_list(items: &mut Items<'_>) -> Result<Vec<AccessListItem>, EthereumErr
         let address = item.string("the access list")?;
         let address =
             Address::try_from(address).map_err(|_| malformed("the access list", "has a wrong address"))?;
-        let (mut keys, mut slots) = (item.list("the access list")?, Vec::new());
+        let mut keys = item.list("the access list")?;
+        let mut slots = Vec::new();
         item.end()?;
         while !keys.rest.is_empty() {
             let slot = keys.string("the access list")?;

@@ -49,7 +49,8 @@ impl EthereumKey {
     pub fn sign(&self, hash: &B256) -> EthereumSignature {
         let signed = SECP256K1.sign_ecdsa_recoverable(Message::from_digest(hash.0), &self.secret);
         let (recovery, bytes) = signed.serialize_compact();
-        let (r, s) = (B256::from_slice(&bytes[..32]), B256::from_slice(&bytes[32..]));
+        let r = B256::from_slice(&bytes[..32]);
+        let s = B256::from_slice(&bytes[32..]);
         EthereumSignature { r, s, is_odd: recovery == RecoveryId::One }
     }
 }

@@ -145,7 +145,8 @@ impl EthereumRequest {
     fn encode_access_list(&self, out: &mut Vec<u8>) {
         let mut items = Vec::new();
         for item in &self.access_list {
-            let (mut slots, mut fields) = (Vec::with_capacity(33 * item.slots.len()), Vec::new());
+            let mut slots = Vec::with_capacity(33 * item.slots.len());
+            let mut fields = Vec::new();
             item.slots.iter().for_each(|slot| slot.as_slice().encode(&mut slots));
             item.address.as_slice().encode(&mut fields);
             append_list(&slots, &mut fields);

@@ -65,7 +65,8 @@ impl Genesis {
     where
         F: Fn(bool, &'static str, &str) -> Result<(), GenesisError>,
     {
-        let (fees, limits) = (&self.fees, &self.limits);
+        let fees = &self.fees;
+        let limits = &self.limits;
         demand(fees.base_fee_floor >= 1, "fees.base_fee_floor", "must be at least 1 wei")?;
         demand(
             fees.initial_base_fee >= fees.base_fee_floor,

@@ -39,10 +39,12 @@ impl Genesis {
     #[doc(hidden)]
     #[must_use]
     pub fn lean(&self, reload: Reload) -> Self {
-        let (left_out, (alloc, contracts)) =
-            (Some(LeftOut { hash: self.hash(), supply: self.supply(), reload }), Default::default());
-        let (members, fees, limits, pow) =
-            (self.members.clone(), self.fees.clone(), self.limits.clone(), self.pow.clone());
+        let left_out = Some(LeftOut { hash: self.hash(), supply: self.supply(), reload });
+        let (alloc, contracts) = Default::default();
+        let members = self.members.clone();
+        let fees = self.fees.clone();
+        let limits = self.limits.clone();
+        let pow = self.pow.clone();
         Self {
             alloc,
             contracts,

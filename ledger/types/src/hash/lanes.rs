@@ -63,7 +63,8 @@ mod x86 {
     pub(super) fn by_sha_ni(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) -> bool {
         let is_here = is_x86_feature_detected!("sha") && is_x86_feature_detected!("sse4.1");
         if is_here {
-            let ((states, odd_state), (blocks, odd_block)) = (states.as_chunks_mut(), blocks.as_chunks());
+            let (states, odd_state) = states.as_chunks_mut();
+            let (blocks, odd_block) = blocks.as_chunks();
             for (states, blocks) in states.iter_mut().zip(blocks) {
                 // SAFETY: the CPU has both features.
                 unsafe { in_turns(states, blocks) };
@@ -78,10 +79,13 @@ mod x86 {
     fn in_turns(states: &mut [[u32; 8]; 2], blocks: &[[u8; 64]; 2]) {
         let vector = |[a, b, c, d]: [u32; 4]| _mm_setr_epi32(a as i32, b as i32, c as i32, d as i32);
         let zero = _mm_setzero_si128();
-        let (mut abef, mut cdgh, mut words) = ([zero; 2], [zero; 2], [[zero; 4]; 2]);
+        let mut abef = [zero; 2];
+        let mut cdgh = [zero; 2];
+        let mut words = [[zero; 4]; 2];
         for lane in 0..2 {
             let [a, b, c, d, e, f, g, h] = states[lane];
-            (abef[lane], cdgh[lane]) = (vector([f, e, b, a]), vector([h, g, d, c]));
+            abef[lane] = vector([f, e, b, a]);
+            cdgh[lane] = vector([h, g, d, c]);
             for (four, bytes) in words[lane].iter_mut().zip(blocks[lane].as_chunks().0.as_chunks().0) {
                 *four = vector(bytes.map(u32::from_be_bytes));
             }
@@ -105,7 +109,8 @@ mod x86 {
             ]
         };
         for lane in 0..2 {
-            let ([f, e, b, a], [h, g, d, c]) = (parts(abef[lane]), parts(cdgh[lane]));
+            let [f, e, b, a] = parts(abef[lane]);
+            let [h, g, d, c] = parts(cdgh[lane]);
             for (word, more) in states[lane].iter_mut().zip([a, b, c, d, e, f, g, h]) {
                 *word = word.wrapping_add_signed(more);
             }
@@ -144,7 +149,8 @@ mod x86 {
     #[inline(always)]
     #[allow(clippy::needless_range_loop)]
     fn side_by_side(states: &mut [[u32; 8]], blocks: &[[u8; 64]]) {
-        let (mut rows, mut schedule) = ([[0_u32; LANES]; 8], [[0_u32; LANES]; 64]);
+        let mut rows = [[0_u32; LANES]; 8];
+        let mut schedule = [[0_u32; LANES]; 64];
         for (lane, (state, block)) in (0..LANES).zip(states.iter().zip(blocks)) {
             for (row, word) in rows.iter_mut().zip(state) {
                 row[lane] = *word;

@@ -50,9 +50,10 @@ pub fn sha256_each<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut
 
 fn side_by_side<T>(items: impl IntoIterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) -> Vec<B256> {
     let items = items.into_iter();
-    let (mut message, mut digests) =
-        (Vec::with_capacity(codec::USUAL_LENGTH), Vec::with_capacity(items.size_hint().0));
-    let (mut blocks, mut starts) = (Vec::new(), Vec::with_capacity(LANES + 1));
+    let mut message = Vec::with_capacity(codec::USUAL_LENGTH);
+    let mut digests = Vec::with_capacity(items.size_hint().0);
+    let mut blocks = Vec::new();
+    let mut starts = Vec::with_capacity(LANES + 1);
     starts.push(0);
     for item in items {
         message.clear();
@@ -85,7 +86,8 @@ fn pad_into(blocks: &mut Vec<[u8; 64]>, message: &[u8]) {
 fn hash_group(blocks: &[[u8; 64]], starts: &[usize], digests: &mut Vec<B256>) {
     let messages = starts.windows(2).map(|ends| &blocks[ends[0]..ends[1]]);
     let Some(shortest) = messages.clone().map(<[_]>::len).min() else { return };
-    let (mut states, mut row) = ([INITIAL_STATE; LANES], [[0; 64]; LANES]);
+    let mut states = [INITIAL_STATE; LANES];
+    let mut row = [[0; 64]; LANES];
     for at in 0..shortest {
         for (block, message) in row.iter_mut().zip(messages.clone()) {
             *block = message[at];

@@ -102,7 +102,8 @@ mod tests {
 
     #[test]
     fn a_nodes_hash_binds_its_kind_its_depth_and_its_order() {
-        let (a, b) = (B256::repeat_byte(1), B256::repeat_byte(2));
+        let a = B256::repeat_byte(1);
+        let b = B256::repeat_byte(2);
         let hashes = [
             inner_hash(0, &a, &b),
             inner_hash(1, &a, &b),

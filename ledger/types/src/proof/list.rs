@@ -10,12 +10,14 @@ use crate::{B256, Bytes, codec};
 /// The proof for the values at `indexes`, which must increase.
 pub fn prove<T: Serialize>(values: &[T], indexes: &[u32]) -> Vec<B256> {
     let mut level = leaves_of(values, |value, bytes| codec::encode_into(bytes, value));
-    let (mut known, mut proof) = (indexes.to_vec(), Vec::new());
+    let mut known = indexes.to_vec();
+    let mut proof = Vec::new();
     while level.len() > 1 {
         let missing =
             known.iter().map(|index| index ^ 1).filter(|sibling| known.binary_search(sibling).is_err());
         proof.extend(missing.filter_map(|sibling| level.get(sibling as usize)));
-        (level, known) = (level_above(&level), parents(&known));
+        level = level_above(&level);
+        known = parents(&known);
     }
     proof
 }
@@ -29,7 +31,9 @@ pub fn root(length: u32, indexes: &[u32], items: &[Bytes], proof: &[B256]) -> Op
         return None;
     }
     let mut hashes = leaves_of(items, |item, bytes| bytes.extend_from_slice(item));
-    let (mut known, mut width, mut proof) = (indexes.to_vec(), length, proof.iter());
+    let mut known = indexes.to_vec();
+    let mut width = length;
+    let mut proof = proof.iter();
     while width > 1 {
         let mut paired = Vec::new();
         for (index, hash) in known.iter().zip(hashes) {
@@ -39,7 +43,9 @@ pub fn root(length: u32, indexes: &[u32], items: &[Bytes], proof: &[B256]) -> Op
                 _ => paired.extend([hash, *proof.next()?]),
             }
         }
-        (hashes, known, width) = (level_above(&paired), parents(&known), width.div_ceil(2));
+        hashes = level_above(&paired);
+        known = parents(&known);
+        width = width.div_ceil(2);
     }
     proof.next().is_none().then(|| root_with_length(hashes[0], length.into()))
 }
@@ -61,7 +67,8 @@ mod tests {
             let subset = |bits: u32| Vec::from_iter((0..=length).filter(|index| bits >> index & 1 == 1));
             for indexes in (1..1 << length).map(subset) {
                 let items = Vec::from_iter(indexes.iter().map(|value| Bytes::from(codec::encode(value))));
-                let (proof, expected) = (prove(&values, &indexes), Some(crate::hash::encoded_root(&values)));
+                let proof = prove(&values, &indexes);
+                let expected = Some(crate::hash::encoded_root(&values));
                 for claimed in (0..2 << length).map(subset) {
                     assert_eq!(root(length, &claimed, &items, &proof) == expected, claimed == indexes);
                 }

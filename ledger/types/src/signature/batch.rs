@@ -93,7 +93,8 @@ impl<'a> Term<'a> {
 
 /// A signature's R and s, and its challenge k. `None` if R is not a point, or s is not below the group's order.
 pub(super) fn parts(claim: &Claim<'_>) -> Option<(EdwardsPoint, Scalar, Scalar)> {
-    let (r, s) = (claim.signature.0.first_chunk()?, claim.signature.0.last_chunk()?);
+    let r = claim.signature.0.first_chunk()?;
+    let s = claim.signature.0.last_chunk()?;
     let hash = Sha512::new().chain_update(r).chain_update(claim.key.0).chain_update(claim.message);
     let s = Scalar::from_canonical_bytes(*s).into_option()?;
     Some((
@@ -118,7 +119,8 @@ fn judge(terms: &[Term<'_>], verdicts: &mut [bool], randomness: &mut dyn CryptoR
 
 fn holds(terms: &[Term<'_>], randomness: &mut dyn CryptoRng) -> bool {
     let most = 2 * terms.len() + 1;
-    let (mut scalars, mut points) = (Vec::with_capacity(most), Vec::with_capacity(most));
+    let mut scalars = Vec::with_capacity(most);
+    let mut points = Vec::with_capacity(most);
     let mut of_base = Scalar::ZERO;
     for of_one_key in terms.chunk_by(|one, other| one.claim.key == other.claim.key) {
         let mut of_key = Scalar::ZERO;
@@ -187,7 +189,8 @@ mod tests {
 
     #[test]
     fn keys_that_share_a_place_get_their_own_points_and_only_two_stay() {
-        let (known, claims) = (KnownKeys::new(2), claims([1, 2, 1, 3, 2, 1]));
+        let known = KnownKeys::new(2);
+        let claims = claims([1, 2, 1, 3, 2, 1]);
         // The negative of a key differs in its last bit alone.
         let mut negative = claims[5].key;
         negative.0[31] ^= 0x80;

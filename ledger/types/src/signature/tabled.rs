@@ -92,7 +92,8 @@ fn digits(scalar: &Scalar) -> [i8; DIGITS] {
     let byte = |at: usize| scalar.as_bytes().get(at).copied().unwrap_or(0);
     let mut carry = 0;
     std::array::from_fn(|place| {
-        let (at, shift) = (place * BITS / 8, place * BITS % 8);
+        let at = place * BITS / 8;
+        let shift = place * BITS % 8;
         let bits = u16::from_le_bytes([byte(at), byte(at + 1)]) >> shift;
         let digit = (bits % (1 << BITS)) as i8 + carry;
         carry = i8::from(digit > HALF as i8);

@@ -72,7 +72,9 @@ impl Connection {
 }
 
 fn post_head(url: &Url, version: &str, body: &[u8]) -> String {
-    let (path, headers, length) = (url.path(), url.headers(), body.len());
+    let path = url.path();
+    let headers = url.headers();
+    let length = body.len();
     format!(
         "POST {path} HTTP/{version}\r\n{headers}Content-Type: application/json\r\n\
          Content-Length: {length}\r\n\r\n"
@@ -85,7 +87,8 @@ fn read_until(
     patience: Patience<'_>,
     is_complete: fn(&[u8]) -> Result<bool, HttpError>,
 ) -> Result<Vec<u8>, HttpError> {
-    let (mut answer, mut slice) = (Vec::new(), [0; 32 * 1024]);
+    let mut answer = Vec::new();
+    let mut slice = [0; 32 * 1024];
     while !is_complete(&answer)? {
         match socket.read(&mut slice, patience)? {
             0 => break,

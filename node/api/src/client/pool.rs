@@ -40,7 +40,8 @@ mod tests {
     #[test]
     fn a_call_is_sent_again_when_the_node_has_closed_the_connection() {
         let (url, node) = closing_node();
-        let (pool, patience) = (Pool::default(), Patience::of(std::time::Duration::from_secs(60)));
+        let pool = Pool::default();
+        let patience = Patience::of(std::time::Duration::from_secs(60));
         for number in [1, 2] {
             let body = pool.post(&url, &request(1, "count", serde_json::Value::Null), patience).unwrap();
             assert_eq!(answer::<u32>(&body).unwrap().unwrap(), number);

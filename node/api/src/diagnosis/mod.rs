@@ -108,7 +108,9 @@ pub fn of_clock(ahead_seconds: i64, future_limit_seconds: u32) -> Option<Concern
 /// are seconds since 1970.
 pub fn of_early_clock(now: u64, due: u64, testnet: bool) -> Option<Concern> {
     let wait = due.checked_sub(now).filter(|wait| *wait > 0)?;
-    let (hour, minute, second) = (due / 3_600 % 24, due / 60 % 60, due % 60);
+    let hour = due / 3_600 % 24;
+    let minute = due / 60 % 60;
+    let second = due % 60;
     let sentence = format!(
         "the chain's time is ahead of this node's clock, so no block can be made for another {}, until \
          {hour:02}:{minute:02}:{second:02} UTC",
@@ -199,7 +201,8 @@ impl<'a> Members<'a> {
 
     /// Rejoining needs the votes of a quorum. Once too many members have lost their memory, none can rejoin.
     fn no_quorum_ever(&self) -> Option<Concern> {
-        let (members, quorum) = (self.view.members.len(), self.quorum());
+        let members = self.view.members.len();
+        let quorum = self.quorum();
         (members - self.lost.len() < quorum).then(|| {
             let sentence = format!(
                 "{} lost what {} had promised and cannot vote; {quorum} of {members} members must vote, so \
@@ -220,7 +223,8 @@ impl<'a> Members<'a> {
     }
 
     fn no_quorum_now(&self) -> Option<Concern> {
-        let (members, quorum) = (self.view.members.len(), self.quorum());
+        let members = self.view.members.len();
+        let quorum = self.quorum();
         (self.voting < quorum && self.is_sure()).then(|| {
             let without = match self.lost.is_empty() {
                 true => String::new(),
@@ -244,7 +248,8 @@ impl<'a> Members<'a> {
 
     /// The committee still decides, but tolerates fewer failures than it should.
     fn missing(&self) -> Option<Concern> {
-        let (members, spare) = (self.view.members.len(), self.voting.saturating_sub(self.quorum()));
+        let members = self.view.members.len();
+        let spare = self.voting.saturating_sub(self.quorum());
         let missing: Vec<&MemberView> = self.silent.iter().chain(&self.lost).copied().collect();
         (!missing.is_empty() && self.is_sure()).then(|| {
             let bears = match spare {

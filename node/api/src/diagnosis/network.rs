@@ -122,7 +122,8 @@ fn peers_with<'a>(
 /// Nodes with another genesis: those that were `asked`, or else those that the others have met.
 fn foreign(asked: &[&str], answers: &[&StatusView], names: &BTreeMap<String, String>) -> Option<Concern> {
     let met: Vec<&str> = peers_with(answers, names, |link| link.other_genesis).into_iter().collect();
-    let (foreign, first) = (if asked.is_empty() { &met } else { asked }, answers.first()?);
+    let foreign = if asked.is_empty() { &met } else { asked };
+    let first = answers.first()?;
     (!foreign.is_empty()).then(|| {
         let has = if foreign.len() == 1 { "has" } else { "have" };
         let sentence =

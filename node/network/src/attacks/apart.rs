@@ -108,7 +108,8 @@ impl Judge {
         let read: Result<Vec<Transaction>, _> =
             batch.iter().map(|bytes| Transaction::from_bytes(bytes)).collect();
         let Ok(transactions) = read else { return false };
-        let (all, chain): (Vec<_>, _) = (transactions.iter().collect(), Chain::native(7, GENESIS));
+        let all: Vec<_> = transactions.iter().collect();
+        let chain = Chain::native(7, GENESIS);
         let verdicts =
             transaction::verify_transactions(&all, &chain, &Default::default(), &mut self.randomness);
         verdicts.iter().all(Result::is_ok)
@@ -138,7 +139,8 @@ fn victim() {
                 }
             }
         });
-        let (mut judge, mut memory) = (Judge::new(), None);
+        let mut judge = Judge::new();
+        let mut memory = None;
         loop {
             tokio::select! {
                 event = events.recv() => judge.answer(&network, event.unwrap()),

@@ -81,7 +81,8 @@ struct Samples {
 impl Samples {
     fn new() -> Self {
         let block = synod_ledger::execution::genesis_block(&synod_ledger::testing::genesis());
-        let (body, hash) = (Body::from_block(&block), BlockHash::default());
+        let body = Body::from_block(&block);
+        let hash = BlockHash::default();
         let messages: Vec<Vec<u8>> = [
             Message::AskTip,
             Message::Tip { block_hash: hash, height: Height(u64::MAX), work: Work(U256::MAX) },
@@ -98,7 +99,8 @@ impl Samples {
         .collect();
         let transactions = (0..3).map(|nonce| signed(&Terms { nonce, ..Terms::default() }).to_bytes().into());
         let batch = codec::encode(&transactions.collect::<Vec<Bytes>>());
-        let (batches, blocks) = (topic(Topic::Transactions), topic(Topic::Blocks));
+        let batches = topic(Topic::Transactions);
+        let blocks = topic(Topic::Blocks);
         let mut gossip: Vec<Vec<u8>> = messages.iter().map(|message| publish(&blocks, message)).collect();
         gossip.extend([
             publish(&batches, &batch),
@@ -178,7 +180,8 @@ impl Flooder {
         let Some((mut attacker, _direct)) = self.enter(MESHSUB).await else { return };
         let Some(mut stream) = attacker.open().await else { return };
         for _ in 0..64 {
-            let (mut buffer, count) = (Vec::new(), 32);
+            let mut buffer = Vec::new();
+            let count = 32;
             for _ in 0..count {
                 let content = self.gossip_content();
                 varint(&mut buffer, content.len() as u64);
@@ -222,7 +225,8 @@ impl Flooder {
     /// A few direct frames. The second invalid one ends the session, and the rest is refused with it.
     async fn direct(&mut self) {
         let Some((mut attacker, mut stream)) = self.enter("/nothing/1").await else { return };
-        let (mut buffer, count) = (Vec::new(), 6);
+        let mut buffer = Vec::new();
+        let count = 6;
         for _ in 0..count {
             let body = self.mutator.bytes(&self.samples.messages);
             match self.mutator.below(10) {
@@ -272,7 +276,8 @@ impl Flooder {
     async fn hello(&mut self) {
         let Some(mut attacker) = Attacker::try_connect(self.to(), "/nothing/1").await else { return };
         let Some(mut stream) = attacker.direct_or_end().await else { return };
-        let (mut buffer, hello) = (Vec::new(), self.mutator.bytes(&self.samples.hellos));
+        let mut buffer = Vec::new();
+        let hello = self.mutator.bytes(&self.samples.hellos);
         frame::append(&mut buffer, &hello);
         if self.mutator.below(8) == 0 {
             buffer[..4].copy_from_slice(&(self.mutator.roll() as u32).to_be_bytes());
@@ -301,13 +306,16 @@ async fn a7_a8_and_s_n4_hostile_inputs_over_the_network() {
     // The attacker's buffers are in this process, whose memory other tests measure.
     let _turn = take_turn().await;
     let mut victim = Apart::start().await;
-    let (total, begun) = (inputs(3_000), Instant::now());
-    let (tally, addresses) = (Arc::new(Tally::default()), Arc::new(victim.addresses.clone()));
+    let total = inputs(3_000);
+    let begun = Instant::now();
+    let tally = Arc::new(Tally::default());
+    let addresses = Arc::new(victim.addresses.clone());
     let samples = Arc::new(Samples::new());
     let mut flooders = tokio::task::JoinSet::new();
     for number in 0..ATTACKERS {
         let mutator = Mutator::new(seed().wrapping_mul(ATTACKERS).wrapping_add(number));
-        let (addresses, samples) = (Arc::clone(&addresses), Arc::clone(&samples));
+        let addresses = Arc::clone(&addresses);
+        let samples = Arc::clone(&samples);
         flooders.spawn(Flooder { addresses, samples, tally: Arc::clone(&tally), mutator }.run(total));
     }
     while let Some(ended) = flooders.join_next().await {
@@ -353,7 +361,8 @@ async fn raw_gossip(to: PeerAddress) -> Option<(Attacker, Stream, Stream)> {
 
 /// Small messages on one of our topics, each different.
 async fn ever_new_messages(to: PeerAddress, count: u64) {
-    let (mut said, name) = (0, topic(Topic::Blocks));
+    let mut said = 0;
+    let name = topic(Topic::Blocks);
     while said < count {
         let Some((mut attacker, _direct, mut stream)) = raw_gossip(to.clone()).await else { continue };
         while said < count && !attacker.dropped {

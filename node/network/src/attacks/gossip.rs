@@ -203,7 +203,8 @@ async fn p2p_2_and_3_invalid_messages_cost_the_peer_its_place() {
 async fn p2p_2_a_message_beyond_its_topics_cap_never_reaches_the_node() {
     let mut victim = Victim::new().await;
     let mut raw = Raw::joined(&mut victim).await;
-    let (transactions, blocks) = (topic(Topic::Transactions), topic(Topic::Blocks));
+    let transactions = topic(Topic::Transactions);
+    let blocks = topic(Topic::Blocks);
     assert!(raw.rpc(&publish(&transactions, &vec![1; Topic::Transactions.limit() + 2000])).await);
     assert!(raw.rpc(&publish("/synod/other/block/1", &[2; 100])).await);
     assert!(raw.rpc(&publish(&blocks, &[3; 100])).await);

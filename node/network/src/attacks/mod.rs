@@ -57,7 +57,8 @@ impl Victim {
     }
 
     async fn launch(config: NetworkConfig) -> Self {
-        let (mut registry, testnet) = (Registry::default(), config.testnet);
+        let mut registry = Registry::default();
+        let testnet = config.testnet;
         let (network, mut events) = start(config, &mut registry).await.unwrap();
         let config = NetworkConfig { testnet, ..configuration(2, network.addresses()) };
         let (friend, mut friend_events) = start(config, &mut Registry::default()).await.unwrap();
@@ -78,7 +79,8 @@ impl Victim {
     async fn still_works(&mut self) {
         self.rounds += 1;
         let data = Bytes::from(vec![self.rounds; 1000]);
-        let (victim, friend) = (self.network.name(), self.friend.name());
+        let victim = self.network.name();
+        let friend = self.friend.name();
         assert!(self.friend.send(victim, super::Class::Vote, data.clone()));
         loop {
             match self.event().await {
@@ -91,7 +93,8 @@ impl Victim {
         }
         assert!(self.network.send(friend, super::Class::Vote, data.clone()));
         self.network.gossip(Topic::Blocks, data.clone()).unwrap();
-        let (mut direct, mut gossiped) = (false, false);
+        let mut direct = false;
+        let mut gossiped = false;
         while !(direct && gossiped) {
             match event(&mut self.friend_events).await {
                 NetworkEvent::Message { from, data: heard } => direct |= from == victim && heard == data,

@@ -11,7 +11,8 @@ use std::sync::{Arc, Mutex};
 async fn a_host_name_is_looked_up_again_at_each_dial() {
     let nowhere = crate::ports::unused().unwrap();
     let answer = Arc::new(Mutex::new(nowhere));
-    let (told, asked) = (Arc::clone(&answer), Arc::new(tokio::sync::Semaphore::new(0)));
+    let told = Arc::clone(&answer);
+    let asked = Arc::new(tokio::sync::Semaphore::new(0));
     let questions = Arc::clone(&asked);
     let lookup = Lookup::with(move |name, port| {
         assert_eq!((name.as_str(), port), ("paris.example", 30300));

@@ -31,7 +31,8 @@ async fn p2p_5_a_flood_of_requests_is_limited_and_then_ends_the_connection() {
     let (counted, mut count) = oneshot::channel();
     let Victim { mut events, network, friend, friend_events, registry, rounds } = victim;
     let serving = tokio::spawn(async move {
-        let (mut served, mut gone) = (0, false);
+        let mut served = 0;
+        let mut gone = false;
         while !gone {
             match event(&mut events).await {
                 NetworkEvent::Request { reply, .. } => {
@@ -51,7 +52,8 @@ async fn p2p_5_a_flood_of_requests_is_limited_and_then_ends_the_connection() {
         assert!(statuses.len() < 10_000, "the flood goes on");
     }
     let with = |wanted: Status| statuses.iter().filter(|status| **status == wanted as u8).count();
-    let (served, busy) = (with(Status::Here), with(Status::Busy));
+    let served = with(Status::Here);
+    let busy = with(Status::Busy);
     assert!(busy > 50, "{busy} were limited");
     let events = timeout(BOUND, serving).await.unwrap().unwrap();
     assert_eq!(count.try_recv().unwrap(), served);
@@ -80,7 +82,8 @@ async fn p2p_5_questions_that_never_come_hold_only_their_own_peers_places() {
         held.push(attacker.open().await.unwrap());
     }
     assert_eq!(ask(&mut attacker, b"one more").await, Some(Status::Busy as u8));
-    let (friend, name) = (victim.friend.clone(), victim.network.name());
+    let friend = victim.friend.clone();
+    let name = victim.network.name();
     let asking = tokio::spawn(async move { friend.request(name, Bytes::from_static(b"honest")).await });
     loop {
         if let NetworkEvent::Request { data, reply, .. } = victim.event().await {
@@ -100,7 +103,8 @@ async fn p2p_5_direct_questions_beyond_the_allowance_wait_at_their_sender_and_no
     let limits =
         NetworkLimits { request_burst: 20, requests_per_second: 200, events: 8, ..Default::default() };
     let mut victim = Victim::with(limits).await;
-    let (asker, begun) = (victim.friend.name(), std::time::Instant::now());
+    let asker = victim.friend.name();
+    let begun = std::time::Instant::now();
     for number in 0..QUESTIONS {
         let question = Bytes::from(number.to_be_bytes().to_vec());
         assert!(victim.friend.send(victim.network.name(), crate::Class::Vote, question));

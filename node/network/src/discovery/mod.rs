@@ -66,7 +66,8 @@ impl Network {
         stored: watch::Sender<Vec<u8>>,
     ) {
         book.seed = RandomState::new().hash_one(self.name());
-        let (mut questions, genesis) = (self.0.services.register(Subject::Peers), self.0.genesis);
+        let mut questions = self.0.services.register(Subject::Peers);
+        let genesis = self.0.genesis;
         let mut last = book.to_bytes(genesis);
         let mut discovery = Discovery {
             selector: Selector::new(self.name(), &self.0.configured, book),

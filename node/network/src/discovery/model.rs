@@ -117,7 +117,8 @@ fn a_full_book_is_bounded_and_keeps_its_anchors_over_a_restart() {
 
 #[test]
 fn only_reached_addresses_are_passed_on_and_private_ones_stay_private() {
-    let (mut book, private) = (honest_book(), Address { socket: ([10, 0, 0, 5], 1).into(), ..peer(99, 0) });
+    let mut book = honest_book();
+    let private = Address { socket: ([10, 0, 0, 5], 1).into(), ..peer(99, 0) };
     assert!(!book.add(private, peer(0, 0)) && book.add(private, private));
     assert_eq!(book.sample(Scope::Private, |_| true), []);
     book.reached(private);

@@ -6,7 +6,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::*;
 
 async fn node(seed: u8, peers: Vec<PeerAddress>, learns: bool) -> (Node, watch::Receiver<Vec<u8>>) {
-    let (node, (stored, book)) = (launch(configuration(seed, peers)).await, watch::channel(Vec::new()));
+    let node = launch(configuration(seed, peers)).await;
+    let (stored, book) = watch::channel(Vec::new());
     node.network.allow_discovery(learns);
     tokio::spawn(node.network.clone().discover(AddressBook::default(), Vec::new(), stored));
     (node, book)
@@ -107,8 +108,8 @@ async fn another_node_at_an_old_address_does_not_hide_the_new_address() {
 
 #[tokio::test]
 async fn a_long_genesis_arrives_whole_and_a_wrong_or_endless_one_is_refused() {
-    let (file, network) =
-        (tempfile::NamedTempFile::new().unwrap(), launch(configuration(1, Vec::new())).await);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let network = launch(configuration(1, Vec::new())).await;
     let content: Vec<u8> = (0..131_072_u32).flat_map(u32::to_be_bytes).collect();
     std::fs::write(&file, &content).unwrap();
     tokio::spawn(network.network.clone().serve_genesis(file.path().to_owned(), || Height(7)));

@@ -196,7 +196,8 @@ async fn direct_messages_keep_their_order_and_go_on_after_a_restart() {
 async fn requests_are_answered_refused_and_bounded() {
     let mut nodes = mesh(2).await;
     let mut server = nodes.remove(0);
-    let (client, name) = (nodes.remove(0).network, server.network.name());
+    let client = nodes.remove(0).network;
+    let name = server.network.name();
     let answering = tokio::spawn(async move {
         loop {
             match server.event().await {
@@ -347,7 +348,8 @@ async fn relay(mut inside: TcpStream, target: SocketAddr, mut wire: watch::Recei
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_proxy_between_two_nodes_can_part_them_and_they_heal() {
     let mut far = launch(with_short_clocks(1, Vec::new())).await;
-    let (name, socket) = (far.network.name(), far.network.listening()[0]);
+    let name = far.network.name();
+    let socket = far.network.listening()[0];
     let (address, wire) = proxy(socket).await;
     let mut near = launch(with_short_clocks(2, vec![PeerAddress::new(name, address)])).await;
     for parted in [Wire::Cut, Wire::Stalled, Wire::Cut] {
@@ -380,7 +382,8 @@ async fn a_proxy_between_two_nodes_can_part_them_and_they_heal() {
 /// Both speak again and again until each has heard so many words; how often each lost the other meanwhile.
 async fn talk(nodes: &mut [Node; 2], words: usize) -> [usize; 2] {
     let names = [nodes[1].network.name(), nodes[0].network.name()];
-    let (mut lost, mut heard) = ([0; 2], [0; 2]);
+    let mut lost = [0; 2];
+    let mut heard = [0; 2];
     let mut ticks = tokio::time::interval(Duration::from_millis(2));
     while heard.iter().any(|heard| *heard < words) {
         let [one, two] = &mut *nodes;
@@ -410,7 +413,8 @@ async fn of_two_that_dial_each_other_neither_waits_in_vain_for_gossip() {
     let rounds = std::env::var("SYNOD_DIALS").map_or(8, |rounds| rounds.parse().unwrap());
     for round in 0..rounds {
         let sockets = [unused().unwrap(), unused().unwrap()];
-        let (mut nodes, mut wires) = (Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut wires = Vec::new();
         for (here, seed) in [1_u8, 2].into_iter().enumerate() {
             let (socket, wire) = proxy(sockets[1 - here]).await;
             wire.send_replace(Wire::Stalled);
@@ -426,7 +430,8 @@ async fn of_two_that_dial_each_other_neither_waits_in_vain_for_gossip() {
         for wire in &wires {
             wire.send_replace(Wire::Open);
         }
-        let (begun, mut nodes) = (Instant::now(), <[Node; 2]>::try_from(nodes).ok().unwrap());
+        let begun = Instant::now();
+        let mut nodes = <[Node; 2]>::try_from(nodes).ok().unwrap();
         let lost = talk(&mut nodes, 20).await;
         println!("round {round}: {:?}, lost {lost:?}", begun.elapsed());
         assert!(
@@ -519,7 +524,8 @@ async fn a_node_listens_on_ipv4_and_ipv6_at_one_port_in_either_order() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_peer_is_found_by_its_host_name() {
     let far = launch(configuration(1, Vec::new())).await;
-    let (name, port) = (far.network.name(), far.network.listening()[0].port());
+    let name = far.network.name();
+    let port = far.network.listening()[0].port();
     let address = format!("/dns4/localhost/tcp/{port}/p2p/{name}").parse().unwrap();
     let mut near = launch(configuration(2, vec![address])).await;
     near.connected_to(1).await;
@@ -528,9 +534,10 @@ async fn a_peer_is_found_by_its_host_name() {
 /// A member that nobody configured is dialled as soon as its address is learnt, and again after it was away.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_learnt_member_is_dialled_and_dialled_again() {
-    let (mut near, far) =
-        (launch(configuration(1, Vec::new())).await, launch(with_own_port(2, Vec::new())).await);
-    let (name, listen) = (far.network.name(), far.network.listening().to_vec());
+    let mut near = launch(configuration(1, Vec::new())).await;
+    let far = launch(with_own_port(2, Vec::new())).await;
+    let name = far.network.name();
+    let listen = far.network.listening().to_vec();
     let endpoints: Vec<Endpoint> = listen.iter().map(|socket| Endpoint::from(*socket)).collect();
     let member = LearntPeer { name, endpoints, is_near: true };
     near.network.learn(vec![LearntPeer { is_near: false, ..member.clone() }]);
@@ -558,7 +565,8 @@ async fn p2p_3_configured_peers_on_one_address_lose_no_points() {
     node.connected_to(crowd.len()).await;
     // One peer's demerit shows when the scores have been computed again.
     node.network.demote(crowd[0].network.name(), Demerit::Invalid);
-    let (mut ticks, began) = (tokio::time::interval(Duration::from_millis(10)), Instant::now());
+    let mut ticks = tokio::time::interval(Duration::from_millis(10));
+    let began = Instant::now();
     while node.network.peers().iter().all(|peer| peer.standing >= 0.0) {
         assert!(began.elapsed() < BOUND);
         ticks.tick().await;

@@ -67,7 +67,8 @@ fn sto_9_a_hostile_journal_is_read_without_harm() {
 #[test]
 fn s_b14_hostile_signers_cannot_break_the_bounds() {
     let limits = PoolLimits { bytes: 20_000, ..PoolLimits::default() };
-    let (mut pool, accounts) = (pool(limits), Accounts::rich());
+    let mut pool = pool(limits);
+    let accounts = Accounts::rich();
     let mut random = ChaCha20Rng::seed_from_u64(3);
     for _ in 0..inputs() {
         let extreme = [0, 1, 10, 100, u128::from(u64::MAX), u128::MAX];
@@ -98,7 +99,8 @@ fn a7_a_full_pool_costs_a_few_times_its_bytes() {
     alone(module_path!(), "a7_a_full_pool_costs_a_few_times_its_bytes", || {
         let limits = PoolLimits { bytes: 2 << 20, ..PoolLimits::default() };
         let rich = AccountState { nonce: 0, balance: U256::from(u128::MAX), has_code: false };
-        let (mut pool, mut filled) = (pool(limits), 0_u32);
+        let mut pool = pool(limits);
+        let mut filled = 0_u32;
         let memory = Memory::start();
         loop {
             let mut seed = [1; 32];
@@ -112,7 +114,8 @@ fn a7_a_full_pool_costs_a_few_times_its_bytes() {
             pool.insert(transaction, Origin::Network, NOW, &Everybody(rich)).unwrap();
             filled += 1;
         }
-        let (bytes, grown) = (pool.bytes() as u64, memory.grown());
+        let bytes = pool.bytes() as u64;
+        let grown = memory.grown();
         println!("memory: {filled} senders, {bytes} bytes of transactions, the process grew by {grown}");
         assert!(grown < 8 * bytes, "{grown} bytes for {bytes} bytes of transactions");
     });

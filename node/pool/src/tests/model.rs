@@ -108,7 +108,8 @@ impl Model {
             return Outcome::Rejected(reason);
         }
         let before = self.clone();
-        let (sender, nonce) = (transaction.sender(), transaction.body().nonce);
+        let sender = transaction.sender();
+        let nonce = transaction.body().nonce;
         let same =
             |held: &Held| held.transaction.sender() == sender && held.transaction.body().nonce == nonce;
         let replaced = self.held.iter().find(|held| same(held)).map(|held| held.transaction.id());
@@ -158,7 +159,9 @@ impl Model {
         included: &[(Address, TransactionId)],
         mut reverted: Vec<VerifiedTransaction>,
     ) {
-        let (tip, accounts, window) = (self.tip, self.accounts.clone(), self.limits.nonces_per_sender);
+        let tip = self.tip;
+        let accounts = self.accounts.clone();
+        let window = self.limits.nonces_per_sender;
         self.held.retain(|held| {
             let body = held.transaction.body();
             let next = accounts.account(&held.transaction.sender()).nonce;
@@ -197,7 +200,9 @@ impl Model {
             }
         }
         weighed.sort_unstable();
-        let (mut chosen, mut out, mut gas) = (Vec::new(), Vec::new(), gas);
+        let mut chosen = Vec::new();
+        let mut out = Vec::new();
+        let mut gas = gas;
         for (_, place, declared, id) in weighed {
             if chosen.len() < count && declared <= gas && !out.contains(&place) {
                 gas -= declared;

@@ -141,7 +141,8 @@ impl Pair {
         let view = self.model.accounts.clone();
         let changed = if whole { Changed::Unknown } else { Changed::Accounts(&changed) };
         let before = self.model.ids();
-        let (tip, now) = (self.model.tip, NOW);
+        let tip = self.model.tip;
+        let now = NOW;
         let new = NewTip { tip, view: &view, changed, included: &included, reverted: reverted.clone(), now };
         let report = self.pool.reset(new);
         self.model.reset(&included, reverted);

@@ -41,26 +41,31 @@ fn step(pool: &mut Pool, accounts: &Accounts, included: &[VerifiedTransaction]) 
 
 #[test]
 fn senders_are_served_round_robin_and_fees_buy_no_turn() {
-    let (mut pool, accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let accounts = Accounts::rich();
     for nonce in 0..10 {
         added(&mut pool, &accounts, Terms { sender: 1, nonce, max_fee: 1_000_000, ..Terms::default() });
     }
     added(&mut pool, &accounts, Terms { sender: 2, ..Terms::default() });
     added(&mut pool, &accounts, Terms { sender: 3, ..Terms::default() });
     let senders: Vec<_> = pool.select(ROOM, 50).iter().map(VerifiedTransaction::sender).collect();
-    let (one, two, three) = (address(1), address(2), address(3));
+    let one = address(1);
+    let two = address(2);
+    let three = address(3);
     assert_eq!(senders[..4], [one, two, three, one]);
     assert_eq!(senders.len(), 12);
 }
 
 #[test]
 fn an_account_that_delegates_has_one_transaction_in_a_block() {
-    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let mut accounts = Accounts::rich();
     let waiting = [0, 1, 2].map(|nonce| added(&mut pool, &accounts, Terms { nonce, ..Terms::default() }));
     assert_eq!(ids(&pool.select(ROOM, 50)), waiting);
     // Another account's transaction carries its authorization, which uses nonce 0.
     let account = accounts.0.get_mut(&address(1)).unwrap();
-    (account.nonce, account.has_code) = (1, true);
+    account.nonce = 1;
+    account.has_code = true;
     assert_eq!(step(&mut pool, &accounts, &[]).conflicted, waiting[..1]);
     let selected = pool.select(ROOM, 50);
     assert_eq!(ids(&selected), waiting[1..2]);
@@ -71,7 +76,8 @@ fn an_account_that_delegates_has_one_transaction_in_a_block() {
 
 #[test]
 fn a_nonce_that_an_authorization_used_names_no_replacement() {
-    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let mut accounts = Accounts::rich();
     let first = verified(&Terms::default());
     let second = added(&mut pool, &accounts, Terms { nonce: 1, ..Terms::default() });
     accounts.set(1, 2, u128::MAX);
@@ -81,7 +87,8 @@ fn a_nonce_that_an_authorization_used_names_no_replacement() {
 
 #[test]
 fn the_floor_for_data_and_the_cap_on_gas_are_checked_on_arrival() {
-    let (forks, cap) = (Forks::beginning_with(ForkName::Osaka), Gas(1_000_000));
+    let forks = Forks::beginning_with(ForkName::Osaka);
+    let cap = Gas(1_000_000);
     let mut pool =
         Pool::new(PoolLimits::default(), ChainRules { forks, transaction_gas: Some(cap), ..rules() }, TIP);
     let mut offer = |nonce, gas| {
@@ -96,7 +103,8 @@ fn the_floor_for_data_and_the_cap_on_gas_are_checked_on_arrival() {
 /// transactions the others added.
 #[test]
 fn a_served_sender_goes_to_the_end_of_the_queue() {
-    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let mut accounts = Accounts::rich();
     for sender in 0..20 {
         for nonce in 0..if sender < 5 { 20 } else { 1 } {
             added(&mut pool, &accounts, Terms { sender, nonce, ..Terms::default() });
@@ -122,7 +130,8 @@ fn a_served_sender_goes_to_the_end_of_the_queue() {
 /// room.
 #[test]
 fn a_large_transaction_gets_its_turn() {
-    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let mut accounts = Accounts::rich();
     for nonce in 0..30 {
         for sender in 1..4 {
             added(&mut pool, &accounts, Terms { sender, nonce, ..Terms::default() });
@@ -145,7 +154,8 @@ fn a_large_transaction_gets_its_turn() {
 
 #[test]
 fn cry_3_a_replacement_pays_ten_percent_more_fee_and_tip() {
-    let (mut pool, accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let accounts = Accounts::rich();
     let with = |max_fee, max_tip| Terms { max_fee, max_tip, ..Terms::default() };
     let first = added(&mut pool, &accounts, with(101, 10));
     for (fee, tip) in [(101, 10), (111, 11), (112, 10), (1_000, 10), (111, 100), (90, 9)] {
@@ -162,7 +172,8 @@ fn cry_3_a_replacement_pays_ten_percent_more_fee_and_tip() {
 
 #[test]
 fn a_replacement_of_a_free_tip_must_offer_one() {
-    let (mut pool, accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let accounts = Accounts::rich();
     added(&mut pool, &accounts, Terms { max_fee: 100, max_tip: 0, ..Terms::default() });
     assert!(insert(&mut pool, &accounts, Terms { max_fee: 110, max_tip: 0, ..Terms::default() }).is_err());
     added(&mut pool, &accounts, Terms { max_fee: 110, max_tip: 1, ..Terms::default() });
@@ -170,7 +181,8 @@ fn a_replacement_of_a_free_tip_must_offer_one() {
 
 #[test]
 fn rpc_4_submitting_again_changes_nothing_but_may_make_it_local() {
-    let (mut pool, accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let accounts = Accounts::rich();
     let transaction = verified(&Terms::default());
     pool.insert(transaction.clone(), Origin::Network, NOW, &accounts).unwrap();
     for (origin, newly_local) in [(Origin::Network, false), (Origin::Local, true), (Origin::Local, false)] {
@@ -183,7 +195,8 @@ fn rpc_4_submitting_again_changes_nothing_but_may_make_it_local() {
 
 #[test]
 fn cry_5_the_window_is_1024_nonces() {
-    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let mut accounts = Accounts::rich();
     accounts.set(1, 7, u128::MAX);
     let at = |nonce| Terms { nonce, ..Terms::default() };
     added(&mut pool, &accounts, at(1_030));
@@ -196,7 +209,8 @@ fn cry_5_the_window_is_1024_nonces() {
 
 #[test]
 fn a_transaction_that_fits_no_block_is_refused_at_once() {
-    let (mut pool, accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let accounts = Accounts::rich();
     let mut refused = |terms| insert(&mut pool, &accounts, terms).unwrap_err();
     let low = Terms { max_fee: FLOOR - 1, max_tip: 0, ..Terms::default() };
     assert!(matches!(refused(low), Rejection::FeeTooLow { .. }));
@@ -212,13 +226,15 @@ fn a_transaction_that_fits_no_block_is_refused_at_once() {
 
 #[test]
 fn an_account_cannot_promise_its_money_twice() {
-    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::default());
+    let mut pool = pool(PoolLimits::default());
+    let mut accounts = Accounts::default();
     let one = 100 * 21_000 + 5;
     accounts.set(1, 0, 2 * one);
     added(&mut pool, &accounts, Terms::default());
     added(&mut pool, &accounts, Terms { nonce: 1, ..Terms::default() });
     let third = insert(&mut pool, &accounts, Terms { nonce: 2, ..Terms::default() });
-    let (cost, balance) = (U256::from(one), U256::from(2 * one));
+    let cost = U256::from(one);
+    let balance = U256::from(2 * one);
     assert_eq!(third, Err(Rejection::InsufficientFunds { cost, waiting: balance, balance }));
 }
 
@@ -226,7 +242,8 @@ fn an_account_cannot_promise_its_money_twice() {
 fn a_full_pool_evicts_the_cheapest_tail_and_refuses_what_is_cheaper_still() {
     let size = verified(&Terms::default()).transaction().to_bytes().len();
     let limits = PoolLimits { bytes: 4 * size, ..PoolLimits::default() };
-    let (mut pool, accounts) = (pool(limits), Accounts::rich());
+    let mut pool = pool(limits);
+    let accounts = Accounts::rich();
     let of = |sender, nonce, max_fee| Terms { sender, nonce, max_fee, ..Terms::default() };
     // Sender 1's first transaction pays least of all, but one that pays more depends on it.
     added(&mut pool, &accounts, of(1, 0, 20));
@@ -246,7 +263,8 @@ fn a_full_pool_evicts_the_cheapest_tail_and_refuses_what_is_cheaper_still() {
 fn a_pool_that_fills_for_the_second_time_evicts_what_stayed_from_the_first() {
     let size = verified(&Terms::default()).transaction().to_bytes().len();
     let limits = PoolLimits { bytes: 8 * size, ..PoolLimits::default() };
-    let (mut pool, mut accounts) = (pool(limits), Accounts::rich());
+    let mut pool = pool(limits);
+    let mut accounts = Accounts::rich();
     let of = |sender, nonce, max_fee| Terms { sender, nonce, max_fee, ..Terms::default() };
     let cheap = added(&mut pool, &accounts, of(0, 0, 60));
     let crowd = |nonce| (1..8).map(move |sender| of(sender, nonce, 200));
@@ -271,7 +289,8 @@ fn a_pool_that_fills_for_the_second_time_evicts_what_stayed_from_the_first() {
 fn promises_that_cannot_be_called_in_leave_first() {
     let size = verified(&Terms::default()).transaction().to_bytes().len();
     let limits = PoolLimits { bytes: 3 * size, ..PoolLimits::default() };
-    let (mut pool, accounts) = (pool(limits), Accounts::rich());
+    let mut pool = pool(limits);
+    let accounts = Accounts::rich();
     let gapped = added(&mut pool, &accounts, Terms { nonce: 5, max_fee: 1 << 60, ..Terms::default() });
     added(&mut pool, &accounts, Terms { sender: 2, ..Terms::default() });
     added(&mut pool, &accounts, Terms { sender: 3, ..Terms::default() });
@@ -283,7 +302,8 @@ fn promises_that_cannot_be_called_in_leave_first() {
 
 #[test]
 fn each_waiting_transaction_says_why() {
-    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let mut accounts = Accounts::rich();
     let turn = added(&mut pool, &accounts, Terms::default());
     let cheap = added(&mut pool, &accounts, Terms { nonce: 1, max_fee: 49, ..Terms::default() });
     let behind = added(&mut pool, &accounts, Terms { nonce: 2, ..Terms::default() });
@@ -296,7 +316,8 @@ fn each_waiting_transaction_says_why() {
     assert_eq!(pool.waiting(cheap, 50), Some(low.clone()));
     assert_eq!(pool.waiting(behind, 50), Some(Waiting::Behind { nonce: 1, reason: Box::new(low) }));
     assert_eq!(pool.waiting(gap, 50), Some(Waiting::Gap { missing: 0 }));
-    let (needed, balance) = (U256::from(100 * 21_000 + 5), U256::from(7));
+    let needed = U256::from(100 * 21_000 + 5);
+    let balance = U256::from(7);
     assert_eq!(pool.waiting(poor, 50), Some(Waiting::Funds { needed, balance }));
     assert_eq!(pool.waiting(TransactionId::default(), 50), None);
     // A lower base fee blocks no transaction, whatever the pool heard last.
@@ -305,7 +326,8 @@ fn each_waiting_transaction_says_why() {
 
 #[test]
 fn a_transaction_waits_since_it_came_or_since_the_fee_fell_to_what_it_pays() {
-    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let mut accounts = Accounts::rich();
     let later = |seconds: u64| UnixMillis(NOW.0 + 1_000 * seconds);
     let came = |pool: &mut Pool, sender, max_fee, at| {
         let one = verified(&Terms { sender, max_fee, ..Terms::default() });
@@ -344,7 +366,8 @@ fn a_transaction_waits_since_it_came_or_since_the_fee_fell_to_what_it_pays() {
 
 #[test]
 fn pow_9_a_reorg_returns_transactions_in_nonce_order_and_drops_what_conflicts() {
-    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let mut accounts = Accounts::rich();
     let chain: Vec<_> = (0..5).map(|nonce| verified(&Terms { nonce, ..Terms::default() })).collect();
     let waiting = verified(&Terms { nonce: 5, ..Terms::default() });
     accounts.set(1, 5, u128::MAX);
@@ -374,7 +397,8 @@ fn pow_9_a_reorg_returns_transactions_in_nonce_order_and_drops_what_conflicts() 
 /// the first.
 #[test]
 fn pow_9_what_a_reverted_payment_funded_returns_and_waits_for_it() {
-    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let mut accounts = Accounts::rich();
     let payment = verified(&Terms { sender: 2, to: 1, value: 1 << 40, ..Terms::default() });
     let spending = verified(&Terms { sender: 1, to: 3, ..Terms::default() });
     accounts.set(1, 0, 0);
@@ -398,7 +422,8 @@ fn pow_9_what_a_reverted_payment_funded_returns_and_waits_for_it() {
 
 #[test]
 fn pow_10_transactions_leave_when_their_last_height_has_passed() {
-    let (mut pool, accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let accounts = Accounts::rich();
     let until = |sender, height| Terms { sender, valid_until: Some(height), ..Terms::default() };
     let eleven = added(&mut pool, &accounts, until(1, 11));
     let twelve = added(&mut pool, &accounts, until(2, 12));
@@ -449,7 +474,8 @@ fn local_submissions_come_back_after_a_restart() {
 /// paid a higher fee in the pool or came in a block without being seen here before.
 #[test]
 fn cry_3_what_took_a_place_is_remembered() {
-    let (mut pool, mut accounts) = (pool(PoolLimits::default()), Accounts::rich());
+    let mut pool = pool(PoolLimits::default());
+    let mut accounts = Accounts::rich();
     let payments: Vec<_> = (0..3).map(|nonce| verified(&Terms { nonce, ..Terms::default() })).collect();
     for payment in &payments {
         pool.insert(payment.clone(), Origin::Network, NOW, &accounts).unwrap();

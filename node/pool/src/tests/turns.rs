@@ -43,7 +43,9 @@ impl Member {
     fn execute(&mut self, block: &[VerifiedTransaction], ms: u64) {
         let included: Vec<_> = block.iter().map(|one| (one.sender(), one.id())).collect();
         block.iter().for_each(|one| self.accounts.0.get_mut(&one.sender()).unwrap().nonce += 1);
-        let (view, changed, reverted) = (&self.accounts, Changed::Unknown, Vec::new());
+        let view = &self.accounts;
+        let changed = Changed::Unknown;
+        let reverted = Vec::new();
         self.pool.reset(NewTip { tip: TIP, view, changed, included: &included, reverted, now: at(ms) });
     }
 
@@ -137,8 +139,8 @@ fn gen_16_a_member_has_one_place_at_the_front_however_often_it_urges() {
 fn pbft_19_payments_pass_a_crowd_that_declares_whole_blocks_within_two_payloads() {
     for earlier in 0..4 {
         holds_unless("pbft-19-no-weight", || {
-            let (mut leader, mut offers) =
-                (Member::new((1..30).map(|sender| heavy(sender, 0))), Offers::default());
+            let mut leader = Member::new((1..30).map(|sender| heavy(sender, 0)));
+            let mut offers = Offers::default();
             leader.propose(&mut offers, earlier);
             (0..3).for_each(|nonce| leader.hear(&of(30, nonce), 100));
             leader.propose(&mut offers, 2).contains(&verified(&of(30, 2)))
@@ -171,7 +173,8 @@ fn gen_16_an_urged_transaction_weighs_nothing_but_those_behind_it_do() {
 fn pbft_19_heavy_transactions_fill_two_payloads_in_flight_and_hold_back_no_payment_or_urged_sender() {
     holds_unless("pbft-19-heavy-in-flight", || {
         let whole = |sender| Terms { gas: 2_000_000, ..of(sender, 0) };
-        let (mut leader, mut offers) = (Member::new((1..30).map(whole)), Offers::default());
+        let mut leader = Member::new((1..30).map(whole));
+        let mut offers = Offers::default();
         let mut in_flight = |leader: &Member| {
             let room = BlockRoom { gas: Gas(2_000_000), ..ROOM };
             let payload = || {

@@ -22,8 +22,8 @@ fn gratis() -> Terms {
 #[test]
 fn a_sender_cannot_crowd_out_the_others_whatever_it_offers() {
     let bytes = verified(&gratis()).transaction().encoded_length();
-    let (mut pool, nobody) =
-        (free_pool(PoolLimits { bytes: 30 * bytes, ..PoolLimits::default() }), Accounts::default());
+    let mut pool = free_pool(PoolLimits { bytes: 30 * bytes, ..PoolLimits::default() });
+    let nobody = Accounts::default();
     let mut insert = |terms| pool.insert(verified(&terms), Origin::Network, NOW, &nobody);
     let greedy = |nonce| Terms { nonce, max_fee: 1 << 60, max_tip: 1 << 60, ..gratis() };
     (0..30).for_each(|nonce| drop(insert(greedy(nonce)).unwrap()));
@@ -39,7 +39,8 @@ fn a_sender_cannot_crowd_out_the_others_whatever_it_offers() {
 
 #[test]
 fn replacements_at_price_0_are_limited_in_rate_and_never_undone() {
-    let (mut pool, nobody) = (free_pool(PoolLimits::default()), Accounts::default());
+    let mut pool = free_pool(PoolLimits::default());
+    let nobody = Accounts::default();
     let version = |data| verified(&Terms { data, ..gratis() });
     let mut insert =
         |data, after_ms| pool.insert(version(data), Origin::Local, UnixMillis(NOW.0 + after_ms), &nobody);
@@ -54,8 +55,10 @@ fn replacements_at_price_0_are_limited_in_rate_and_never_undone() {
 /// A user could otherwise have an honest leader deposed, with a version that only the leader cannot run (GEN-16).
 #[test]
 fn a_leader_takes_an_urged_transaction_that_it_has_seen_replaced() {
-    let (mut pool, mut accounts) = (free_pool(PoolLimits::default()), Accounts::rich());
-    let (original, dear) = (verified(&gratis()), verified(&Terms { value: 9, ..gratis() }));
+    let mut pool = free_pool(PoolLimits::default());
+    let mut accounts = Accounts::rich();
+    let original = verified(&gratis());
+    let dear = verified(&Terms { value: 9, ..gratis() });
     for transaction in [&original, &dear] {
         pool.insert(transaction.clone(), Origin::Network, NOW, &accounts).unwrap();
     }
@@ -104,7 +107,8 @@ fn new_rules_remove_what_no_block_could_take_and_price_the_rest_again() {
 
 #[test]
 fn after_a_restart_all_replacements_stand_and_no_peer_undoes_them() {
-    let (mut pool, nobody) = (free_pool(PoolLimits::default()), Accounts::default());
+    let mut pool = free_pool(PoolLimits::default());
+    let nobody = Accounts::default();
     let [old, new] = [0, 1]
         .map(|data| (0..40).map(|nonce| verified(&Terms { nonce, data, ..gratis() })).collect::<Vec<_>>());
     for kept in pool.without_replaced([old.clone(), new.clone()].concat()) {

@@ -235,7 +235,8 @@ impl Backend for NodeBackend {
     }
 
     fn transaction(&self, id: TransactionId) -> Result<TransactionStatusView, Refusal> {
-        let (tip_height, genesis) = (self.chain.reader().head().height(), self.genesis_hash());
+        let tip_height = self.chain.reader().head().height();
+        let genesis = self.genesis_hash();
         let mut answer = TransactionStatusView {
             id,
             status: TransactionStatus::Unknown,
@@ -296,7 +297,8 @@ impl Backend for NodeBackend {
     }
 
     fn is_imminent(&self, id: TransactionId) -> bool {
-        let (pool, now) = (self.intake.pool.lock(), self.clock.wall());
+        let pool = self.intake.pool.lock();
+        let now = self.clock.wall();
         self.chain.reader().rules().ordering.has_committee()
             && pool.find(id).is_some_and(|listed| now.0.abs_diff(listed.received.0) < IMMINENT_MS)
             && pool.waiting(id, self.intake.pool.base_fee()) == Some(Waiting::Turn)
@@ -321,7 +323,8 @@ impl Backend for NodeBackend {
     }
 
     fn block_receipts(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
-        let (height, hash) = (block.height(), block.hash());
+        let height = block.height();
+        let hash = block.hash();
         let receipts = self.receipts(height)?.unwrap_or_default();
         // Checked after the read: the receipts belong to this block only if it is still on the best chain.
         if self.chain.is_best(height, hash) { Ok(receipts) } else { Err(refusals::not_on_best_chain(hash)) }
@@ -394,7 +397,8 @@ impl Backend for NodeBackend {
 
     fn pool(&self, sender: Option<Address>) -> Result<PoolView, Refusal> {
         let pool = self.intake.pool.lock();
-        let (now, base_fee) = (self.clock.wall(), self.intake.pool.base_fee());
+        let now = self.clock.wall();
+        let base_fee = self.intake.pool.base_fee();
         let entry = |listed: Listed<'_>| PoolEntry {
             reason: pool.waiting(listed.transaction.id(), base_fee).map(|waiting| waiting.to_string()),
             ..views::pool_entry(&listed, now)
@@ -515,7 +519,8 @@ impl Backend for NodeBackend {
             let needs_body = query.transactions || query.logs.is_some();
             let kept = self.chain.reader().recent_block(&step.block).filter(|kept| kept.has_receipts());
             if let Some(kept) = kept.filter(|_| !needs_body) {
-                let (cursor, block) = (step.cursor, views::executed_summary(&kept));
+                let cursor = step.cursor;
+                let block = views::executed_summary(&kept);
                 events.push(Event { kind, cursor, block, transactions: None, logs: None, truncated: false });
                 continue;
             }
@@ -528,7 +533,8 @@ impl Backend for NodeBackend {
             let logs = query.logs.as_ref().map(|filter| self.logs_of(&block, step.joins, filter));
             let (logs, truncated) =
                 logs.transpose()?.flatten().map_or((None, false), |(logs, more)| (Some(logs), more));
-            let (cursor, block) = (step.cursor, views::summary(&block));
+            let cursor = step.cursor;
+            let block = views::summary(&block);
             events.push(Event { kind, cursor, block, transactions, logs, truncated });
         }
         Ok(events)

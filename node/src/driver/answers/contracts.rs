@@ -37,7 +37,9 @@ const EVENT_BYTES: usize = 512 * 1024;
 
 /// These bounds in words, for the manual.
 pub(crate) fn trial_limits() -> Vec<(&'static str, String)> {
-    let (time, memory, data) = (TIME.as_secs(), MEMORY_BYTES >> 20, EVENT_BYTES >> 10);
+    let time = TIME.as_secs();
+    let memory = MEMORY_BYTES >> 20;
+    let data = EVENT_BYTES >> 10;
     vec![
         (
             "a call, an estimate, a simulation or a trace",
@@ -73,7 +75,8 @@ impl NodeBackend {
     /// Runs a call without a transaction: at a block, or as the next block would run it. At the latest block the call
     /// still sees the time now, since an idle committee makes no blocks.
     pub(super) fn run<T: Tracer>(&self, trial: &Trial, tracer: T) -> Result<(At<Execution>, T), Refusal> {
-        let (reader, transaction) = (self.chain.reader(), self.tried(trial));
+        let reader = self.chain.reader();
+        let transaction = self.tried(trial);
         let question = Question { call: &transaction, overrides: trial.overrides.as_ref() };
         match trial.at {
             Some(at) if at != BlockReference::Latest => {
@@ -91,7 +94,8 @@ impl NodeBackend {
 
     /// Finds the gas that a call needs.
     pub(super) fn try_estimate(&self, trial: &Trial) -> Result<EstimateView, Refusal> {
-        let (reader, transaction) = (self.chain.reader(), self.tried(trial));
+        let reader = self.chain.reader();
+        let transaction = self.tried(trial);
         let question = Question { call: &transaction, overrides: trial.overrides.as_ref() };
         let tried = match trial.at {
             Some(at) if at != BlockReference::Latest => {
@@ -150,7 +154,8 @@ impl NodeBackend {
     /// The gas of a call that names no limit: as much as a block has, but no more than its sender can pay for. If the
     /// money is not enough for any transaction, the refusal must name the sum, so the limit stays high.
     fn affordable_gas(&self, trial: &Trial) -> u64 {
-        let (call, most) = (&trial.call, self.block_gas());
+        let call = &trial.call;
+        let most = self.block_gas();
         let Some(from) = call.from.filter(|_| call.max_fee > 0) else { return most };
         let other = trial.overrides.as_ref().and_then(|overrides| overrides.accounts.get(&from)?.balance);
         let earlier = trial.at.and_then(|at| self.chain.reader().view_at(self.reference(at).ok()?.0).ok());
@@ -212,20 +217,23 @@ impl NodeBackend {
         joins: bool,
         asked: &LogsFilter,
     ) -> Result<Option<(Vec<LogItem>, bool)>, Refusal> {
-        let (asked, bound) = (filter(asked), &block.commitment);
+        let asked = filter(asked);
+        let bound = &block.commitment;
         if !asked.may_match(&bound.logs_bloom) {
             return Ok(None);
         }
         if !joins {
             return Ok(Some((Vec::new(), false)));
         }
-        let (hash, height) = (block.hash(), block.height());
+        let hash = block.hash();
+        let height = block.height();
         let kept = self.chain.reader().recent_block(&hash).filter(|kept| kept.has_receipts());
         let receipts = match &kept {
             Some(kept) => Cow::Borrowed(&kept.receipts[..]),
             None => Cow::Owned(self.receipts(height)?.unwrap_or_default()),
         };
-        let (mut told, mut bytes) = (Vec::new(), 0);
+        let mut told = Vec::new();
+        let mut bytes = 0;
         for found in each_matching(&asked, height, hash, block.time(), &receipts) {
             if told.len() == EVENT_LOGS || bytes > EVENT_BYTES {
                 return Ok(Some((told, true)));
@@ -388,7 +396,8 @@ mod tests {
             Err(CallError::Stopped)
         };
         assert!(TIME <= Duration::from_secs(5));
-        let (begun, time) = (Instant::now(), Duration::from_millis(200));
+        let begun = Instant::now();
+        let time = Duration::from_millis(200);
         let refused = within(7, time, endless).expect_err("it does not end by itself");
         assert!(begun.elapsed() >= time, "the time is not up early");
         assert_eq!(refused.code, ErrorCode::LimitExceeded);

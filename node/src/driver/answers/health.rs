@@ -24,7 +24,8 @@ impl fmt::Debug for HealthFigures {
 
 impl Collector for HealthFigures {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let (node, encoder) = (&self.0, &mut encoder);
+        let node = &self.0;
+        let encoder = &mut encoder;
         let oldest = node.intake.pool.lock().oldest_executable();
         let waited_ms = oldest.map_or(0, |since| node.clock.wall().0.saturating_sub(since.0));
         let help = "How long the oldest payment has waited that a block could take";
@@ -37,8 +38,8 @@ impl Collector for HealthFigures {
         if let Ok(findings) = side.findings() {
             gauge(encoder, "synod_evidence", "Findings in the folder evidence/", findings as u64)?;
         }
-        let (name, help) =
-            ("synod_leader_changes", "Changes of leader, by what this node knew of the old one");
+        let name = "synod_leader_changes";
+        let help = "Changes of leader, by what this node knew of the old one";
         let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
         for (reason, count) in node.chain.recent.changes() {
             ConstCounter::new(count).encode(family.encode_family(&[("reason", reason)])?)?;

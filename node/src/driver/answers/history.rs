@@ -27,8 +27,10 @@ impl NodeBackend {
         limit: usize,
         kinds: HistoryKinds,
     ) -> Result<HistoryPage, Refusal> {
-        let (reader, wanted) = (self.chain.reader(), wanted(kinds));
-        let (head, cursor) = (reader.head(), cursor.map(|text| read_cursor(text, kinds)).transpose()?);
+        let reader = self.chain.reader();
+        let wanted = wanted(kinds);
+        let head = reader.head();
+        let cursor = cursor.map(|text| read_cursor(text, kinds)).transpose()?;
         let height = head.height();
         let (last, mut money) = match cursor {
             Some(cursor) => (cursor.place.previous(), cursor.money),
@@ -38,8 +40,10 @@ impl NodeBackend {
             }
         };
         let movements = last.map_or(Ok(Vec::new()), |last| reader.movements(&account, wanted, last, limit));
-        let (movements, mut items) = (movements.map_err(refusals::internal)?, Vec::new());
-        let (mut taken, mut reads) = (0, 0);
+        let movements = movements.map_err(refusals::internal)?;
+        let mut items = Vec::new();
+        let mut taken = 0;
+        let mut reads = 0;
         for of_one_block in movements.chunk_by(|left, right| left.place.height == right.place.height) {
             items.extend(self.items(of_one_block, height, &mut reads)?);
             taken += of_one_block.len();
@@ -87,12 +91,14 @@ impl NodeBackend {
         tip: Height,
         reads: &mut usize,
     ) -> Result<Vec<HistoryItem>, Refusal> {
-        let (reader, height) = (self.chain.reader(), movements[0].place.height);
+        let reader = self.chain.reader();
+        let height = movements[0].place.height;
         let Some(block) = reader.block_at(height).map_err(refusals::internal)? else { return Ok(Vec::new()) };
         let by_transaction = || movements.chunk_by(|left, right| left.place.index == right.place.index);
         let indexes: Vec<u32> = by_transaction().map(|some| some[0].place.index).collect();
         let receipts = reader.receipts_of(height, &indexes).map_err(refusals::internal)?;
-        let (hash, time) = (block.hash(), block.time());
+        let hash = block.hash();
+        let time = block.time();
         *reads +=
             block.transactions.len() + receipts.iter().flatten().map(|one| one.logs.len()).sum::<usize>();
         let with_receipts = by_transaction()
@@ -121,10 +127,8 @@ impl NodeBackend {
                 MovementKind::Nft => HistoryKind::Nft,
                 MovementKind::Minted => HistoryKind::Minted,
             };
-            let (id, index) = (
-                receipt.map(|receipt| receipt.transaction),
-                place.index.min(block.transactions.len() as u32),
-            );
+            let id = receipt.map(|receipt| receipt.transaction);
+            let index = place.index.min(block.transactions.len() as u32);
             Some(HistoryItem { id, index, sender, to, token, value, ..blank(kind, height, hash, time, tip) })
         });
         Ok(items.collect())

@@ -42,7 +42,8 @@ impl<B: Backend> Collector for NodeFigures<B> {
         let mining = status.mining.as_ref();
         gauge("synod_mining_hash_rate", "Hashes a second", mining.map_or(0, |mining| mining.hash_rate))?;
         ordering_facts(&mut encoder, &status.facts)?;
-        let (name, help) = ("synod_mining_thread_hash_rate", "Hashes a second of each thread");
+        let name = "synod_mining_thread_hash_rate";
+        let help = "Hashes a second of each thread";
         let rates = mining.map_or(&[][..], |mining| &mining.hash_rates).iter().enumerate();
         gauges(&mut encoder, name, help, rates.map(|(thread, rate)| ([("thread", thread)], *rate)))?;
         let mut counter = |name: &str, help: &str, value: u64| {
@@ -68,7 +69,8 @@ fn ordering_facts(
     encoder: &mut DescriptorEncoder<'_>,
     facts: &BTreeMap<String, String>,
 ) -> Result<(), fmt::Error> {
-    let (name, help) = ("synod_ordering", "The ordering's own figures");
+    let name = "synod_ordering";
+    let help = "The ordering's own figures";
     let mut figures = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
     for (fact, text) in facts {
         let truth = text.parse::<bool>().map(i64::from);
@@ -76,7 +78,8 @@ fn ordering_facts(
         ConstGauge::new(value).encode(figures.encode_family(&[("fact", fact)])?)?;
     }
     if let Some(phase) = facts.get("phase") {
-        let (name, help) = ("synod_ordering_phase", "1 for the ordering's phase");
+        let name = "synod_ordering_phase";
+        let help = "1 for the ordering's phase";
         gauges(encoder, name, help, [([("phase", phase)], 1)])?;
     }
     Ok(())
@@ -94,12 +97,15 @@ impl fmt::Debug for MinersFigures {
 impl Collector for MinersFigures {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let figures = (self.0)();
-        let (name, help) = ("synod_getwork_connections", "Miners' open connections");
+        let name = "synod_getwork_connections";
+        let help = "Miners' open connections";
         gauge(&mut encoder, name, help, figures.connections)?;
         let units = ConstCounter::new(figures.units);
-        let (name, help) = ("synod_getwork_units", "Units of work handed out");
+        let name = "synod_getwork_units";
+        let help = "Units of work handed out";
         units.encode(encoder.encode_descriptor(name, help, None, units.metric_type())?)?;
-        let (name, help) = ("synod_getwork_solutions", "Solutions, by what became of them");
+        let name = "synod_getwork_solutions";
+        let help = "Solutions, by what became of them";
         let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
         let outcomes = [
             ("accepted", figures.accepted),

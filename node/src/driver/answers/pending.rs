@@ -16,8 +16,8 @@ use crate::rpc::{PendingAccount, Trial};
 impl NodeBackend {
     /// The transactions of the next block, in order.
     pub(super) fn next_transactions(&self) -> Vec<VerifiedTransaction> {
-        let (room, base_fee) =
-            (BlockRoom::within(&self.intake.pool.rules().limits), self.intake.pool.base_fee());
+        let room = BlockRoom::within(&self.intake.pool.rules().limits);
+        let base_fee = self.intake.pool.base_fee();
         self.intake.pool.lock().select(room, base_fee)
     }
 
@@ -34,7 +34,8 @@ impl NodeBackend {
     /// The time now, and the transactions that run before a trial. None do before a trial at the latest block. The
     /// caller's own never do from the trial's nonce on.
     pub(super) fn next(&self, trial: &Trial) -> Next {
-        let (call, as_latest) = (&trial.call, trial.at.is_some());
+        let call = &trial.call;
+        let as_latest = trial.at.is_some();
         let is_before = |one: &VerifiedTransaction| {
             Some(one.sender()) != call.from || call.nonce.is_none_or(|nonce| one.body().nonce < nonce)
         };

@@ -17,14 +17,16 @@ impl NodeBackend {
         only: Option<Address>,
         at: Option<BlockReference>,
     ) -> Result<RulesView, Refusal> {
-        let ((height, hash), reader) =
-            (self.reference(at.unwrap_or(BlockReference::Latest))?, self.chain.reader());
+        let (height, hash) = self.reference(at.unwrap_or(BlockReference::Latest))?;
+        let reader = self.chain.reader();
         let block = reader.state_at(height).map_err(refusals::no_state)?;
         if block.hash != hash {
             return Err(refusals::not_on_best_chain(hash));
         }
-        let (rules, state) = (reader.rules_after(&block), &block.view);
-        let (Register { since, nodes }, system) = (Register::of(state), state.system());
+        let rules = reader.rules_after(&block);
+        let state = &block.view;
+        let Register { since, nodes } = Register::of(state);
+        let system = state.system();
         let listed: Vec<_> = match only {
             Some(account) => {
                 Listing::of(state, &account).map(|listing| (account, listing)).into_iter().collect()

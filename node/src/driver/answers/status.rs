@@ -155,8 +155,8 @@ impl NodeBackend {
         let disorder =
             (faults::disorder() != (0, 0)).then(|| diagnosis::of_disorder(name, faults::disordered()));
         // No answer names a path (RPC-6).
-        let (folder, mut jobs) =
-            (self.config.folder.join(""), self.chain.jobs.concerns(name, Instant::now()));
+        let folder = self.config.folder.join("");
+        let mut jobs = self.chain.jobs.concerns(name, Instant::now());
         jobs.iter_mut().for_each(|job| job.sentence = job.sentence.replace(&*folder.to_string_lossy(), ""));
         disk.into_iter().chain(disorder).chain(jobs).collect()
     }

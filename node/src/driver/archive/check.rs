@@ -77,7 +77,9 @@ impl End {
             }
             reached("checking", prover.tip.height, prover.tip.height);
             if prover.proven == prover.tip.height {
-                (end.first, end.last, end.offset) = (Some(first), Some(prover.tip), archive.offset);
+                end.first = Some(first);
+                end.last = Some(prover.tip);
+                end.offset = archive.offset;
             }
             next = archive.next()?;
         }

@@ -72,7 +72,8 @@ pub fn export_chain(
     let genesis = read_genesis(folder).map_err(of_node)?;
     let mut source =
         Source::read(folder, &genesis).map_err(|error| ArchiveError::Damaged(error.to_string()))?;
-    let (blocks, is_there) = (&source.blocks, path.metadata().is_ok_and(|file| file.len() > 0));
+    let blocks = &source.blocks;
+    let is_there = path.metadata().is_ok_and(|file| file.len() > 0);
     let end_of = |path: &Path| End::of(Archive::open(path, genesis.hash())?, None, reached);
     let own = is_there.then(|| end_of(path)).transpose()?;
     let other = selection.after.as_deref().map(end_of).transpose()?;
@@ -184,7 +185,8 @@ impl Source {
         }
         let unsettled = if certificates.is_some() { 0 } else { genesis.pow.settled_depth.saturating_sub(1) };
         let is_cut = blocks.damaged() > 0 || blocks.ends_early() || known > tip;
-        let (ends, settled) = (stored_ends(folder, genesis), Height(tip.saturating_sub(unsettled)));
+        let ends = stored_ends(folder, genesis);
+        let settled = Height(tip.saturating_sub(unsettled));
         Ok(Self { blocks, certificates, ends, settled, is_cut })
     }
 
@@ -228,7 +230,8 @@ impl Source {
         out: &mut Output,
         reached: Reached<'_>,
     ) -> Result<(), ArchiveError> {
-        let (from, wanted) = (*range.start(), self.settled.min(*range.end()));
+        let from = *range.start();
+        let wanted = self.settled.min(*range.end());
         if from > wanted {
             return Ok(());
         }
@@ -246,7 +249,8 @@ impl Source {
                 out.write(CERTIFICATE, &own.to_bytes())?;
             }
             if prover.proven == height {
-                (out.last, out.proven) = (Some(height), out.written);
+                out.last = Some(height);
+                out.proven = out.written;
             }
             reached("exporting", height, wanted);
         }

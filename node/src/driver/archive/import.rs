@@ -106,7 +106,8 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
     let certificates =
         genesis.ordering.has_committee().then(|| open_certificates(folder, config.storage.sync));
     let certificates = certificates.transpose()?.map(|(certificates, _)| certificates);
-    let (base, tip) = (stores.ledger.reader().base(), stores.ledger.head().height());
+    let base = stores.ledger.reader().base();
+    let tip = stores.ledger.head().height();
     let end = chain_end(&stores.ledger.reader(), certificates.as_ref())?;
     let judge =
         |signatures: LatestSignatures| end.as_ref().map_or(Ok(false), |end| signatures.judge(folder, end));
@@ -127,7 +128,8 @@ fn import_into(home: &Home, paths: &[PathBuf], reached: Reached<'_>) -> Result<I
             votes_outdated,
         });
     }
-    let (folders, own) = (RealFolders(config.folder.clone()), stores.ledger.reader());
+    let folders = RealFolders(config.folder.clone());
+    let own = stores.ledger.reader();
     let mut target = Target::copy(&config, genesis, certificates)?;
     let Proven { height: proven, is_cut, signatures } =
         archives.prove(&target.ledger.reader(), Some(&own), reached)?;
@@ -243,7 +245,8 @@ impl Archives {
             Entry::Certificate(one) if one.statement.height < prover.tip.height => Ok(()),
             Entry::Certificate(one) => prover.certificate(&one),
             Entry::Block(block) => {
-                let (height, next) = (block.height(), prover.tip.height.0 + 1);
+                let height = block.height();
+                let next = prover.tip.height.0 + 1;
                 reached("checking", height, height);
                 if own
                     .unwrap_or(target)
@@ -314,7 +317,9 @@ impl Target {
         let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
         let verifier = Verifier::start(threads, self.ledger.rules().chain_for_signatures())
             .map_err(NodeError::System)?;
-        let (mut head, mut ahead, mut bytes) = (self.ledger.head().height(), Vec::new(), 0);
+        let mut head = self.ledger.head().height();
+        let mut ahead = Vec::new();
+        let mut bytes = 0;
         let mut execute = |ahead: Vec<(Block, Option<Certificate>)>| {
             let append = |checked: &dyn AlreadyVerified| {
                 for (block, certificate) in &ahead {

@@ -88,9 +88,11 @@ impl Prover {
                 By::Certificates(committee.transpose().map_err(of_node)?, None)
             }
             Some(genesis) => {
-                let (first, mut times) = (genesis_block(genesis).header, VecDeque::new());
+                let first = genesis_block(genesis).header;
+                let mut times = VecDeque::new();
                 if tip.height == Height(0) {
-                    (tip.hash, times) = (first.hash(), [first.time].into());
+                    tip.hash = first.hash();
+                    times = [first.time].into();
                 }
                 By::Work(Some(Box::new(Rules::new(&genesis.pow, &first).map_err(of_node)?)), times)
             }
@@ -129,7 +131,8 @@ impl Prover {
                 self.proven = height;
             }
             By::Work(Some(rules), times) => {
-                let (header, below) = (&block.header, self.tip.height.0);
+                let header = &block.header;
+                let below = self.tip.height.0;
                 let broken = |error| refused(height, format!("breaks the rules of mining: {error}"));
                 check_work(&HashedHeader::new(*header), rules.limit()).map_err(broken)?;
                 if let Some(parent_time) = times.front().copied() {
@@ -151,7 +154,8 @@ impl Prover {
 
     /// Takes the tip's certificate.
     pub(super) fn certificate(&mut self, certificate: &Certificate) -> Result<(), ArchiveError> {
-        let (statement, height) = (certificate.statement, self.tip.height);
+        let statement = certificate.statement;
+        let height = self.tip.height;
         let wrong = |problem: &dyn Display| wrong_certificate(height, problem);
         let By::Certificates(committee, end) = &mut self.by else {
             return Err(wrong(&"this network has no committee"));

@@ -236,7 +236,8 @@ impl Orders for RpcParts {
     fn figures(&self) -> OrderedView {
         let state = self.calls.state();
         let times: Vec<_> = state.decided_after.iter().copied().collect();
-        let (leads, height) = (state.leads, state.settled);
+        let leads = state.leads;
+        let height = state.settled;
         drop(state);
         let others = self.now.current().members.peers().len();
         let places = Percentiles::of(times);

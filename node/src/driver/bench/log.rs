@@ -86,7 +86,8 @@ impl Appender {
         answers: Sender<Input<Agreement>>,
     ) -> Result<Self, LogError> {
         let log = create(disk, LogOptions::blocks(salt), 0)?;
-        let (head, last) = (B256::ZERO, Slot(0));
+        let head = B256::ZERO;
+        let last = Slot(0);
         Ok(Self {
             log,
             calls,
@@ -302,7 +303,8 @@ mod tests {
             let payload = self.appender.calls.assemble(length + 8, usize::MAX).unwrap();
             self.slot += 1;
             let position = Position { epoch: Epoch(0), slot: Slot(self.slot) };
-            let (body, digest) = (payload.bytes().clone(), payload.digest());
+            let body = payload.bytes().clone();
+            let digest = payload.digest();
             self.appender.carry_out(LogTask::Append { position, body, digest }).unwrap();
             told
         }

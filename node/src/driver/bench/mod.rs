@@ -69,7 +69,8 @@ impl BenchMember {
         let genesis = home.genesis();
         check_is_local(&config, genesis)?;
 
-        let (clock, stop) = (Clock::start(), Stop::new());
+        let clock = Clock::start();
+        let stop = Stop::new();
         let key = identity::open(&config.folder, genesis.testnet, &random()?, None)?;
         let validator = identity::open_validator(&config.folder, genesis.testnet, None)?;
         let committee = first_committee(genesis)?.ok_or(NodeError::Ordering(genesis.ordering))?;

@@ -36,7 +36,8 @@ impl Outlet<Agreement> for BenchOutlet {
                 digest: digest.unwrap_or_default(),
             },
             Effect::Start(Job::Assemble { max_bytes, max_transactions }) => {
-                let (max_bytes, most) = (*max_bytes, *max_transactions);
+                let max_bytes = *max_bytes;
+                let most = *max_transactions;
                 return self.assemble(max_bytes, most).map_err(|_| Box::new(effect));
             }
             Effect::Start(Job::Fetch { certificate }) => LogTask::Skip { certificate: certificate.clone() },

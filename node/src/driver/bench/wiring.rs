@@ -125,8 +125,9 @@ impl Wiring<'_> {
         outlet: BenchOutlet,
         inbox: Inbox<Agreement>,
     ) -> Result<OrderingThread<Agreement, VoteJournal, BenchOutlet>, NodeError> {
-        let (durable, seed, clock) =
-            (Durable::proven_by(&journal), u64::from_be_bytes(random()?), self.clock);
+        let durable = Durable::proven_by(&journal);
+        let seed = u64::from_be_bytes(random()?);
+        let clock = self.clock;
         let replica =
             Replica::recover(rules, records, History::default(), &durable, seed, clock.now(), clock.wall());
         Ok(OrderingThread {

@@ -106,7 +106,8 @@ impl EpochStarter {
     fn begin(&self, committee: &Committee, has_ended: bool) -> Result<Begun, NodeError> {
         let Opened { mut journal, records, signer, found } = self.seat.enter(committee)?;
         journal.syncs = self.syncs.clone();
-        let (reader, before) = (self.chain.reader(), self.block_within(has_ended));
+        let reader = self.chain.reader();
+        let before = self.block_within(has_ended);
         let rules = reader.rules_after(&before);
         self.network.admit(committee.epoch(), allowlist::of_epoch(&rules, &before, committee.record()));
         let validity = Payloads {
@@ -116,7 +117,8 @@ impl EpochStarter {
             chain: rules.chain(),
             checked: self.checked.clone(),
         };
-        let (block, own) = (&rules.limits, self.limits.clone());
+        let block = &rules.limits;
+        let own = self.limits.clone();
         let config = Config::with_limits(committee.clone(), signer, Arc::new(validity), block, own)?;
         let history = self.history(committee, has_ended);
         if config.signer().is_some() {
@@ -136,7 +138,8 @@ impl EpochStarter {
 
     /// A block whose state has the epoch's rules. After the epoch's last block, the state has those of the next one.
     fn block_within(&self, has_ended: bool) -> Arc<Executed> {
-        let (reader, head) = (self.chain.reader(), self.chain.reader().head());
+        let reader = self.chain.reader();
+        let head = self.chain.reader().head();
         let parent = has_ended.then(|| reader.state_at(Height(head.height().0.saturating_sub(1))).ok());
         parent.flatten().unwrap_or(head)
     }
@@ -165,7 +168,9 @@ impl EpochStarter {
         let starter = Arc::new(self);
         Box::new(move |replica| {
             let certificate = replica.protocol().end_certificate()?.clone();
-            let (starter, now, writer) = (Arc::clone(&starter), now.clone(), writer.clone());
+            let starter = Arc::clone(&starter);
+            let now = now.clone();
+            let writer = writer.clone();
             Some(Box::new(move || starter.succeed(&certificate, &now, &writer)))
         })
     }

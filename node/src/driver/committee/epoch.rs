@@ -211,7 +211,8 @@ impl Epochs {
             }
             let end = reader.end_before(&next).ok()??;
             let certificate = self.certificate_at(next.base)?;
-            let (header, commitment) = (end.block.header, end.block.commitment);
+            let header = end.block.header;
+            let commitment = end.block.commitment;
             Some(Succession { header, commitment, certificate, next })
         };
         let later = self

@@ -164,7 +164,8 @@ impl Reads {
             if current.config.me() == Some(member) {
                 round.count(member, stand(&self.0.now, &self.0.epochs));
             } else {
-                let (network, current) = (self.0.network.clone(), Arc::clone(current));
+                let network = self.0.network.clone();
+                let current = Arc::clone(current);
                 answers.spawn(async move { ask(&network, &current, member).await });
             }
         }

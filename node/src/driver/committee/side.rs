@@ -104,7 +104,8 @@ impl CommitteeSide {
 
     /// The members, and which of them are connected.
     pub(in crate::driver) fn view(&self, peers: &PeerTable, head: &Executed) -> CommitteeView {
-        let (current, height) = (self.now.current(), head.height());
+        let current = self.now.current();
+        let height = head.height();
         let committee = current.committee();
         let record = committee.record();
         let member = |index: MemberIndex| {

@@ -78,10 +78,12 @@ pub fn certified_balances(folder: &Path) -> Result<CertifiedBalances, BalancesEr
 fn balances(decided: Decided) -> Result<CertifiedBalances, BalancesError> {
     let Decided { genesis, chain, ordering, signers, uncertified } = decided;
     let head = chain.reader().head();
-    let (height, block_hash) = (head.height(), head.hash);
+    let height = head.height();
+    let block_hash = head.hash;
     let view = chain.reader().view_at(height).map_err(|_| BalancesError::Unproven(height))?;
     let fork = chain.reader().next_rules().fork_at(height);
-    let (mut accounts, mut contracts) = (Vec::new(), Vec::new());
+    let mut accounts = Vec::new();
+    let mut contracts = Vec::new();
     for (address, account) in view.entries().accounts {
         // An account that delegates (EIP-7702) has code, but its key still spends its money.
         let code = account.code_hash.and_then(|hash| view.code(&hash));
@@ -132,11 +134,14 @@ pub(super) fn read_decided<T>(
     let ends = inherited(&chain, &stores.snapshots, &certificates)?;
     let epochs = Epochs::new(Arc::clone(&chain), certificates.clone(), ends);
 
-    let (mut certified, mut signers, mut ordering) = (Height(0), 0, genesis.ordering.name().to_owned());
+    let mut certified = Height(0);
+    let mut signers = 0;
+    let mut ordering = genesis.ordering.name().to_owned();
     if let Some(certificate) = certificates.newest() {
         let statement = certificate.statement;
         let unproven = || BalancesError::Unproven(statement.height);
-        (certified, signers) = (statement.height, certificate.signatures.count());
+        certified = statement.height;
+        signers = certificate.signatures.count();
         let ends = epochs.successions(statement.position.epoch).ok_or_else(unproven)?;
         ordering = ends.last().map_or(ordering, |end| end.next.ordering.clone());
         let proof = Proof { ends, certificate, headers: Vec::new() };

@@ -49,8 +49,8 @@ pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Resu
         }
         read => read?,
     };
-    let (first, last) =
-        (blocks.heights().start.max(Height(1)), Height(blocks.heights().end.0.saturating_sub(1)));
+    let first = blocks.heights().start.max(Height(1));
+    let last = Height(blocks.heights().end.0.saturating_sub(1));
     let mut damaged = check_log(folder, BLOCKS, &sealed, blocks.damaged(), reached);
     if blocks.damaged() == 0 && (blocks.ends_early() || known > last) {
         damaged.push(Damage::of("blocks/", format!("the log ends at block {last}, and was longer")));
@@ -72,7 +72,8 @@ pub fn check_folder(folder: &Path, reached: &dyn Fn(&str, usize, usize)) -> Resu
         Some(Err(error)) => damaged.push(Damage::of("certificates/", error)),
         None => {}
     }
-    let (snapshots, base) = (check_snapshots(folder, &genesis, &mut damaged, reached)?, Height(first.0 - 1));
+    let snapshots = check_snapshots(folder, &genesis, &mut damaged, reached)?;
+    let base = Height(first.0 - 1);
     let lowest = [Height(0)].iter().chain(&snapshots).copied().find(|height| *height >= base);
     // A start reads the 256 headers below its checkpoint. Those below the log must be in a snapshot.
     let checkpoint =
@@ -127,7 +128,8 @@ fn check_log(
     frames: u64,
     reached: &dyn Fn(&str, usize, usize),
 ) -> Vec<Damage> {
-    let (all, mut damaged) = (sealed.summaries(<[_]>::to_vec), Vec::new());
+    let all = sealed.summaries(<[_]>::to_vec);
+    let mut damaged = Vec::new();
     for (done, summary) in all.iter().enumerate() {
         reached(name, done, all.len());
         let segment = summary.begin.segment;

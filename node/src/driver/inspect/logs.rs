@@ -45,7 +45,8 @@ pub(in crate::driver) fn known_height(folder: &Path) -> Height {
 pub(in crate::driver) fn read_certificates(
     folder: &Path,
 ) -> Result<(SealedSegments<RealDisk>, Vec<Certificate>, u64), NodeError> {
-    let (options, mut tail) = (LogOptions::votes(SALT), Vec::new());
+    let options = LogOptions::votes(SALT);
+    let mut tail = Vec::new();
     let sealed = sealed_certificates::open_sealed(disk(folder, "certificates")?, options)
         .map_err(NodeError::Certificates)?;
     let log = ReadOnlyLog::open_from(

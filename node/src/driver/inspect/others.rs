@@ -40,7 +40,8 @@ pub(super) fn check(
 }
 
 fn check_once(folder: &Path, genesis: &Genesis, lowest: Option<Height>) -> Result<Vec<Damage>, NodeError> {
-    let (floor, hash) = (floor::read(folder), genesis.hash());
+    let floor = floor::read(folder);
+    let hash = genesis.hash();
     let settings = Config::read(&folder.join("node.toml"))
         .map_err(NodeError::from)
         .and_then(|config| Node::check(&config));
@@ -89,7 +90,8 @@ fn accounts(accounts: &Path, genesis: B256) -> Result<Option<String>, NodeError>
     let Ok(files) = fs::read_dir(accounts) else { return Ok(None) };
     let copy = std::env::temp_dir().join(format!("synod-check-{}", u128::from_be_bytes(random()?)));
     let changed = || fs::metadata(accounts.join("db")).and_then(|file| file.modified()).ok();
-    let (before, mut files) = (changed(), files.flatten().filter(|file| file.path().is_file()));
+    let before = changed();
+    let mut files = files.flatten().filter(|file| file.path().is_file());
     let copied = fs::DirBuilder::new().mode(0o700).create(&copy);
     let copied = copied.and_then(|()| {
         files.try_for_each(|file| fs::copy(file.path(), copy.join(file.file_name())).map(drop))

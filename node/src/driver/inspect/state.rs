@@ -29,7 +29,8 @@ pub struct CertifiedState {
 /// Reads the certified state from a node's folder.
 pub fn certified_state(folder: &Path) -> Result<CertifiedState, BalancesError> {
     read_decided(folder, |Decided { genesis, chain, uncertified, .. }| {
-        let (reader, head) = (chain.reader(), chain.reader().head());
+        let reader = chain.reader();
+        let head = chain.reader().head();
         let (alloc, contracts) = accounts(&head.view).ok_or(BalancesError::Unproven(head.height()))?;
         let Settings { limits, free, fees, fork, ethereum_transactions, closed, senders, deployers } =
             reader.rules_after(&head).settings();
@@ -66,8 +67,9 @@ pub fn certified_state(folder: &Path) -> Result<CertifiedState, BalancesError> {
 
 /// The balances, and the accounts with code, storage or a nonce. `None` if code is missing.
 fn accounts(view: &View) -> Option<(BTreeMap<Address, U256>, BTreeMap<Address, Contract>)> {
-    let (entries, mut balances, mut contracts) =
-        (view.entries(), BTreeMap::new(), BTreeMap::<_, Contract>::new());
+    let entries = view.entries();
+    let mut balances = BTreeMap::new();
+    let mut contracts = BTreeMap::<_, Contract>::new();
     for (address, account) in entries.accounts {
         balances.extend((!account.balance.is_zero()).then_some((address, account.balance)));
         if account.nonce > 0 {

@@ -54,7 +54,8 @@ impl StoredChain {
     /// Reads a node's folder.
     pub fn read(folder: &Path) -> Result<Self, StoredChainError> {
         let genesis = read_genesis(folder)?;
-        let (mut certified, mut bases) = (BTreeSet::new(), BTreeSet::new());
+        let mut certified = BTreeSet::new();
+        let mut bases = BTreeSet::new();
         let votes = LogOptions::votes(SALT);
         let certificates = open(&folder.join("certificates"), votes, &mut |number, payload| {
             for statement in decode(payload).into_iter().map(|certificate| certificate.statement) {
@@ -64,7 +65,8 @@ impl StoredChain {
                 }
             }
         })?;
-        let (mut blocks, mut ends) = (BTreeMap::new(), BTreeMap::new());
+        let mut blocks = BTreeMap::new();
+        let mut ends = BTreeMap::new();
         let log = open(&folder.join(BLOCKS), LogOptions::blocks(SALT), &mut |_, payload| {
             let mut rest = payload;
             while let Some((record, length)) = Record::decode(rest) {

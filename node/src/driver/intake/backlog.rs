@@ -93,7 +93,8 @@ impl<T> Backlog<T> {
     pub(super) fn release(&mut self, now: Instant) -> Vec<(Client, T)> {
         self.entered.drain(..self.entered.partition_point(|(at, ..)| *at + STUCK <= now));
         if self.period + PERIOD <= now || self.senders[0].len() >= SENDERS {
-            (self.senders, self.period) = ([HashSet::default(), std::mem::take(&mut self.senders[0])], now);
+            self.senders = [HashSet::default(), std::mem::take(&mut self.senders[0])];
+            self.period = now;
         }
         let (quiet, busy) = self.next_group(now);
         let quiet = self.quiet.drain(..quiet).map(|(_, one)| (Client::Quiet, one));

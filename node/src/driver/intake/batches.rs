@@ -94,7 +94,8 @@ fn collect(
     stop: &Stop,
     mut send: impl FnMut(Vec<Outgoing>) -> bool,
 ) {
-    let (mut due, mut is_open) = (Instant::now(), false);
+    let mut due = Instant::now();
+    let mut is_open = false;
     loop {
         let first = select! {
             recv(outgoing) -> first => first,
@@ -105,7 +106,8 @@ fn collect(
             recv(stop.signal()) -> _ => return,
         };
         let Ok(first) = first else { return };
-        let (mut size, mut batch) = (0, Vec::new());
+        let mut size = 0;
+        let mut batch = Vec::new();
         let later = std::iter::from_fn(|| outgoing.recv_deadline(due).ok()).flatten();
         for (id, bytes) in first.into_iter().chain(later) {
             if size > 0 && size + bytes.len() > BATCH_BYTES {
@@ -129,7 +131,8 @@ mod tests {
 
     #[test]
     fn a_lone_transaction_leaves_at_once_and_those_behind_it_together() {
-        let ((submit, outgoing), (send, sent)) = (bounded(8), bounded(8));
+        let (submit, outgoing) = bounded(8);
+        let (send, sent) = bounded(8);
         let long = Duration::from_secs(3_600);
         std::thread::spawn(move || {
             collect(&outgoing, long, &Stop::new(), |batch| send.send(batch.len()).is_err());

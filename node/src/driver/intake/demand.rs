@@ -115,7 +115,8 @@ impl DemandReport {
         base_fee: u128,
     ) -> Vec<VerifiedTransaction> {
         self.last().waits = false;
-        let (waits, now) = (*self.waits(), self.clock.wall());
+        let waits = *self.waits();
+        let now = self.clock.wall();
         let pool = self.pool.lock();
         pool.select_due(&self.pool.offers(), waits, now, room, base_fee)
     }
@@ -144,7 +145,8 @@ impl DemandReport {
 
     fn report_locked(&self, last: &mut LastDemand) {
         let mut demand = self.measure();
-        let (waits, now) = (*self.waits(), self.clock.wall());
+        let waits = *self.waits();
+        let now = self.clock.wall();
         *last = LastDemand { waits: demand.bytes > 0, ..LastDemand::default() };
         if waits.pickup != Pickup::AtOnce {
             let due = self.pool.lock().due(&self.pool.offers(), waits, now, COUNTED_BYTES);
@@ -158,7 +160,8 @@ impl DemandReport {
         let mut pool = self.pool.lock();
         pool.ask(self.pool.base_fee(), self.clock.wall());
         let bytes = pool.bytes().saturating_sub(self.pool.offers().bytes()) as u64;
-        let (wall, now) = (self.clock.wall(), self.clock.now());
+        let wall = self.clock.wall();
+        let now = self.clock.now();
         let monotonic = |since: UnixMillis| {
             Time(now.0.saturating_sub(wall.0.saturating_sub(since.0).saturating_mul(1_000)))
         };
@@ -191,10 +194,12 @@ mod tests {
 
     #[test]
     fn gen_15_a_payment_is_reported_at_once_while_the_one_before_is_in_flight() {
-        let (genesis, clock) = (synod_ledger::testing::genesis(), Clock::start());
+        let genesis = synod_ledger::testing::genesis();
+        let clock = Clock::start();
         let ledger =
             Ledger::open(genesis.clone(), MemoryHistory::default(), Options::new([1; 32])).unwrap().0;
-        let ((inputs, inbox), (moved, _)) = (queues::<Agreement>(), crossbeam_channel::bounded(1));
+        let (inputs, inbox) = queues::<Agreement>();
+        let (moved, _) = crossbeam_channel::bounded(1);
         let pool = Arc::new(SharedPool::new(&genesis, PoolLimits::default(), &ledger.head(), moved, clock));
         let demand = DemandReport::new(Arc::clone(&pool), inputs.demand, clock).unwrap();
         for sender in 1..=2 {

@@ -173,7 +173,8 @@ mod tests {
 
     #[test]
     fn a_member_that_makes_no_more_blocks_is_not_the_proposer() {
-        let (route, before) = (Route::default(), Instant::now());
+        let route = Route::default();
+        let before = Instant::now();
         route.set(LEADER);
         assert_eq!((route.proposer(before), route.proposer(Instant::now() + SILENCE)), (LEADER, None));
     }

@@ -108,7 +108,9 @@ fn has_waited(listed: &Listed<'_>, now: UnixMillis) -> bool {
 }
 
 fn give(pool: &Pool, ids: &[TransactionId]) -> Piece {
-    let (mut transactions, mut room, mut done) = (Vec::new(), PIECE_BYTES, 0);
+    let mut transactions = Vec::new();
+    let mut room = PIECE_BYTES;
+    let mut done = 0;
     for id in ids.iter().take(ASKED) {
         if let Some(listed) = pool.find(*id) {
             let Some(left) = room.checked_sub(listed.bytes) else { break };
@@ -124,7 +126,8 @@ fn give(pool: &Pool, ids: &[TransactionId]) -> Piece {
 /// to a piece's size. With each batch comes the place of its last transaction.
 fn batches(pool: &Pool, after: u64, now: UnixMillis, batch_bytes: usize) -> Vec<(u64, Vec<Bytes>)> {
     let mut batches = Vec::<(u64, Vec<Bytes>)>::new();
-    let (mut total, mut room) = (0, 0);
+    let mut total = 0;
+    let mut room = 0;
     let old = pool.arrivals(after).take_while(|(_, listed)| has_waited(listed, now));
     for (place, listed) in old.filter(|(_, listed)| listed.origin == Origin::Local) {
         total += listed.bytes;
@@ -229,7 +232,8 @@ impl Turn {
         asked: usize,
         piece: &Piece,
     ) -> Option<Self> {
-        let (done, fetched) = (piece.done as usize, piece.transactions.len());
+        let done = piece.done as usize;
+        let fetched = piece.transactions.len();
         let (place, _) = lacking.iter().take(asked).nth(done.checked_sub(1)?)?;
         let is_through = !listing.more && done == lacking.len();
         (fetched <= done).then_some(Self { place: *place, fetched, taken: 0, is_through })
@@ -270,7 +274,9 @@ impl PeerSync {
         self.next = now + pause;
         if turn.is_through && self.round_ends <= now {
             self.round = if self.has_brought { ROUND } else { (self.round * 2).min(LONGEST_ROUND) };
-            (self.place, self.has_brought, self.round_ends) = (0, false, now + self.round);
+            self.place = 0;
+            self.has_brought = false;
+            self.round_ends = now + self.round;
         }
     }
 }
@@ -334,9 +340,12 @@ impl PoolSync {
                 }
             } else if has_room && turns.len() < TURNS {
                 sync.is_asked = true;
-                let (intake, network, peer, place) =
-                    (self.intake.clone(), self.network.clone(), *peer, sync.place);
-                let (under_way, is_eager) = (under_way.clone(), sync.is_fruitful);
+                let intake = self.intake.clone();
+                let network = self.network.clone();
+                let peer = *peer;
+                let place = sync.place;
+                let under_way = under_way.clone();
+                let is_eager = sync.is_fruitful;
                 turns.spawn(async move {
                     (peer, turn(&intake, &network, &under_way, peer, place, is_eager).await)
                 });
@@ -353,7 +362,8 @@ impl PoolSync {
         while self.has_committee
             && let Some(first) = due.next()
         {
-            let (mut bytes, mut batch) = (first.len(), vec![first]);
+            let mut bytes = first.len();
+            let mut batch = vec![first];
             while let Some(next) = due.next_if(|next| bytes + next.len() <= BATCH_BYTES) {
                 bytes += next.len();
                 batch.push(next);
@@ -368,12 +378,14 @@ impl PoolSync {
     fn send_piece(&self, peer: PeerName, after: u64) -> Turn {
         let pool = &self.intake.pool;
         let batches = batches(&pool.lock(), after, pool.clock.wall(), BATCH_BYTES);
-        let (mut place, mut sent) = (after, 0);
+        let mut place = after;
+        let mut sent = 0;
         for (last, batch) in &batches {
             if !(self.send)(peer, batch.clone()) {
                 break;
             }
-            (place, sent) = (*last, sent + batch.len());
+            place = *last;
+            sent = sent + batch.len();
         }
         // The peer does not say whether it took them. So what still waits is sent again, at growing
         // intervals.
@@ -516,12 +528,17 @@ mod tests {
     fn all_that_waits_comes_in_pieces_and_what_is_known_does_not_come_again() {
         // 9 MB of large transactions, then more small ones than one listing holds.
         for (count, data) in [(100, 90_000), (LISTED as u64 / 3 + 300, 0)] {
-            let (there, mut here) = (full(count, data), full(count / 3, data));
-            let (mut after, mut turns, mut fetched) = (0, 0, 0);
+            let there = full(count, data);
+            let mut here = full(count / 3, data);
+            let mut after = 0;
+            let mut turns = 0;
+            let mut fetched = 0;
             loop {
                 let turn = fetch(&mut here, &there, after);
                 assert!(turn.place > after || turn.is_through, "it makes progress: {turn:?}");
-                (after, turns, fetched) = (turn.place, turns + 1, fetched + turn.fetched);
+                after = turn.place;
+                turns = turns + 1;
+                fetched = fetched + turn.fetched;
                 if turn.is_through {
                     break;
                 }
@@ -534,7 +551,9 @@ mod tests {
 
     #[test]
     fn what_one_peer_was_asked_for_is_asked_of_no_other_for_a_while() {
-        let (there, under_way, now) = (full(5, 0), UnderWay::default(), Instant::now());
+        let there = full(5, 0);
+        let under_way = UnderWay::default();
+        let now = Instant::now();
         let lacking = list(&there, 0, LATER).entries;
         let first = under_way.claim(&lacking[2..4], now);
         assert_eq!(first.ids.len(), 2);
@@ -576,7 +595,8 @@ mod tests {
     #[test]
     fn peers_of_the_first_release_are_told_in_pieces() {
         let here = full(60, 50_000);
-        let (mut after, mut sent) = (0, 0);
+        let mut after = 0;
+        let mut sent = 0;
         loop {
             let batches = batches(&here, after, LATER, 120_000);
             let Some((last, _)) = batches.last() else { break };

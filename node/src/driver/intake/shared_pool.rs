@@ -52,7 +52,8 @@ struct Head {
 
 impl Head {
     fn new(first: &Rules, view: &View, height: Height) -> Self {
-        let (rules, epoch) = (Arc::new(first.in_force(view).into_owned()), epoch_after(first, view));
+        let rules = Arc::new(first.in_force(view).into_owned());
+        let epoch = epoch_after(first, view);
         Self { view: view.clone(), height, rules, epoch }
     }
 
@@ -121,10 +122,12 @@ impl SharedPool {
     /// Inserts the valid transactions under one lock. If any is new, also returns by how many bytes the pool grew.
     pub(super) fn insert_all(&self, verdicts: Verdicts, origin: Origin) -> (Vec<Inserted>, Option<usize>) {
         let read = self.read_ahead(verdicts.iter().flatten().map(VerifiedTransaction::sender));
-        let (now, mut pool) = (self.clock.wall(), self.lock());
+        let now = self.clock.wall();
+        let mut pool = self.lock();
         // Read under the pool's lock, so that pool and view belong to the same tip.
         let head = self.head().clone();
-        let (before, mut is_news) = (pool.bytes(), false);
+        let before = pool.bytes();
+        let mut is_news = false;
         let inserted = verdicts.into_iter().map(|verdict| {
             let verified = verdict.map_err(Refused::Invalid)?;
             let id = verified.id();
@@ -144,7 +147,8 @@ impl SharedPool {
     /// Takes a transaction that a member urges this leader with. Returns whether its sender is now served first.
     pub(super) fn urged(&self, member: u8, transaction: &VerifiedTransaction) -> bool {
         let read = self.read_ahead([transaction.sender()].into_iter());
-        let (now, mut pool) = (self.clock.wall(), self.lock());
+        let now = self.clock.wall();
+        let mut pool = self.lock();
         let head = self.head().clone();
         pool.urged(member, transaction, now, &TipAccounts(&head, &read)).is_ok()
     }

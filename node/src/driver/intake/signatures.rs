@@ -126,7 +126,8 @@ impl SignatureCheck {
     }
 
     fn queue_pushed(self: &Arc<Self>, from: PeerName, batch: &[Bytes]) -> Result<(), Verdict> {
-        let (check, transactions) = (Arc::clone(self), read_batch(batch)?);
+        let check = Arc::clone(self);
+        let transactions = read_batch(batch)?;
         let judge = move |verdicts: Verdicts| {
             if check.take_verdicts(verdicts) == Verdict::Reject {
                 check.network.demote(from, Demerit::Invalid);

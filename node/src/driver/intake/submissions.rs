@@ -120,7 +120,8 @@ impl Submissions {
     }
 
     fn run(mut self, submitted: &Receiver<Submission>, moves: &Receiver<()>) {
-        let (idle, mut next_group) = (never(), Instant::now());
+        let idle = never();
+        let mut next_group = Instant::now();
         loop {
             let pause = self.intake.demand.until_tick();
             let first = select! {
@@ -199,11 +200,13 @@ impl Submissions {
         lane: usize,
         group: impl Iterator<Item = (Client, Inserted)>,
     ) -> Vec<Result<Submitted, Refused>> {
-        let (now, pool) = (Instant::now(), self.intake.pool.lock());
+        let now = Instant::now();
+        let pool = self.intake.pool.lock();
         let base_fee = self.intake.pool.base_fee();
         let answer = |(client, inserted): (Client, Inserted)| {
             let (verified, insertion) = inserted?;
-            let (id, waiting) = (verified.id(), pool.waiting(verified.id(), base_fee));
+            let id = verified.id();
+            let waiting = pool.waiting(verified.id(), base_fee);
             let Insertion::Added { replaced, .. } = insertion else {
                 return Ok(Submitted { id, is_new: false, replaced: None, waiting });
             };
@@ -246,14 +249,16 @@ mod tests {
 
     #[tokio::test]
     async fn a_submission_that_stays_in_the_queue_is_refused_when_the_thread_ends() {
-        let ((_queued, answer), (_, running)) = (oneshot::channel(), watch::channel(()));
+        let (_queued, answer) = oneshot::channel();
+        let (_, running) = watch::channel(());
         let answer = tokio::time::timeout(Duration::from_secs(30), answered(answer, running)).await;
         assert!(matches!(answer, Ok(Err(Refused::Stopping))));
     }
 
     #[tokio::test]
     async fn the_last_answer_of_the_thread_counts() {
-        let ((reply, answer), (_, running)) = (oneshot::channel(), watch::channel(()));
+        let (reply, answer) = oneshot::channel();
+        let (_, running) = watch::channel(());
         assert!(reply.send(Err(Refused::Overloaded)).is_ok());
         assert!(matches!(answered(answer, running).await, Err(Refused::Overloaded)));
     }

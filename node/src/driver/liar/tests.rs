@@ -59,11 +59,13 @@ impl Member {
     fn new(committee: &Committee, key: SecretKey, attack: Option<Attack>) -> Self {
         let signer = Signer::new(committee, key);
         let config = Config::new(committee.clone(), signer, Arc::new(Any), &genesis().limits).unwrap();
-        let (log, history) = (Log(FrameNumber(0)), History::default());
+        let log = Log(FrameNumber(0));
+        let history = History::default();
         let proof = Durable::proven_by(&log);
         let replica =
             Replica::recover(config.clone(), Vec::new(), history, &proof, 1, Time(0), UnixMillis(0));
-        let (blocks, liar) = (Vec::new(), attack.map(Liar::new));
+        let blocks = Vec::new();
+        let liar = attack.map(Liar::new);
         Self { config, replica, log, blocks, proposals: 0, liar }
     }
 
@@ -170,7 +172,8 @@ impl Stage {
     fn step(&mut self, member: usize, input: Input<Agreement>) {
         let mut inputs = VecDeque::from([input]);
         while let Some(input) = inputs.pop_front() {
-            let (now, wall) = (self.now, UnixMillis(1_000_000 + self.now.0 / 1_000));
+            let now = self.now;
+            let wall = UnixMillis(1_000_000 + self.now.0 / 1_000);
             let Member { replica, log, .. } = &mut self.members[member];
             replica.step(input, now, wall);
             while let Some(frame) = replica.take_frame() {
@@ -233,7 +236,8 @@ impl Stage {
     }
 
     fn send(&mut self, from: usize, to: usize, message: &Message) {
-        let (receiver, now_ms) = (MemberIndex(to as u8), self.now.0 / 1_000);
+        let receiver = MemberIndex(to as u8);
+        let now_ms = self.now.0 / 1_000;
         let said = self.with_liar(from, |liar, forger| liar.say(forger, receiver, message, now_ms));
         for message in said.unwrap_or_else(|| vec![message.clone()]) {
             self.post(from, to, message);
@@ -315,7 +319,8 @@ fn votes(folder: &std::path::Path, incarnation: u32) -> bool {
 
 fn start(folder: &std::path::Path, incarnation: u32) -> Opened {
     let mut record = Four::new(1).committee.record().clone();
-    (record.epoch.0, record.members[1].incarnation) = (incarnation.into(), incarnation);
+    record.epoch.0 = incarnation.into();
+    record.members[1].incarnation = incarnation;
     let committee = Committee::new(B256::repeat_byte(1), record).unwrap();
     OwnSeat::new(folder.to_owned(), false, OwnKeys::of(SecretKey::from_seed(&[2; 32])))
         .enter(&committee)
@@ -350,8 +355,8 @@ fn gen_3_a_member_that_has_lied_votes_only_after_it_rejoined() {
 #[test]
 fn under_paxos_one_false_proposal_is_valid() {
     let mut record = Four::new(1).committee.record().clone();
-    (record.ordering, record.model) =
-        ("paxos".to_owned(), synod_consensus_core::committee::FaultModel::Crash);
+    record.ordering = "paxos".to_owned();
+    record.model = synod_consensus_core::committee::FaultModel::Crash;
     let committee = Committee::new(B256::repeat_byte(1), record).unwrap();
     let key = |seed: u8| SecretKey::from_seed(&[seed; 32]);
     let signer = Signer::new(&committee, key(1)).unwrap();

@@ -181,7 +181,8 @@ impl Lies for bpcon::Message {
     }
 
     fn demand(&self, forger: &Forger<'_>, view: u64) -> Option<Self> {
-        let (accepted, echoed) = (Vec::new(), Vec::new());
+        let accepted = Vec::new();
+        let echoed = Vec::new();
         let content = bpcon::messages::CarriedOver { view: View(view), stable: None, accepted, echoed };
         Some(Self::Promise(ViewChange::new(forger.committee, forger.signer, content)))
     }

@@ -27,8 +27,8 @@ impl FinalityProofs {
 
     /// Gets back whatever is lost of the ends before an epoch.
     pub(in crate::driver) fn restore_ends(&self, epoch: Epoch, peers: &Peers) -> Result<(), Failed> {
-        let (genesis, is_whole) =
-            (self.chain.reader().genesis(), || self.epochs.successions(epoch).is_some());
+        let genesis = self.chain.reader().genesis();
+        let is_whole = || self.epochs.successions(epoch).is_some();
         if !is_whole() {
             self.epochs.inherit(stored_ends(&self.folder, genesis));
         }
@@ -57,7 +57,8 @@ impl FinalityProofs {
     /// Makes sure that the log and `epochs/` have the certificate with which a committee ended.
     fn restore_end(&self, height: Height, committee: &Committee, peers: &Peers) -> Result<(), Failed> {
         let block = self.chain.reader().block_at(height)?.ok_or("the last block of an epoch is missing")?;
-        let (epoch, hash) = (committee.epoch(), block.hash());
+        let epoch = committee.epoch();
+        let hash = block.hash();
         let is_its_own =
             move |one: &Certificate| (one.statement.height, one.statement.block_hash) == (height, hash);
         let ask = |peer| {

@@ -28,7 +28,8 @@ impl FinalityProofs {
     pub(in crate::driver) fn proof(&self, block: &Commitment) -> Option<Vec<u8>> {
         let certificate =
             self.certificates.covering(block.height).filter(|_| block.next_committee == B256::ZERO)?;
-        let (certified, epoch) = (certificate.statement.height, certificate.statement.position.epoch);
+        let certified = certificate.statement.height;
+        let epoch = certificate.statement.position.epoch;
         if epoch != block.position.epoch || certified.0 - block.height.0 > LINKS {
             return None;
         }

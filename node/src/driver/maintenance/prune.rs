@@ -18,7 +18,8 @@ impl SnapshotMaker {
             return Ok(());
         }
         let allowed = floor::allowed(&self.config.storage, self.chain.blocks(), self.clock.wall());
-        let (reader, usable) = (self.chain.reader().clone(), self.usable());
+        let reader = self.chain.reader().clone();
+        let usable = self.usable();
         let limit = self.chain.settled_height().min(Height(reader.checkpoint().0.saturating_sub(1)));
         let second_snapshot = usable.iter().nth_back(1).copied().unwrap_or_default();
         let unwanted = allowed.blocks.min(limit).min(second_snapshot);
@@ -76,7 +77,8 @@ impl SnapshotMaker {
     }
 
     fn remove_below(&self, kept: Height) -> Result<(), Failed> {
-        let (blocks, before) = (self.chain.blocks(), self.log_base());
+        let blocks = self.chain.blocks();
+        let before = self.log_base();
         let lows = blocks.sealed().map(|sealed| {
             sealed.summaries(|all| all.iter().map(|one| one.low).filter(|low| *low <= kept.0).max())
         });
@@ -101,10 +103,12 @@ impl SnapshotMaker {
     pub(super) fn thin_out(&self) -> Result<(), Failed> {
         let heights: Vec<Height> =
             self.snapshots.manifests().iter().map(|manifest| manifest.height()).collect();
-        let (floor, base) = (self.floor.blocks, self.base_snapshot(self.floor.blocks));
+        let floor = self.floor.blocks;
+        let base = self.base_snapshot(self.floor.blocks);
         let mut below: Option<Height> = None;
         for three in heights.windows(3) {
-            let (height, next) = (three[0], three[1]);
+            let height = three[0];
+            let next = three[1];
             let is_needed_later = self.config.storage.prunes()
                 && height > floor
                 && below.is_none_or(|below| next.0 - below.0 > self.above(floor) / 4);

@@ -41,8 +41,9 @@ pub(in crate::driver) fn spawn(
     snapshots: Arc<Snapshots<NodeDisk>>,
     committee: Option<FinalityProofs>,
 ) -> Result<[JoinHandle<()>; 3], NodeError> {
-    let (chain, stop, first) =
-        (Arc::clone(&shared.chain), shared.stop.clone(), u32::from_be_bytes(random()?));
+    let chain = Arc::clone(&shared.chain);
+    let stop = shared.stop.clone();
+    let first = u32::from_be_bytes(random()?);
     let maker = SnapshotMaker::new(config, shared, snapshots, committee.clone());
     let scrubber = Scrubber {
         config: config.clone(),
@@ -68,7 +69,8 @@ pub(in crate::driver) fn spawn(
 }
 
 fn scrub_tables(chain: &Chain, first: usize, stop: &Stop) {
-    let (reader, mut scrub_at) = (chain.reader(), Instant::now());
+    let reader = chain.reader();
+    let mut scrub_at = Instant::now();
     let rebuild = || {
         while let Some(damage) = reader.damaged_table().filter(|_| !stop.is_stopping()) {
             tracing::warn!("{damage}");
@@ -139,12 +141,14 @@ impl Scrubber {
 
     /// Reads the next segment and a share of the certificates, if that is due.
     fn scrub(&mut self) -> Result<(), Failed> {
-        let (now, floor) = (Instant::now(), self.sealed.floor().segment);
+        let now = Instant::now();
+        let floor = self.sealed.floor().segment;
         if now < self.check_at {
             return Ok(());
         }
         let count = (self.sealed.boundary().segment - floor).max(1);
-        (self.next, self.checked) = (self.next.wrapping_add(1), (self.checked + 1) % count);
+        self.next = self.next.wrapping_add(1);
+        self.checked = (self.checked + 1) % count;
         let summary = self.sealed.summary(floor + self.next % count);
         let pause = Duration::from_millis(summary.map_or(0, |summary| summary.bytes / BYTES_PER_MS).into());
         self.check_at = now + if self.checked == 0 { ROUND_PAUSE } else { pause };

@@ -43,10 +43,13 @@ pub(in crate::driver) fn mend(
         return Ok(Mended::InPlace);
     }
     space::ask_for(&config.folder, summary.bytes.into())?;
-    let (mut refetch, mut has_left, mut wanted) = (Refetch::new(peers, genesis), false, Height(0));
+    let mut refetch = Refetch::new(peers, genesis);
+    let mut has_left = false;
+    let mut wanted = Height(0);
     let mended = mend_segment(&sealed, &summary, &mut |height, head| {
         let header = header_of(head).ok()?;
-        (wanted, has_left) = (height, blocks.header_at(height).ok()? != Some(header));
+        has_left = blocks.header_at(height).ok()? != Some(header);
+        wanted = height;
         let bytes = (!has_left).then(|| refetch.block(height, &header))??.to_bytes().into();
         Some(Fetched { block: Tip { height, hash: header.hash() }, parent: header.parent, bytes })
     });

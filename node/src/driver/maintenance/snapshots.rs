@@ -71,10 +71,12 @@ impl SnapshotMaker {
     }
 
     pub(in crate::driver) fn run(mut self) {
-        let (chain, mut round) = (Arc::clone(&self.chain), Instant::now());
+        let chain = Arc::clone(&self.chain);
+        let mut round = Instant::now();
         while self.stop.sleep(PAUSE) {
             if round.elapsed() > ROUND_PAUSE {
-                (round, self.verified) = (Instant::now(), BTreeSet::new());
+                round = Instant::now();
+                self.verified = BTreeSet::new();
             }
             chain.jobs.run(Job::SNAPSHOTS, || self.make_due().and(self.scrub()));
             // A damaged snapshot may need free space, so pruning does not wait for its repair.
@@ -150,7 +152,8 @@ impl SnapshotMaker {
 
     /// Makes the snapshot of a block whose state is kept.
     pub(in crate::driver) fn make(&self, height: Height) -> Result<(), Failed> {
-        let (reader, begun) = (self.chain.reader(), Instant::now());
+        let reader = self.chain.reader();
+        let begun = Instant::now();
         space::ask_for(&self.config.folder, 2 * reader.state_bytes())?;
         let block = reader.state_at(height)?;
         let proof =
@@ -162,12 +165,14 @@ impl SnapshotMaker {
         // A read of a damaged table unwinds.
         let state =
             catch_unwind(AssertUnwindSafe(|| block.view.freeze())).map_err(|_| "its state cannot be read")?;
-        let (commitment, goes_on) = (block.commitment.clone(), || !self.stop.is_stopping());
+        let commitment = block.commitment.clone();
+        let goes_on = || !self.stop.is_stopping();
         drop(block);
         match make_frozen(&self.snapshots, reader.genesis(), (&commitment, &state), headers, &proof, &goes_on)
         {
             Ok(manifest) => {
-                let (chunks, bytes) = (manifest.chunks().len(), manifest.bytes());
+                let chunks = manifest.chunks().len();
+                let bytes = manifest.bytes();
                 tracing::info!(%height, chunks, bytes, took = ?begun.elapsed(), "snapshot made");
             }
             Err(MakeError::Stopped) => {}

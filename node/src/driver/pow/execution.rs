@@ -96,7 +96,8 @@ fn append(position: Position, body: &[u8], context: &mut MiningContext) -> Resul
         Err(AppendError::Refused(refusal)) => {
             // Ordering must hear that the blocks before this one are executed before it hears of the refusal.
             context.commit()?;
-            let (block_hash, reason) = (block.hash(), refusal.to_string());
+            let block_hash = block.hash();
+            let reason = refusal.to_string();
             tracing::warn!(block = %block_hash, %reason, "block refused");
             context.answer(Input::Refused { block_hash, reason });
             Ok(())

@@ -88,7 +88,8 @@ impl OwnMiner {
             Settings { kernel: Kernel::best(), threads: threads.max(1), polite: true, share: Share::FULL };
         let current: Current = Arc::default();
         let found = Arc::new(AtomicU64::new(0));
-        let (reported, counted) = (current.clone(), found.clone());
+        let reported = current.clone();
+        let counted = found.clone();
         let miner = Miner::start(settings, move |report| match report {
             Report::Solved(solution) => {
                 counted.fetch_add(1, Atomic::Relaxed);

@@ -97,7 +97,8 @@ impl Templates {
         issued.solved.insert(numbers);
         self.taken = Some((tip, UnixMillis(now.0.saturating_add(SETTLING_MS))));
         let body = Body::from_block(&issued.template.solved(extra_nonce, time, nonce));
-        let (block_hash, height) = (Some(header.hash()), block.map(|(_, height)| height));
+        let block_hash = Some(header.hash());
+        let height = block.map(|(_, height)| height);
         (SolveView { outcome: SolveOutcome::Accepted, block_hash, height, reason: None }, Some(body))
     }
 }
@@ -154,13 +155,15 @@ mod tests {
     use crate::testing::unsolved;
 
     fn base(block: &Block) -> TemplateBase {
-        let (parent, bits) = (block.header.parent, block.header.bits);
+        let parent = block.header.parent;
+        let bits = block.header.bits;
         TemplateBase { parent, height: block.height(), bits, earliest: block.header.time }
     }
 
     #[test]
     fn pow_11_a_miner_whose_template_is_of_an_older_tip_does_not_wait_for_the_next_change() {
-        let (mut templates, block) = (Templates::default(), unsolved());
+        let mut templates = Templates::default();
+        let block = unsolved();
         let parent = block.header.parent;
         let id = templates.issue(&base(&block), block, U256::ZERO, UnixMillis(0)).template_id;
         let moved = BlockHash(synod_types::B256::repeat_byte(1));
@@ -175,8 +178,10 @@ mod tests {
 
     #[test]
     fn pow_11_solutions_are_judged_in_order_and_one_is_taken_on_each_tip() {
-        let (mut templates, block) = (Templates::default(), unsolved());
-        let (parent, time) = (block.header.parent, block.header.time);
+        let mut templates = Templates::default();
+        let block = unsolved();
+        let parent = block.header.parent;
+        let time = block.header.time;
         let id = templates.issue(&base(&block), block, U256::ZERO, UnixMillis(0)).template_id;
         let moved = BlockHash(synod_types::B256::repeat_byte(1));
         let mut outcome = |id: &str, numbers, tip, now| {
@@ -208,8 +213,10 @@ mod tests {
 
     #[test]
     fn a_solution_that_found_no_way_in_may_come_again() {
-        let (mut templates, block) = (Templates::default(), unsolved());
-        let (parent, time) = (block.header.parent, block.header.time);
+        let mut templates = Templates::default();
+        let block = unsolved();
+        let parent = block.header.parent;
+        let time = block.header.time;
         let id = templates.issue(&base(&block), block, U256::ZERO, UnixMillis(0)).template_id;
         let solve = |templates: &mut Templates, nonce| {
             templates.solve(&id, (7, time, nonce), parent, UnixMillis(0)).0.outcome

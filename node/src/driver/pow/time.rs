@@ -21,7 +21,8 @@ const JUMP_MS: u64 = 2_000;
 
 /// The problem of a node whose clock is too early for a block on its tip.
 pub(in crate::driver) fn chain_ahead(chain: &Chain, now: UnixMillis) -> Option<Concern> {
-    let (head, genesis) = (chain.reader().head(), chain.reader().genesis());
+    let head = chain.reader().head();
+    let genesis = chain.reader().genesis();
     let tip = head.time().seconds();
     let tip_is_valid_at = tip.saturating_sub(genesis.pow.future_limit_seconds.into());
     if tip_is_valid_at <= now.seconds() {
@@ -42,8 +43,8 @@ pub(in crate::driver) async fn follow_jumps(clock: Clock, ordering: Sender<Input
     let mut known = offset_ms();
     loop {
         tokio::time::sleep(PAUSE).await;
-        let (offset, demand) =
-            (offset_ms(), Input::Demand { oldest_since: None, turn_since: None, bytes: 0 });
+        let offset = offset_ms();
+        let demand = Input::Demand { oldest_since: None, turn_since: None, bytes: 0 };
         if offset.abs_diff(known) >= JUMP_MS && ordering.try_send(demand).is_ok() {
             known = offset;
         }

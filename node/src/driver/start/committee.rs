@@ -69,8 +69,8 @@ pub(in crate::driver) fn start(
     let (waiting, inquired) = Inquired::new();
     let starter = wiring.starter(inquired.clone());
     let begun = starter.resume()?;
-    let (votes, now) =
-        (begun.config.signer().is_some(), Now::new(Current::new(begun.config.clone(), inputs.network)));
+    let votes = begun.config.signer().is_some();
+    let now = Now::new(Current::new(begun.config.clone(), inputs.network));
     if config.p2p.attack.is_none() {
         starter.begin_inquiry(&begun)?;
     }
@@ -88,7 +88,8 @@ pub(in crate::driver) fn start(
     let mut tasks = wiring.spawn_tasks(&side);
     let ordering = match config.p2p.attack {
         None => {
-            let (inquiry, stop) = (wiring.inquiry(&side.now).run(waiting), shared.stop.clone());
+            let inquiry = wiring.inquiry(&side.now).run(waiting);
+            let stop = shared.stop.clone();
             tasks.push((
                 "the task that asks peers for this member's signatures",
                 tokio::spawn(inquiry).abort_handle(),
@@ -143,7 +144,8 @@ impl<'a> Wiring<'a> {
     ) -> Result<Self, NodeError> {
         let inherited = inherited(&shared.chain, &snapshots, &certificates)?;
         let epochs = Epochs::new(Arc::clone(&shared.chain), certificates.clone(), inherited);
-        let (checked, syncs) = (CheckedPayloads::default(), SyncTimes::default());
+        let checked = CheckedPayloads::default();
+        let syncs = SyncTimes::default();
         let began_empty = shared.chain.reader().head().height() == Height(0) && snapshots.newest().is_none();
         Ok(Self {
             config,

@@ -129,7 +129,9 @@ impl Node {
     async fn start_parts(config: Config, password: Option<Password>) -> Result<Self, NodeError> {
         Self::check(&config)?;
         let startup = Startup::begin(&config, password.as_ref()).await?;
-        let (genesis, clock, stop) = (&startup.genesis, startup.clock, startup.stop.clone());
+        let genesis = &startup.genesis;
+        let clock = startup.clock;
+        let stop = startup.stop.clone();
 
         let keys = startup.validator_keys(password.as_ref())?;
         let (stores, headers) = startup.open_ledger(&keys).await?;
@@ -180,7 +182,9 @@ impl<'a> Startup<'a> {
         if faults::are_possible(config, &genesis) {
             faults::refresh(&config.folder);
         }
-        let (clock, stop, progress) = (Clock::start(), Stop::new(), Progress::new());
+        let clock = Clock::start();
+        let stop = Stop::new();
+        let progress = Progress::new();
         let shares = Shares::now(config.getwork.enabled);
         let web = WebServer::of_node(config, genesis.testnet, shares.web, progress.readiness())?;
         let key = identity::open(&config.folder, genesis.testnet, &random()?, password)?;
@@ -227,7 +231,8 @@ impl<'a> Startup<'a> {
             opened => opened?,
         };
         let head = stores.ledger.head();
-        let (limits, encode) = (config.pool.limits(), waiting_message);
+        let limits = config.pool.limits();
+        let encode = waiting_message;
         let parts = intake::Parts {
             genesis,
             limits,
@@ -270,7 +275,8 @@ impl<'a> Startup<'a> {
     /// Starts the tasks that the node can do without. The guard does not watch them.
     fn spawn_background_tasks(&self, shared: &Shared, backend: &NodeBackend) {
         spawn_until_stop(self.stop.clone(), backend.peer_history.clone().record_first_peer());
-        let (network, chain) = (&shared.network, Arc::downgrade(&shared.chain));
+        let network = &shared.network;
+        let chain = Arc::downgrade(&shared.chain);
         let height = move || chain.upgrade().map(|chain| chain.reader().head().height()).unwrap_or_default();
         let file = self.config.folder.join(crate::home::GENESIS_FILE);
         spawn_until_stop(self.stop.clone(), network.clone().serve_genesis(file, height));

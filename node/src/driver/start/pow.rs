@@ -77,7 +77,8 @@ pub(in crate::driver) fn start(
         transactions: shared.intake.clone(),
     };
 
-    let (status, prove) = (ordering.status.subscribe(), prove_through(side.commands.clone()));
+    let status = ordering.status.subscribe();
+    let prove = prove_through(side.commands.clone());
     let mut threads = vec![
         execution.spawn().map_err(NodeError::System)?,
         ordering.spawn().map_err(NodeError::System)?,
@@ -122,7 +123,8 @@ fn recover(
         limits: Limits::default(),
         mines: true,
     };
-    let (durable, seed) = (Durable::proven_by(&journal), u64::from_be_bytes(random()?));
+    let durable = Durable::proven_by(&journal);
+    let seed = u64::from_be_bytes(random()?);
     let replica =
         Replica::recover(rules.clone(), records, history, &durable, seed, clock.now(), clock.wall());
     Ok(Recovered { rules, replica, journal })

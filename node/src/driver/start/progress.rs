@@ -43,7 +43,8 @@ impl Progress {
     /// Follows the reading of the block log. It is told how many bytes of old segments were sealed.
     pub(super) fn reading(&self, folder: &Path) -> impl FnMut(u64) {
         self.say("reading the block log");
-        let (mut all, folder) = (None, folder.to_owned());
+        let mut all = None;
+        let folder = folder.to_owned();
         move |read| {
             let files = || std::fs::read_dir(&folder).into_iter().flatten().flatten();
             let all: u64 = *all

@@ -24,12 +24,12 @@ impl Startup<'_> {
     /// Opens the block log and rebuilds the state. Under proof of work it also returns the chain's headers.
     pub(super) async fn open_ledger(&self, keys: &OwnKeys) -> Result<(Stores, Vec<Header>), NodeError> {
         let Self { config, genesis, stop, progress, .. } = self;
-        let (mut mended, mut may_move) =
-            (BTreeSet::new(), !config.p2p.peers.is_empty() || genesis.members.len() > 1);
+        let mut mended = BTreeSet::new();
+        let mut may_move = !config.p2p.peers.is_empty() || genesis.members.len() > 1;
         loop {
             let log = self.opening().block_log(progress)?;
-            let (sealed, heights) =
-                (Arc::clone(log.sealed().expect("a node's block log seals its segments")), log.heights());
+            let sealed = Arc::clone(log.sealed().expect("a node's block log seals its segments"));
+            let heights = log.heights();
             progress.say("opening the ledger");
             let error = match stores::replay(config, genesis, log, stop, progress.replaying()) {
                 Ok(stores) => match self.headers(&stores, keys).await {
@@ -59,7 +59,8 @@ impl Startup<'_> {
     }
 
     async fn mend(&self, number: u32, keys: &OwnKeys) -> Result<(), NodeError> {
-        let (config, genesis) = (self.config.clone(), self.genesis.clone());
+        let config = self.config.clone();
+        let genesis = self.genesis.clone();
         let blocks =
             SharedBlocks::new(LoggedHistory::new(self.opening().block_log(&self.progress)?, &genesis));
         self.fetch(keys, move |peers| segment::mend(&config, &genesis, &blocks, number, peers).map(drop))
@@ -68,7 +69,8 @@ impl Startup<'_> {
 
     /// A miner's headers from height 1 on.
     async fn headers(&self, stores: &Stores, keys: &OwnKeys) -> Result<Vec<Header>, NodeError> {
-        let (blocks, folder) = (&stores.blocks, &self.config.folder);
+        let blocks = &stores.blocks;
+        let folder = &self.config.folder;
         if self.genesis.ordering.has_committee() {
             return Ok(Vec::new());
         }
@@ -79,7 +81,8 @@ impl Startup<'_> {
                 headers::write(folder, stored as u64, &removed[stored..])?;
                 return blocks.headers_after(removed).map_err(NodeError::Headers);
             }
-            let (folder, genesis) = (folder.clone(), genesis_block(&self.genesis).hash());
+            let folder = folder.clone();
+            let genesis = genesis_block(&self.genesis).hash();
             let fetch = move |peers: &Peers| {
                 let lost = "the headers of its pruned blocks are lost, and no connected peer has sent them";
                 Ok(headers::write(&folder, 0, &peers.headers(genesis, base).ok_or(lost)?)?)

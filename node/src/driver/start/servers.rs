@@ -75,7 +75,8 @@ async fn serve_getwork<B: Backend>(
     }
     let reward_to = config.getwork.reward_to.or(config.mining.reward_to);
     let first_extra_nonce = u64::from_be_bytes(random::<8>()?);
-    let (config, connections) = (&config.getwork, shares.getwork);
+    let config = &config.getwork;
+    let connections = shares.getwork;
     let server =
         GetworkServer::start(config, reward_to, first_extra_nonce, connections, Arc::clone(backend)).await?;
     tracing::info!(address = %server.address(), user = %config.user, "getwork: ready for miners");

@@ -63,11 +63,13 @@ fn copy(node: &Config, lies: &Path) -> io::Result<Config> {
     let mut config = node.clone();
     config.name = format!("{}-twin", node.name);
     config.folder = folder;
-    (config.rpc.listen, config.web.listen) = (ports::unused()?, ports::unused()?);
+    config.rpc.listen = ports::unused()?;
+    config.web.listen = ports::unused()?;
     config.getwork.enabled = false;
     config.p2p.listen = vec![ports::unused()?];
     config.p2p.peers = node.p2p.peers.iter().skip(1).step_by(2).cloned().collect();
-    (config.p2p.learn, config.p2p.attack) = (false, None);
+    config.p2p.learn = false;
+    config.p2p.attack = None;
     Ok(config)
 }
 

@@ -45,14 +45,16 @@ pub(in crate::driver) async fn before_start(
     home.write_pid()?;
     let (sentence, said) =
         watch::channel("the block log is damaged, and is being repaired from peers".to_owned());
-    let (mut registry, table) = (Registry::default(), PeerTable::default());
+    let mut registry = Registry::default();
+    let table = PeerTable::default();
     let (network, events) = network::start(settings, &mut registry).await?;
     tokio::spawn(read(events, network.clone(), table.clone()));
     let backend = RepairBackend::new(config, genesis, network.name(), Some(network.clone()), said.clone());
     let rpc = RpcServer::start(opening.rpc(), Arc::new(backend)).await?;
     web.show(Arc::new(registry), Arc::new(move || ReadyView::not_yet(said.borrow().clone())));
     loop {
-        let (attempt, peers) = (Arc::clone(&attempt), Peers::new(&network, &table, &Stop::new()));
+        let attempt = Arc::clone(&attempt);
+        let peers = Peers::new(&network, &table, &Stop::new());
         // A timer would panic if the node is asked to stop meanwhile.
         let tried =
             tokio::task::spawn_blocking(move || attempt(&peers).inspect_err(|_| std::thread::sleep(RETRY)))

@@ -75,7 +75,8 @@ impl Archive {
     pub(in crate::driver) fn open_any(path: &Path) -> Result<(Self, B256), ArchiveError> {
         let file = BufReader::with_capacity(1 << 20, File::open(path).map_err(failed(path))?);
         let mut archive = Self { path: path.to_owned(), file, offset: 44, is_cut: false };
-        let (found, expected) = (archive.read(44)?, beginning(B256::ZERO));
+        let found = archive.read(44)?;
+        let expected = beginning(B256::ZERO);
         let problem = match found.len() {
             44 if found[..12] == expected[..12] => return Ok((archive, B256::from_slice(&found[12..]))),
             44 if found.starts_with(MAGIC) => "a later version of synod wrote this archive: update synod",

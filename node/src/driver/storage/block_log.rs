@@ -173,8 +173,8 @@ pub(in crate::driver) fn open_log(
     name: &str,
     sealing: &mut dyn FnMut(u64),
 ) -> Result<OpenedBlocks<NodeDisk>, NodeError> {
-    let (disk, options) =
-        (open_disk(&config.folder.join(name), config.storage.sync)?, LogOptions::blocks(Salt(random()?)));
+    let disk = open_disk(&config.folder.join(name), config.storage.sync)?;
+    let options = LogOptions::blocks(Salt(random()?));
     let is_mined = !genesis.ordering.has_committee();
     let sealed = open_sealed(disk.clone(), options, is_mined).map_err(BlockLogError::from)?;
     loop {

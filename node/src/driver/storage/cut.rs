@@ -28,8 +28,10 @@ pub(in crate::driver) fn cut_before_damage(
     config: &Config,
     log: DamagedBlockLog<NodeDisk>,
 ) -> Result<(), NodeError> {
-    let (first, had) = (log.lost().first().copied(), height(log.tip()));
-    let (at, kept) = (first.map(|lost| lost.at), height(first.and_then(|lost| lost.after)));
+    let first = log.lost().first().copied();
+    let had = height(log.tip());
+    let at = first.map(|lost| lost.at);
+    let kept = height(first.and_then(|lost| lost.after));
     keep_earlier_aside(config)?;
     set_aside(config, at.map_or(0, |(segment, _)| segment)).map_err(failed(&config.folder.join(BLOCKS)))?;
     log.cut_at_damage()?;
@@ -54,12 +56,14 @@ pub(super) fn keep_earlier_aside(config: &Config) -> Result<(), NodeError> {
 
 /// Puts a copy of the damaged segment, and all later ones, into `blocks.aside`.
 fn set_aside(config: &Config, damaged: u32) -> std::io::Result<()> {
-    let (log, aside) = (config.folder.join(BLOCKS), config.folder.join(format!("{BLOCKS}.aside")));
+    let log = config.folder.join(BLOCKS);
+    let aside = config.folder.join(format!("{BLOCKS}.aside"));
     std::fs::create_dir(&aside)?;
     for entry in std::fs::read_dir(&log)? {
         let name = entry?.file_name();
         let number = name.to_str().and_then(|name| name.strip_suffix(".seg")?.parse::<u32>().ok());
-        let (from, to) = (log.join(&name), aside.join(&name));
+        let from = log.join(&name);
+        let to = aside.join(&name);
         if number == Some(damaged) || (number > Some(damaged) && std::fs::hard_link(&from, &to).is_err()) {
             std::fs::copy(from, &to).and_then(|_| std::fs::File::open(&to)?.sync_all())?;
         }

@@ -59,7 +59,8 @@ fn last_unwanted(keep: Keep, log: &impl BlockHistory, now: UnixMillis) -> Height
         Keep::Time(span) => span,
     };
     let seconds = |height| Some(u64::from(log.header_at(Height(height)).ok()??.time));
-    let (mut old, mut young) = (log.base().map_or(0, |base| base.height.0), log.height().0);
+    let mut old = log.base().map_or(0, |base| base.height.0);
+    let mut young = log.height().0;
     // Neither a wrong clock here nor a wrong time in a block is enough to remove anything early.
     let limit = now.0.min(seconds(young).unwrap_or(0) * 1000).saturating_sub(span.ms()) / 1000;
     while old + 1 < young {

@@ -39,7 +39,8 @@ pub(in crate::driver) fn read(
     base: Tip,
     in_tables: impl Fn(Height) -> Option<Header>,
 ) -> (Vec<Header>, usize) {
-    let (mut bytes, mut headers) = (Vec::new(), Vec::new());
+    let mut bytes = Vec::new();
+    let mut headers = Vec::new();
     let length = base.height.0.saturating_mul(HEADER_LENGTH as u64);
     // A failed read counts as damage at that place.
     let _short = File::open(folder.join(HEADERS)).and_then(|file| file.take(length).read_to_end(&mut bytes));
@@ -55,8 +56,8 @@ pub(in crate::driver) fn read(
 
 /// Writes the headers that follow the first `skipped` ones, durably.
 pub(in crate::driver) fn write(folder: &Path, skipped: u64, headers: &[Header]) -> Result<(), NodeError> {
-    let (path, bytes) =
-        (folder.join(HEADERS), headers.iter().flat_map(|one| one.to_bytes()).collect::<Vec<_>>());
+    let path = folder.join(HEADERS);
+    let bytes = headers.iter().flat_map(|one| one.to_bytes()).collect::<Vec<_>>();
     let write = || {
         let file = File::options().write(true).create(true).truncate(false).open(&path)?;
         file.write_all_at(&bytes, skipped * HEADER_LENGTH as u64)?;

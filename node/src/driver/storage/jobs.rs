@@ -86,7 +86,8 @@ impl Jobs {
 
     /// Notes how a try has ended.
     pub(in crate::driver) fn note(&self, job: Job, result: Result<(), Failed>, begun: Instant) {
-        let (mut failures, now) = (self.failures(), Instant::now());
+        let mut failures = self.failures();
+        let now = Instant::now();
         let before = failures.remove(&job);
         let Err(reason) = result.map_err(|error| error.to_string()) else { return };
         if before.as_ref().is_none_or(|before| before.reason != reason) {
@@ -128,7 +129,8 @@ mod tests {
 
     #[test]
     fn a_job_shows_once_it_has_failed_for_a_minute_and_until_it_succeeds() {
-        let (jobs, begun) = (Jobs::default(), Instant::now());
+        let jobs = Jobs::default();
+        let begun = Instant::now();
         jobs.run(Job::PRUNING, || Err("the disk".into()));
         let later = Instant::now() + PATIENCE;
         jobs.note(Job::PRUNING, Err("no room".into()), begun);

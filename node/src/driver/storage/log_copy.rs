@@ -24,7 +24,8 @@ const GROUP_BYTES: usize = 1 << 20;
 
 /// Replaces the log by a mended copy, if there is one. The log must be closed.
 pub(in crate::driver) fn adopt_copy(config: &Config, genesis: &Genesis) -> Result<(), NodeError> {
-    let (home, mended) = (RealFolders(config.folder.clone()), config.folder.join(MENDED));
+    let home = RealFolders(config.folder.clone());
+    let mended = config.folder.join(MENDED);
     if !mended.is_dir() {
         return Ok(());
     }
@@ -82,7 +83,8 @@ pub(in crate::driver) fn catch_up(
     goes_on: &dyn Fn() -> bool,
 ) -> Result<(), Failed> {
     let base = log.base_height().unwrap_or_default();
-    let (mut shared, mut staged) = (copy.height().min(log.height()).max(base), 0);
+    let mut shared = copy.height().min(log.height()).max(base);
+    let mut staged = 0;
     while shared > base && copy.header_at(shared)? != log.header_at(shared)? {
         shared.0 -= 1;
     }

@@ -79,7 +79,8 @@ mod tests {
 
     #[test]
     fn a_miner_waits_for_its_old_height_but_not_for_ever() {
-        let (folder, begun) = (tempfile::tempdir().unwrap(), Instant::now());
+        let folder = tempfile::tempdir().unwrap();
+        let begun = Instant::now();
         for had in [9, 5] {
             LostWork::note(folder.path(), UnixMillis(1), Height(had)).unwrap();
         }

@@ -22,7 +22,9 @@ pub(in crate::driver) fn plan_move(folder: &Path, base: Height, tip: Height) -> 
 
 /// Moves the log, if that is planned. It must be closed. After a crash in here, the next start does the same again.
 pub(in crate::driver) fn move_if_planned(folder: &Path) -> Result<(), NodeError> {
-    let (plan, blocks, history) = (folder.join(MOVE), folder.join(BLOCKS), folder.join(HISTORY));
+    let plan = folder.join(MOVE);
+    let blocks = folder.join(BLOCKS);
+    let history = folder.join(HISTORY);
     let Some(text) = read_text(&plan)? else { return Ok(()) };
     if blocks.is_dir() {
         fs::create_dir_all(&history).map_err(failed(&history))?;

@@ -52,7 +52,8 @@ pub(in crate::driver) fn replay(
     stop: &Stop,
     on_progress: synod_ledger::Progress,
 ) -> Result<Stores, NodeError> {
-    let (stored, stop) = (floor::read(&config.folder), stop.clone());
+    let stored = floor::read(&config.folder);
+    let stop = stop.clone();
     let (snapshots, damaged) = open_snapshots(config, genesis)?;
     begin_at_snapshot(config, genesis, &snapshots, &mut log, stored)?;
     let blocks = SharedBlocks::new(LoggedHistory::new(log, genesis));
@@ -153,8 +154,8 @@ fn begin_at_snapshot(
     }
     // An earlier release fetched snapshots without a floor.
     let unknown = Height(if genesis.ordering.has_committee() { u64::MAX } else { 0 });
-    let (floor, tip) =
-        (floor.map_or(unknown, |floor| floor.blocks), log.tip().map_or(Height(0), |tip| tip.height));
+    let floor = floor.map_or(unknown, |floor| floor.blocks);
+    let tip = log.tip().map_or(Height(0), |tip| tip.height);
     if floor <= tip || log.tip() != log.base()? {
         return Ok(());
     }

@@ -60,7 +60,8 @@ pub(super) async fn uncles<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let (at, index): (_, U64) = (call.arguments.required()?, call.arguments.required()?);
+    let at = call.arguments.required()?;
+    let index: U64 = call.arguments.required()?;
     about(call, at, move |block, hash, style| {
         TransactionAnswer::in_block(block, hash, index.saturating_to(), style)
     })
@@ -68,7 +69,8 @@ pub(super) async fn transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer 
 }
 
 pub(super) async fn raw_transaction_at<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let (at, index): (_, U64) = (call.arguments.required()?, call.arguments.required()?);
+    let at = call.arguments.required()?;
+    let index: U64 = call.arguments.required()?;
     about(call, at, move |block, _, _| block.transactions.get(index.saturating_to::<usize>()).map(raw)).await
 }
 

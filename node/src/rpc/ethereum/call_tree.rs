@@ -269,7 +269,8 @@ mod tests {
             let code = [0x63, 0x60, 1, 0x5f, end, 0x5f, 0x52, 0x60, 4, 0x60, 28, 0x5f, 0xf0];
             read(&tree(&code, &[], CallTreeOptions::default()).unwrap())["calls"][0].take()
         };
-        let (made, failed) = (creation(0xf3), creation(0xfd));
+        let made = creation(0xf3);
+        let failed = creation(0xfd);
         assert!(made["output"] == "0x00" && made["to"].is_string(), "{made}");
         assert!(failed["error"].is_string() && failed.get("to").is_none(), "{failed}");
     }

@@ -36,7 +36,8 @@ fn find<B: Backend>(backend: &B, contract: Address) -> Result<Option<Creation>, 
         Err(refusal) if refusal.code == ErrorCode::Pruned => Ok(false),
         code => code.map(|code| code.code_hash.is_some()),
     };
-    let (mut without, mut with) = (0, backend.heights().1.0);
+    let mut without = 0;
+    let mut with = backend.heights().1.0;
     if !has_code(with)? || has_code(without)? {
         return Ok(None);
     }
@@ -45,7 +46,8 @@ fn find<B: Backend>(backend: &B, contract: Address) -> Result<Option<Creation>, 
         if has_code(middle)? { with = middle } else { without = middle }
     }
     backend.code(contract, Some(at(without)))?;
-    let (mut found, tracer) = (None, || Creator { contract, found: None, before_calls: Vec::new() });
+    let tracer = || Creator { contract, found: None, before_calls: Vec::new() };
+    let mut found = None;
     backend.watch_block(&backend.whole_block(at(with))?, tracer, |hash, _, tracer| {
         found = tracer.found.map(|creator| Creation { hash, creator }).or(found.take());
         true

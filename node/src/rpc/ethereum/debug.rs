@@ -124,7 +124,8 @@ fn trace<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> 
 
 fn steps<B: Backend>(backend: &B, subject: &Subject, options: &TraceOptions) -> Answer {
     let wanted = if options.limit == 0 { usize::MAX } else { options.limit };
-    let (stack, return_data) = (!options.disable_stack, options.enable_return_data);
+    let stack = !options.disable_stack;
+    let return_data = options.enable_return_data;
     let parts = struct_logs::Parts { stack, storage: !options.disable_storage, return_data };
     let tracer = || {
         let recorded = StepOptions {
@@ -170,7 +171,8 @@ impl Subject {
                 None => backend.pending_block()?.0,
             },
         };
-        let (mut items, mut bytes) = (Vec::new(), 0);
+        let mut items = Vec::new();
+        let mut bytes = 0;
         let each = |tx_hash, execution, tracer| {
             let result = write(&execution, &tracer).and_then(|result| {
                 bytes += result.get().len();

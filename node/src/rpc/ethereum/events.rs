@@ -38,7 +38,8 @@ impl RecentEvents {
         filter: &LogsFilter,
         skipped: usize,
     ) -> Result<impl Iterator<Item = LogAnswer> + use<B>, Refusal> {
-        let (hash, joins) = (step.block.hash, step.kind == EventKind::Block);
+        let hash = step.block.hash;
+        let joins = step.kind == EventKind::Block;
         let events = match step.logs {
             None => Arc::default(),
             Some(_) if joins => self.of_joined(backend, hash)?,
@@ -107,7 +108,8 @@ mod tests {
         let hash = BlockHash(B256::repeat_byte(number));
         let log = Log { address: Address::ZERO, topics: Vec::new(), data: Bytes::from(vec![0; bytes]) };
         let place = LogPlace { height: Height(u64::from(number)), index: 0 };
-        let (time, transaction) = (UnixMillis(0), TransactionId::default());
+        let time = UnixMillis(0);
+        let transaction = TransactionId::default();
         let event = FoundLog { place, block_hash: hash, time, transaction, transaction_index: 0, log };
         (hash, Arc::new([event]))
     }

@@ -101,8 +101,10 @@ fn tips(block: &Block, receipts: &[Receipt], percentiles: &[f64]) -> Vec<U128> {
     let tip = |one: &Receipt| (one.effective_fee.saturating_sub(base_fee), one.gas_used.0);
     let mut paid: Vec<(u128, u64)> = receipts.iter().map(tip).collect();
     paid.sort_unstable();
-    let (all, highest) = (block.commitment.gas_used.0 as f64, paid.last().map_or(0, |(tip, _)| *tip));
-    let (mut below, mut rest) = (0_u64, paid.iter().peekable());
+    let all = block.commitment.gas_used.0 as f64;
+    let highest = paid.last().map_or(0, |(tip, _)| *tip);
+    let mut below = 0_u64;
+    let mut rest = paid.iter().peekable();
     let at = |percentile: &f64| {
         let wanted = all * percentile / 100.0;
         while let Some((_, gas)) = rest.peek()

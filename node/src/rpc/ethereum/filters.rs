@@ -99,7 +99,8 @@ pub(super) async fn of_events<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 fn add<B: Backend>(call: Call<'_, B>, follows: impl FnOnce(&B) -> Follows) -> Answer {
-    let (followers, owner) = (call.followers(), call.client().clone());
+    let followers = call.followers();
+    let owner = call.client().clone();
     let follows = follows(&*call.context()?.backend);
     followers.filters.add(Filter { follows, owner, asked_at: Instant::now() }).map(|name| json(&name))
 }
@@ -150,9 +151,12 @@ impl Followers {
         answer_bytes: usize,
     ) -> Result<News, Refusal> {
         // An event's JSON has less than four times its size.
-        let (begun, mut seen, mut room) = (Instant::now(), from.clone(), MOST_BYTES.min(answer_bytes / 4));
+        let begun = Instant::now();
+        let mut seen = from.clone();
+        let mut room = MOST_BYTES.min(answer_bytes / 4);
         let mut steps = VecDeque::from_iter(seen.unfinished.take().map(|(step, sent)| (*step, sent)));
-        let (mut blocks, mut events) = (Vec::new(), Vec::new());
+        let mut blocks = Vec::new();
+        let mut events = Vec::new();
         loop {
             if steps.is_empty() {
                 steps.extend(steps_after(backend, seen.cursor, search)?.into_iter().map(|step| (step, 0)));

@@ -65,7 +65,9 @@ fn in_chain<B: Backend>(backend: &B, search: &Search) -> Result<Vec<LogAnswer>, 
         cursor: None,
         limit: Some(MOST as u32),
     };
-    let (begun, mut found, mut bytes) = (Instant::now(), Vec::new(), 0);
+    let begun = Instant::now();
+    let mut found = Vec::new();
+    let mut bytes = 0;
     loop {
         let page = backend.logs(request.clone())?;
         // Each page is checked, since a reorganisation can make the chain shorter.

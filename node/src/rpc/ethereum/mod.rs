@@ -71,7 +71,8 @@ impl Followers {
 /// The bounds of single methods, in words.
 pub(super) fn limits() -> Vec<(&'static str, String)> {
     let mib = |bytes: usize| bytes >> 20;
-    let (events, time) = (logs::MOST, logs::TIME.as_secs());
+    let events = logs::MOST;
+    let time = logs::TIME.as_secs();
     vec![
         (
             "`eth_getLogs`, `eth_getFilterChanges`",

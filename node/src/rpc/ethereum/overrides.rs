@@ -127,7 +127,8 @@ mod tests {
 
     #[test]
     fn overrides_are_read_as_tools_write_them() {
-        let (who, slot) = (Address::repeat_byte(1), B256::with_last_byte(2));
+        let who = Address::repeat_byte(1);
+        let slot = B256::with_last_byte(2);
         let all = format!(
             r#"{{"{who}": {{"balance": "0x5", "nonce": "0x1", "code": "0x00", "state": {{"{slot}": "{slot}"}}}}}}"#
         );

@@ -91,7 +91,8 @@ impl PrestateOptions {
     }
 
     fn changed(self, change: &AccountDiff, execution: &Execution) -> Option<AccountObject> {
-        let (before, after) = (change.before.unwrap_or_default(), change.after?);
+        let before = change.before.unwrap_or_default();
+        let after = change.after?;
         let has_other_code = after.code_hash != before.code_hash && !self.disable_code;
         let slots = change.storage.iter().map(|(slot, (_, after))| (*slot, *after));
         Some(AccountObject {

@@ -156,7 +156,8 @@ struct Place {
 }
 
 fn places(receipts: Vec<Receipt>) -> impl Iterator<Item = Place> {
-    let (mut gas_before, mut logs_before) = (0, 0);
+    let mut gas_before = 0;
+    let mut logs_before = 0;
     (0..).zip(receipts).map(move |(index, receipt)| {
         let place = Place { receipt, index, gas_before, logs_before };
         gas_before += place.receipt.gas_used.0;

@@ -73,8 +73,8 @@ impl Unsigned {
         self.check_data()?;
         let kind = self.kind()?;
         let price = |price: Option<U128>| price.map(|price| price.to::<u128>());
-        let (fee, tip) =
-            (price(self.max_fee_per_gas.or(self.gas_price)), price(self.max_priority_fee_per_gas));
+        let fee = price(self.max_fee_per_gas.or(self.gas_price));
+        let tip = price(self.max_priority_fee_per_gas);
         let (max_fee, max_tip) = if kind.has_tip() {
             let tip = tip.unwrap_or(fees.suggested_tip.min(fee.unwrap_or(u128::MAX)));
             (fee.unwrap_or(fees.next_base_fee.saturating_mul(2).saturating_add(tip)), tip)
@@ -359,7 +359,8 @@ mod tests {
 
     #[test]
     fn a_filter_names_one_or_many_contracts_and_topics() {
-        let (address, topic) = (Address::repeat_byte(0x22), B256::repeat_byte(7));
+        let address = Address::repeat_byte(0x22);
+        let topic = B256::repeat_byte(7);
         let read = |filter| serde_json::from_value::<Filter>(filter).unwrap().read(2);
         let topics = json!([null, topic, [topic, topic], [topic, null]]);
         let search = read(json!({ "address": address, "topics": topics, "fromBlock": "0x5" })).unwrap();

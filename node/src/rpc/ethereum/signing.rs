@@ -119,13 +119,15 @@ fn gas_for<B: Backend>(backend: &B, trial: &Trial) -> Result<Gas, Refusal> {
 
 /// Signs a message with EIP-191's prefix.
 pub(super) async fn sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let (address, message) = (call.arguments.required()?, call.arguments.bytes()?);
+    let address = call.arguments.required()?;
+    let message = call.arguments.bytes()?;
     Ok(json(&signature(&account(call.context()?, Some(address))?.key, &eip191_hash_message(message))))
 }
 
 /// The same with the parameters swapped. Wallets take a message that is no hex as text.
 pub(super) async fn personal_sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let (message, address): (String, _) = (call.arguments.required()?, call.arguments.required()?);
+    let message: String = call.arguments.required()?;
+    let address = call.arguments.required()?;
     call.arguments.optional::<IgnoredAny>()?;
     let bytes = message.strip_prefix("0x").and_then(|digits| hex::decode(digits).ok());
     let hash = eip191_hash_message(bytes.unwrap_or_else(|| message.into_bytes()));
@@ -133,7 +135,8 @@ pub(super) async fn personal_sign<B: Backend>(mut call: Call<'_, B>) -> Answer {
 }
 
 pub(super) async fn sign_typed_data<B: Backend>(mut call: Call<'_, B>) -> Answer {
-    let (address, data): (_, Box<RawValue>) = (call.arguments.required()?, call.arguments.required()?);
+    let address = call.arguments.required()?;
+    let data: Box<RawValue> = call.arguments.required()?;
     let steps = call.steps()?;
     let key = account(steps.context, Some(address))?.key.clone();
     steps.on(Lane::Executions, move |_| Ok(json(&signature(&key, &typed_data::signing_hash(&data)?)))).await

@@ -103,9 +103,13 @@ fn planned(block: BlockRequest) -> Result<PlannedBlock, Refusal> {
 }
 
 fn block_result(simulated: &SimulatedBlock, full: bool) -> BlockResult {
-    let (block, block_hash) = (&simulated.block, BlockHash(simulated.hash));
-    let (height, seconds) = (Height(block.number), block.time_seconds);
-    let (mut calls, mut whole, mut log_indexes) = (Vec::new(), Vec::new(), 0..);
+    let block = &simulated.block;
+    let block_hash = BlockHash(simulated.hash);
+    let height = Height(block.number);
+    let seconds = block.time_seconds;
+    let mut calls = Vec::new();
+    let mut whole = Vec::new();
+    let mut log_indexes = 0..;
     for (index, one) in (0..).zip(&simulated.calls) {
         let log = |(log, log_index): (&alloy_primitives::Log, u32)| {
             LogAnswer::from(&FoundLog {

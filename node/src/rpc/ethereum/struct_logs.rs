@@ -132,7 +132,8 @@ mod tests {
         let trace: Value =
             serde_json::from_str(write(&ran.unwrap(), steps.records(), parts).unwrap().get()).unwrap();
         let logs = trace["structLogs"].as_array().unwrap();
-        let (first, last) = (&logs[0], logs.last().unwrap());
+        let first = &logs[0];
+        let last = logs.last().unwrap();
         assert_eq!((&first["refund"], &last["refund"]), (&0.into(), &19_900.into()));
         assert_eq!((&first["returnData"], &last["returnData"]), (&"0x".into(), &"0x00".into()));
         assert!(logs.iter().all(|step| step.get("stack").is_none() && step.get("storage").is_none()));

@@ -67,7 +67,8 @@ pub(super) async fn submit<B: Backend>(
     if !request.authorizations.is_empty() && !backend.chain().takes_authorizations {
         return Err(unreadable(EthereumError::SetCode));
     }
-    let (tip, fee) = (request.max_tip, request.max_fee);
+    let tip = request.max_tip;
+    let fee = request.max_fee;
     if tip > fee {
         let refusal = Refusal::from(&TransactionError::TipAboveFee { tip, fee });
         return Err(beginning_with("max priority fee per gas higher than max fee per gas", refusal));

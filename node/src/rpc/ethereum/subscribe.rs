@@ -75,7 +75,8 @@ async fn serve<B: Backend>(
     context: Arc<Context<B>>,
     extensions: Extensions,
 ) {
-    let (opened, followers) = (open(params, &context), Arc::clone(&context.followers));
+    let opened = open(params, &context);
+    let followers = Arc::clone(&context.followers);
     let bytes = match &opened {
         Ok(Subscription::Chain(_, Some(filter))) => Ok(filter_bytes(filter)),
         Ok(_) => Ok(0),

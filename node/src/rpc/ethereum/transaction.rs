@@ -140,8 +140,10 @@ impl TransactionAnswer {
             let y_parity = style.native_as_type_2.then_some(U64::ZERO);
             return Self { native: style.native_as_type_2, y_parity, ..unsigned };
         };
-        let (request, signature) = (signed.request(), signed.signature());
-        let (has_tip, is_typed) = (request.kind.has_tip(), request.kind != EthereumKind::Legacy);
+        let request = signed.request();
+        let signature = signed.signature();
+        let has_tip = request.kind.has_tip();
+        let is_typed = request.kind != EthereumKind::Legacy;
         let parity = u64::from(signature.is_odd);
         // A legacy transaction has the chain's id in its `v` (EIP-155), if it names one.
         let v = if is_typed { parity } else { request.chain_id.map_or(27, |id| id * 2 + 35) + parity };

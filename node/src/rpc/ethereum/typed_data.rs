@@ -67,8 +67,8 @@ pub(super) fn signing_hash(data: &RawValue) -> Result<B256, Refusal> {
     let usual = USUAL_DOMAIN.iter().filter(|(name, _)| !domain[name].is_null());
     let usual = usual.map(|(name, of)| Member { name: (*name).to_owned(), r#type: (*of).to_owned() });
     types.entry(DOMAIN.to_owned()).or_insert_with(|| usual.collect());
-    let (mut hasher, mut signed) =
-        (Hasher { types: &types, hashes: BTreeMap::new(), within: Vec::new() }, vec![0x19, 1]);
+    let mut hasher = Hasher { types: &types, hashes: BTreeMap::new(), within: Vec::new() };
+    let mut signed = vec![0x19, 1];
     signed.extend(hasher.of_struct(DOMAIN, &domain).ok_or_else(malformed)?);
     if primary_type != DOMAIN {
         signed.extend(hasher.of_struct(&primary_type, &message).ok_or_else(malformed)?);
@@ -88,7 +88,8 @@ struct Hasher<'a> {
 impl<'a> Hasher<'a> {
     /// `hashStruct`.
     fn of_struct(&mut self, name: &'a str, value: &Value) -> Option<B256> {
-        let (object, mut words) = (value.as_object()?, vec![self.of_type(name)?]);
+        let object = value.as_object()?;
+        let mut words = vec![self.of_type(name)?];
         self.within.push(name);
         for member in &self.types[name] {
             words.push(self.word(&member.r#type, object.get(&member.name)?)?);
@@ -121,12 +122,14 @@ impl<'a> Hasher<'a> {
         if let Some(hash) = self.hashes.get(name) {
             return Some(*hash);
         }
-        let (mut used, mut next) = (BTreeMap::new(), vec![name]);
+        let mut used = BTreeMap::new();
+        let mut next = vec![name];
         while let Some(name) = next.pop() {
             if used.contains_key(name) || (!self.types.contains_key(name) && atomic(name).is_some()) {
                 continue;
             }
-            let (members, mut names) = (self.types.get(name)?, BTreeSet::new());
+            let members = self.types.get(name)?;
+            let mut names = BTreeSet::new();
             members
                 .iter()
                 .all(|member| member.r#type.len() <= 128 && names.insert(&member.name))

@@ -72,7 +72,8 @@ async fn serve(
     connection: &Connection,
     calls: &Arc<Calls>,
 ) {
-    let ((answers, answered), (events, happened)) = (mpsc::channel(QUEUE), mpsc::channel(QUEUE));
+    let (answers, answered) = mpsc::channel(QUEUE);
+    let (events, happened) = mpsc::channel(QUEUE);
     let socket =
         Socket::new(MethodSink::new_with_limit(events, calls.limits.message_response_bytes), &calls.limits);
     let caller = Arc::new(Caller { socket: Some(Arc::new(socket)), ..connection.caller(pass) });
@@ -127,7 +128,9 @@ async fn read(
         let parsed = shape::parsed_bytes(&message).min(limits.message_bytes as usize);
         let weight = u32::try_from(message.len().max(share).max(parsed)).unwrap_or(u32::MAX);
         let Ok(place) = Arc::clone(&room).acquire_many_owned(weight).await else { return };
-        let (calls, caller, answers) = (Arc::clone(calls), Arc::clone(caller), answers.clone());
+        let calls = Arc::clone(calls);
+        let caller = Arc::clone(caller);
+        let answers = answers.clone();
         while running.try_join_next().is_some() {}
         running.spawn(async move {
             let answer = match is_too_large {

@@ -29,7 +29,8 @@ async fn rpc_1_a_body_of_ten_megabytes_is_refused_before_it_is_read() {
 #[tokio::test]
 async fn rpc_1_a_chunked_body_ends_at_its_limit() {
     let (_server, _, address) = serve_limited(|limits| limits.drain_timeout = Duration::MAX).await;
-    let (mut http, chunk) = (Http::connect(address).await, vec![b' '; 64 * 1024]);
+    let mut http = Http::connect(address).await;
+    let chunk = vec![b' '; 64 * 1024];
     let head = "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n";
     http.send(head.as_bytes()).await.unwrap();
     for _ in 0..scale() * 100 {
@@ -79,7 +80,9 @@ async fn rpc_1_reading_refused_bodies_ends_by_bytes_time_and_places() {
     }
     // The limit of slots: if none is free, the server reads no further and closes the connection at once.
     let (server, _, address) = serve_limited(|limits| {
-        (limits.body_bytes, limits.drains, limits.drain_timeout) = (1000, 1, Duration::from_secs(600));
+        limits.body_bytes = 1000;
+        limits.drains = 1;
+        limits.drain_timeout = Duration::from_secs(600);
     })
     .await;
     let mut first = Http::connect(address).await;
@@ -187,10 +190,12 @@ async fn rpc_1_idle_connections_give_way_to_callers() {
 async fn rpc_1_a_websocket_and_a_call_under_way_keep_their_places() {
     let (release, hold) = std::sync::mpsc::sync_channel::<()>(0);
     let (server, _, address) = serve_with(Mock::holding(hold), |config| {
-        (config.limits.connections, config.limits.websockets) = (3, 3);
+        config.limits.connections = 3;
+        config.limits.websockets = 3;
     })
     .await;
-    let (mut first, mut second) = (Socket::connect(address).await, Socket::connect(address).await);
+    let mut first = Socket::connect(address).await;
+    let mut second = Socket::connect(address).await;
     let mut calling = Http::connect(address).await;
     let call = request("synod_call", json!([{}])).to_string();
     let head = format!(
@@ -226,7 +231,8 @@ async fn a_call_that_never_ends_does_not_keep_the_server_from_stopping() {
 #[tokio::test]
 async fn rpc_1_websockets_are_capped_and_places_are_given_back() {
     let (_server, _, address) = serve_limited(|limits| limits.websockets = 2).await;
-    let (first, _second) = (Socket::connect(address).await, Socket::connect(address).await);
+    let first = Socket::connect(address).await;
+    let _second = Socket::connect(address).await;
     assert!(Socket::try_connect(address).await.is_none());
     drop(first);
     while Socket::try_connect(address).await.is_none() {}
@@ -411,7 +417,8 @@ async fn rpc_1_calls_that_come_together_are_bounded_together() {
         http.send(format!("{head}Content-Length: {}\r\n\r\n{call}", call.len()).as_bytes()).await.unwrap();
         callers.push(http);
     }
-    let (mut answered, mut refused) = (0, 0);
+    let mut answered = 0;
+    let mut refused = 0;
     // The last call first: until it ends, nobody reads the answers to the calls before it.
     for mut http in callers.into_iter().rev() {
         let response = http.reply().await.unwrap().json();
@@ -433,7 +440,8 @@ async fn rpc_1_a_flood_of_subscriptions_is_bounded() {
     let mut sockets = Vec::new();
     for _ in 0..16 * scale() {
         let Some(mut socket) = Socket::try_connect(address).await else { break };
-        let (mut granted, mut refused) = (0, 0);
+        let mut granted = 0;
+        let mut refused = 0;
         for _ in 0..100 {
             socket.send(subscribe.as_bytes()).await.unwrap();
             let answer = socket.receive().await.unwrap();

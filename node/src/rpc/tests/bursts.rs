@@ -35,7 +35,8 @@ fn answered(answers: &Value, count: usize, reason: &str) -> usize {
 async fn rpc_1_a_batch_above_the_rate_is_slowed_and_not_refused() {
     let rate = Rate { per_second: 5_000, burst: 10 };
     let (_server, _, address) = serve_limited(|limits| limits.loopback_rate = rate).await;
-    let (thousand, begun) = (batch(1_000, "eth_chainId", json!([])), std::time::Instant::now());
+    let thousand = batch(1_000, "eth_chainId", json!([]));
+    let begun = std::time::Instant::now();
     let answers = Http::connect(address).await.post(&thousand).await.unwrap().json();
     assert_eq!(answered(&answers, 1_000, ""), 1_000);
     assert!(begun.elapsed() >= Duration::from_millis(190));
@@ -48,7 +49,8 @@ async fn rpc_1_a_batch_above_the_rate_is_slowed_and_not_refused() {
 async fn rpc_1_a_batch_ends_by_bytes_and_by_time_and_keeps_its_answers() {
     let (_server, _, address) = serve_with(Mock::padded(100_000), |config| {
         // A batch's own answers are not those that its client failed to read.
-        (config.limits.response_bytes, config.limits.output_of_one) = (1_000_000, 1_000);
+        config.limits.response_bytes = 1_000_000;
+        config.limits.output_of_one = 1_000;
     })
     .await;
     let reply =
@@ -73,10 +75,13 @@ async fn rpc_1_a_short_call_is_taken_when_there_is_no_room_for_large_bodies() {
 async fn rpc_1_a_burst_over_websocket_waits_while_others_are_answered() {
     let (release, hold) = std::sync::mpsc::sync_channel(0);
     let (_server, _, address) = serve_with(Mock::holding(hold), |config| {
-        (config.limits.calls, config.limits.executors, config.limits.waiting_executions) = (8, 1, 0);
+        config.limits.calls = 8;
+        config.limits.executors = 1;
+        config.limits.waiting_executions = 0;
     })
     .await;
-    let (mut socket, mut batching) = (Socket::connect(address).await, Socket::connect(address).await);
+    let mut socket = Socket::connect(address).await;
+    let mut batching = Socket::connect(address).await;
     batching.send(&batch(1_000, "eth_call", json!([{}]))).await.unwrap();
     for call in numbered(300, "eth_call", &json!([{}])) {
         socket.send(call.to_string().as_bytes()).await.unwrap();
@@ -118,7 +123,8 @@ async fn rpc_1_a_socket_has_1024_subscriptions_whose_filters_are_bounded_togethe
 #[tokio::test]
 async fn every_call_is_answered_under_its_own_id() {
     let (_server, _, address) = serve().await;
-    let (mut http, mut socket) = (Http::connect(address).await, Socket::connect(address).await);
+    let mut http = Http::connect(address).await;
+    let mut socket = Socket::connect(address).await;
     for id in ["7", "-1204", "1.5", "1.0", "1e3", "18446744073709551616", "null", r#""-1""#, r#""a\"\u00e4""#]
     {
         let call = |method: &str| {

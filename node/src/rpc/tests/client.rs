@@ -192,7 +192,8 @@ impl Socket {
 
     async fn frame(&mut self) -> Option<(u8, Vec<u8>)> {
         let stream = &mut self.http.stream;
-        let (first, second) = (stream.read_u8().await.ok()?, stream.read_u8().await.ok()?);
+        let first = stream.read_u8().await.ok()?;
+        let second = stream.read_u8().await.ok()?;
         let length = match second {
             126 => u64::from(stream.read_u16().await.ok()?),
             127 => stream.read_u64().await.ok()?,

@@ -84,7 +84,8 @@ async fn every_method_takes_the_parameters_of_its_row() {
 #[tokio::test]
 async fn pow_9_subscribers_hear_of_events_that_a_reorganisation_takes_back() {
     let (_server, mock, address) = serve().await;
-    let (mut events, mut heads) = (Socket::connect(address).await, Socket::connect(address).await);
+    let mut events = Socket::connect(address).await;
+    let mut heads = Socket::connect(address).await;
     subscribe(&mut events, json!(["logs", { "address": Address::repeat_byte(1) }])).await;
     subscribe(&mut heads, json!(["newHeads"])).await;
     mock.extend(0, 3, 1, &[outcome(1, 2), outcome(3, 4)]);
@@ -196,7 +197,8 @@ fn raw_with(change: impl FnOnce(&mut EthereumRequest)) -> String {
 #[tokio::test]
 async fn pending_transactions_are_told_by_id_or_whole() {
     let (_server, _, address) = serve().await;
-    let (mut ids, mut whole) = (Socket::connect(address).await, Socket::connect(address).await);
+    let mut ids = Socket::connect(address).await;
+    let mut whole = Socket::connect(address).await;
     subscribe(&mut ids, json!(["newPendingTransactions"])).await;
     subscribe(&mut whole, json!(["newPendingTransactions", true])).await;
     let sent = whole.call("eth_sendRawTransaction", json!([raw(0)])).await["result"].clone();
@@ -219,7 +221,9 @@ async fn what_the_node_cannot_do_is_refused_by_name() {
     let (_server, _, address) = serve().await;
     let mut http = Http::connect(address).await;
     let unprotected = raw_with(|request| {
-        (request.kind, request.chain_id, request.max_tip) = (EthereumKind::Legacy, None, 100);
+        request.kind = EthereumKind::Legacy;
+        request.chain_id = None;
+        request.max_tip = 100;
     });
     for (method, params, word) in [
         ("eth_sendRawTransaction", json!([unprotected]), "only replay-protected"),

@@ -203,13 +203,17 @@ impl Attacker {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a7_a8_and_r17_hostile_inputs_to_the_rpc() {
     let (server, at) = Apart::start("rpc::tests::fuzz::victim");
-    let (total, begun, address) = (inputs(6_000), Instant::now(), at.parse().unwrap());
-    let (samples, tried) = (Arc::new(samples()), Arc::new(AtomicU64::new(0)));
+    let total = inputs(6_000);
+    let begun = Instant::now();
+    let address = at.parse().unwrap();
+    let samples = Arc::new(samples());
+    let tried = Arc::new(AtomicU64::new(0));
     let mut attackers = tokio::task::JoinSet::new();
     for number in 0..ATTACKERS {
         let mutator = Mutator::new(seed().wrapping_mul(ATTACKERS).wrapping_add(number));
         let from = IpAddr::V4(Ipv4Addr::new(127, 0, 1, number as u8 + 1));
-        let (samples, tried) = (Arc::clone(&samples), Arc::clone(&tried));
+        let samples = Arc::clone(&samples);
+        let tried = Arc::clone(&tried);
         let attacker = Attacker { address, from, mutator, samples, tried, http: None, socket: None };
         attackers.spawn(attacker.run(total));
     }

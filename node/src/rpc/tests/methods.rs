@@ -186,7 +186,8 @@ async fn rpc_6_a_fault_of_the_node_is_told_without_its_words() {
 #[tokio::test]
 async fn a_miner_waits_for_another_template_without_holding_others_up() {
     let (_server, mock, address) = serve_limited(|limits| limits.long_polls = 1).await;
-    let (mut miner, mut other) = (Http::connect(address).await, Http::connect(address).await);
+    let mut miner = Http::connect(address).await;
+    let mut other = Http::connect(address).await;
     let template: TemplateView = read(miner.result("synod_template", json!([WHO])).await);
     let waiting = tokio::spawn(async move {
         let template = miner.result("synod_template", json!([WHO, template.template_id])).await;
@@ -201,7 +202,8 @@ async fn a_miner_waits_for_another_template_without_holding_others_up() {
 #[tokio::test]
 async fn a_stopping_server_ends_long_polls_and_subscriptions() {
     let (server, _, address) = serve_limited(|limits| limits.long_polls = 1).await;
-    let (mut miner, mut other) = (Http::connect(address).await, Http::connect(address).await);
+    let mut miner = Http::connect(address).await;
+    let mut other = Http::connect(address).await;
     let mut socket = Socket::connect(address).await;
     assert!(socket.call("synod_subscribe", json!(["blocks"])).await["result"].is_string());
     let template: TemplateView = read(miner.result("synod_template", json!([WHO])).await);
@@ -243,7 +245,8 @@ fn the_ids_of_the_wire_are_those_of_the_types() {
 async fn rpc_3_calls_and_estimates_are_tried_on_a_bounded_pool_of_their_own() {
     let (release, hold) = std::sync::mpsc::sync_channel(1);
     let (_server, _, address) = serve_with(Mock::holding(hold), |config| {
-        (config.limits.executors, config.limits.waiting_executions) = (1, 2);
+        config.limits.executors = 1;
+        config.limits.waiting_executions = 2;
     })
     .await;
     let mut calls = tokio::task::JoinSet::new();

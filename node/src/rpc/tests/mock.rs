@@ -81,7 +81,8 @@ impl Mock {
         chain.blocks.insert(genesis.hash, (genesis, Vec::new()));
         let (tips, _) = watch::channel(chain.tips());
         let pool = Mutex::new(pool(PoolLimits::default()));
-        let (chain, base) = (Mutex::new(chain), watch::Sender::new(None));
+        let chain = Mutex::new(chain);
+        let base = watch::Sender::new(None);
         Self {
             chain,
             pool,
@@ -313,7 +314,8 @@ impl Backend for Mock {
 
     /// Each transaction emits one event without topics. Its data is the block's height.
     fn block_receipts(&self, block: &Block) -> Result<Vec<Receipt>, Refusal> {
-        let (chain, hash) = (self.chain(), BlockHash(block.commitment.transactions_root));
+        let chain = self.chain();
+        let hash = BlockHash(block.commitment.transactions_root);
         if chain.best_at(block.height()) != Some(hash) {
             return Err(not_found("block"));
         }
@@ -399,7 +401,9 @@ impl Backend for Mock {
     fn estimate_gas(&self, _: &Trial) -> Result<EstimateView, Refusal> {
         self.wait();
         let head = self.tips.borrow().head;
-        let (gas, output, reason) = (Some(21_000), Default::default(), None);
+        let gas = Some(21_000);
+        let output = Default::default();
+        let reason = None;
         Ok(EstimateView { gas, output, reason, height: head.height, block_hash: head.hash })
     }
 
@@ -417,7 +421,8 @@ impl Backend for Mock {
 
     fn code(&self, address: Address, _: Option<BlockReference>) -> Result<CodeView, Refusal> {
         let head = self.tips.borrow().head;
-        let (code, code_hash) = (Default::default(), None);
+        let code = Default::default();
+        let code_hash = None;
         Ok(CodeView { address, code, code_hash, height: head.height, block_hash: head.hash })
     }
 

@@ -15,7 +15,8 @@ const WHO: &str = "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed";
 async fn rpc_3_readers_of_history_keep_no_balance_waiting() {
     let (release, hold) = std::sync::mpsc::sync_channel(1);
     let (_server, _, address) = serve_with(Mock::holding(hold), |config| {
-        (config.limits.readers, config.limits.waiting_reads) = (1, 2);
+        config.limits.readers = 1;
+        config.limits.waiting_reads = 2;
     })
     .await;
     let mut histories = tokio::task::JoinSet::new();

@@ -87,8 +87,10 @@ async fn a_missing_or_empty_file_admits_nobody_and_hosts_and_origins_are_still_c
 #[tokio::test]
 async fn a_withdrawn_token_ends_its_websockets_and_no_others() {
     let mut node = Guarded::new(|_| {}).await;
-    let (alice, bob) = (node.add("alice"), node.add("bob"));
-    let (mut idle, mut calling) = (node.socket(&alice).await.unwrap(), node.socket(&alice).await.unwrap());
+    let alice = node.add("alice");
+    let bob = node.add("bob");
+    let mut idle = node.socket(&alice).await.unwrap();
+    let mut calling = node.socket(&alice).await.unwrap();
     let mut other = node.socket(&bob).await.unwrap();
     assert!(idle.call("synod_subscribe", json!(["blocks"])).await.get("result").is_some());
     node.file.withdraw("alice");
@@ -102,7 +104,8 @@ async fn a_withdrawn_token_ends_its_websockets_and_no_others() {
 async fn each_caller_has_its_own_rate_and_shares_also_on_loopback() {
     let mut node = Guarded::new(|config| {
         config.limits.rate = Rate { per_second: 1, burst: 3 };
-        (config.limits.connections_of_one, config.limits.filters) = (2, 4);
+        config.limits.connections_of_one = 2;
+        config.limits.filters = 4;
     })
     .await;
     let [alice, bob, carol] = ["alice", "bob", "carol"].map(|name| node.add(name));
@@ -111,7 +114,8 @@ async fn each_caller_has_its_own_rate_and_shares_also_on_loopback() {
     assert!(sockets.iter().all(Option::is_some));
     assert_eq!(node.call(&alice).await.status, 429);
 
-    let (mut http, begun) = (Http::connect(node.address).await, std::time::Instant::now());
+    let mut http = Http::connect(node.address).await;
+    let begun = std::time::Instant::now();
     for (caller, has_room) in [(&bob, true), (&bob, false), (&carol, true)] {
         let answer = call(&mut http, caller, "eth_newBlockFilter").await.json();
         assert_eq!(answer.get("result").is_some(), has_room, "{answer}");

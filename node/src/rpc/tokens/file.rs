@@ -42,7 +42,8 @@ impl TokensFile {
     }
 
     fn parse(text: String) -> Self {
-        let (mut callers, mut faults) = (Vec::new(), Vec::new());
+        let mut callers = Vec::new();
+        let mut faults = Vec::new();
         for (number, line) in files::entries(&text) {
             match caller(&line) {
                 Some(caller) => callers.push(caller),
@@ -122,7 +123,8 @@ pub(super) fn hash(token: &[u8]) -> B256 {
 
 fn caller(line: &str) -> Option<(Arc<str>, B256)> {
     let mut words = line.split('#').next()?.split_whitespace();
-    let (name, hash) = (words.next()?, words.next()?.strip_prefix("sha256:")?.parse().ok()?);
+    let name = words.next()?;
+    let hash = words.next()?.strip_prefix("sha256:")?.parse().ok()?;
     (is_name(name) && words.next().is_none()).then(|| (name.into(), hash))
 }
 

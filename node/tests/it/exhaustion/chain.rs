@@ -47,7 +47,8 @@ pub(super) fn contracts() -> [Address; LOOPS.len()] {
 
 pub(super) fn genesis(percent: usize) -> Genesis {
     let mut genesis = crate::ethereum::genesis();
-    (genesis.pow.bits, genesis.pow.half_life_seconds) = (0x207f_ffff, 3_600);
+    genesis.pow.bits = 0x207f_ffff;
+    genesis.pow.half_life_seconds = 3_600;
     genesis.limits.block_gas.0 = genesis.limits.block_gas.0 / 100 * percent as u64;
     let owners = (0..10).map(|number| key(number).address()).chain([UNLOCKED]);
     genesis.alloc.extend(owners.map(|owner| (owner, U256::from(1_000_000 * SYN))));
@@ -79,7 +80,8 @@ impl FullChain {
     pub(super) fn fill(&mut self) {
         self.until("synod_status", &json!([]), |status| status["ready"] == true);
         self.filter = self.ask("eth_newFilter", json!([{ "fromBlock": "earliest" }]));
-        let (gas, payee) = (genesis(self.percent).limits.block_gas.0, key(0).address());
+        let gas = genesis(self.percent).limits.block_gas.0;
+        let payee = key(0).address();
         for (nonce, contract) in (0..).zip(contracts()) {
             self.mine(&[signed(0, nonce, contract, gas, 0)]);
         }

@@ -27,7 +27,9 @@ fn no_request_takes_memory_out_of_proportion() {
     synod_hostile::alone(module_path!(), "no_request_takes_memory_out_of_proportion", || {
         let percent: usize = std::env::var("SYNOD_FULLNESS").map_or(10, |text| text.parse().unwrap());
         let most = limits::CALL_MEMORY * (percent + 70) / 170;
-        let (mut small, mut faults, mut highest) = (Vec::new(), Vec::new(), (0, String::new()));
+        let mut small = Vec::new();
+        let mut faults = Vec::new();
+        let mut highest = (0, String::new());
         // Larger blocks leave the memory, and a read from the index cannot be compared with one from there.
         if percent == 10 {
             each_request(1, |_, run| small.push(run()));
@@ -52,7 +54,8 @@ fn no_request_takes_memory_out_of_proportion() {
 
 /// Starts a node, and passes on each request's name with a function that sends it.
 fn each_request(percent: usize, mut visit: impl FnMut(&str, &dyn Fn() -> Allocated)) {
-    let (folder, runtime) = (folder_with(&chain::genesis(percent)), tokio::runtime::Runtime::new().unwrap());
+    let folder = folder_with(&chain::genesis(percent));
+    let runtime = tokio::runtime::Runtime::new().unwrap();
     let mut config = follower(folder.path());
     config.storage.sync = false;
     let node = runtime.block_on(RunningNode::start(&config));

@@ -54,7 +54,8 @@ impl FullChain {
         let words = |most| Vec::from_iter((0..self.part(most)).map(|at| B256::from(U256::from(at))));
         let addresses =
             |most| Vec::from_iter(words(most).into_iter().map(Address::from_word).chain(contracts()));
-        let (is_own, calls) = (method.starts_with("synod"), contracts().map(|to| json!({ "to": to })));
+        let is_own = method.starts_with("synod");
+        let calls = contracts().map(|to| json!({ "to": to }));
         let one = match (parameter.name, parameter.form) {
             (_, Form::Count { most, .. }) => json!(most),
             ("block", _) if is_own => return (1..=self.last.len()).rev().map(Value::from).collect(),

@@ -92,7 +92,8 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
 async fn a_miner_finds_blocks_that_pay_where_it_wants_them_to_pay() {
     let node = Running::start().await;
     let account = Address::repeat_byte(0x42);
-    let (address, user) = (node.address(), format_address(&account));
+    let address = node.address();
+    let user = format_address(&account);
     let mined =
         blocking(move || Miner::new(address, Kind::Minerd, &user, "secret").mine_until(|found| found >= 6))
             .await;
@@ -154,13 +155,16 @@ async fn late_repeated_and_wrong_solutions_get_answers_that_miners_understand() 
     let mut connection = node.connection("miner");
     let (mut connection, first, second) = blocking(move || {
         let mut ask = || Work::decode(&connection.call("/", GETWORK_REQUEST, false).unwrap().json["result"]);
-        let (mut first, mut second, third) = (ask(), ask(), ask());
+        let mut first = ask();
+        let mut second = ask();
+        let third = ask();
         assert!(first.search(&AtomicBool::new(false)) && second.search(&AtomicBool::new(false)));
         let mut unsolved = third;
         while unsolved.is_solved() {
             unsolved.data[19] += 1;
         }
-        let (mut invented, mut altered) = (third, first);
+        let mut invented = third;
+        let mut altered = first;
         invented.data[12] ^= 1;
         altered.data[17] ^= 0x0100_0000;
         let mut judge = |work: &Work| submit(&mut connection, work);

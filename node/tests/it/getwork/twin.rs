@@ -135,7 +135,8 @@ fn read_reply(stream: &mut BufReader<TcpStream>) -> std::io::Result<(Reply, bool
     stream.read_line(&mut line)?;
     let status = line.split(' ').nth(1).and_then(|status| status.parse().ok()).ok_or_else(broken)?;
     let mut reply = Reply { status, ..Reply::default() };
-    let (mut length, mut closes) = (0, false);
+    let mut length = 0;
+    let mut closes = false;
     loop {
         line.clear();
         if stream.read_line(&mut line)? == 0 {

@@ -156,7 +156,8 @@ fn of_paxos() -> Vec<Decoder> {
 
 fn of_zab() -> Vec<Decoder> {
     let (committee, signers) = committee("zab", FaultModel::Crash);
-    let (epoch, certificate) = (ZabEpoch(2), certificate(&committee, &signers));
+    let epoch = ZabEpoch(2);
+    let certificate = certificate(&committee, &signers);
     let entry = |slot: u32| Entry {
         slot: Slot(slot.into()),
         zxid: Zxid { epoch, counter: slot },

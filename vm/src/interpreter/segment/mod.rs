@@ -102,7 +102,8 @@ impl Segments {
             }
             let segment = translate::segment(code, pc, position);
             if self.bytes > Self::LIMIT_BYTES {
-                (self.segments, self.bytes) = (Vec::new(), 0);
+                self.segments = Vec::new();
+                self.bytes = 0;
             }
             self.bytes += size_of::<Segment>() + size_of_val(&*segment.operations);
             const { assert!(Self::LIMIT_BYTES / size_of::<Segment>() < u16::MAX as usize) };

@@ -52,14 +52,17 @@ pub(in crate::interpreter) const fn is_translated(opcode: u8) -> bool {
 pub(super) fn segment(code: &Code, pc: usize, position: u64) -> Segment {
     let stack = (0..DEPTH).map(Value::Slot).collect();
     let mut this = Translator { code, pc, stack, drafts: Vec::new(), pending_gas: 0, end_operand: None };
-    let (mut lowest, mut highest, mut end) = (DEPTH, DEPTH, End::Continue);
+    let mut lowest = DEPTH;
+    let mut highest = DEPTH;
+    let mut end = End::Continue;
     for _ in 0..INSTRUCTION_LIMIT {
         let opcode = code.padded()[this.pc];
         if !(is_translated(opcode) || opcode == op::JUMP || opcode == op::JUMPI && this.target().is_some()) {
             end = End::Interpret;
             break;
         }
-        let (row, height) = (op::row(opcode), this.stack.len());
+        let row = op::row(opcode);
+        let height = this.stack.len();
         if !(usize::from(row.inputs)..SLOTS).contains(&height) || this.drafts.len() >= OPERATION_LIMIT {
             break;
         }
@@ -106,7 +109,8 @@ impl Translator<'_> {
             op::DUP1..=op::DUP16 => self.stack.push(self.stack[deepest]),
             op::SWAP1..=op::SWAP16 => self.stack.swap(deepest, height - 1),
             op::JUMP | op::JUMPI => {
-                let (target, operand) = (self.target(), self.stack[deepest]);
+                let target = self.target();
+                let operand = self.stack[deepest];
                 self.stack.truncate(deepest);
                 match target {
                     Some(target) if opcode == op::JUMP => self.pc = target,
@@ -142,7 +146,8 @@ impl Translator<'_> {
         {
             self.drafts.pop();
             self.pending_gas += base_gas;
-            (condition, if_zero) = (input, !if_zero);
+            condition = input;
+            if_zero = !if_zero;
         }
         self.end_operand = Some(condition);
         End::Branch { if_zero, target }

@@ -140,8 +140,8 @@ fn delegate(random: &mut Random, transaction: &mut Transaction) {
     let list = (0..random.choose(&[0, 1, 1, 1, 2, 2, 3, 4])).map(|_| {
         let others = [Address::ZERO, Address::with_last_byte(4), signer(0).address(), PEOPLE[3]];
         let address = if random.one_in(3) { random.choose(&others) } else { contract(random.below(4)) };
-        let (chain_id, nonce) =
-            (random.choose(&[0, 1_337, 1_337, 1]), random.choose(&[0, 0, 1, 1, 2, u64::MAX]));
+        let chain_id = random.choose(&[0, 1_337, 1_337, 1]);
+        let nonce = random.choose(&[0, 0, 1, 1, 2, u64::MAX]);
         let signed = Authorization::signed(chain_id, address, nonce, signer(random.below(3)));
         if random.one_in(12) { Authorization { y_parity: random.below(3) as u8, ..signed } } else { signed }
     });
@@ -151,6 +151,7 @@ fn delegate(random: &mut Random, transaction: &mut Transaction) {
     }
     if random.one_in(4) {
         transaction.sender = signer(0).address();
-        (transaction.nonce, transaction.value) = (1, U256::ZERO);
+        transaction.nonce = 1;
+        transaction.value = U256::ZERO;
     }
 }

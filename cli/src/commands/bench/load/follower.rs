@@ -40,9 +40,11 @@ impl Follower {
             let message = format!("cannot subscribe to the blocks of the node at {url}: {error}");
             Failure::new(Exit::Unreachable, "node_unreachable", message)
         };
-        let (settled, stop) = (Arc::new(Mutex::new(Vec::new())), Arc::new(AtomicBool::new(false)));
+        let settled = Arc::new(Mutex::new(Vec::new()));
+        let stop = Arc::new(AtomicBool::new(false));
         let socket = subscribe(url).map_err(failed)?;
-        let (told, stopped) = (Arc::clone(&settled), Arc::clone(&stop));
+        let told = Arc::clone(&settled);
+        let stopped = Arc::clone(&stop);
         let thread = std::thread::Builder::new()
             .name("follower".to_owned())
             .spawn(move || follow(socket, &told, &stopped))

@@ -51,7 +51,8 @@ impl Holders {
             number: 0,
             hex: in_hex(&signed(&owner, nonce, to, data, terms)).1,
         };
-        let (items, begun): (Vec<Item>, _) = (calls.map(item).collect(), Instant::now());
+        let items: Vec<Item> = calls.map(item).collect();
+        let begun = Instant::now();
         lane::submit(&mut Connection::open(&network.nodes[0])?, SEND, &items, begun, begun + PATIENCE)?;
         for url in &network.nodes {
             let mut connection = Connection::open(url)?;

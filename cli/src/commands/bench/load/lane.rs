@@ -49,7 +49,8 @@ pub(crate) fn submit(
     give_up: Instant,
 ) -> Outcome<Sent> {
     let mut sent = Sent::default();
-    let (mut next, mut again) = (0, Vec::<usize>::new());
+    let mut next = 0;
+    let mut again = Vec::<usize>::new();
     while next < items.len() || !again.is_empty() {
         go_on()?;
         let now = Instant::now();
@@ -173,7 +174,8 @@ mod tests {
             let (mut socket, _) = listener.accept().unwrap();
             let body = r#"{"id":null,"error":{"code":1,"message":"m","data":{"code":"busy"}}}"#;
             let answer = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-            let (mut byte, mut tail) = ([0], [0; 2]);
+            let mut byte = [0];
+            let mut tail = [0; 2];
             while socket.read_exact(&mut byte).is_ok() {
                 tail = [tail[1], byte[0]];
                 if tail == *b"}]" {

@@ -72,7 +72,8 @@ impl Members {
     fn assemble(&mut self) -> Outcome<()> {
         let begun = Instant::now();
         while begun.elapsed() < PATIENCE {
-            let (mut leader, mut connected) = (None, 0);
+            let mut leader = None;
+            let mut connected = 0;
             for (at, (child, node)) in self.children.iter_mut().zip(&self.endpoints).enumerate() {
                 if let Ok(Some(status)) = child.try_wait() {
                     let log = process::last_lines(&process::log_file(node), 5);

@@ -87,10 +87,12 @@ pub(super) fn take_turns(
     lanes: usize,
     sign: impl Fn(usize, usize, u64) -> (TransactionId, Box<[u8]>) + Sync,
 ) -> (Vec<Vec<Item>>, Vec<TransactionId>) {
-    let (payers, firsts) = (next_nonce.len(), &*next_nonce);
+    let payers = next_nonce.len();
+    let firsts = &*next_nonce;
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let sign = &|number: u32| {
-        let (payer, round) = (number as usize % payers, number as usize / payers);
+        let payer = number as usize % payers;
+        let round = number as usize / payers;
         let (id, hex) = sign(payer, (payer * 7 + round + 1) % payers, firsts[payer] + round as u64);
         let due = Duration::from_secs_f64(f64::from(number) / f64::from(rate));
         (payer % lanes, id, Item { due, number, hex })
@@ -103,7 +105,8 @@ pub(super) fn take_turns(
             .collect();
         parts.into_iter().flat_map(|part| part.join().expect("signing does not panic")).collect()
     });
-    let (mut items, mut ids) = (Vec::new(), Vec::with_capacity(signed.len()));
+    let mut items = Vec::new();
+    let mut ids = Vec::with_capacity(signed.len());
     items.resize_with(lanes, Vec::new);
     for (lane, id, item) in signed {
         items[lane].push(item);

@@ -151,7 +151,8 @@ impl Step<'_> {
         let mut reader = Connection::open(&nodes[0])?;
         let first = tip(&mut reader)? + 1;
         let begun = Instant::now() + Duration::from_millis(50);
-        let (from, to) = (begun + self.warm_up, begun + self.warm_up + self.steady);
+        let from = begun + self.warm_up;
+        let to = begun + self.warm_up + self.steady;
         let give_up = to + PATIENCE;
 
         let (sent, probes, cpu, load_cpu) = std::thread::scope(|scope| {
@@ -160,7 +161,8 @@ impl Step<'_> {
                 .iter()
                 .enumerate()
                 .map(|(number, items)| {
-                    let (url, method) = (&nodes[number % nodes.len()], self.method);
+                    let url = &nodes[number % nodes.len()];
+                    let method = self.method;
                     scope.spawn(move || -> Outcome<Sent> {
                         lane::submit(&mut Connection::open(url)?, method, items, begun, give_up)
                     })
@@ -168,9 +170,11 @@ impl Step<'_> {
                 .collect();
             let probing = scope.spawn(|| probe(&mut Connection::open(&nodes[0])?, from, to));
             sleep_until(from)?;
-            let (nodes_before, load_before) = (self.network.cpu(), own_cpu());
+            let nodes_before = self.network.cpu();
+            let load_before = own_cpu();
             sleep_until(to)?;
-            let (nodes_after, load_after) = (self.network.cpu(), own_cpu());
+            let nodes_after = self.network.cpu();
+            let load_after = own_cpu();
             let share = |before: Duration, after: Duration| {
                 after.saturating_sub(before).as_secs_f64() / self.steady.as_secs_f64()
             };
@@ -193,7 +197,9 @@ impl Step<'_> {
             .iter()
             .map(|follower| follower.settled().into_iter().map(|one| (one.height, one.at)).collect())
             .collect();
-        let (mut times, mut lone, mut steady) = (Vec::with_capacity(self.ids.len()), Vec::new(), 0_u32);
+        let mut times = Vec::with_capacity(self.ids.len());
+        let mut lone = Vec::new();
+        let mut steady = 0_u32;
         for (number, lane) in self.lanes.iter().enumerate() {
             let told = &told[number % nodes.len()];
             for item in lane {
@@ -237,7 +243,9 @@ impl Step<'_> {
         let numbers: HashMap<&TransactionId, usize> =
             self.ids.iter().enumerate().map(|(number, id)| (id, number)).collect();
         let mut counted = Counted { heights: vec![0; self.ids.len()], twice: 0, blocks: 0 };
-        let (mut next, mut missing, mut news) = (first, taken, Instant::now());
+        let mut next = first;
+        let mut missing = taken;
+        let mut news = Instant::now();
         while missing > 0 && news.elapsed() < PATIENCE {
             go_on()?;
             if follower.newest().is_none_or(|newest| newest.height < next) {
@@ -269,7 +277,8 @@ impl Step<'_> {
 pub(crate) fn agree(network: &Network, last: u64) -> Outcome<()> {
     let mut hashes = Vec::new();
     for url in &network.nodes {
-        let (mut connection, begun) = (Connection::open(url)?, Instant::now());
+        let mut connection = Connection::open(url)?;
+        let begun = Instant::now();
         while tip(&mut connection)? < last {
             if begun.elapsed() > PATIENCE {
                 return Err(Failure::failed(

@@ -35,14 +35,17 @@ pub(crate) fn keep(
     terms: &Terms,
     end: Instant,
 ) -> Outcome<Vec<Timed>> {
-    let (follower, mut connection) = (Follower::start(url)?, Connection::open(url)?);
-    let (mut height, give_up) = (tip(&mut connection)?, end + PATIENCE);
+    let follower = Follower::start(url)?;
+    let mut connection = Connection::open(url)?;
+    let mut height = tip(&mut connection)?;
+    let give_up = end + PATIENCE;
     // Accounts without a transfer in flight, with their next nonces.
     let mut free: Vec<(usize, u64)> = (0..payers.len()).map(|payer| (payer, 0)).collect();
     let mut in_flight: HashMap<TransactionId, (usize, u64, Instant)> = HashMap::new();
     let mut timed = Vec::new();
     loop {
-        let (now, mut items) = (Instant::now(), Vec::new());
+        let now = Instant::now();
+        let mut items = Vec::new();
         for (payer, nonce) in free.drain(..).filter(|_| now < end) {
             let to = payers[(payer + 1) % payers.len()].1;
             let (id, transfer) = terms.transfer(&payers[payer].0, nonce, to, U256::ONE);

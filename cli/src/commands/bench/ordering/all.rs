@@ -68,7 +68,8 @@ fn series(orderings: &[OrderingResult]) -> Vec<chart::Series> {
     let point = |step: &StepResult| {
         let Load::InFlight(in_flight) = step.load else { return None };
         let ms = |micros: u128| micros as f64 / 1e3;
-        let (p50_ms, p99_ms) = (ms(step.final_after.p50), ms(step.final_after.p99));
+        let p50_ms = ms(step.final_after.p50);
+        let p99_ms = ms(step.final_after.p99);
         Some(chart::Point { step: in_flight, per_second: step.committed_per_second, p50_ms, p99_ms })
     };
     let line = |one: &OrderingResult| chart::Series {

@@ -45,7 +45,8 @@ impl Gap {
 pub(super) fn measure(mut members: Members, quorum: usize) -> Outcome<Gap> {
     let begun = Instant::now() + Duration::from_millis(100);
     let window = Window { begun, from: begun, to: begun + BEFORE + AFTER };
-    let (urls, leader) = (members.urls.clone(), members.leader);
+    let urls = members.urls.clone();
+    let leader = members.leader;
     let (lanes, killed) = std::thread::scope(|scope| {
         let sending: Vec<_> = (0..LANES)
             .map(|lane| {

@@ -42,7 +42,8 @@ pub(super) fn extent(sources: &[Source]) -> Outcome<Extent> {
 }
 
 fn extent_of_two(one: &Source, other: &Source) -> Outcome<Extent> {
-    let (mut low, mut high) = (0, one.tip().min(other.tip()).0.saturating_add(1));
+    let mut low = 0;
+    let mut high = one.tip().min(other.tip()).0.saturating_add(1);
     while low + 1 < high {
         let middle = low + (high - low) / 2;
         match common_from(one, other, Height(middle))? {
@@ -128,7 +129,8 @@ pub(super) fn contradictions(sources: &[Source], parted: Option<Height>) -> Outc
 }
 
 fn judge(sources: &[Source], places: BTreeMap<Position, Vec<Claim>>) -> Outcome<Findings> {
-    let (mut found, mut committees) = (Findings::default(), None);
+    let mut found = Findings::default();
+    let mut committees = None;
     for (position, mut claims) in places.into_iter().filter(|(_, claims)| claims.len() > 1) {
         let committees = match &mut committees {
             Some(known) => known,

@@ -226,7 +226,8 @@ pub(super) fn refuted(problem: String) -> Failure {
 fn account(view: ProofView) -> Result<Claim, String> {
     let proof = proofs::account(&view)?;
     let ProofView { address, account, height, certificate, epochs, .. } = view;
-    let (balance, nonce) = (Wei(proof.account.balance), proof.account.nonce);
+    let balance = Wei(proof.account.balance);
+    let nonce = proof.account.nonce;
     let subject =
         Subject::Account { address: format_address(&address), exists: account.is_some(), balance, nonce };
     Ok(Claim {
@@ -268,7 +269,8 @@ fn check(claim: Claim, trusted: Option<BlockHash>, genesis: Option<&Genesis>) ->
     if trusted.is_some_and(|trusted| trusted != hash) {
         return Err(format!("it is about block {hash}, not about the one given with --block"));
     }
-    let (trusted, height) = (trusted.is_some(), claim.height.0);
+    let trusted = trusted.is_some();
+    let height = claim.height.0;
     let ground = ground(&claim, trusted, genesis)?;
     Ok(Verified { subject: claim.subject, height, block_hash: hash.to_string(), trusted, ground })
 }

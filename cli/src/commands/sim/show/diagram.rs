@@ -45,7 +45,9 @@ pub(super) fn draw(story: &Story) -> String {
     }
     story.acts.iter().for_each(|act| canvas.act(act));
     canvas.band(&if story.unmet.is_empty() { story.shows.clone() } else { story.unmet.join("; ") });
-    let (height, title, shapes) = (canvas.y + MARGIN, escaped(&story.title), canvas.shapes);
+    let height = canvas.y + MARGIN;
+    let title = escaped(&story.title);
+    let shapes = canvas.shapes;
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" \
          viewBox=\"0 0 {width} {height}\" role=\"img\">\n<title>{title}</title>\n<style>{STYLE}</style>\n\
@@ -87,7 +89,8 @@ impl Canvas {
     }
 
     fn text(&mut self, class: &str, x: usize, anchor: &str, text: &str) {
-        let (y, text) = (self.y + 12, escaped(text));
+        let y = self.y + 12;
+        let text = escaped(text);
         let class = if class.is_empty() { String::new() } else { format!(" class=\"{class}\"") };
         self.shapes += &format!("<text{class} x=\"{x}\" y=\"{y}\" text-anchor=\"{anchor}\">{text}</text>\n");
     }
@@ -106,7 +109,8 @@ impl Canvas {
             self.text("name", self.x(member), "middle", name);
         }
         self.y += LINE + 4;
-        let (top, behind) = (self.y, self.shapes.len());
+        let top = self.y;
+        let behind = self.shapes.len();
         self.y += 6;
         for step in &act.steps {
             self.band(&step.note);

@@ -79,7 +79,8 @@ struct Payer {
 
 impl Payer {
     fn new(account: u8, node: &Endpoint, leader: &Endpoint) -> Outcome<Self> {
-        let (node, leader) = (client(node)?, client(leader)?);
+        let node = client(node)?;
+        let leader = client(leader)?;
         Ok(Self { key: dev_key(account), network: node.status().settle()?, node, leader })
     }
 
@@ -90,7 +91,8 @@ impl Payer {
     fn sign(&self, nonce: u64) -> Outcome<(TransactionId, Transaction)> {
         let fees = self.node.fees().settle()?;
         let fee = fees.next_base_fee.max(fees.base_fee).saturating_mul(4) + fees.suggested_tip;
-        let (chain, genesis) = (self.network.chain_id, self.network.genesis_hash);
+        let chain = self.network.chain_id;
+        let genesis = self.network.genesis_hash;
         Ok(transfer(&self.key, chain, genesis, nonce, fee, fees.suggested_tip))
     }
 

@@ -44,7 +44,8 @@ pub(super) fn run(testnet: &Testnet, context: &Context, force: bool) -> Outcome<
     let progress = context.output.progress("saving the network");
     let (snapshot, tip) = save(testnet, context)?;
     progress.say("deciding one block with each side");
-    let (height, (one, other)) = (Height(tip + 1), honest.split_at(honest.len() / 2));
+    let height = Height(tip + 1);
+    let (one, other) = honest.split_at(honest.len() / 2);
     let decide = |payer: u8, side: &[Endpoint]| {
         testnet.down(false).map_err(failure)?;
         for node in liars.iter().chain(side) {

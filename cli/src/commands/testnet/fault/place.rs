@@ -48,7 +48,8 @@ impl Places {
             let own = self.links.iter().copied().filter(|(from, to)| *from == node || *to == node);
             return self.proxied(own.collect(), node);
         };
-        let (one, other) = (self.node(one)?, self.node(other)?);
+        let one = self.node(one)?;
+        let other = self.node(other)?;
         if one == other {
             return Err(wrong(format!("{text:?} is not a link: it needs two nodes")));
         }

@@ -131,7 +131,8 @@ impl Amended {
             self.after.register.nodes.values().any(|(id, _)| *id == follower.peer_id)
         };
         let fate = |follower: &FollowerView| {
-            let (id, ip) = (follower.peer_id, shown(&follower.ip));
+            let id = follower.peer_id;
+            let ip = shown(&follower.ip);
             if closes && !is_listed(follower) {
                 return Some(format!(
                     "the follower at {ip} will be cut off; to keep it: synod validator allow node NAME --peer {id}"
@@ -169,7 +170,8 @@ impl Amended {
     }
 
     fn of_accounts(&self) -> Option<String> {
-        let (after, listed) = (&self.after.settings, self.before.listed_accounts);
+        let after = &self.after.settings;
+        let listed = self.before.listed_accounts;
         self.amendments.iter().find_map(|amendment| match amendment {
             Amendment::Set(Setting::Senders(Who::Listed)) => Some(format!(
                 "the list has {}, and no other can send afterwards; `synod validator allow account` lists more",
@@ -184,14 +186,16 @@ impl Amended {
     }
 
     fn makes_changes_harder(&self) -> bool {
-        let (before, after) = (&self.before.settings, &self.after.settings);
+        let before = &self.before.settings;
+        let after = &self.after.settings;
         let ends_ethereum = before.ethereum_transactions && !after.ethereum_transactions;
         !after.free && (ends_ethereum || after.least_base_fee() > before.least_base_fee())
     }
 
     /// Tells the signers what [`Amended::demand_way_back`] will demand.
     fn of_carrier(&self) -> Option<String> {
-        let (before, after) = (&self.before.settings, &self.after.settings);
+        let before = &self.before.settings;
+        let after = &self.after.settings;
         let account = if after.ethereum_transactions { "an account" } else { "a native account" };
         let needed = format_syn(cost_of_change(before) + cost_of_change(after));
         self.makes_changes_harder().then(|| {
@@ -206,7 +210,8 @@ impl Amended {
         standing: &Standing,
         payer: &Signer,
     ) -> Outcome<()> {
-        let (before, after) = (&self.before.settings, &self.after.settings);
+        let before = &self.before.settings;
+        let after = &self.after.settings;
         let refused = |problem: String, hint: &str| {
             let message = format!("{problem}, so perhaps nobody could pay for a change back");
             Err(Failure::new(Exit::Refused, "no_way_back", message).hint(hint))

@@ -38,7 +38,8 @@ fn done(book: &Book<'_>, item: &HistoryItem) -> Outcome<String> {
         Some(token) => token.with_unit(&signed(&decimal(item.value, token.decimals))),
         None => format!("{} SYN", signed(&format_syn(item.value))),
     };
-    let (is_out, other) = (book.is_out(item), book.other(item)?);
+    let is_out = book.is_out(item);
+    let other = book.other(item)?;
     let side = match item.kind {
         HistoryKind::Reward => "mining reward".to_owned(),
         HistoryKind::Minted => "minted by the committee".to_owned(),

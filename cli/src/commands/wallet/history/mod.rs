@@ -101,7 +101,8 @@ impl History {
         warnings.extend(session.questions.warning().inspect(|warning| context.output.warning(warning)));
         let lines = lines::of(&book, &pending, &page.items)?;
         let token_items = page.items.extract_if(.., |item| item.token.is_some()).collect();
-        let (all_kinds, has_period) = (pages.is_whole(), self.since.is_some() || self.until.is_some());
+        let all_kinds = pages.is_whole();
+        let has_period = self.since.is_some() || self.until.is_some();
         let address = format_address(&address);
         context.output.result(&AccountHistory {
             address,

@@ -37,7 +37,8 @@ impl Paying<'_> {
             payment.status == Status::Pending && (is_held(payment) || !self.command.force)
         });
         let Some((_, first)) = twins.first() else { return Ok(()) };
-        let (run, rows) = (&first.origin.run, Vec::from_iter(twins.iter().map(|(row, _)| *row)));
+        let run = &first.origin.run;
+        let rows = Vec::from_iter(twins.iter().map(|(row, _)| *row));
         let message = format!(
             "{}: equal payments of {} are still pending, so the new run {} was not begun",
             ranges(rows.clone()),
@@ -177,7 +178,9 @@ fn changed_amounts(list: &List<'_>, due: &[&Entry]) -> Option<String> {
     let (rows, earlier): (Vec<usize>, Vec<RunPayment<'_>>) = changed.unzip();
     let waits = earlier.iter().any(|one| one.status == Status::Pending);
     (!rows.is_empty()).then(|| {
-        let (rows, runs, paid) = (ranges(rows), runs(earlier.into_iter()), if waits { "may still pay" } else { "paid" });
+        let rows = ranges(rows);
+        let runs = runs(earlier.into_iter());
+        let paid = if waits { "may still pay" } else { "paid" };
         format!("{rows}: an earlier list {paid} the same recipient another amount, in {runs}; this one is paid in full, too")
     })
 }
@@ -185,7 +188,8 @@ fn changed_amounts(list: &List<'_>, due: &[&Entry]) -> Option<String> {
 /// The user's command for the run of another name. It leaves the file of `--out` alone, and shows no password.
 fn this_command_with(run: &str) -> String {
     let mut typed = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
-    let (mut words, mut last) = (vec!["synod".to_owned()], Vec::new());
+    let mut words = vec!["synod".to_owned()];
+    let mut last = Vec::new();
     while let Some(word) = typed.next() {
         match word.split('=').next().unwrap_or_default() {
             "--" => last.extend([word].into_iter().chain(typed.by_ref())),

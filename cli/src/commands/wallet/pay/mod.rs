@@ -132,7 +132,8 @@ impl Pay {
         text: &str,
     ) -> Outcome<(Table, Assets)> {
         let _progress = context.output.progress("reading the rows");
-        let (units, resolve) = (asset.units(), |name: &str| Ok(session.names.account(name)?.address));
+        let units = asset.units();
+        let resolve = |name: &str| Ok(session.names.account(name)?.address);
         let find = |text: &str| Token::named(session, text);
         // A token's contract is a stranger's code, and must not stop a list in another asset.
         let known = Token::in_book(session).unwrap_or_default();
@@ -150,7 +151,9 @@ impl Pay {
 
 impl Paying<'_> {
     fn run(&self, Table { rows, mut faults, doubt, ignored }: Table) -> Outcome<()> {
-        let (context, session, command) = (self.payment.context, self.payment.session, self.command);
+        let context = self.payment.context;
+        let session = self.payment.session;
+        let command = self.command;
         let from = self.signer.account();
         let entries: Vec<Entry> = rows.into_iter().map(|row| self.entry(row)).collect();
         let time = Some(session.status.clock).filter(|time| time.0 > 0);
@@ -191,9 +194,10 @@ impl Paying<'_> {
 
     /// Stops if a running command pays the same run, or without a name, the list with the same `digest`.
     fn claim(&self, digest: &str) -> Outcome<Option<Claim>> {
-        let (command, network) = (self.command, self.payment.session.network.genesis_hash);
-        let (run, from) =
-            (command.run.as_deref().unwrap_or(digest).to_lowercase(), self.signer.account().address);
+        let command = self.command;
+        let network = self.payment.session.network.genesis_hash;
+        let run = command.run.as_deref().unwrap_or(digest).to_lowercase();
+        let from = self.signer.account().address;
         let name = sha256(&[network.as_slice(), from.as_slice(), run.as_bytes()]).to_string();
         let claim = Claim::take(&self.payment.context.wallet()?, &name)?;
         if claim.is_some() || command.options.again {
@@ -224,7 +228,9 @@ impl Paying<'_> {
 
     /// Asks for consent, and opens the key.
     fn approve(&self, summary: &Summary<'_>) -> Outcome<AccountKey> {
-        let (context, session, options) = (self.payment.context, self.payment.session, &self.command.options);
+        let context = self.payment.context;
+        let session = self.payment.session;
+        let options = &self.command.options;
         context.confirm(&summary.question(), session.network.testnet || options.is_confirmed(context))?;
         open(context, &self.signer, &options.password)
     }

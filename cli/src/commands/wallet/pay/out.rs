@@ -62,8 +62,11 @@ impl ResultsFile {
 }
 
 fn row(paying: &Paying<'_>, list: &List<'_>, entry: &Entry) -> String {
-    let (status, transfer, other_run) = (list.status(entry), entry.transfer, list.other_run(entry));
-    let (asset, inclusion) = (paying.assets.of(transfer.token), status.inclusion());
+    let status = list.status(entry);
+    let transfer = entry.transfer;
+    let other_run = list.other_run(entry);
+    let asset = paying.assets.of(transfer.token);
+    let inclusion = status.inclusion();
     let name = paying.payment.session.names.title(transfer.to).ok().flatten();
     let id = list.payment(entry).map(|payment| payment.id);
     // The file is the record of one run, however many commands that took.

@@ -98,7 +98,8 @@ struct Remedy {
 
 impl<'a> Line<'a> {
     fn new(paying: &Paying<'_>, list: &'a List<'_>, entry: &'a Entry) -> Self {
-        let (status, payment) = (list.status(entry), list.payment(entry));
+        let status = list.status(entry);
+        let payment = list.payment(entry);
         let inclusion = status.inclusion();
         let name = paying.payment.session.names.title(entry.transfer.to).ok().flatten();
         Self {

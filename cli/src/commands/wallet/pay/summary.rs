@@ -82,7 +82,8 @@ impl<'a> Summary<'a> {
         repeated: usize,
         ignored: Vec<String>,
     ) -> Outcome<Self> {
-        let (needed, mut held) = (sum(unspent(list, account)), Sums::from([(None, account.balance)]));
+        let needed = sum(unspent(list, account));
+        let mut held = Sums::from([(None, account.balance)]);
         let mut check = Check::Skipped;
         if needed.get(&None).is_some_and(|needed| *needed > account.balance) {
             let proven = paying.payment.session.node.checked_account(account.address, false)?;
@@ -120,7 +121,8 @@ impl<'a> Summary<'a> {
             self.warnings
                 .push("--max-fee is below the base fee, so the rows wait until that falls".to_owned());
         }
-        let (free, needed) = (account.balance.saturating_sub(account.pending_out), self.coins_needed());
+        let free = account.balance.saturating_sub(account.pending_out);
+        let needed = self.coins_needed();
         if free < needed
             && needed <= account.balance
             && unspent(list, account).all(|entry| entry.payment.is_none())
@@ -138,8 +140,9 @@ impl<'a> Summary<'a> {
     /// The failure for an account that holds less of an asset than the rows' sum.
     pub(super) fn shortfall(&self) -> Option<Failure> {
         let (token, needed) = self.needed.iter().find(|(token, needed)| **needed > self.held[*token])?;
-        let (asset, held, name) =
-            (self.paying.assets.of(*token), self.held[token], self.paying.signer.account().short());
+        let asset = self.paying.assets.of(*token);
+        let held = self.held[token];
+        let name = self.paying.signer.account().short();
         let message = format!("{name} has {}, but the rows need {}", asset.told(held), asset.told(*needed));
         let details = serde_json::json!({"balance": held.to_string(), "needed": needed.to_string()});
         Some(lack_of_funds(message, &self.check).details(details))
@@ -248,7 +251,8 @@ impl<'a> Summary<'a> {
 
     /// Some rows under a title. Beyond the first ones, only their numbers and the addresses of their names are shown.
     fn rows(&self, title: &str, entries: &[&Entry]) -> Outcome<String> {
-        let (names, mut text) = (&self.paying.payment.session.names, String::new());
+        let names = &self.paying.payment.session.names;
+        let mut text = String::new();
         let account = |entry: &Entry| {
             Ok::<_, Failure>(Account { name: names.title(entry.transfer.to)?, address: entry.transfer.to })
         };

@@ -56,15 +56,17 @@ impl Paying<'_> {
             Err(CallError::Refused(refusal)) if refusal.code == ErrorCode::MethodNotFound => return Ok(()),
             rules => rules.settle()?,
         };
-        let (settings, next) = (&rules.settings, Height(rules.height.0.saturating_add(1)));
+        let settings = &rules.settings;
+        let next = Height(rules.height.0.saturating_add(1));
         if self.signer.signs_as_ethereum() && !settings.ethereum_transactions {
             let message = "this network takes no transactions of Ethereum accounts";
             return Err(
                 Failure::new(Exit::Refused, "not_permitted", message).hint("pay from a native account")
             );
         }
-        let (max_fee, floor, block) =
-            (self.fees.max_fee, settings.fees.base_fee_floor.into(), settings.limits.block_gas);
+        let max_fee = self.fees.max_fee;
+        let floor = settings.fees.base_fee_floor.into();
+        let block = settings.limits.block_gas;
         let rejections = [
             (settings.senders != Who::All && rules.accounts.is_empty())
                 .then_some(Rejection::MayNotSend(account.address)),
@@ -84,11 +86,13 @@ impl Paying<'_> {
     }
 
     fn try_payments(&self, due: &mut [&mut Entry], faults: &mut Faults) -> Outcome<()> {
-        let (names, from) = (&self.payment.session.names, self.signer.account().address);
+        let names = &self.payment.session.names;
+        let from = self.signer.account().address;
         let contracts = self.contracts(due.iter().map(|entry| entry.transfer.to).collect())?;
         for entry in due.iter_mut().filter(|entry| contracts.contains(&entry.transfer.to)) {
             let to = Account { name: names.title(entry.transfer.to)?, address: entry.transfer.to };
-            let (fees, force) = (&self.command.options.fees, self.command.force);
+            let fees = &self.command.options.fees;
+            let force = self.command.force;
             match payment_gas(&self.payment, from, &to, entry.transfer.amount, fees, force) {
                 Ok(gas) => entry.gas = gas,
                 Err(failure) if matches!(failure.code(), "would_fail" | "no_code") => {
@@ -102,9 +106,10 @@ impl Paying<'_> {
 
     /// The recipients that may have code, or that the wallet takes for contracts.
     fn contracts(&self, recipients: BTreeSet<Address>) -> Outcome<BTreeSet<Address>> {
-        let (session, recipients) = (self.payment.session, Vec::from_iter(recipients));
-        let (progress, mut contracts) =
-            (self.payment.context.output.progress("checking the recipients"), BTreeSet::new());
+        let session = self.payment.session;
+        let recipients = Vec::from_iter(recipients);
+        let progress = self.payment.context.output.progress("checking the recipients");
+        let mut contracts = BTreeSet::new();
         for (done, group) in (0..).step_by(BATCH).zip(recipients.chunks(BATCH)) {
             progress.say(format!("checking {}", bar(done, recipients.len() as u64, "recipient")));
             for account in session.node.accounts(group).settle()? {
@@ -127,10 +132,12 @@ impl Paying<'_> {
         due: &mut [&mut Entry],
         faults: &mut Faults,
     ) -> Outcome<Option<String>> {
-        let (session, from) = (self.payment.session, self.signer.account().address);
+        let session = self.payment.session;
+        let from = self.signer.account().address;
         let directory = Directory { names: &session.names, book: session.names.book() };
         let mut doubts = Vec::new();
-        let (progress, mut costliest) = (self.payment.context.output.progress("trying the rows out"), None);
+        let progress = self.payment.context.output.progress("trying the rows out");
+        let mut costliest = None;
         for (done, group) in (0..).step_by(BATCH).zip(due.chunks(BATCH)) {
             progress.say(format!("trying out {}", bar(done, due.len() as u64, "row")));
             let requests: Vec<CallRequest> =

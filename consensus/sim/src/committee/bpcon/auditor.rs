@@ -107,7 +107,8 @@ impl Auditor {
         self.promises.insert(key, promise.clone());
         promise.content.accepted.iter().for_each(|proof| self.proof(proof, committee));
         promise.content.echoed.iter().for_each(|vote| self.vote(*vote, committee));
-        let (first, last) = (Ballot(0), Ballot(u64::MAX));
+        let first = Ballot(0);
+        let last = Ballot(u64::MAX);
         let accepted = (promise.member, Phase::Accept, first, Slot(0))
             ..=(promise.member, Phase::Accept, last, Slot(u64::MAX));
         let mut accepted = self.votes.range(accepted).map(|(_, vote)| vote);

@@ -151,7 +151,8 @@ fn raise(said: &mut BTreeMap<Slot, Choice>, choice: Choice) {
 
 /// Checks that the member has the payload's body, and that it has not left the vote's ballot.
 fn check_vote(machine: &Bpcon, left: Ballot, vote: &Vote) -> Broken {
-    let (mut broken, choice) = (Vec::new(), vote.choice);
+    let mut broken = Vec::new();
+    let choice = vote.choice;
     if !machine.stands_on_body(choice) {
         broken.push(("A10", format!("it voted for {choice:?} without its body")));
     }

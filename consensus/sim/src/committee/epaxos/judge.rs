@@ -76,7 +76,8 @@ impl Observed {
                 self.cuts.insert(cut.covered.clone());
             }
         }
-        let (cuts, mut broken) = (&self.cuts, Vec::new());
+        let cuts = &self.cuts;
+        let mut broken = Vec::new();
         self.strangers.retain(|(one, other)| {
             let covers = |cut: &Vector| (cut.covers(one.at), cut.covers(other.at));
             let is_parted = cuts.iter().any(|cut| matches!(covers(cut), (true, false) | (false, true)));

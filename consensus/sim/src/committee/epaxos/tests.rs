@@ -117,7 +117,8 @@ fn a1_to_a15_hold_under_epaxos_over_some_seeds() {
 /// connections once the network is healed.
 fn run_with_broken_links(options: &Options) -> Report {
     let mut world = World::<ModelChain<EPaxos>>::new(options);
-    let (mut random, mut is_healed) = (Random::new(options.seed), false);
+    let mut random = Random::new(options.seed);
+    let mut is_healed = false;
     while !world.is_finished()
         && let Some(event) = world.scheduler.take()
     {
@@ -200,7 +201,8 @@ fn a11_a_seed_run_twice_under_epaxos_tells_one_story() {
 #[cfg(feature = "mutants")]
 #[test]
 fn the_mutants_of_epaxos_die() {
-    let (run, budget) = (run_on::<ModelChain<EPaxos>>, seeds(60));
+    let run = run_on::<ModelChain<EPaxos>>;
+    let budget = seeds(60);
     super::super::tests::hunt_all(mutants::MUTANTS, &Options::of(Subject::EPaxos, 0), &run, budget);
 }
 

@@ -254,7 +254,9 @@ impl Cell {
             let is_finding = verdict.is_none() && predicted != Verdict::Unsafe;
             if is_finding || found.runs == 1 || verdict.is_some_and(|verdict| verdict > found.verdict) {
                 found.verdict = verdict.unwrap_or(found.verdict);
-                (found.seed, found.evidence, found.shown_by) = (seed, evidence, report.command);
+                found.seed = seed;
+                found.evidence = evidence;
+                found.shown_by = report.command;
             }
             if is_finding {
                 found.broken = report.violation.map(|violation| violation.message);

@@ -36,7 +36,9 @@ fn seeds(cell: &Cell) -> Vec<u64> {
 #[test]
 fn every_cell_of_the_table_is_as_theory_says() {
     let asked: Option<u64> = std::env::var("SYNOD_SIM_SEEDS").ok().and_then(|text| text.parse().ok());
-    let (mut wrong, mut runs, mut longest) = (Vec::new(), 0, 0);
+    let mut wrong = Vec::new();
+    let mut runs = 0;
+    let mut longest = 0;
     for cell in cells() {
         let found = match asked {
             Some(seeds) => cell.run(seeds.max(2)),

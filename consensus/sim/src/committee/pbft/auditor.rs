@@ -93,7 +93,8 @@ impl Auditor {
         for Prepared { pre_prepare, prepares } in &change.content.prepared {
             self.vote(*pre_prepare, committee);
             for (member, signature) in prepares.iter() {
-                let (phase, choice) = (Phase::Prepare, pre_prepare.choice);
+                let phase = Phase::Prepare;
+                let choice = pre_prepare.choice;
                 self.vote(Vote { phase, choice, member, signature: *signature }, committee);
             }
         }

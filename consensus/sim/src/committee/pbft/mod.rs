@@ -97,7 +97,8 @@ impl Observed {
         if !machine.stands_on_body(choice) {
             broken.push(("A10", format!("it voted for {choice:?} without its body")));
         }
-        let (view, left) = (choice.view, sent.view);
+        let view = choice.view;
+        let left = sent.view;
         sent.view = left.max(view);
         if view < left {
             broken.push(("A10", format!("it votes in view {view} and had gone on to {left}")));

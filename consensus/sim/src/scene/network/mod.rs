@@ -174,8 +174,11 @@ impl<H: Host> Network<H> {
 
     fn start(&mut self, at: usize, log: &mut Log) {
         let (config, history) = self.host.start(at);
-        let (now, wall, member) = (self.now, self.wall(), &mut self.members[at]);
-        let (records, proof) = (member.journal.records(), Durable::proven_by(&member.journal));
+        let now = self.now;
+        let wall = self.wall();
+        let member = &mut self.members[at];
+        let records = member.journal.records();
+        let proof = Durable::proven_by(&member.journal);
         let replica = Replica::recover(config.clone(), records, history, &proof, at as u64, now, wall);
         member.running = Some((replica, config));
         self.carry_out(at, log);
@@ -280,7 +283,8 @@ impl<H: Host> Network<H> {
         self.sent.entry((from, to, text.clone())).and_modify(|has_arrived| *has_arrived = true);
         let before = log.events().len();
         let Some((_, config)) = &self.members[to].running else { return };
-        let (echoes, peer) = (self.host.echo(to, &message), Peer(from as u64));
+        let echoes = self.host.echo(to, &message);
+        let peer = Peer(from as u64);
         if H::Ordering::awaits(config, &message) {
             match H::Ordering::check(config, peer, message) {
                 Ok(message) => {

@@ -18,7 +18,8 @@ impl<H: Host> Network<H> {
     fn chosen(&self, line: &Line) -> Result<Vec<usize>, String> {
         let (wanted, [from, to]) = line.parts(["from", "to"]);
         let among = |words: Option<Vec<&str>>| script::members(&words.unwrap_or(vec!["all"]), self.count());
-        let (from, to) = (among(from)?, among(to)?);
+        let from = among(from)?;
+        let to = among(to)?;
         let fits = |it: &InFlight<_>| {
             let is_named = if wanted.is_empty() { !it.is_delayed } else { script::fits(&it.text, &wanted) };
             is_named && from.contains(&it.from) && to.contains(&it.to)
@@ -158,7 +159,8 @@ impl<H: Host> Stage for Network<H> {
     }
 
     fn perform(&mut self, line: &Line, log: &mut Log) -> Result<bool, String> {
-        (self.has_news, self.lost_repeats) = (false, Lost::Needless);
+        self.has_news = false;
+        self.lost_repeats = Lost::Needless;
         match line.verb.as_str() {
             "deliver" => self.deliver(&self.chosen(line)?, log)?,
             "run" if line.words().is_empty() => {

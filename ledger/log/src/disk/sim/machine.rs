@@ -404,7 +404,8 @@ impl Write {
         if start >= end {
             return;
         }
-        let (from, to) = (self.offset + start, self.offset + end);
+        let from = self.offset + start;
+        let to = self.offset + end;
         if image.len() < to {
             image.resize(to, 0);
         }

@@ -133,7 +133,8 @@ impl Disk for SimDisk {
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
-        let (from, to) = (self.full_name(from)?, self.full_name(to)?);
+        let from = self.full_name(from)?;
+        let to = self.full_name(to)?;
         self.machine().rename(&from, &to)
     }
 

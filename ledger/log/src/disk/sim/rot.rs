@@ -24,7 +24,8 @@ impl SimDisk {
     /// Copies one sector over another, as a misdirected write does.
     pub fn misdirect(&self, name: &str, from: u64, to: u64) -> bool {
         self.rot(name, |bytes| {
-            let (from, to) = (from as usize / SECTOR * SECTOR, to as usize / SECTOR * SECTOR);
+            let from = from as usize / SECTOR * SECTOR;
+            let to = to as usize / SECTOR * SECTOR;
             let whole = from.max(to) + SECTOR <= bytes.len();
             if whole {
                 bytes.copy_within(from..from + SECTOR, to);

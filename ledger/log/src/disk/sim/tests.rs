@@ -28,7 +28,11 @@ fn synced_bytes_and_names_survive_every_power_cut() {
 
 #[test]
 fn s_d2_a_torn_write_shows_every_shape_over_the_seeds() {
-    let (mut lost, mut kept, mut prefix, mut suffix, mut holes) = (0, 0, 0, 0, 0);
+    let mut lost = 0;
+    let mut kept = 0;
+    let mut prefix = 0;
+    let mut suffix = 0;
+    let mut holes = 0;
     for seed in 0..400 {
         let disk = SimDisk::new(0);
         let file = written(&disk, "a");
@@ -138,7 +142,8 @@ fn s_c5_an_image_put_back_is_the_past() {
 #[test]
 fn folders_share_a_machine_but_not_names() {
     let disk = SimDisk::new(0);
-    let (votes, blocks) = (disk.folder("votes"), disk.folder("blocks"));
+    let votes = disk.folder("votes");
+    let blocks = disk.folder("blocks");
     votes.create("a").unwrap();
     blocks.create("a").unwrap();
     votes.sync_folder().unwrap();

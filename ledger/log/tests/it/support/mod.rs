@@ -100,7 +100,8 @@ pub fn crash_everywhere<W: Workload>(seed: u64, operations: u64) {
 fn life<W: Workload>(seed: u64, crash: u64, cut: PowerCut) -> bool {
     let disk = SimDisk::new(seed);
     let mut world = W::new(disk.clone());
-    let (mut choices, mut fate) = (Choices::new(seed), Choices::new(seed ^ (crash << 8)));
+    let mut choices = Choices::new(seed);
+    let mut fate = Choices::new(seed ^ (crash << 8));
     disk.set_faults(Faults { power_off_after: Some(crash), ..Faults::default() });
     let worked = world.work(&mut choices, W::STEPS_BEFORE_CRASH);
     if fate.once_in(3) {

@@ -44,7 +44,8 @@ const CERTIFICATES: usize = 16;
 /// The network of the bench. Account 0 has all the money.
 pub fn genesis() -> Genesis {
     let member = |number: u8| Member { name: format!("member{number}"), key: member_key(number).public() };
-    let (members, alloc) = ((0..4).map(member).collect(), [(address(0), U256::from(SYN) << 64)].into());
+    let members = (0..4).map(member).collect();
+    let alloc = [(address(0), U256::from(SYN) << 64)].into();
     Genesis { ordering: Ordering::Pbft, members, alloc, ..synod_ledger::testing::genesis() }
 }
 
@@ -101,7 +102,9 @@ impl Growing {
 
     /// Adds a block of payments: from whom, to whom, and how much.
     pub(super) fn pay(&mut self, payments: impl Iterator<Item = (u64, u64, u128)>) -> Result<(), NodeError> {
-        let (rules, view, mut nonces) = (self.ledger.rules(), self.ledger.view(), BTreeMap::new());
+        let rules = self.ledger.rules();
+        let view = self.ledger.view();
+        let mut nonces = BTreeMap::new();
         let signers: Vec<PublicKey> = self.keys.keys().copied().collect();
         let public = |account: u64| signers.get(account as usize).copied().unwrap_or_else(|| public(account));
         let address = |account: u64| address_of(&public(account));
@@ -117,7 +120,8 @@ impl Growing {
 
     /// A call by account 0 that may use all gas of a block.
     pub(super) fn call(&self, contract: Address) -> NativeTransaction {
-        let (rules, nonce) = (self.ledger.rules(), self.ledger.view().account(&address(0)).nonce);
+        let rules = self.ledger.rules();
+        let nonce = self.ledger.view().account(&address(0)).nonce;
         NativeTransaction {
             gas_limit: rules.limits.block_gas,
             ..unsigned(rules, public(0), nonce, contract, 0)
@@ -129,7 +133,8 @@ impl Growing {
     }
 
     pub(super) fn proposal(&self, transactions: Vec<NativeTransaction>) -> Proposal {
-        let (rules, head) = (self.ledger.rules(), self.ledger.head());
+        let rules = self.ledger.rules();
+        let head = self.ledger.head();
         // At half of the target rate, the base fee stays low.
         let pause = 2_000 * head.commitment.gas_used.0 / rules.fees.target_gas_per_second + 100;
         let sign = |transaction| {
@@ -140,8 +145,8 @@ impl Growing {
             };
             Transaction::Native(signed).accepted_before(rules.genesis)
         };
-        let (time, proposer) =
-            (UnixMillis(head.time().0 + pause), address_of(&self.committee.record().members[0].key));
+        let time = UnixMillis(head.time().0 + pause);
+        let proposer = address_of(&self.committee.record().members[0].key);
         let transactions = transactions.into_iter().map(sign).collect();
         Proposal { time, proposer, fee_recipient: proposer, transactions }
     }
@@ -189,11 +194,13 @@ impl Growing {
         identity::write_plain(&folder.join(identity::VALIDATOR_KEY_FILE), &[1; 32])?;
         begin_seat(folder, &member_key(1).public())?;
         let seat = OwnSeat::new(folder.to_owned(), false, OwnKeys::of(member_key(1)));
-        let (mut journal, tip) = (seat.enter(&self.committee)?.journal, self.ledger.head().height().0);
+        let mut journal = seat.enter(&self.committee)?.journal;
+        let tip = self.ledger.head().height().0;
         let blocks = Limits::JOURNAL_RECORDS as u64 / 3;
         for age in (0..blocks).rev() {
             // A short chain has fewer slots, so they repeat.
-            let (slot, signature) = (Slot(tip - age % tip), Signature([0; 64]));
+            let slot = Slot(tip - age % tip);
+            let signature = Signature([0; 64]);
             let payload =
                 Payload::new(age.to_be_bytes().repeat(32).into()).expect("its length is a payment's");
             let choice = Choice { view: pbft::View(0), slot, digest: Some(payload.digest()) };

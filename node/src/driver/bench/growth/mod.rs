@@ -99,7 +99,8 @@ pub fn write(
             .add(vec![NativeTransaction { data, ..chain.call(synod_vm::create_address(&address(0), 1)) }])?;
         assert_eq!(chain.ledger.head().diff.as_ref().map(|diff| diff.records.len()), Some(4_096));
     }
-    let ((slots, _), mut chain) = (chain.settle(config)?, open()?);
+    let (slots, _) = chain.settle(config)?;
+    let mut chain = open()?;
     // In the order of the state tree, each bucket is written once. Any other order gives the same state, only later.
     let mut order: Vec<u64> = (1..accounts).collect();
     order.sort_by_cached_key(|account| {
@@ -196,7 +197,8 @@ impl Growing {
     /// Closes the ledger. Returns the bytes of its blocks, certificates and tables, and its height.
     fn settle(mut self, config: &Config) -> Result<(u64, u64), NodeError> {
         self.certify(true)?;
-        let (reader, height) = (self.ledger.reader(), self.ledger.head().height());
+        let reader = self.ledger.reader();
+        let height = self.ledger.head().height();
         self.ledger.close();
         reader.compact().map_err(synod_ledger::OpenError::Index)?;
         Ok((
@@ -222,8 +224,8 @@ impl Growing {
     /// The time to build a block that calls the first or the second contract, in ms.
     fn reading_block(&mut self, config: &Config, contract: u64) -> f64 {
         drop_cached(&config.folder.join(INDEX));
-        let (proposal, begun) =
-            (self.proposal(vec![self.call(synod_vm::create_address(&address(0), contract))]), Instant::now());
+        let proposal = self.proposal(vec![self.call(synod_vm::create_address(&address(0), contract))]);
+        let begun = Instant::now();
         let built = self.ledger.build(proposal, 0);
         assert_eq!(built.block.commitment.gas_used, self.ledger.rules().limits.block_gas);
         begun.elapsed().as_secs_f64() * 1e3
@@ -233,8 +235,8 @@ impl Growing {
     fn old_balances(&mut self, accounts: u64, before_each: &dyn Fn()) -> f64 {
         let reader = self.ledger.reader();
         let mut read = || {
-            let (height, account) =
-                (self.choices.below(reader.head().height().0 + 1), address(self.choices.below(accounts)));
+            let height = self.choices.below(reader.head().height().0 + 1);
+            let account = address(self.choices.below(accounts));
             before_each();
             let begun = Instant::now();
             std::hint::black_box(

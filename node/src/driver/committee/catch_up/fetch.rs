@@ -115,7 +115,8 @@ impl Fetching {
 
     /// `last_from` is the height at which the last fetch began. Retries from there are not announced again.
     fn pursue(&self, goal: &Certificate, last_from: &mut Option<Height>) {
-        let (height, from) = (goal.statement.height, self.chain.reader().head().height());
+        let height = goal.statement.height;
+        let from = self.chain.reader().head().height();
         if self.is_far_behind(from, height) && self.begins_elsewhere(from, self.sync.snapshot_beyond) {
             return;
         }
@@ -190,13 +191,15 @@ impl Fetching {
 
     fn fetch(&self, goal: &Certificate) -> Result<(), Ended> {
         let goal = goal.statement;
-        let (head, mut askable) = (self.chain.reader().head(), self.askable(goal.height));
+        let head = self.chain.reader().head();
+        let mut askable = self.askable(goal.height);
         if goal.height <= head.height() {
             return Ok(());
         }
         let (hashes, base) = self.hashes(goal.height, goal.block_hash, head.height(), &mut askable)?;
         if base != head.hash {
-            let (ours, theirs) = (format!("block {}", head.hash), format!("block {base}"));
+            let ours = format!("block {}", head.hash);
+            let theirs = format!("block {base}");
             if let Err(error) = self.kept.divergence(head.commitment.position, head.height(), ours, theirs) {
                 tracing::error!(%error, "the evidence could not be written to evidence/");
             }
@@ -208,13 +211,15 @@ impl Fetching {
             )));
         }
         let mut fetch_after = |done: usize| {
-            let (first, expected) = (Height(head.height().0 + 1 + done as u64), &hashes[done..]);
+            let first = Height(head.height().0 + 1 + done as u64);
+            let expected = &hashes[done..];
             if expected.is_empty() {
                 return Ok(Vec::new());
             }
             self.ask(Question::Blocks { first }, &mut askable, |answer| read_blocks(answer, expected))
         };
-        let (mut blocks, mut done) = (fetch_after(0)?, 0);
+        let mut blocks = fetch_after(0)?;
+        let mut done = 0;
         while !blocks.is_empty() {
             done += blocks.len();
             blocks = install(blocks, &self.commands, &self.stop, || fetch_after(done))?;
@@ -230,7 +235,9 @@ impl Fetching {
         floor: Height,
         askable: &mut Askable,
     ) -> Result<(Vec<BlockHash>, BlockHash), Ended> {
-        let (mut descending, mut expected, mut at) = (Vec::new(), hash, end);
+        let mut descending = Vec::new();
+        let mut expected = hash;
+        let mut at = end;
         while at > floor {
             let count = (at.0 - floor.0).min(u64::from(HEADERS)) as u32;
             let headers = self.ask(Question::Headers { end: at, count }, askable, |answer| {
@@ -390,7 +397,9 @@ mod tests {
 
     #[test]
     fn a_stop_ends_the_wait_for_blocks_that_the_ledger_has_not_taken_up() {
-        let ((commands, queue), (tell, ended), stop) = (bounded(1), bounded(1), Stop::new());
+        let (commands, queue) = bounded(1);
+        let (tell, ended) = bounded(1);
+        let stop = Stop::new();
         let seen = stop.clone();
         std::thread::spawn(move || tell.send(install(chain(1), &commands, &seen, || Ok(()))));
         let mut arrival = crossbeam_channel::Select::new();
@@ -404,7 +413,8 @@ mod tests {
     #[test]
     fn headers_lead_down_from_the_certified_hash_or_count_for_nothing() {
         let blocks = chain(5);
-        let (top, bytes) = (blocks[4].hash(), headers_of(&blocks));
+        let top = blocks[4].hash();
+        let bytes = headers_of(&blocks);
         let read = read_headers(&bytes, 5, top).expect("the chain itself");
         assert_eq!((read[0], read[4]), (blocks[4].header, blocks[0].header));
         assert_eq!(read_headers(&bytes, 4, top), None, "more than asked for");

@@ -111,7 +111,8 @@ fn chunks<S: Servers, D: Disk>(
     sources: &[PeerName],
     liars: &mut BTreeSet<PeerName>,
 ) -> Result<Ended, SnapshotError> {
-    let (mut draft, mut intake) = (snapshots.begin(manifest.height())?, Intake::new(manifest.clone()));
+    let mut draft = snapshots.begin(manifest.height())?;
+    let mut intake = Intake::new(manifest.clone());
     let mut without = BTreeSet::new();
     'chunks: while let Some((index, _)) = intake.next() {
         let question = Question::Chunk { height: manifest.height(), index };
@@ -230,7 +231,8 @@ mod tests {
         let mut blocks = Vec::new();
         for _ in 0..CERTIFIED {
             let time = UnixMillis(ledger.head().time().0 + 1_000);
-            let (proposer, fee_recipient) = (Address::ZERO, Address::ZERO);
+            let proposer = Address::ZERO;
+            let fee_recipient = Address::ZERO;
             let proposal = Proposal { time, proposer, fee_recipient, transactions: Vec::new() };
             blocks.push(ledger.extend(proposal).unwrap().executed);
         }
@@ -277,7 +279,8 @@ mod tests {
 
         /// A peer with this offer and these chunks.
         fn serving(&self, offer: &Offer, chunks: &[Bytes]) -> Server {
-            let (offer, chunks) = (Bytes::from(codec::encode(offer)), chunks.to_vec());
+            let offer = Bytes::from(codec::encode(offer));
+            let chunks = chunks.to_vec();
             Box::new(move |question| match question {
                 Question::Snapshot => Some(Answer::Here(offer.clone())),
                 Question::Chunk { height: Height(HEIGHT), index } => {
@@ -443,7 +446,8 @@ mod tests {
         let fetched = world.taken(vec![cut, nobody()], 1);
         assert_eq!((fetched.is_whole, fetched.blamed), (false, vec![]));
         // A peer that sometimes does not answer.
-        let (answers, honest) = (RefCell::new(0), world.honest());
+        let answers = RefCell::new(0);
+        let honest = world.honest();
         let slow: Server = Box::new(move |question| {
             *answers.borrow_mut() += 1;
             if *answers.borrow() % 2 == 0 { None } else { honest(question) }

@@ -30,11 +30,10 @@ pub(in crate::driver) fn of_epoch(
 
 /// The policy with which the network starts, before any epoch has begun.
 pub(in crate::driver) fn at_start(chain: &Chain, name: PeerName, keys: &OwnKeys) -> AdmissionPolicy {
-    let (reader, head) = (chain.reader(), chain.reader().head());
+    let reader = chain.reader();
+    let head = chain.reader().head();
     let Some(record) = reader.record_after(&head) else { return AdmissionPolicy::default() };
-    let (guests, pass) = (
-        of_epoch(&reader.rules_after(&head), &head, &record),
-        KeyProof::new(reader.rules().genesis, name, &keys.all()),
-    );
+    let guests = of_epoch(&reader.rules_after(&head), &head, &record);
+    let pass = KeyProof::new(reader.rules().genesis, name, &keys.all());
     AdmissionPolicy { epoch: record.epoch, guests, pass }
 }

@@ -46,7 +46,8 @@ impl Outlook {
     }
 
     pub(super) fn seen(&self) -> Seen {
-        let (current, links) = (self.now.current(), self.network.links());
+        let current = self.now.current();
+        let links = self.network.links();
         let is_member = |peer: &PeerInfo| {
             let record = current.committee().record();
             current.members.member(peer.name).is_some()

@@ -104,7 +104,8 @@ impl Readiness {
         let current = self.now.current();
         let mut answers = JoinSet::new();
         for member in current.committee().indexes() {
-            let (network, current) = (self.network.clone(), Arc::clone(&current));
+            let network = self.network.clone();
+            let current = Arc::clone(&current);
             let own =
                 (current.config.me() == Some(member)).then(|| tell(&self.now, &self.epochs, &self.kept));
             answers.spawn(async move {
@@ -133,7 +134,9 @@ impl Readiness {
                 outlooks.contains_key(&index).then_some(told).ok_or(MemberAnswer::NotConnected)
             });
             let Seen { rules, followers, has_tokens } = outlooks.remove(&index).unwrap_or_default();
-            let (index, name, key) = (index.0, member.name.clone(), member.key);
+            let index = index.0;
+            let name = member.name.clone();
+            let key = member.key;
             match told {
                 Ok(Told { stand, orderings, .. }) => ReadyMemberView {
                     index,
@@ -175,7 +178,8 @@ impl Readiness {
     async fn outlooks(&self, current: &Current) -> BTreeMap<MemberIndex, Seen> {
         let mut answers = JoinSet::new();
         for member in current.committee().indexes() {
-            let (network, peer) = (self.network.clone(), current.members.peer(member));
+            let network = self.network.clone();
+            let peer = current.members.peer(member);
             answers.spawn(async move {
                 match ask_outlook(&network, peer?).await {
                     Err(RequestError::Unsupported) => Some((member, Seen::default())),
@@ -189,7 +193,8 @@ impl Readiness {
 
     /// The keys that this node and its peers prove to have.
     async fn candidates(&self) -> Vec<Result<CandidateView, PublicKey>> {
-        let (genesis, own) = (self.now.current().committee().genesis(), self.network.name());
+        let genesis = self.now.current().committee().genesis();
+        let own = self.network.name();
         let mut answers = JoinSet::new();
         for peer in self.network.peers() {
             let network = self.network.clone();

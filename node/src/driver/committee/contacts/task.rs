@@ -40,8 +40,10 @@ impl ContactExchange {
     pub(in crate::driver) async fn run(self) {
         let mut ticks = tokio::time::interval(PAUSE);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (mut asked, mut answers) = (BTreeMap::new(), JoinSet::new());
-        let (mut told, mut missing) = (Vec::new(), BTreeMap::new());
+        let mut asked = BTreeMap::new();
+        let mut answers = JoinSet::new();
+        let mut told = Vec::new();
+        let mut missing = BTreeMap::new();
         while !self.stop.is_stopping() {
             tokio::select! {
                 _ = ticks.tick() => self.ask(&mut asked, &mut answers),
@@ -72,7 +74,8 @@ impl ContactExchange {
         let new: Vec<_> = connected.into_iter().filter(|peer| !asked.contains_key(peer)).collect();
         for peer in due.into_iter().take(PEERS).map(|(_, peer)| peer).chain(new) {
             asked.insert(peer, None);
-            let (network, question) = (self.network.clone(), Bytes::from(self.contacts.question()));
+            let network = self.network.clone();
+            let question = Bytes::from(self.contacts.question());
             answers
                 .spawn(async move { (peer, network.request_about(peer, Subject::Members, question).await) });
         }
@@ -82,7 +85,8 @@ impl ContactExchange {
         let is_old = matches!(answer, Err(RequestError::Unsupported));
         asked.insert(peer, Some(Instant::now() + if is_old { OLD_RELEASE } else { PAUSE / 2 }));
         let Ok(answer) = answer else { return };
-        let (current, is_near) = (self.now.current(), self.network.is_near(peer));
+        let current = self.now.current();
+        let is_near = self.network.is_near(peer);
         if let Err(error) = self.contacts.take(&answer, is_near, current.committee().record()) {
             tracing::warn!(%peer, %error, "malformed list of members' contacts");
             self.network.demote(peer, Demerit::Invalid);

@@ -30,7 +30,8 @@ struct Checked {
 impl CheckedPayloads {
     /// Keeps the content of a payload.
     pub(in crate::driver) fn keep(&self, payload: &Payload, content: Proposal) {
-        let (digest, mut all) = (payload.digest(), self.all());
+        let digest = payload.digest();
+        let mut all = self.all();
         all.retain(|one| one.digest != digest);
         all.push_back(Checked { digest, bytes: payload.bytes().len(), content });
         while all.len() > PAYLOADS || all.iter().map(|one| one.bytes).sum::<usize>() > BYTES {
@@ -91,10 +92,13 @@ mod tests {
 
     /// Keeps payloads of this size, and returns the numbers of those that can be taken afterwards.
     fn kept(count: u8, bytes: usize) -> Vec<u64> {
-        let (checked, mut digests) = (CheckedPayloads::default(), Vec::new());
+        let checked = CheckedPayloads::default();
+        let mut digests = Vec::new();
         for number in 0..count {
             let payload = Payload::new(vec![number; bytes].into()).expect("a payload");
-            let (time, proposer, fee_recipient) = (UnixMillis(number.into()), Address::ZERO, Address::ZERO);
+            let time = UnixMillis(number.into());
+            let proposer = Address::ZERO;
+            let fee_recipient = Address::ZERO;
             checked.keep(&payload, Proposal { time, proposer, fee_recipient, transactions: Vec::new() });
             digests.push(payload.digest());
         }

@@ -105,7 +105,8 @@ pub(super) fn read_decided(
 ) -> Result<Proposal, PayloadError> {
     if body.is_empty() {
         let nobody = Address::ZERO;
-        let (proposer, fee_recipient) = (nobody, nobody);
+        let proposer = nobody;
+        let fee_recipient = nobody;
         return Ok(Proposal { time: parent, proposer, fee_recipient, transactions: Vec::new() });
     }
     let payload: Decoded = codec::decode::<_, BLOCK_LIMIT>(body).map_err(PayloadError::Unreadable)?;

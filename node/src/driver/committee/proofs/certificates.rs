@@ -133,7 +133,8 @@ where
         }
         let (queue, waiting) = bounded(QUEUE);
         let shared = Arc::new(Mutex::new(store));
-        let (sealed, disk) = (Arc::new(sealed), Arc::new(disk));
+        let sealed = Arc::new(sealed);
+        let disk = Arc::new(disk);
         let certificates =
             Self { shared, writing: Arc::default(), sealed, disk, news: Arc::default(), queue };
         saved.chunks(GROUP).try_for_each(|group| certificates.secure_all(group))?;
@@ -149,7 +150,8 @@ where
         waiting: Receiver<Certificate>,
         stop: Stop,
     ) -> std::io::Result<JoinHandle<()>> {
-        let (shared, writing) = (Arc::clone(&self.shared), Arc::clone(&self.writing));
+        let shared = Arc::clone(&self.shared);
+        let writing = Arc::clone(&self.writing);
         std::thread::Builder::new()
             .name("certificates".to_owned())
             .spawn(move || write(&shared, &writing, &waiting, &stop))
@@ -192,7 +194,8 @@ where
         }
         write_signers(&*self.disk, &self.newest_of_each_signer())?;
         self.sealed.seal_next()?;
-        let (boundary, mut store) = (self.sealed.boundary(), self.store());
+        let boundary = self.sealed.boundary();
+        let mut store = self.store();
         store.frames.retain(|_, frame| *frame >= boundary.frame);
         store.log.forget_below(boundary.segment);
         Ok(true)
@@ -295,7 +298,8 @@ fn read_signers<D: Disk>(disk: &D) -> Vec<Certificate> {
 }
 
 fn write_signers<D: Disk>(disk: &D, certificates: &[Certificate]) -> Result<(), DiskError> {
-    let (draft, bytes) = (format!("{SIGNERS}.draft"), codec::encode(certificates));
+    let draft = format!("{SIGNERS}.draft");
+    let bytes = codec::encode(certificates);
     match disk.remove(&draft) {
         Err(DiskError::NotFound { .. }) => {}
         removed => removed?,
@@ -417,7 +421,10 @@ mod tests {
         let (store, _waiting) = Certificates::open(disk, options()).unwrap();
         assert_eq!(store.newest(), Some(at(9)));
         let covered: Vec<_> = (0..=10).map(|asked| heights(&store, asked)).collect();
-        let (one, two, five, nine) = (Some(1), Some(2), Some(5), Some(9));
+        let one = Some(1);
+        let two = Some(2);
+        let five = Some(5);
+        let nine = Some(9);
         assert_eq!(covered, [one, one, two, five, five, five, nine, nine, nine, nine, None]);
         store.keep(&at(10));
         assert_eq!(heights(&store, 10), Some(10), "readers do not wait for the disk");

@@ -96,7 +96,8 @@ impl EvidenceFolder {
         committee: &Committee,
         height: Height,
     ) -> io::Result<()> {
-        let (epoch, member) = (committee.epoch(), evidence.member);
+        let epoch = committee.epoch();
+        let member = evidence.member;
         let of_member = format!("epoch-{epoch}-member-{member}-");
         let known = self.names()?.into_iter().filter(|name| name.starts_with(&of_member)).count();
         if known >= OF_ONE_MEMBER {
@@ -216,7 +217,8 @@ mod tests {
 
     #[test]
     fn a9_what_is_kept_can_be_checked_by_whoever_reads_it() {
-        let (four, folder) = (Four::new(1), tempfile::tempdir().unwrap());
+        let four = Four::new(1);
+        let folder = tempfile::tempdir().unwrap();
         let kept = EvidenceFolder::of(folder.path());
         assert_eq!(kept.all().unwrap(), []);
         let evidence = two_blocks(&four, 7);
@@ -237,14 +239,17 @@ mod tests {
     /// A node keeps the evidence of earlier epochs, whatever ordered them.
     #[test]
     fn evidence_of_each_ordering_is_recognised_told_and_kept_after_a_switch() {
-        let (four, folder) = (Four::new(1), tempfile::tempdir().unwrap());
+        let four = Four::new(1);
+        let folder = tempfile::tempdir().unwrap();
         let kept = EvidenceFolder::of(folder.path());
         let under = |epoch, ordering: &str| {
-            let (epoch, ordering) = (Epoch(epoch), ordering.to_owned());
+            let epoch = Epoch(epoch);
+            let ordering = ordering.to_owned();
             let record = EpochRecord { epoch, ordering, ..four.committee.record().clone() };
             Committee::new(four.committee.genesis(), record).unwrap()
         };
-        let (first, second) = (under(0, "pbft"), under(1, "bpcon"));
+        let first = under(0, "pbft");
+        let second = under(1, "bpcon");
         let cases = [
             (two_votes(&four, &first, 1, pbft::messages::Phase::Commit), &first, &second, "sent two COMMIT"),
             (
@@ -277,7 +282,8 @@ mod tests {
 
     #[test]
     fn a7_a_member_that_contradicts_itself_without_end_fills_no_disk() {
-        let (four, folder) = (Four::new(1), tempfile::tempdir().unwrap());
+        let four = Four::new(1);
+        let folder = tempfile::tempdir().unwrap();
         let kept = EvidenceFolder::of(folder.path());
         for height in 1..100 {
             let evidence = two_blocks(&four, height);
@@ -291,7 +297,8 @@ mod tests {
 
     #[test]
     fn a_damaged_file_hides_no_other() {
-        let (four, folder) = (Four::new(1), tempfile::tempdir().unwrap());
+        let four = Four::new(1);
+        let folder = tempfile::tempdir().unwrap();
         let kept = EvidenceFolder::of(folder.path());
         kept.contradiction(&two_blocks(&four, 1), "lied".to_owned(), &four.committee, Height(0)).unwrap();
         fs::write(folder.path().join("evidence/a.json"), b"{").unwrap();

@@ -30,7 +30,8 @@ fn contents(frames: &[Frame<'_>]) -> Option<Contents> {
         }));
     }
     rows.sort_by_key(|row| row.height);
-    let (low, next) = (rows.first()?.height, rows.last()?.height.saturating_add(1));
+    let low = rows.first()?.height;
+    let next = rows.last()?.height.saturating_add(1);
     Some(Contents { rows, low, next, ..Contents::default() })
 }
 
@@ -40,7 +41,8 @@ pub(in crate::driver) fn lowest<D: Disk>(
     height: Height,
     mut end: u64,
 ) -> Option<Certificate> {
-    let (mut best, mut segment) = (None, 0);
+    let mut best = None;
+    let mut segment = 0;
     // Heights mostly ascend with the segments, so the first one that reaches the height is mostly the only one to read.
     while let Some(summary) = sealed.summaries(|all| {
         all.iter()
@@ -50,7 +52,8 @@ pub(in crate::driver) fn lowest<D: Disk>(
         if let Some(found) =
             lowest_in(sealed, &summary, height).filter(|found| found.statement.height.0 < end)
         {
-            (end, best) = (found.statement.height.0, Some(found));
+            end = found.statement.height.0;
+            best = Some(found);
         }
         segment = summary.end.segment;
     }
@@ -59,7 +62,8 @@ pub(in crate::driver) fn lowest<D: Disk>(
 
 fn lowest_in<D: Disk>(sealed: &SealedSegments<D>, summary: &Summary, height: Height) -> Option<Certificate> {
     let row = |at| sealed.rows(summary, at..at + 1).ok()?.pop();
-    let (mut low, mut high) = (0, summary.rows);
+    let mut low = 0;
+    let mut high = summary.rows;
     while low < high {
         let middle = low.midpoint(high);
         if row(middle)?.height < height.0 { low = middle + 1 } else { high = middle }

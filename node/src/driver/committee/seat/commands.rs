@@ -101,9 +101,11 @@ pub fn prepare_rejoin(
     epoch: Epoch,
     genesis: B256,
 ) -> Result<u32, RejoinError> {
-    let (lost, votes) = (Seat::of(member), folder.join(VOTES));
+    let lost = Seat::of(member);
+    let votes = folder.join(VOTES);
     let address_in = |name| identity::address_in(&folder.join(name)).map_err(NodeError::from);
-    let (present, next) = (address_in(VALIDATOR_KEY_FILE)?, address_in(NEXT_VALIDATOR_KEY_FILE)?);
+    let present = address_in(VALIDATOR_KEY_FILE)?;
+    let next = address_in(NEXT_VALIDATOR_KEY_FILE)?;
     if ![present, next].contains(&Some(lost.key)) {
         return Err(RejoinError::NoKey(find_key(folder, lost.key)));
     }

@@ -73,7 +73,8 @@ pub(super) fn note_next(folder: &Path, key: Address) -> Result<(), NodeError> {
 
 /// Makes an empty journal, and puts an earlier one aside. The node sees it whole, or not at all.
 pub(super) fn make(folder: &Path, made_for: MadeFor) -> Result<(), NodeError> {
-    let (draft, votes) = (folder.join(DRAFT), folder.join(VOTES));
+    let draft = folder.join(DRAFT);
+    let votes = folder.join(VOTES);
     if draft.exists() {
         fs::remove_dir_all(&draft).map_err(failed(&draft))?;
     }

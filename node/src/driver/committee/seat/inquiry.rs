@@ -67,7 +67,8 @@ struct Questions {
 impl Inquiry {
     /// Runs until the node stops. `waiting` is the sender of [`Inquired`].
     pub(in crate::driver) async fn run(self, waiting: Sender<()>) {
-        let (mut questions, mut until) = (Questions::default(), Instant::now() + PATIENCE);
+        let mut questions = Questions::default();
+        let mut until = Instant::now() + PATIENCE;
         while Instant::now() < until && !self.stop.is_stopping() {
             self.ask_peers(&mut questions, TICK).await;
             until = until.min(Instant::now() + self.patience(&questions.answered));

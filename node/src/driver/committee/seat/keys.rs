@@ -137,7 +137,8 @@ impl OwnKeys {
             return Ok(());
         }
         let mut read_at = self.0.read_at.lock().unwrap_or_else(PoisonError::into_inner);
-        let (folder, present) = (&self.0.folder, self.0.folder.join(VALIDATOR_KEY_FILE));
+        let folder = &self.0.folder;
+        let present = self.0.folder.join(VALIDATOR_KEY_FILE);
         if let Some(old) = self.public().filter(|_| present.exists()) {
             before_write()?;
             rename_durably(&present, &folder.join(format!("validator.{}.key", &old.to_string()[2..10])))?;

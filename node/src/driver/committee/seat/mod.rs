@@ -106,7 +106,8 @@ impl OwnSeat {
     /// The disk failed, or a member's journal is damaged.
     pub(in crate::driver) fn enter(&self, committee: &Committee) -> Result<Opened, NodeError> {
         let Inner { folder, sync, keys, .. } = &*self.0;
-        let (key, mut state) = (keys.member_key(committee.record()), lock(&self.0.state));
+        let key = keys.member_key(committee.record());
+        let mut state = lock(&self.0.state);
         let signer = key.clone().and_then(|key| Signer::new(committee, key));
         let opened = self.open_votes(&mut state, committee, signer)?;
         key.map_or(Ok(()), |key| keys.make_present(&key))?;
@@ -222,8 +223,8 @@ impl OwnSeat {
             }
             return Ok(Err(NoVote::NoMember));
         };
-        let (seat, epoch) =
-            (Seat::of(&committee.record().members[usize::from(signer.index().0)]), committee.epoch());
+        let seat = Seat::of(&committee.record().members[usize::from(signer.index().0)]);
+        let epoch = committee.epoch();
         if is_mutant("gen-3-key-creates-memory") && self.0.keys.addresses()[1] == Some(seat.key) {
             files::make(&self.0.folder, MadeFor { seat, first_epoch: epoch })?;
         }

@@ -53,7 +53,9 @@ fn gen_3_an_own_signature_beyond_the_folder_ends_the_vote_even_if_it_arrives_lat
 #[test]
 fn gen_3_a_liar_that_replays_or_forges_signatures_silences_nobody() {
     let (mut machine, key) = member();
-    let (mut raised, mut moved, later) = (signed(&machine, 2, 10), signed(&machine, 1, 11), with(key, 0, 3));
+    let mut raised = signed(&machine, 2, 10);
+    let mut moved = signed(&machine, 1, 11);
+    let later = with(key, 0, 3);
     raised.statement.height = Height(11);
     moved.statement.position.epoch = Epoch(3);
     let foreign = attestation(&later, &Signer::new(&later, others()[0].clone()).unwrap(), Height(11));
@@ -117,7 +119,8 @@ fn rejoin_finds_the_key_that_release_3_put_aside() {
     let (mut machine, _) = member();
     let next = machine.next_key().unwrap();
     machine.stop();
-    let (folder, hidden) = (machine.folder(), machine.folder().join(OUTDATED).join(NEXT_VALIDATOR_KEY_FILE));
+    let folder = machine.folder();
+    let hidden = machine.folder().join(OUTDATED).join(NEXT_VALIDATOR_KEY_FILE);
     fs::rename(folder.join(VOTES), folder.join(OUTDATED)).unwrap();
     fs::rename(folder.join(NEXT_VALIDATOR_KEY_FILE), &hidden).unwrap();
     let refused = prepare_rejoin(folder, &members(Some((next, 0)))[2], Epoch(3), GENESIS);
@@ -147,7 +150,8 @@ fn gen_3_a_note_without_its_journal_and_a_damaged_note_give_no_vote_until_a_rejo
 
 #[test]
 fn gen_3_a_followers_journal_of_release_3_serves_no_key_that_is_copied_beside_it_later() {
-    let (mut machine, without) = (Machine::new(), committee(0, members(None)));
+    let mut machine = Machine::new();
+    let without = committee(0, members(None));
     as_of_release_3(&mut machine);
     machine.start(&without, &[]).unwrap();
     fs::write(machine.folder().join(identity::VALIDATOR_KEY_FILE), "ff".repeat(32)).unwrap();
@@ -158,8 +162,10 @@ fn gen_3_a_followers_journal_of_release_3_serves_no_key_that_is_copied_beside_it
 #[test]
 fn an_intact_journal_that_returns_while_the_node_runs_is_not_put_aside() {
     let (mut machine, key) = member();
-    let (votes, away) = (machine.folder().join(VOTES), machine.folder().join("away"));
-    let (committee, shown) = (with(key, 0, 2), [signed(&machine, 2, 10)]);
+    let votes = machine.folder().join(VOTES);
+    let away = machine.folder().join("away");
+    let committee = with(key, 0, 2);
+    let shown = [signed(&machine, 2, 10)];
     fs::rename(&votes, &away).unwrap();
     machine.start(&committee, &shown).unwrap();
     fs::rename(&away, &votes).unwrap();

@@ -31,7 +31,8 @@ pub fn void_votes(node: &Path) -> Result<PathBuf, NodeError> {
 }
 
 fn move_votes(node: &Path, lies: &Path) -> io::Result<()> {
-    let (votes, moved) = (node.join(VOTES), lies.join(VOTES));
+    let votes = node.join(VOTES);
+    let moved = lies.join(VOTES);
     fs::create_dir_all(lies)?;
     if !votes.is_dir() {
         return Ok(());

@@ -113,7 +113,8 @@ impl Stored {
 
 /// The last owner, and its promises.
 fn newest(records: Vec<Kept>) -> Vec<Kept> {
-    let (mut live, mut copies) = (Vec::new(), Vec::new());
+    let mut live = Vec::new();
+    let mut copies = Vec::new();
     for kept in records {
         match kept {
             Kept::Owner(_) => live = vec![kept],
@@ -214,7 +215,8 @@ mod tests {
         let mut journal = open().begin(OWNER).unwrap();
         let number = journal.durable_through().next();
         let frame = Frame { number, records: (1..=5).map(body).collect(), restates: true };
-        let (before, written) = (vec![Kept::Owner(OWNER), Kept::Said(body(9))], journal.records_of(&frame));
+        let before = vec![Kept::Owner(OWNER), Kept::Said(body(9))];
+        let written = journal.records_of(&frame);
         for cut in 1..written.len() {
             let torn = [&before[..], &written[..cut], &[Kept::Said(body(10))]].concat();
             assert!(

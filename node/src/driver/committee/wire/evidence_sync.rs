@@ -38,7 +38,8 @@ impl EvidenceSync {
     pub(in crate::driver) async fn run(self) {
         let mut ticks = tokio::time::interval(PAUSE);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (this, mut judged) = (Arc::new(self), BTreeSet::new());
+        let this = Arc::new(self);
+        let mut judged = BTreeSet::new();
         loop {
             tokio::select! {
                 _ = ticks.tick() => {}

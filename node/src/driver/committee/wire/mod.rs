@@ -117,7 +117,8 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
     /// # Errors
     /// The system has no thread left.
     pub(in crate::driver) fn spawn(mut self) -> std::io::Result<JoinHandle<()>> {
-        let (now, heights) = (self.now.clone(), self.heights.clone());
+        let now = self.now.clone();
+        let heights = self.heights.clone();
         self.events.take_directly(move |from, data| take_vote(&now, &heights, from, data).is_some());
         std::thread::Builder::new().name("wire".to_owned()).spawn(move || {
             while let Some(event) = self.events.blocking_recv() {
@@ -161,7 +162,8 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
                 self.answer(from, reply, readiness::answer(&data, &self.now, &self.epochs, &self.kept));
             }
             NetworkEvent::Request { from, subject: Subject::Membership | Subject::Seats, data, reply } => {
-                let (genesis, name) = (self.now.current().committee().genesis(), self.network.name());
+                let genesis = self.now.current().committee().genesis();
+                let name = self.network.name();
                 let answer =
                     candidates::answer(&data, &self.seat, genesis, name, &self.epochs, &self.outlook);
                 self.answer(from, reply, answer);
@@ -210,7 +212,8 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
     /// it on to a few. That is accepted for a large batch, which would take the room of the payloads on narrow links.
     fn is_everywhere(&self, from: PeerName, bytes: usize) -> bool {
         let current = self.now.current();
-        let (members, all) = (&current.members, current.committee().len());
+        let members = &current.members;
+        let all = current.committee().len();
         members.claims(from).is_some_and(|claims| claims.reaches >= all as u64)
             && (bytes >= LARGE_BATCH || members.are_among_themselves(all))
             && self.network.peers().iter().all(|peer| members.member(peer.name).is_some())
@@ -344,7 +347,8 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
         if self.may_show(peer, epoch)
             && let Some(end) = self.epochs.end_of(epoch)
         {
-            let (current, height) = (self.now.current().epoch(), self.epochs.tip());
+            let current = self.now.current().epoch();
+            let height = self.epochs.tip();
             send(&self.network, peer, Class::Vote, &Wire::Where { epoch: current, height });
             self.show(peer, end);
         }
@@ -368,7 +372,8 @@ impl<T: TransactionHandler, K: Known> Reader<T, K> {
 /// another thread's work or for room. Messages that find no room or fail a check go to the reading thread,
 /// which slows the sender down or blames it.
 fn take_vote(now: &Now, heights: &PeerTable, from: PeerName, data: &[u8]) -> Option<()> {
-    let (current, data) = (now.current(), Some(data).filter(|data| data.len() <= SHORT)?);
+    let current = now.current();
+    let data = Some(data).filter(|data| data.len() <= SHORT)?;
     let Ok(Wire::Ordering { epoch, message }) = codec::decode::<Wire, SHORT>(data) else { return None };
     let is_heavy = message.has_body() && data.len() > SHORT_WITH_BODY;
     if epoch != current.epoch() || message.as_certified().is_some() || is_heavy {
@@ -425,7 +430,8 @@ impl Writer {
     }
 
     fn post(&self, peers: &[PeerName], epoch: Epoch, message: Message) {
-        let (is_new, class) = (message.is_complaint(), class(&message));
+        let is_new = message.is_complaint();
+        let class = class(&message);
         let bytes = Bytes::from(codec::encode(&Wire::Ordering { epoch, message }));
         for peer in peers {
             match is_new {

@@ -48,7 +48,8 @@ impl RoundTripProbe {
         let current = self.writer.now.current();
         let links = self.writer.network.links();
         let members: Vec<Reach> = links.iter().filter_map(|link| reach(&current, link)).collect();
-        let (sync_ms, reaches) = (self.syncs.usual_ms(), members.len() as u64 + 1);
+        let sync_ms = self.syncs.usual_ms();
+        let reaches = members.len() as u64 + 1;
         if tells_members && current.config.me().is_some() {
             let has_others = links.iter().filter(|link| link.connected).count() > members.len();
             self.writer.claim(Claims { timeout_ms: self.timeout_ms, sync_ms, reaches, has_others });

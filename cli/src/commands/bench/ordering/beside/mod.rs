@@ -123,7 +123,8 @@ fn failed(name: &str, address: SocketAddr, problem: impl std::fmt::Display) -> F
 impl BesideResult {
     /// Its rows of the table.
     pub(super) fn rows(&self) -> String {
-        let (mut text, ms) = (String::new(), |micros: u128| micros as f64 / 1e3);
+        let mut text = String::new();
+        let ms = |micros: u128| micros as f64 / 1e3;
         for BesideStep { in_flight, committed_per_second, final_after } in &self.steps {
             // Writing to a String cannot fail.
             let _ = writeln!(

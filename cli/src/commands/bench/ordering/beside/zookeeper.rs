@@ -127,7 +127,8 @@ fn one(address: SocketAddr, lane: u32, share: u32, window: Window) -> Outcome<Wr
     let mut session = Session::open(address).map_err(broken)?;
     session.create(&path).map_err(broken)?;
     sleep_until(window.begun)?;
-    let (mut written, mut sent) = (Written::default(), VecDeque::new());
+    let mut written = Written::default();
+    let mut sent = VecDeque::new();
     loop {
         go_on()?;
         while sent.len() < share as usize && Instant::now() < window.to {

@@ -132,7 +132,8 @@ impl Machine {
     }
 
     pub(super) fn restore(&mut self, backup: &Backup, how: Restore) {
-        (self.node, self.folder) = (None, empty_folder());
+        self.node = None;
+        self.folder = empty_folder();
         let has_blocks = matches!(how, Restore::All | Restore::WithoutVotes);
         self.reached = if has_blocks { backup.reached } else { (Epoch(0), Height(0)) };
         if how == Restore::KeysIntoNewFolder {
@@ -165,7 +166,8 @@ impl Machine {
         let attestation = attestation(committee, signer.as_ref()?, height);
         seat.will_attest(committee.epoch(), height);
         records.push(Record::Pbft(pbft::Record::Stable(attestation.clone())));
-        let (number, restates) = (journal.durable_through().next(), height.0.is_multiple_of(3));
+        let number = journal.durable_through().next();
+        let restates = height.0.is_multiple_of(3);
         let written = records[if restates { 0 } else { records.len() - 1 }..].to_vec();
         journal.write(&Frame { number, records: written, restates }).unwrap();
         Some(attestation)

@@ -149,7 +149,8 @@ pub(super) fn members(ours: Option<(PublicKey, u32)>) -> Vec<Member> {
 }
 
 pub(super) fn committee(epoch: u64, members: Vec<Member>) -> Committee {
-    let (ordering, model) = ("paxos".to_owned(), FaultModel::Crash);
+    let ordering = "paxos".to_owned();
+    let model = FaultModel::Crash;
     Committee::new(GENESIS, EpochRecord { epoch: Epoch(epoch), ordering, model, base: Height(0), members })
         .unwrap()
 }
@@ -197,12 +198,14 @@ impl World {
             Step::Restore(how) => {
                 let newest = &self.backups[self.backups.len().saturating_sub(2)..];
                 let Some(backup) = self.random.pick(newest) else { return Ok(()) };
-                (self.is_restored, self.owed) = (how == Restore::All, None);
+                self.is_restored = how == Restore::All;
+                self.owed = None;
                 WRITES_LEFT.set(u64::MAX);
                 self.machine.restore(backup, how);
             }
             Step::LoseVotes => {
-                (self.is_restored, self.owed) = (false, None);
+                self.is_restored = false;
+                self.owed = None;
                 self.machine.lose_votes();
             }
             Step::NextKey => self.next_key = Some(self.machine.next_key()?),
@@ -247,7 +250,8 @@ impl World {
                 .members
                 .get(2)
                 .is_some_and(|ours| self.machine.offer(&ours.key) == Some(ours.incarnation));
-        (self.tip, self.owed) = (next.base, is_ready.then_some(next.epoch));
+        self.tip = next.base;
+        self.owed = is_ready.then_some(next.epoch);
         self.epochs.push(Committee::new(self.genesis(), next).unwrap());
     }
 
@@ -349,7 +353,8 @@ impl World {
 
 /// Runs one seed. The error has the violation, and the steps that led to it.
 fn run(seed: u64) -> Result<(), String> {
-    let (mut world, mut story) = (World::new(seed), Vec::new());
+    let mut world = World::new(seed);
+    let mut story = Vec::new();
     let tasks = std::iter::repeat_with(|| *world.random.pick(TASKS).unwrap());
     let steps: Vec<Step> = tasks.flatten().copied().take(STEPS).chain([Step::Doctor]).collect();
     for step in steps {
