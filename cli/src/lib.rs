@@ -130,7 +130,7 @@ pub fn run() -> ExitCode {
     let mut rpc = synod.options.rpc;
     let prefers_joined_node = rpc.iter().all(String::is_empty) && synod.command.asks_joined_node();
     if prefers_joined_node {
-        rpc.extend(commands::join::wallet::running_node());
+        rpc.extend(commands::joined_node::running_node());
     }
     let context =
         Context::new(Output::new(synod.options.json), rpc, synod.options.access, synod.options.checking);
@@ -164,7 +164,7 @@ pub fn run() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(mut failure) => {
             if prefers_joined_node {
-                failure = commands::join::wallet::with_restart_hint(failure);
+                failure = commands::joined_node::with_restart_hint(failure);
             }
             // If several lines were pasted at a password prompt, the shell must not run the others.
             let is_of_password = matches!(failure.code(), "wrong_password" | "password_mismatch");

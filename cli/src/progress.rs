@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-
-use crate::output::shown;
+use synod_wallet::text::shown;
 
 /// A running spinner; it disappears when dropped.
 #[derive(Debug)]

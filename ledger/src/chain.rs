@@ -31,15 +31,17 @@ use crate::execution::{
 use crate::history::BlockHistory;
 use crate::index::Index;
 use crate::index::writer::Writer;
-use crate::open::{OpenError, Options};
+use crate::open_report::OpenError;
+use crate::options::Options;
 use crate::prove::AccountProof;
-use crate::reader::Reader;
+use crate::reader::{Reader, UNPOISONED};
 use crate::recent::{Executed, Recent, included};
-use crate::replay::Source;
+use crate::replay::{Replayed, Source};
 use crate::state::{State, StateRead, View, leaves};
 use crate::store::StoreError;
 use crate::trie::{Change, Trie};
 use crate::verify::{AlreadyVerified, verify};
+use crate::window::{apply_to_tree, follow, raise};
 
 /// The ledger over a block log.
 pub struct Ledger<H> {
@@ -187,7 +189,14 @@ impl<H: BlockHistory> Ledger<H> {
 
     /// A reader for other threads.
     pub fn reader(&self) -> Reader<H> {
-        Reader::new(self)
+        Reader {
+            beginning: self.beginning.clone(),
+            rules: self.rules.clone(),
+            history: self.history.clone(),
+            recent: self.recent.clone(),
+            index: self.index.clone(),
+            options: self.options.clone(),
+        }
     }
 
     /// The base fee of a block at `time` on the head, in wei for each unit of gas.
@@ -505,60 +514,28 @@ impl<H: BlockHistory> Ledger<H> {
     pub(crate) fn log(&self) -> MutexGuard<'_, H> {
         self.history.lock().expect(UNPOISONED)
     }
-}
 
-/// Applies changes to the tree, after loading their paths. Returns the inverse.
-pub(crate) fn apply_to_tree(trie: &mut Trie, state: &State, changes: &[Change]) -> Vec<Change> {
-    if let Some(stored) = state.stored() {
-        trie.warm(changes.iter().map(|change| &change.key), &*stored);
-    }
-    trie.apply(changes)
-}
-
-/// Puts a replayed block on top, and passes those that leave the window to the writer.
-pub(crate) fn push(
-    block: Arc<Executed>,
-    recent: &mut Recent,
-    state: &State,
-    index: Option<(&Arc<Index>, &mut Writer)>,
-    options: &Options,
-) {
-    let floors = raise(block, recent, index.as_ref().map(|(index, _)| &***index), options);
-    if let Some((index, writer)) = index {
-        floors.into_iter().for_each(|(floor, weight)| writer.push(floor, weight));
-        follow(index, state, recent, options);
+    /// Makes the state at the log's tip again, after a rewind below the window. Returns the height from which the log
+    /// was replayed.
+    fn replay(&mut self) -> Result<Height, OpenError<H::Error>> {
+        // Blocks that wait for a checkpoint may be leaving the chain, so the writer is stopped first.
+        self.writer.take().into_iter().for_each(Writer::abandon);
+        let history = self.history.lock().expect(UNPOISONED);
+        let source = Source {
+            rules: &self.rules,
+            beginning: &self.beginning,
+            history: &*history,
+            options: &self.options,
+        };
+        let Replayed { state, trie, recent, writer, from, .. } = source.replay(self.index.as_ref())?;
+        drop(history);
+        self.state = state;
+        self.trie = trie;
+        self.writer = writer;
+        *self.recent.write().expect(UNPOISONED) = recent;
+        Ok(from)
     }
 }
-
-/// Puts a block on top of the window, and releases those below the checkpoint. Returns the new floors with their weights.
-fn raise(
-    block: Arc<Executed>,
-    recent: &mut Recent,
-    index: Option<&Index>,
-    options: &Options,
-) -> Vec<(Arc<Executed>, usize)> {
-    let stored = index.map(Index::version);
-    let is_cold =
-        stored.as_ref().is_some_and(|stored| stored.leaves() > (options.cache_bytes / LEAF_BYTES) as u64);
-    let weight = block.weight(if is_cold { COLD_READ_WEIGHT } else { 0 });
-    recent.push(block, weight);
-    let floors = std::iter::from_fn(|| recent.raise_floor()).collect();
-    recent.release(stored.map_or(Height(u64::MAX), |stored| stored.height()));
-    floors
-}
-
-/// Lets the state read from the last checkpoint, and returns its height.
-fn follow(index: &Index, state: &State, recent: &Recent, options: &Options) -> Height {
-    let version = index.version();
-    let height = version.height();
-    state.follow(version, options.cache().state, || recent.diffs_above(height));
-    height
-}
-
-/// A state fits into the cache if that has this many bytes for each leaf.
-const LEAF_BYTES: usize = 400;
-/// If it does not fit, a start reads each changed entry from the disk. That takes as long as executing so much weight.
-const COLD_READ_WEIGHT: usize = 2_400;
 
 /// The result of executing a block on the head. The tree has been updated.
 struct Attempt {
@@ -575,8 +552,6 @@ const WORTH_A_THREAD: usize = 128;
 fn is_large(block: &Block) -> bool {
     block.transactions.len() >= WORTH_A_THREAD
 }
-
-pub(crate) const UNPOISONED: &str = "a panic under the ledger's lock stops the process";
 
 /// For tests and diagnosis.
 impl<H: BlockHistory> Ledger<H> {

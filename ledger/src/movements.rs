@@ -4,11 +4,8 @@ use alloy_primitives::b256;
 use synod_types::committee::COMMITTEE_ADDRESS;
 use synod_types::{Address, B256, Height, Log, U256};
 
-use crate::history::BlockHistory;
-use crate::reader::Reader;
 use crate::recent::Executed;
 use crate::state::{Record, RecordKey};
-use crate::store::StoreError;
 
 /// The first topic of `Transfer(address,address,uint256)`, in ERC-20 and ERC-721.
 const TRANSFER: B256 = b256!("ddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef");
@@ -105,7 +102,7 @@ pub struct Movements {
 }
 
 impl Movements {
-    fn has(self, kind: MovementKind) -> bool {
+    pub(crate) fn has(self, kind: MovementKind) -> bool {
         match kind {
             MovementKind::Transaction => self.transactions,
             MovementKind::Token | MovementKind::Nft => self.tokens,
@@ -169,40 +166,4 @@ fn token_transfer(log: &Log) -> Option<(MovementKind, [Address; 2], U256)> {
     };
     let address = |word: &B256| (word[..12] == [0; 12]).then(|| Address::from_word(*word));
     Some((kind, [address(from)?, address(to)?], value))
-}
-
-impl<H: BlockHistory> Reader<H> {
-    /// An account's movements from the place `last` downwards, at most `limit`. Transactions and the other movements of
-    /// money together sum to its balance and its immature rewards, if the node has all blocks.
-    ///
-    /// # Errors
-    /// The index failed.
-    pub fn movements(
-        &self,
-        account: &Address,
-        wanted: Movements,
-        last: MovementPlace,
-        limit: usize,
-    ) -> Result<Vec<Movement>, StoreError> {
-        let mut found = Vec::new();
-        let mut rest = last;
-        for block in self.recent_blocks().iter().filter(|block| block.height() <= last.height) {
-            if block.diff.is_none() || found.len() >= limit {
-                break;
-            }
-            rest = MovementPlace::end_of(Height(block.height().0 - 1));
-            block.movements(&mut |concerned, movement| {
-                if concerned == account && wanted.has(movement.kind) && movement.place <= last {
-                    found.push(*movement);
-                }
-            });
-        }
-        found.sort_unstable_by_key(|movement| std::cmp::Reverse(movement.place));
-        found.truncate(limit);
-        if let Some(index) = self.index() {
-            found.extend(index.movements(account, wanted, rest, limit - found.len())?);
-        }
-        found.retain(|movement| !self.is_pruned(movement.place.height));
-        Ok(found)
-    }
 }

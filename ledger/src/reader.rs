@@ -4,23 +4,25 @@ use std::sync::{Arc, Mutex, RwLock};
 
 use synod_types::{Address, Block, BlockHash, Genesis, Header, Height, Receipt, TransactionId};
 
-use crate::chain::{Ledger, UNPOISONED};
 use crate::execution::{Beginning, Rules};
 use crate::history::BlockHistory;
 use crate::index::Index;
-use crate::movements::{MovementPlace, Movements};
-use crate::open::Options;
+use crate::movements::{Movement, MovementPlace, Movements};
+use crate::options::Options;
+pub use crate::recent::Located;
 use crate::recent::{Executed, Recent};
 use crate::state::View;
 use crate::store::StoreError;
 
+pub(crate) const UNPOISONED: &str = "a panic under the ledger's lock stops the process";
+
 /// Reads the ledger from any thread. It is cheap to clone and always up to date.
 pub struct Reader<H> {
-    beginning: Arc<Beginning>,
-    rules: Arc<Rules>,
-    history: Arc<Mutex<H>>,
-    recent: Arc<RwLock<Recent>>,
-    index: Option<Arc<Index>>,
+    pub(crate) beginning: Arc<Beginning>,
+    pub(crate) rules: Arc<Rules>,
+    pub(crate) history: Arc<Mutex<H>>,
+    pub(crate) recent: Arc<RwLock<Recent>>,
+    pub(crate) index: Option<Arc<Index>>,
     pub(crate) options: Arc<Options>,
 }
 
@@ -71,17 +73,6 @@ pub enum NoState {
     },
 }
 
-/// Where a transaction is, and its receipt.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Located {
-    /// The block's height.
-    pub height: Height,
-    /// The transaction's index in it.
-    pub index: u32,
-    /// Its receipt.
-    pub receipt: Receipt,
-}
-
 /// One entry of an account's history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HistoryEntry {
@@ -92,17 +83,6 @@ pub struct HistoryEntry {
 }
 
 impl<H: BlockHistory> Reader<H> {
-    pub(crate) fn new(ledger: &Ledger<H>) -> Self {
-        Self {
-            beginning: ledger.beginning.clone(),
-            rules: ledger.rules.clone(),
-            history: ledger.history.clone(),
-            recent: ledger.recent.clone(),
-            index: ledger.index.clone(),
-            options: ledger.options.clone(),
-        }
-    }
-
     /// The rules of the genesis. [`Self::next_rules`] are the present ones.
     pub fn rules(&self) -> &Arc<Rules> {
         &self.rules
@@ -373,5 +353,39 @@ impl<H: BlockHistory> Reader<H> {
         let wanted = Movements { transactions: true, money: false, tokens: false };
         let places = self.movements(address, wanted, last, limit)?.into_iter().map(|movement| movement.place);
         Ok(places.map(|MovementPlace { height, index, .. }| HistoryEntry { height, index }).collect())
+    }
+
+    /// An account's movements from the place `last` downwards, at most `limit`. Transactions and the other movements of
+    /// money together sum to its balance and its immature rewards, if the node has all blocks.
+    ///
+    /// # Errors
+    /// The index failed.
+    pub fn movements(
+        &self,
+        account: &Address,
+        wanted: Movements,
+        last: MovementPlace,
+        limit: usize,
+    ) -> Result<Vec<Movement>, StoreError> {
+        let mut found = Vec::new();
+        let mut rest = last;
+        for block in self.recent_blocks().iter().filter(|block| block.height() <= last.height) {
+            if block.diff.is_none() || found.len() >= limit {
+                break;
+            }
+            rest = MovementPlace::end_of(Height(block.height().0 - 1));
+            block.movements(&mut |concerned, movement| {
+                if concerned == account && wanted.has(movement.kind) && movement.place <= last {
+                    found.push(*movement);
+                }
+            });
+        }
+        found.sort_unstable_by_key(|movement| std::cmp::Reverse(movement.place));
+        found.truncate(limit);
+        if let Some(index) = self.index() {
+            found.extend(index.movements(account, wanted, rest, limit - found.len())?);
+        }
+        found.retain(|movement| !self.is_pruned(movement.place.height));
+        Ok(found)
     }
 }

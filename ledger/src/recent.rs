@@ -238,3 +238,14 @@ impl Ancestors for Recent {
         self.hash_at(height)
     }
 }
+
+/// Where a transaction is, and its receipt.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Located {
+    /// The block's height.
+    pub height: Height,
+    /// The transaction's index in it.
+    pub index: u32,
+    /// Its receipt.
+    pub receipt: Receipt,
+}

@@ -5,18 +5,19 @@ use std::sync::Arc;
 use synod_types::{Block, BlockHash, Header, Height, mutant};
 use synod_vm::Vm;
 
-use crate::chain::{apply_to_tree, push};
 use crate::execution::{BLOCK_HASHES, Beginning, Parent, Proposal, Rules, execute, genesis_entries};
 use crate::history::BlockHistory;
 use crate::index::writer::Writer;
 use crate::index::{Index, SharedPrefix};
-use crate::open::{IndexFound, OpenError, Options, Unusable};
+use crate::open_report::{IndexFound, OpenError, Unusable};
+use crate::options::Options;
 use crate::recent::{Executed, Recent, included};
 use crate::snapshot::Base;
 use crate::state::item::changed_by;
 use crate::state::{State, leaves};
 use crate::store::StoreError;
 use crate::trie::{Change, Trie};
+use crate::window::{apply_to_tree, push};
 
 /// Everything that a state is made from.
 pub(crate) struct Source<'a, H> {

@@ -14,11 +14,13 @@
 //!
 //! The network, the pool, the miner, the RPC's types and the files are crates of their own, below this folder.
 
+mod address_text;
 pub mod attack;
 pub mod config;
 pub mod discovery;
 pub mod driver;
 pub mod faults;
+mod free_space;
 pub mod getwork;
 pub mod home;
 pub mod identity;

@@ -37,7 +37,7 @@ use tower::ServiceExt;
 
 pub use self::page::{NAMES_FILE, Page};
 use self::vitals::Vitals;
-use crate::config::Config;
+use crate::config::{Config, web_port_advice};
 use crate::rpc::server::{PageCalls, Visitor};
 use crate::rpc::stream::{GuardedStream, Outbox};
 use crate::rpc::tokens::{self, Pass, Tokens};
@@ -54,8 +54,6 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(20);
 /// Bytes of answers to the page that a browser has not read yet: of one connection, and of all.
 const UNREAD: usize = 4 * 1024 * 1024;
 const UNREAD_OF_ALL: usize = 4 * UNREAD;
-/// The default port of Prometheus' node_exporter, and of this server.
-const NODE_EXPORTER: u16 = 9100;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -87,7 +85,7 @@ impl fmt::Display for ReadyView {
 
 /// The web server cannot listen on its address.
 #[derive(Debug, thiserror::Error)]
-#[error("the web server cannot listen on {address}: {error}; {}", advice(*address))]
+#[error("the web server cannot listen on {address}: {error}; {}", web_port_advice(*address))]
 pub struct WebError {
     /// The configured address.
     pub address: SocketAddr,
@@ -99,17 +97,6 @@ pub struct WebError {
 #[doc(hidden)]
 pub fn routes() -> impl Iterator<Item = &'static str> {
     ["/metrics", "/health", "/ready"].into_iter().chain(Page::handlers().map(|(address, _)| address))
-}
-
-/// Advice for a web port that is taken.
-pub(crate) fn advice(address: SocketAddr) -> String {
-    let choose = "choose another web.listen in node.toml, or with --web-listen";
-    match address.port() {
-        NODE_EXPORTER => {
-            format!("Prometheus' node_exporter has port {NODE_EXPORTER} by default, too: {choose}")
-        }
-        _ => choose.to_owned(),
-    }
 }
 
 /// A running web server. Dropping it stops it.
@@ -459,7 +446,7 @@ mod tests {
         )
         .await;
         assert!(taken.unwrap_err().to_string().contains("choose another web.listen"));
-        assert!(advice("0.0.0.0:9100".parse().unwrap()).contains("node_exporter"));
-        assert!(!advice("0.0.0.0:9101".parse().unwrap()).contains("node_exporter"));
+        assert!(web_port_advice("0.0.0.0:9100".parse().unwrap()).contains("node_exporter"));
+        assert!(!web_port_advice("0.0.0.0:9101".parse().unwrap()).contains("node_exporter"));
     }
 }

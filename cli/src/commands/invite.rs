@@ -14,7 +14,8 @@ use synod_node::network::{Endpoint, Invitation, PeerAddress, PeerName, Scope, in
 use synod_node::{discovery, home, port_mapping};
 use synod_types::{B256, Genesis};
 
-use super::node::{self, local_url};
+use super::local_address::local_url;
+use super::node;
 use crate::client::Node;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};

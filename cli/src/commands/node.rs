@@ -19,6 +19,7 @@ use synod_node::run::{self, RunError};
 use synod_testnet::process::http_get;
 use synod_types::Genesis;
 
+use super::local_address::{local, local_url};
 use super::settings::SettingsOptions;
 use super::testnet::kinds;
 use crate::context::Context;
@@ -184,16 +185,6 @@ pub(super) fn peer_name(config: &Config, password: &Password) -> Outcome<PeerNam
     Ok(PeerName::from_bytes(key.map_err(|error| failure(&NodeError::from(error).into()))?.public().0))
 }
 
-/// Where this machine reaches its own server.
-fn local(listen: SocketAddr) -> SocketAddr {
-    if listen.ip().is_unspecified() { (Ipv4Addr::LOCALHOST, listen.port()).into() } else { listen }
-}
-
-/// The same as a URL.
-pub(super) fn local_url(listen: SocketAddr) -> String {
-    format!("http://{}", local(listen))
-}
-
 /// Asks a node's `/ready`, which needs no token.
 fn probe(context: &Context, web: SocketAddr) -> Outcome<()> {
     let answer = http_get(local(web), "/ready").map_err(|error| {
@@ -217,7 +208,7 @@ pub(super) fn failure(error: &RunError) -> Failure {
     let message = error.to_string();
     let start = match error {
         RunError::Config(ConfigError::File(FileError::Read { .. })) => {
-            let step = match super::join::wallet::joined_config() {
+            let step = match super::joined_node::joined_config() {
                 Some(file) => format!("the joined node's is {}", shell_word(file.display())),
                 None => "`synod init FOLDER` makes one".to_owned(),
             };

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use synod_types::{B256, Height};
 
+use super::Floor;
 use super::sorted_tables::{Part, read_name};
 use super::table::Table;
 use crate::disk::{Disk, RealDisk};
-use crate::open::Floor;
 use crate::snapshot::named_code;
 use crate::state::stored::Versions;
 use crate::store::{SledPages, StoreError};

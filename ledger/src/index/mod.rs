@@ -11,16 +11,15 @@
 //! **The log may go back**: in a deep reorganisation, or while another release had the folder. [`reconcile`] then takes the
 //! accounts back with the earlier values.
 //!
-//! **A damaged table** fails only the reads that need it, until [`rebuild`] has made it again. [`check`] reads a whole index.
+//! **A damaged table** fails only the reads that need it, until [`crate::rebuild`] has made it again. [`check`] reads a whole index.
 
 pub(crate) mod check;
 mod files;
 pub(crate) mod home;
 mod keys;
 mod queries;
-mod rebuild;
 mod reconcile;
-mod sorted_tables;
+pub(crate) mod sorted_tables;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -34,9 +33,8 @@ use synod_types::{B256, Height};
 
 use self::home::Home;
 use self::keys::Batch;
-pub(crate) use self::queries::Earlier;
 pub(crate) use self::reconcile::SharedPrefix;
-use self::sorted_tables::{Compaction, STEP, SortedTables};
+use self::sorted_tables::{Compaction, Part, STEP, SortedTables};
 use crate::recent::Executed;
 use crate::state::item::changed_by;
 use crate::state::stored::{Version, Versions};
@@ -63,7 +61,7 @@ pub(crate) struct Index {
     /// Receipts and earlier values below these heights are to be removed.
     floors: [AtomicU64; 2],
     /// Held while the tables are changed.
-    changing: Mutex<()>,
+    pub(crate) changing: Mutex<()>,
 }
 
 /// The part of an index that cannot be used.
@@ -176,7 +174,7 @@ impl Index {
     }
 
     /// How many bytes background work may write.
-    fn room(&self) -> u64 {
+    pub(crate) fn room(&self) -> u64 {
         let disk = self.folder.as_ref().and_then(|folder| rustix::fs::statvfs(folder).ok());
         disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(RESERVE))
     }
@@ -189,6 +187,27 @@ impl Index {
     /// Ends the index, because its writer has panicked.
     fn fail(&self) -> StoreError {
         self.first_failure.fail(StoreError::Failed("writing a checkpoint panicked".to_owned()))
+    }
+
+    pub(crate) fn set(&self) -> [&SortedTables; 2] {
+        [&self.receipts, &self.state]
+    }
+
+    /// Every table, with the number of its table set.
+    pub(crate) fn tables(&self) -> impl Iterator<Item = (usize, Part)> {
+        let each = self.set().into_iter().enumerate();
+        each.flat_map(|(kind, set)| set.parts().to_vec().into_iter().map(move |part| (kind, part)))
+    }
+
+    pub(crate) fn extend_down(&self, floor: Floor) -> Result<(), StoreError> {
+        let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        self.receipts.extend_down(floor.blocks.0)?;
+        self.state.extend_down(floor.state.0)
+    }
+
+    /// Removes the files of the damaged tables. Returns whether there were any.
+    pub(crate) fn remove_damaged(&self) -> Result<bool, StoreError> {
+        Ok(self.receipts.remove_damaged()? | self.state.remove_damaged()?)
     }
 }
 
@@ -205,4 +224,22 @@ fn add(
     blocks.iter().for_each(|block| entries(&mut batch, block));
     set.add(had + 1, last.height().0, batch.sorted())?;
     Ok(batch.len())
+}
+
+/// The heights up to which the past was given up on purpose. Whatever is missing above them is damage.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Floor {
+    /// Blocks and receipts are kept above this height.
+    pub blocks: Height,
+    /// The state is kept from this height on.
+    pub state: Height,
+}
+
+impl Floor {
+    /// The same, with nothing kept below a height. No state is kept below the blocks.
+    #[must_use]
+    pub fn at_least(self, height: Height) -> Self {
+        let blocks = self.blocks.max(height);
+        Self { blocks, state: self.state.max(blocks) }
+    }
 }

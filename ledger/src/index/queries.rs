@@ -11,7 +11,8 @@ use super::keys::{
 use super::sorted_tables::{Part, Parts};
 use crate::compact::Input;
 use crate::movements::{Movement, MovementPlace, Movements};
-use crate::reader::Located;
+use crate::recent::Located;
+use crate::state::HistoricalValues;
 use crate::state::System;
 use crate::state::item::{Item, Name};
 use crate::store::StoreError;
@@ -177,7 +178,7 @@ impl Index {
 pub(crate) struct Earlier {
     parts: Parts,
     height: Height,
-    pub(crate) system: System,
+    system: System,
 }
 
 impl std::fmt::Debug for Earlier {
@@ -187,25 +188,6 @@ impl std::fmt::Debug for Earlier {
 }
 
 impl Earlier {
-    /// The value before the first later change; `None` if there is no such change.
-    pub(crate) fn value(&self, name: Name) -> Result<Option<Option<Item>>, StoreError> {
-        let mut prefix = vec![BEFORE];
-        let next = Height(self.height.0 + 1);
-        name.write(&mut prefix);
-        let found = collect(between(&self.parts, next, LAST), &prefix, &six(next.0), 1, read_before);
-        Ok(found?.pop().map(|(_, item)| item))
-    }
-
-    /// Code that a later block has released.
-    pub(crate) fn code(&self, hash: &B256) -> Result<Option<Bytes>, StoreError> {
-        Ok(self.released(hash.as_slice(), 1)?.pop().map(|(_, code)| code))
-    }
-
-    /// All such code, with its hashes.
-    pub(crate) fn all_code(&self) -> Result<Vec<(B256, Bytes)>, StoreError> {
-        self.released(&[], usize::MAX)
-    }
-
     fn released(&self, prefix: &[u8], limit: usize) -> Result<Vec<(B256, Bytes)>, StoreError> {
         let read = |key: &[u8], code: &[u8]| Some((B256::from_slice(key.get(1..33)?), code.to_vec().into()));
         collect(
@@ -216,9 +198,30 @@ impl Earlier {
             read,
         )
     }
+}
 
-    /// Calls `each` with the value before every later change. The changes of one entry come oldest first.
-    pub(crate) fn each(&self, each: &mut dyn FnMut((Name, Option<Item>))) -> Result<(), StoreError> {
+impl HistoricalValues for Earlier {
+    fn system(&self) -> System {
+        self.system
+    }
+
+    fn value(&self, name: Name) -> Result<Option<Option<Item>>, StoreError> {
+        let mut prefix = vec![BEFORE];
+        let next = Height(self.height.0 + 1);
+        name.write(&mut prefix);
+        let found = collect(between(&self.parts, next, LAST), &prefix, &six(next.0), 1, read_before);
+        Ok(found?.pop().map(|(_, item)| item))
+    }
+
+    fn code(&self, hash: &B256) -> Result<Option<Bytes>, StoreError> {
+        Ok(self.released(hash.as_slice(), 1)?.pop().map(|(_, code)| code))
+    }
+
+    fn all_code(&self) -> Result<Vec<(B256, Bytes)>, StoreError> {
+        self.released(&[], usize::MAX)
+    }
+
+    fn each(&self, each: &mut dyn FnMut((Name, Option<Item>))) -> Result<(), StoreError> {
         let mut read = |part: &Part| {
             let mut entries = part.seek_within(&[BEFORE], &[BEFORE])?;
             while let Some((key, value)) = entries.entry() {

@@ -29,12 +29,12 @@ pub(super) const STEP: usize = if cfg!(test) { 100 } else { 16 * 1024 };
 
 /// A table, and the blocks for which it counts.
 #[derive(Clone)]
-pub(super) struct Part {
+pub(crate) struct Part {
     /// `None` if its file is lost.
     table: Option<Arc<Table>>,
     is_damaged: Arc<AtomicBool>,
-    pub(super) first: u64,
-    pub(super) last: u64,
+    pub(crate) first: u64,
+    pub(crate) last: u64,
     level: u8,
 }
 
@@ -44,17 +44,17 @@ impl Part {
         Self { table: table.map(Arc::new), is_damaged, first, last, level }
     }
 
-    pub(super) fn is_damaged(&self) -> bool {
+    pub(crate) fn is_damaged(&self) -> bool {
         self.is_damaged.load(Ordering::Relaxed)
     }
 
     /// Marks it as damaged, and returns the error for its reader.
-    pub(super) fn fail(&self) -> StoreError {
+    pub(crate) fn fail(&self) -> StoreError {
         self.is_damaged.store(true, Ordering::Relaxed);
         StoreError::Table { first: self.first, last: self.last }
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.table.as_ref().map_or(0, |table| table.bytes)
     }
 
@@ -65,7 +65,7 @@ impl Part {
     }
 
     /// Reads every entry, for as long as `goes_on` says so between steps.
-    pub(super) fn verify(&self, goes_on: &dyn Fn() -> bool) -> Result<(), StoreError> {
+    pub(crate) fn verify(&self, goes_on: &dyn Fn() -> bool) -> Result<(), StoreError> {
         let mut entries = self.seek(&[])?;
         while entries.entry().is_some() && goes_on() {
             (0..STEP).try_for_each(|_| entries.advance())?;
@@ -118,7 +118,7 @@ impl Entries {
 /// The parts at one moment, oldest first. They stay readable when their files are removed.
 pub(super) type Parts = Arc<Vec<Part>>;
 
-pub(super) struct SortedTables {
+pub(crate) struct SortedTables {
     name: &'static str,
     files: Arc<dyn Files>,
     genesis: B256,
@@ -179,7 +179,7 @@ impl SortedTables {
     }
 
     /// Marks a part whose file the next start could not open.
-    pub(super) fn check_file(&self, part: &Part) {
+    pub(crate) fn check_file(&self, part: &Part) {
         if self.present(part).is_some_and(|part| self.open_table(&self.name_of(&part)).is_err()) {
             part.fail();
         }
@@ -211,7 +211,7 @@ impl SortedTables {
     }
 
     /// Copies the entries for a damaged part from another table set into a draft. `None` if `goes_on` says no.
-    pub(super) fn draft_from(
+    pub(crate) fn draft_from(
         &self,
         source: &Self,
         damaged: &Part,
@@ -229,7 +229,7 @@ impl SortedTables {
     }
 
     /// Puts that draft in the part's place, as far as its blocks still count.
-    pub(super) fn install(&self, damaged: &Part, draft: TableWriter) -> Result<(), StoreError> {
+    pub(crate) fn install(&self, damaged: &Part, draft: TableWriter) -> Result<(), StoreError> {
         let Some(old) = self.present(damaged) else { return Ok(()) };
         self.cancel_merges()?;
         let new = self.complete(draft, &self.rebuilt_draft(), (old.first, old.last, old.level))?;
@@ -237,7 +237,7 @@ impl SortedTables {
         Ok(())
     }
 
-    pub(super) fn remove_draft(&self) -> Result<(), StoreError> {
+    pub(crate) fn remove_draft(&self) -> Result<(), StoreError> {
         self.remove(&self.rebuilt_draft())
     }
 
@@ -252,7 +252,7 @@ impl SortedTables {
         }
     }
 
-    pub(super) fn cancel_merges(&self) -> Result<(), StoreError> {
+    pub(crate) fn cancel_merges(&self) -> Result<(), StoreError> {
         let merges = std::mem::take(&mut *self.merges());
         merges.into_iter().try_for_each(|merge| self.remove(&self.draft_of(&merge.parts)))
     }
@@ -262,7 +262,7 @@ impl SortedTables {
     }
 
     /// The first and the last height; `None` without tables.
-    pub(super) fn span(&self) -> Option<(u64, u64)> {
+    pub(crate) fn span(&self) -> Option<(u64, u64)> {
         let parts = self.parts.read().unwrap_or_else(PoisonError::into_inner);
         Some((parts.first()?.first, parts.last()?.last))
     }
@@ -297,7 +297,7 @@ impl SortedTables {
     }
 
     /// Removes the blocks below a height, as far as no merge is reading them. The last block stays.
-    pub(super) fn cut_below(&self, height: u64) -> Result<(), StoreError> {
+    pub(crate) fn cut_below(&self, height: u64) -> Result<(), StoreError> {
         let height = height.min(self.span().map_or(0, |(_, last)| last));
         while let Some(first) = self.parts().first().filter(|first| first.first < height) {
             if self.merges().iter().any(|merge| merge.parts[0].first == first.first) {

@@ -33,7 +33,7 @@ pub(super) const FOREIGN: StoreError = StoreError::Damaged("it belongs to anothe
 const MALFORMED: StoreError = StoreError::Damaged("a page of a table");
 
 /// Writes a table.
-pub(super) struct TableWriter {
+pub(crate) struct TableWriter {
     file: File,
     /// The open page of each level with its last key, the lowest level first.
     levels: Vec<(Vec<u8>, Vec<u8>)>,

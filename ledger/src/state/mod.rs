@@ -32,6 +32,7 @@ pub use diff::{AccountChange, Diff, DiffBuilder, Record, RecordChange, RecordKey
 pub use frozen::Frozen;
 pub use memory::{Loading, State};
 use synod_types::{Address, B256, Bytes, Height, U256};
+pub(crate) use view::HistoricalValues;
 pub use view::{Entries, View};
 
 /// Reads the state at one block.

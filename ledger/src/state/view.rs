@@ -10,7 +10,7 @@ use super::maps::{Maps, SHARDS};
 use super::memory::Step;
 use super::stored::or_stop;
 use super::{Account, Diff, Frozen, Record, RecordKey, Reward, StateRead, System};
-use crate::index::Earlier;
+use crate::store::StoreError;
 
 /// [`View::shards`] gives this many entries at a time.
 const PORTION: usize = 4_096;
@@ -23,7 +23,7 @@ pub struct View {
     pub(super) maps: Arc<Maps>,
     pub(super) step: Arc<Step>,
     /// For a block below the journal: the values that have changed since.
-    pub(super) earlier: Option<Arc<Earlier>>,
+    pub(super) earlier: Option<Arc<dyn HistoricalValues>>,
 }
 
 /// Everything in a view, sorted by key.
@@ -37,6 +37,24 @@ pub struct Entries {
     pub code: Vec<(B256, Bytes)>,
     /// The totals and the fee meter.
     pub system: System,
+}
+
+/// The values that state entries had at a past block, for the entries that later blocks changed. The index provides them.
+pub(crate) trait HistoricalValues: std::fmt::Debug + Send + Sync {
+    /// Returns the system record at the past block.
+    fn system(&self) -> System;
+
+    /// Returns an entry's value at the past block, or `None` if no later block changed the entry.
+    fn value(&self, name: Name) -> Result<Option<Option<Item>>, StoreError>;
+
+    /// Returns the contract code with this hash, if a later block removed the code from the state.
+    fn code(&self, hash: &B256) -> Result<Option<Bytes>, StoreError>;
+
+    /// Returns all contract code that later blocks removed from the state, with its hashes.
+    fn all_code(&self) -> Result<Vec<(B256, Bytes)>, StoreError>;
+
+    /// Calls `each` with the value before every later change. The changes of one entry come oldest first.
+    fn each(&self, each: &mut dyn FnMut((Name, Option<Item>))) -> Result<(), StoreError>;
 }
 
 impl StateRead for View {
@@ -83,7 +101,7 @@ impl StateRead for View {
     }
 
     fn system(&self) -> System {
-        self.earlier.as_ref().map_or(self.step.system, |earlier| earlier.system)
+        self.earlier.as_ref().map_or(self.step.system, |earlier| earlier.system())
     }
 }
 
@@ -189,7 +207,7 @@ impl View {
     }
 
     /// The state at an earlier block. `earlier` must have all changes from there up to this view.
-    pub(crate) fn back_to(&self, earlier: Earlier) -> Self {
+    pub(crate) fn back_to(&self, earlier: impl HistoricalValues + 'static) -> Self {
         Self { earlier: Some(Arc::new(earlier)), ..self.clone() }
     }
 

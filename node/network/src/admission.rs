@@ -2,6 +2,7 @@
 
 use super::config::LearntPeer;
 use super::driver::{Driver, Ended, Lease, ROUND};
+use super::error::dial_problem;
 use super::frame::{FrameError, Hello, HelloError};
 use super::kind::{Demerit, OUT};
 use super::link::Link;
@@ -9,7 +10,8 @@ use super::lookup;
 use super::name::{self, PeerName};
 use super::peers::{Connection, Due, Running};
 use super::scope::Scope;
-use super::session::{End, Ending, Session};
+use super::session::{Ending, Session};
+use super::session_end::End;
 use libp2p::core::ConnectedPoint;
 use libp2p::swarm::dial_opts::{DialOpts, PeerCondition};
 use libp2p::swarm::{ConnectionId, DialError};
@@ -344,26 +346,6 @@ impl Driver {
         let _ = self.swarm.disconnect_peer_id(peer.peer_id());
         self.peers.postpone(&peer, until);
     }
-}
-
-/// Why a dial failed, in a few words.
-pub(super) fn dial_problem(error: &DialError) -> String {
-    match error {
-        DialError::WrongPeerId { .. } => "another node answers there".to_owned(),
-        DialError::NoAddresses => "its host name was not found".to_owned(),
-        DialError::Transport(errors) if !errors.is_empty() => {
-            let mut causes: Vec<_> = errors.iter().map(|(_, error)| root_cause(error)).collect();
-            causes.sort();
-            causes.dedup();
-            causes.join("; ")
-        }
-        error => root_cause(error),
-    }
-}
-
-/// The innermost error. libp2p's wrappers do not print their cause.
-fn root_cause(error: &dyn std::error::Error) -> String {
-    std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error).to_string()
 }
 
 fn is_private(socket: &SocketAddr) -> bool {

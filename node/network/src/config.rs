@@ -4,8 +4,8 @@
 //! four processes on one machine form a mesh within 100 ms and recover within a second.
 
 use super::endpoint::Endpoint;
-use super::handshake::AdmissionPolicy;
 use super::name::{NetworkKey, PeerAddress, PeerName};
+use super::policy::AdmissionPolicy;
 use alloy_primitives::B256;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -4,10 +4,9 @@
 //! It never waits for the node. Events for the node go through a bounded channel. The sessions' own
 //! tasks may wait for room there; gossip is delivered only when there is room.
 
-use super::admission::dial_problem;
 use super::config::{Clocks, LearntPeer, NetworkLimits};
+use super::error::dial_problem;
 use super::event::{Budget, EventSender};
-use super::handshake::AdmissionPolicy;
 use super::health::is_damage;
 use super::kind::{Demerit, GossipId, Subject, Topic, Verdict};
 use super::link::{Link, Links};
@@ -15,9 +14,10 @@ use super::lookup::Lookup;
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use super::peers::Peers;
+use super::policy::AdmissionPolicy;
 use super::request::{self, Services, Serving};
 use super::scope::Scope;
-use super::session::End;
+use super::session_end::End;
 use super::streams::{Opening, StreamEvent};
 use super::swarm::{Stack, StackEvent};
 use alloy_primitives::{B256, Bytes};

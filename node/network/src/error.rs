@@ -1,5 +1,6 @@
 //! Errors of the network. Each sentence says what to do.
 
+use libp2p::swarm::DialError;
 use std::net::SocketAddr;
 
 /// The network could not start.
@@ -91,4 +92,24 @@ pub enum RequestError {
     /// The network has been shut down.
     #[error("the network has been shut down")]
     Stopped,
+}
+
+/// Why a dial failed, in a few words.
+pub(super) fn dial_problem(error: &DialError) -> String {
+    match error {
+        DialError::WrongPeerId { .. } => "another node answers there".to_owned(),
+        DialError::NoAddresses => "its host name was not found".to_owned(),
+        DialError::Transport(errors) if !errors.is_empty() => {
+            let mut causes: Vec<_> = errors.iter().map(|(_, error)| root_cause(error)).collect();
+            causes.sort();
+            causes.dedup();
+            causes.join("; ")
+        }
+        error => root_cause(error),
+    }
+}
+
+/// The innermost error. libp2p's wrappers do not print their cause.
+fn root_cause(error: &dyn std::error::Error) -> String {
+    std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error).to_string()
 }

@@ -371,7 +371,7 @@ mod tests {
         gate.memory = MemoryGuard::at_bytes(1);
         connect(&mut gate, 1, "127.0.0.1", reserved).unwrap();
         let cause = inbound(&mut gate, 2, "127.0.0.1").unwrap_err();
-        let problem = crate::admission::dial_problem(&libp2p::swarm::DialError::Denied { cause });
+        let problem = crate::error::dial_problem(&libp2p::swarm::DialError::Denied { cause });
         assert!(problem.contains("MiB of memory"), "{problem}");
     }
 

@@ -13,7 +13,7 @@
 
 use super::config::{Clocks, KIB, VERDICT_TIME};
 use super::kind::{OUT, Topic};
-use super::throttle::TopicFilter;
+use super::throttle::{Gossip, TopicFilter};
 use alloy_primitives::B256;
 use libp2p::gossipsub::{
     Behaviour, Config, ConfigBuilder, MaxCountSubscriptionFilter, Message, MessageAuthenticity, MessageId,
@@ -23,9 +23,6 @@ use libp2p::gossipsub::{
 use prometheus_client::registry::Registry;
 use std::time::Duration;
 use synod_types::hash::sha256;
-
-/// The gossip behaviour. It accepts our topics only.
-pub(super) type Gossip = Behaviour<TopicFilter, MaxCountSubscriptionFilter<WhitelistSubscriptionFilter>>;
 
 /// The most that good behaviour can earn.
 const EARNED_CAP: f64 = 5.0;

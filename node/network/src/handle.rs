@@ -3,13 +3,13 @@
 use super::config::{LearntPeer, MESSAGE_LIMIT, REQUEST_LIMIT};
 use super::driver::Command;
 use super::error::{GossipError, RequestError};
-use super::handshake::{AdmissionPolicy, Allowlist};
 use super::health::SHORT;
 use super::key_proof::KeyProof;
 use super::kind::{Class, Demerit, GossipId, Subject, Topic, Verdict};
 use super::link::{LinkInfo, Links, PeerInfo};
 use super::metrics::{Carrier, Metrics};
 use super::name::{PeerAddress, PeerName};
+use super::policy::{AdmissionPolicy, Allowlist};
 use super::request::{self, Services};
 use super::scope::Scope;
 use super::streams::Opening;

@@ -2,13 +2,13 @@
 //! configured peer has one.
 
 use super::bucket::Bucket;
-use super::config::NetworkLimits;
+use super::config::{KIB, NetworkLimits};
 use super::event::Waiting;
-use super::handshake::{AdmissionPolicy, Outcome, SYNC_ONLY_TIMEOUT};
 use super::health::{Health, LinkHealth};
 use super::kind::Topic;
 use super::name::PeerName;
 use super::outbox::{Outbox, SharedQuota};
+use super::policy::{AdmissionPolicy, Outcome, SYNC_ONLY_TIMEOUT};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,6 +16,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use synod_types::PublicKey;
 use tokio::sync::{Semaphore, watch};
+
+/// An answer of this many bytes costs as much as one request.
+pub(super) const BYTES_PER_TOKEN: usize = 32 * KIB;
 
 /// A connected peer, as the node sees it.
 #[derive(Clone, Debug)]
@@ -215,7 +218,7 @@ impl Link {
 
     /// Takes the cost of so many bytes, which may be less than a token.
     pub(super) fn charge_bytes(&self, bytes: usize) {
-        lock(&self.bucket).charge_fraction(bytes, crate::request::BYTES_PER_TOKEN);
+        lock(&self.bucket).charge_fraction(bytes, BYTES_PER_TOKEN);
     }
 
     pub(super) fn set_scores(&self, standing: f64, score: f64) {

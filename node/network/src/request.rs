@@ -10,7 +10,7 @@ use super::error::RequestError;
 use super::event::{EventSender, NetworkEvent, Reply};
 use super::frame::{self, FrameError, Status};
 use super::kind::Subject;
-use super::link::{Link, lock};
+use super::link::{BYTES_PER_TOKEN, Link, lock};
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use alloy_primitives::Bytes;
@@ -20,9 +20,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
-
-/// An answer of this many bytes costs as much as one request.
-pub(super) const BYTES_PER_TOKEN: usize = 32 * KIB;
 
 /// Sends a question over a new stream. `patience` limits each step; the caller limits the whole.
 pub(super) async fn ask(

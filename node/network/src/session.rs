@@ -10,11 +10,13 @@ use super::config::{Clocks, KIB, MESSAGE_LIMIT};
 use super::disorder::{Disorder, Message};
 use super::event::{Budget, EventSender, NetworkEvent};
 use super::frame::{self, FrameError, Hello, HelloError};
-use super::handshake::{self, AdmissionPolicy, Outcome};
+use super::handshake;
 use super::link::Link;
 use super::metrics::{Carrier, Metrics};
 use super::name::PeerName;
 use super::outbox::Outgoing;
+use super::policy::{AdmissionPolicy, Outcome};
+use super::session_end::End;
 use libp2p::Stream;
 use libp2p::futures::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use std::net::SocketAddr;
@@ -56,25 +58,6 @@ pub(super) struct Ending {
     pub(super) cancel: oneshot::Receiver<()>,
     /// Turns true when the node shuts down.
     pub(super) shutdown: watch::Receiver<bool>,
-}
-
-/// Why a session ended.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum End {
-    #[error("this node closed the connection")]
-    Cancelled,
-    #[error("this node is shutting down")]
-    Shutdown,
-    #[error("it did not subscribe to this chain's gossip in time")]
-    NoGossip,
-    #[error("the network is closed, and the peer is neither a member nor listed")]
-    NotAdmitted,
-    #[error("the peer does not admit this node")]
-    Refused,
-    #[error(transparent)]
-    Hello(#[from] HelloError),
-    #[error(transparent)]
-    Frame(#[from] FrameError),
 }
 
 impl Session {

@@ -16,13 +16,15 @@
 //! before. All its other gossip is dropped until then.
 
 use super::bucket::Bucket;
-use super::gossip::Gossip;
 use super::kind::Topic;
 use alloy_primitives::B256;
 use libp2p::PeerId;
 use libp2p::core::transport::PortUse;
 use libp2p::core::{Endpoint, Multiaddr};
-use libp2p::gossipsub::{self, DataTransform, Message, RawMessage, TopicHash};
+use libp2p::gossipsub::{
+    self, Behaviour, DataTransform, MaxCountSubscriptionFilter, Message, RawMessage, TopicHash,
+    WhitelistSubscriptionFilter,
+};
 use libp2p::swarm::{
     ConnectionClosed, ConnectionDenied, ConnectionId, FromSwarm, NetworkBehaviour, THandler, THandlerInEvent,
     THandlerOutEvent, ToSwarm, behaviour::ConnectionEstablished,
@@ -31,6 +33,9 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io;
 use std::task::{Context, Poll};
 use std::time::Instant;
+
+/// The gossip behaviour. It accepts our topics only.
+pub(super) type Gossip = Behaviour<TopicFilter, MaxCountSubscriptionFilter<WhitelistSubscriptionFilter>>;
 
 /// This many bytes cost as much as a message.
 const BYTES_PER_TOKEN: usize = 64 * 1024;

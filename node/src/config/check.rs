@@ -5,9 +5,9 @@ use std::net::{SocketAddr, TcpListener};
 use synod_types::Genesis;
 
 use super::{Config, ConfigError};
+use crate::logging;
 use crate::rpc::hosts;
 use crate::rpc::tokens::Tokens;
-use crate::{logging, web};
 use synod_network::listen;
 
 /// A node without peer exchange and with fewer outbound peers is easy to eclipse (P2P-11).
@@ -99,7 +99,7 @@ impl Config {
                 };
                 let advice = match taken.iter().find(has_port) {
                     Some((other, _)) => format!("{other} has this port already; choose another one"),
-                    None if key == "web.listen" => web::advice(address),
+                    None if key == "web.listen" => web_port_advice(address),
                     None => "free the port or choose another one".to_owned(),
                 };
                 ConfigError::Value { key, problem: format!("cannot listen on {address}: {error}; {advice}") }
@@ -151,5 +151,19 @@ impl Config {
         warnings.extend(self.storage.warnings());
         warnings.extend(self.rpc.tokens_file.as_deref().and_then(Tokens::warning));
         warnings
+    }
+}
+
+/// The default port of Prometheus' node_exporter, and of this server.
+const NODE_EXPORTER: u16 = 9100;
+
+/// Advice for a web port that is taken.
+pub(crate) fn web_port_advice(address: SocketAddr) -> String {
+    let choose = "choose another web.listen in node.toml, or with --web-listen";
+    match address.port() {
+        NODE_EXPORTER => {
+            format!("Prometheus' node_exporter has port {NODE_EXPORTER} by default, too: {choose}")
+        }
+        _ => choose.to_owned(),
     }
 }

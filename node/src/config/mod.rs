@@ -28,6 +28,7 @@ use serde::{Deserialize, Serialize};
 use synod_types::Address;
 use synod_types::address::{format_address, parse_address};
 
+pub(crate) use self::check::web_port_advice;
 pub use self::committee::CommitteeConfig;
 pub use self::keys::{KEYS, Key};
 pub use self::limits::PoolConfig;
@@ -38,6 +39,7 @@ pub use self::saved_peers::save_peers;
 pub use self::settings::Settings;
 pub use self::span::Span;
 pub use self::storage::{Keep, Size, StorageConfig};
+use crate::address_text;
 use crate::getwork::GetworkConfig;
 
 /// The whole configuration.
@@ -247,32 +249,4 @@ fn default_folder() -> PathBuf {
 
 fn loopback(port: u16) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], port))
-}
-
-/// An optional address with its checksum; an empty string means none.
-pub(crate) mod address_text {
-    use super::{Address, format_address, parse_address};
-    use serde::de::Error;
-    use serde::{Deserialize, Deserializer, Serializer};
-
-    pub(crate) fn serialize<S: Serializer>(
-        value: &Option<Address>,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        match value {
-            Some(address) => serializer.serialize_str(&format_address(address)),
-            None => serializer.serialize_str(""),
-        }
-    }
-
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
-        deserializer: D,
-    ) -> Result<Option<Address>, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        let text = text.trim();
-        if text.is_empty() {
-            return Ok(None);
-        }
-        parse_address(text).map(Some).map_err(D::Error::custom)
-    }
 }

@@ -46,7 +46,6 @@ mod storage;
 mod tip_log;
 mod views;
 
-pub(crate) use self::answers::trial_limits;
 pub use self::archive::{
     ArchiveCheck, Exported, Imported, Reached, Selection, archive_network, check_archive, export_chain,
     import_chain,
@@ -82,4 +81,4 @@ pub use self::stop::Reason;
 pub use self::storage::archive_file::ArchiveError;
 pub use self::storage::block_log::SharedBlocks;
 pub use self::storage::records::DiskRecords;
-pub(crate) use self::storage::space::{free as free_bytes, is_full};
+pub(crate) use self::storage::space::is_full;

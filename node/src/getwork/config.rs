@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use synod_types::Address;
 use synod_types::address::parse_address;
 
-use crate::config::address_text;
+use crate::address_text;
 
 /// The shortest password outside test networks. Anybody who knows it can mine for their own account.
 const SHORTEST_PASSWORD: usize = 12;

@@ -208,5 +208,5 @@ pub fn of_methods() -> Vec<(&'static str, String)> {
             format!("{SPARE_THREADS} of each kind, and as many such calls, for callers that have none"),
         ),
     ];
-    [of_all, crate::driver::trial_limits(), super::ethereum::limits()].concat()
+    [of_all, super::query_limits::descriptions(), super::ethereum::limits()].concat()
 }

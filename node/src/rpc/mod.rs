@@ -27,6 +27,7 @@ mod message;
 pub mod methods;
 mod mining;
 pub mod ordered;
+pub(crate) mod query_limits;
 pub(crate) mod rate;
 mod readers;
 mod requests;

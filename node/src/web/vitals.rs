@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use super::Pages;
 use super::openmetrics::{gauge, gauges};
-use crate::driver::free_bytes;
+use crate::free_space::free_bytes;
 
 /// Reads them at every scrape.
 #[derive(Debug)]

@@ -13,7 +13,7 @@ use synod_types::committee::{FaultModel, Quorums, fault_model};
 use synod_types::genesis::{Member, Ordering};
 
 use crate::choice::orderings;
-use crate::commands::validator::{parse_key, too_many};
+use crate::commands::members::{parse_key, too_many};
 use crate::failure::{Failure, Outcome};
 use crate::wallet::names::{Name, NameError};
 

@@ -3,7 +3,6 @@
 //! - [`report`]: the summary of the network, and the progress. [`wallet`]: leads the wallet to the new node.
 
 mod report;
-pub(crate) mod wallet;
 
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
@@ -19,7 +18,9 @@ use synod_types::Genesis;
 use self::report::Joined;
 use super::init::nodes::{CONFIG_FILE, Nodes, PEER_PORT, all_interfaces};
 use super::init::{self, invited};
-use super::node::{self, local_url};
+use super::joined_node;
+use super::local_address::local_url;
+use super::node;
 use super::settings::{SettingsOptions, reward_variable};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
@@ -62,7 +63,8 @@ impl Join {
     /// # Errors
     /// When no peer gives the genesis, the folder cannot be made, or the node fails.
     pub(crate) fn run(self, context: &Context) -> Outcome<()> {
-        let folder = self.folder.clone().map_or_else(|| wallet::usual_folder(self.invitation.genesis), Ok)?;
+        let folder =
+            self.folder.clone().map_or_else(|| joined_node::usual_folder(self.invitation.genesis), Ok)?;
         keeping_owner(&folder, || self.run_in(context, folder.clone()))
     }
 
@@ -119,7 +121,7 @@ impl Join {
         }
         config.warnings(&genesis).iter().for_each(|warning| context.output.warning(warning));
         let mut joined = Joined::new(&config, &genesis, height, name);
-        joined.switch_wallet = wallet::connect(&config, &genesis)?;
+        joined.switch_wallet = joined_node::connect(&config, &genesis)?;
         drop(genesis);
         context.output.result_and_stay(&joined)?;
 

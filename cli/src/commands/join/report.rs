@@ -16,8 +16,8 @@ use synod_wallet::text::bar;
 
 use crate::client::Node;
 use crate::commands::init::{allow_command, nodes::CONFIG_FILE};
+use crate::commands::local_address::local_url;
 use crate::commands::mine::earnings::Earnings;
-use crate::commands::node::local_url;
 use crate::notices::Notices;
 use crate::output::{Output, count, shell_word};
 use crate::reach::{ASK_FOR_BLOCKS, left_behind, lowest_peer};

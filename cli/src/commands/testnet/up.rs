@@ -242,7 +242,7 @@ fn missed(flags: &Flags, endpoints: &Endpoints) -> impl Iterator<Item = Missed> 
 
 /// Prints the result, and where it differs from what the user asked for.
 fn report(flags: &Flags, started: Started, context: &Context) {
-    if let Some(url) = crate::commands::join::wallet::running_node() {
+    if let Some(url) = crate::commands::joined_node::running_node() {
         context.output.warning(format_args!(
             "the wallet asks the joined node at {url}; for a test network beside it, set another SYNOD_HOME"
         ));

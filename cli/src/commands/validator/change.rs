@@ -13,6 +13,7 @@ use synod_types::genesis::Ordering;
 use synod_types::{Address, B256, PublicKey, SecretKey};
 
 use crate::client::{CallError, Settle};
+use crate::commands::members::too_many;
 use crate::context::{Context, Session};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{in_quotes, quoted, shown};
@@ -150,19 +151,6 @@ impl Standing {
 /// The name of the protocol that a change chooses.
 pub(super) fn ordering_of(change: &CommitteeChange) -> String {
     change.terms().map_or_else(|| change.ordering.clone(), |terms| terms.ordering)
-}
-
-/// Why an ordering should not have so many members. Only EPaxos has a limit.
-pub(crate) fn too_many(ordering: &str, members: usize) -> Option<String> {
-    let most = *epaxos::SIZES.end();
-    (ordering == Ordering::EPaxos.name() && members > most).then(|| {
-        let fast = epaxos::Quorums::new(members, (members - 1) / 2).fast;
-        format!(
-            "{members} members are too many under epaxos: for a decision in one exchange of messages, {members} − {} = \
-             {fast} members must give the same answer, so the slowest ones set the pace; use at most {most}, or paxos",
-            members - fast
-        )
-    })
 }
 
 fn find(members: &[Member], name: &str) -> Outcome<usize> {

@@ -36,9 +36,9 @@ use synod_types::{B256, PublicKey};
 
 pub(crate) use self::amend::admit_local_node;
 use self::carry::CarryOptions;
-pub(crate) use self::change::too_many;
 use self::change::{Approvers, Standing};
 use self::rejoin::Rejoin;
+use super::members::parse_key;
 use crate::context::Context;
 use crate::failure::Outcome;
 
@@ -110,14 +110,6 @@ pub(crate) struct ChangeOptions {
     force: ready::Force,
     #[command(flatten)]
     carry: CarryOptions,
-}
-
-/// Reads the public key for a member's votes.
-pub(crate) fn parse_key(text: &str) -> Result<PublicKey, String> {
-    let key = text.parse::<B256>().map(|bytes| PublicKey(bytes.0));
-    key.ok()
-        .filter(PublicKey::may_own_account)
-        .ok_or_else(|| "a key must be 64 hex digits and a valid public key for signatures".to_owned())
 }
 
 impl Validator {

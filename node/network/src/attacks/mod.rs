@@ -14,10 +14,11 @@ mod requests;
 
 use super::config::NetworkLimits;
 use super::frame::Hello;
-use super::gossip::{Gossip, gossip as honest_gossip};
+use super::gossip::gossip as honest_gossip;
 use super::kind::{Subject, Topic, wire_name};
 use super::streams::{Names, Opening, StreamEvent, Streams};
 use super::tests::{GENESIS, configuration, with_short_clocks};
+use super::throttle::Gossip;
 use super::{Network, NetworkConfig, NetworkEvent, NetworkEvents, NetworkKey, PeerAddress, PeerName, start};
 use alloy_primitives::Bytes;
 use libp2p::futures::StreamExt;

@@ -37,6 +37,7 @@ use crate::rpc::backend::{
     Backend, Boundary, ChangesQuery, Pending, PendingAccount, TemplateBase, Tips, Traced, Trial, lowest_above,
 };
 use crate::rpc::changes;
+use crate::rpc::query_limits::POOL_PAGE;
 use crate::rpc::types::{
     AccountView, BlockReference, BlockView, CallView, CertificateView, CodeView, CommitteeView, ErrorCode,
     EstimateView, Event, EventKind, EvidenceView, FeesView, HistoryKinds, HistoryPage, LogsPage, LogsRequest,
@@ -51,8 +52,6 @@ const PATIENCE: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(10);
 /// A committee that has not executed a transaction within this many milliseconds is busy or far apart.
 const IMMINENT_MS: u64 = 100;
-/// How many transactions one answer about the pool lists.
-pub(super) const POOL_PAGE: usize = 1_000;
 /// A tip that is enough for the next block while blocks are not full, in wei for each unit of gas.
 const SUGGESTED_TIP: u128 = 1_000_000_000;
 

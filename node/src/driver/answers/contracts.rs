@@ -1,7 +1,7 @@
 //! Answers questions about contracts from the ledger's reader.
 
 use std::borrow::Cow;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use synod_ledger::call::{At, Bounds, CallError};
 use synod_ledger::logs::{FoundLog, LogFilter, LogPlace, LogsError, PAGE_BLOCKS, PAGE_LOGS, each_matching};
@@ -12,10 +12,9 @@ use synod_types::{Address, B256, Block, BlockHash, Height, Log, U256};
 use synod_vm::tracer::{NoTracer, Tracer};
 use synod_vm::{Estimate, Execution, Host, Refusal as Refused, Status, Transaction, gas};
 
-use super::backend::{NodeBackend, POOL_PAGE};
-use super::history::PAGE_READS;
+use super::backend::NodeBackend;
 use super::refusals;
-use crate::rpc::methods::HISTORY_LIMIT;
+use crate::rpc::query_limits::{EVENT_BYTES, EVENT_LOGS, MEMORY_BYTES, TIME};
 use crate::rpc::types::{
     BlockReference, CallView, CodeView, ErrorCode, EstimateView, LogItem, LogView, LogsFilter, LogsPage,
     LogsRequest, Refusal, StorageView, revert_reason,
@@ -25,35 +24,8 @@ use crate::rpc::{Traced, Trial};
 /// The advice for a contract that is too large.
 pub(super) const SHRINK: &str = "turn on the compiler's optimiser (solc --optimize), or split the contract";
 
-/// How much memory all frames of one call may use, in bytes.
-const MEMORY_BYTES: usize = 64 * 1024 * 1024;
-/// How long one call may run.
-const TIME: Duration = Duration::from_secs(5);
 /// How many events a page holds by default.
 const LOGS: u32 = 1_000;
-/// How many events of one block a subscriber gets, and how many bytes of their data.
-const EVENT_LOGS: usize = 1_000;
-const EVENT_BYTES: usize = 512 * 1024;
-
-/// These bounds in words, for the manual.
-pub(crate) fn trial_limits() -> Vec<(&'static str, String)> {
-    let time = TIME.as_secs();
-    let memory = MEMORY_BYTES >> 20;
-    let data = EVENT_BYTES >> 10;
-    vec![
-        (
-            "a call, an estimate, a simulation or a trace",
-            format!("a block's gas, {memory} MiB of memory, {time} s"),
-        ),
-        ("a page of `synod_logs`", format!("{PAGE_LOGS} events, {PAGE_BLOCKS} blocks")),
-        ("a block's events in `synod_subscribe`", format!("{EVENT_LOGS}, {data} KiB of their data")),
-        (
-            "a page of `synod_history`",
-            format!("{HISTORY_LIMIT} items; fewer once it has read {PAGE_READS} transactions and events"),
-        ),
-        ("`synod_pool`", format!("{POOL_PAGE} transactions")),
-    ]
-}
 
 impl NodeBackend {
     /// Tries a call out.

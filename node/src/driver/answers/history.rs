@@ -7,10 +7,8 @@ use synod_types::{Address, BlockHash, Height, U256, UnixMillis};
 use super::backend::NodeBackend;
 use super::refusals;
 use crate::driver::views;
+use crate::rpc::query_limits::PAGE_READS;
 use crate::rpc::types::{ErrorCode, HistoryItem, HistoryKind, HistoryKinds, HistoryPage, Refusal};
-
-/// A page ends early after blocks and receipts with so many transactions and events, since each is read whole.
-pub(super) const PAGE_READS: usize = 500_000;
 
 /// The last place of the page before, and the account's money before it. A node without the first blocks finds the
 /// opening balance that way.

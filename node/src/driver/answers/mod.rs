@@ -24,7 +24,6 @@ mod rules;
 mod status;
 mod traces;
 
-pub(crate) use self::contracts::trial_limits;
 pub(super) use backend::{NodeBackend, OrderingSide, Prove};
 pub(super) use health::HealthFigures;
 pub(super) use metrics::{MinersFigures, NodeFigures};

@@ -13,6 +13,7 @@ use crate::driver::pow::{MiningSide, chain_ahead};
 use crate::driver::storage::space;
 use crate::driver::views;
 use crate::faults;
+use crate::free_space::free_bytes;
 use crate::network::LinkInfo;
 use crate::rpc::types::{Concern, LinkView, MempoolSummary, StatusView, SyncView};
 
@@ -151,7 +152,7 @@ impl NodeBackend {
     /// Problems of this node's own machine, which stop nothing yet.
     fn own_concerns(&self) -> Vec<Concern> {
         let name = &self.config.name;
-        let disk = space::free(&self.config.folder).and_then(|free| diagnosis::of_disk(name, free));
+        let disk = free_bytes(&self.config.folder).and_then(|free| diagnosis::of_disk(name, free));
         let disorder =
             (faults::disorder() != (0, 0)).then(|| diagnosis::of_disorder(name, faults::disordered()));
         // No answer names a path (RPC-6).

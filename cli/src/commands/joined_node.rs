@@ -8,7 +8,7 @@ use synod_node::{files, home};
 use synod_types::{B256, Genesis};
 
 use crate::client::locate::{START_ANY_NODE, START_TESTNET};
-use crate::commands::node::local_url;
+use crate::commands::local_address::local_url;
 use crate::failure::{Failure, Outcome};
 use crate::home::{Home, private_folder};
 use crate::output::shell_word;
@@ -52,7 +52,7 @@ pub(crate) fn running_node() -> Option<String> {
 
 /// The configuration file of the joined node of the wallet's network.
 pub(crate) fn joined_config() -> Option<PathBuf> {
-    Some(joined_node()?.folder.join(super::CONFIG_FILE)).filter(|file| file.exists())
+    Some(joined_node()?.folder.join(super::init::CONFIG_FILE)).filter(|file| file.exists())
 }
 
 /// Replaces the general advice to start some node by the command that restarts the joined node of the wallet's network.

@@ -10,48 +10,25 @@ use std::sync::{Arc, PoisonError};
 use synod_types::{Block, Height};
 use synod_vm::Vm;
 
-use super::home::Home;
-use super::sorted_tables::{Part, SortedTables};
-use super::writer::Writer;
-use super::{Broken, Index};
-use crate::chain::push;
 use crate::execution::{BLOCK_HASHES, genesis_entries};
 use crate::history::BlockHistory;
-use crate::open::{Floor, Options};
+use crate::index::home::Home;
+use crate::index::sorted_tables::Part;
+use crate::index::writer::Writer;
+use crate::index::{Broken, Index};
+use crate::options::Options;
 use crate::reader::Reader;
 use crate::recent::{Executed, Extent, Recent};
 use crate::replay::replay_block;
 use crate::snapshot::SnapshotError;
 use crate::state::State;
 use crate::store::StoreError;
+use crate::window::push;
 
 /// The scratch index writes a checkpoint after so much.
 const CHECKPOINT: Extent = Extent { blocks: 1_024, weight: 16 << 20 };
 
 type Failed = Box<dyn Error + Send + Sync>;
-
-impl Index {
-    fn set(&self) -> [&SortedTables; 2] {
-        [&self.receipts, &self.state]
-    }
-
-    /// Every table, with the number of its table set.
-    fn tables(&self) -> impl Iterator<Item = (usize, Part)> {
-        let each = self.set().into_iter().enumerate();
-        each.flat_map(|(kind, set)| set.parts().to_vec().into_iter().map(move |part| (kind, part)))
-    }
-
-    pub(crate) fn extend_down(&self, floor: Floor) -> Result<(), StoreError> {
-        let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
-        self.receipts.extend_down(floor.blocks.0)?;
-        self.state.extend_down(floor.state.0)
-    }
-
-    /// Removes the files of the damaged tables. Returns whether there were any.
-    pub(crate) fn remove_damaged(&self) -> Result<bool, StoreError> {
-        Ok(self.receipts.remove_damaged()? | self.state.remove_damaged()?)
-    }
-}
 
 impl<H: BlockHistory> Reader<H> {
     /// The error of the reads that need a table which is damaged or lost, if one is known.

@@ -1,0 +1,26 @@
+//! Checks on committee members that both `synod init` and `synod validator` apply.
+
+use synod_consensus::epaxos;
+use synod_types::genesis::Ordering;
+use synod_types::{B256, PublicKey};
+
+/// Reads the public key for a member's votes.
+pub(crate) fn parse_key(text: &str) -> Result<PublicKey, String> {
+    let key = text.parse::<B256>().map(|bytes| PublicKey(bytes.0));
+    key.ok()
+        .filter(PublicKey::may_own_account)
+        .ok_or_else(|| "a key must be 64 hex digits and a valid public key for signatures".to_owned())
+}
+
+/// Why an ordering should not have so many members. Only EPaxos has a limit.
+pub(crate) fn too_many(ordering: &str, members: usize) -> Option<String> {
+    let most = *epaxos::SIZES.end();
+    (ordering == Ordering::EPaxos.name() && members > most).then(|| {
+        let fast = epaxos::Quorums::new(members, (members - 1) / 2).fast;
+        format!(
+            "{members} members are too many under epaxos: for a decision in one exchange of messages, {members} − {} = \
+             {fast} members must give the same answer, so the slowest ones set the pace; use at most {most}, or paxos",
+            members - fast
+        )
+    })
+}
