@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each package's folder and name, with the packages of ours that it may depend on. Names are without `synod-`.
-const PACKAGES: [(&str, &str, &str); 18] = [
+pub(crate) const PACKAGES: [(&str, &str, &str); 18] = [
     ("ledger/types", "types", ""),
     ("ledger/hostile", "hostile", "types"),
     ("ledger/log", "log", "types"),
@@ -27,7 +27,7 @@ const PACKAGES: [(&str, &str, &str); 18] = [
     ("cli", "cli", "types vm ledger consensus api files node testnet client wallet"),
 ];
 
-fn root() -> PathBuf {
+pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
@@ -41,7 +41,7 @@ fn dependencies(folder: &str) -> Vec<String> {
 }
 
 /// The Rust files under a folder.
-fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
+pub(crate) fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
@@ -146,77 +146,5 @@ fn the_tests_of_one_crate_reuse_the_build_of_the_workspace() {
              `cargo tree -e features -i NAME` shows which library asks for more. Add that library to \
              testnet/features/Cargo.toml. For a crate of ours, name the feature in {folder}'s dev-dependencies."
         );
-    }
-}
-
-/// The modules of `node/src/driver`, from the lowest floor up.
-const FLOORS: [&str; 7] = [
-    "check_ahead clock error guard ordering peers recent stop tip_log views",
-    "chain storage",
-    "execution intake shared",
-    "committee pow",
-    "answers liar maintenance",
-    "start",
-    "archive bench inspect",
-];
-
-/// The paths that a module of the driver names outside its tests, from the driver down.
-fn driver_paths<'a>(module: &[&'a str], code: &'a str) -> Vec<Vec<&'a str>> {
-    let mut paths = Vec::new();
-    for (at, _) in code.match_indices("super::").chain(code.match_indices("crate::driver::")) {
-        let (before, text) = code.split_at(at);
-        if before.ends_with("::") || before.ends_with("(in ") {
-            continue;
-        }
-        let (path, rest) =
-            text.split_at(text.find(|c: char| !c.is_alphanumeric() && !"_:".contains(c)).unwrap());
-        let group = rest.strip_prefix('{').map_or("", |rest| rest.split('}').next().unwrap());
-        for last in group.split(',').map(str::trim) {
-            let mut resolved = module.to_vec();
-            for name in path.split("::").chain(last.split("::")) {
-                match name {
-                    "" | "self" => {}
-                    "crate" | "driver" => resolved.clear(),
-                    "super" => drop(resolved.pop()),
-                    name => resolved.push(name),
-                }
-            }
-            paths.push(resolved);
-        }
-    }
-    paths
-}
-
-#[test]
-fn the_driver_has_floors_and_no_cycle() {
-    let driver = root().join("node/src/driver");
-    let mut files = Vec::new();
-    let mut imports = BTreeSet::new();
-    let floor = |name: &str| {
-        let found = FLOORS.iter().position(|floor| floor.split(' ').any(|one| one == name));
-        found.unwrap_or_else(|| panic!("{name} is on no floor"))
-    };
-    sources(&driver, &mut files);
-    for file in files.iter().filter(|file| !file.to_string_lossy().ends_with("tests.rs")) {
-        let name = file.strip_prefix(&driver).unwrap().with_extension("").display().to_string();
-        let module: Vec<&str> = name.split('/').filter(|name| *name != "mod").collect();
-        let text = std::fs::read_to_string(file).unwrap();
-        let lines = text.lines().take_while(|line| !line.ends_with("mod tests {"));
-        let code: String = lines.filter(|line| !line.trim_start().starts_with("//")).collect();
-        for path in driver_paths(&module, &code) {
-            // Where the two paths part, one module imports its sibling.
-            let Some(fork) = module.iter().zip(&path).position(|(ours, theirs)| ours != theirs) else {
-                continue;
-            };
-            assert!(floor(path[0]) <= floor(module[0]), "{name} imports {} from above", path.join("::"));
-            imports.insert((module[..=fork].join("::"), path[..=fork].join("::")));
-        }
-    }
-    assert!(imports.contains(&("committee::wire".to_owned(), "committee::seat".to_owned())));
-    while !imports.is_empty() {
-        let count = imports.len();
-        let importers = imports.iter().map(|(from, _)| from.clone()).collect::<BTreeSet<_>>();
-        imports.retain(|(_, to)| importers.contains(to));
-        assert!(imports.len() < count, "these imports lead into a cycle: {imports:?}");
     }
 }

@@ -21,6 +21,7 @@ mod epochs;
 mod errors;
 mod fast_paxos;
 mod faults;
+mod imports;
 mod init;
 mod isolation;
 mod join;
