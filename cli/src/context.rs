@@ -235,6 +235,9 @@ impl Context {
         if !node.checks_answers() {
             self.checking.admit(&Check::Skipped)?;
         }
+        if !has_committee(&status) {
+            crate::notices::warn_of_new_losses(&node, &status, &home);
+        }
         let find_alerts =
             if has_committee(&status) { alerts::executed_rejections } else { alerts::dropped_payments };
         // A node that fails here must not stop a command that other nodes can serve.

@@ -9,8 +9,18 @@ use synod_types::{BlockHash, UnixMillis};
 
 use crate::client::Node;
 use crate::dropped_payments::{self, DroppedPayment};
+use crate::home::Home;
 use crate::output::{count, shown};
 use crate::reach::nat_advice;
+
+/// The file in the wallet's directory that lists the reorganisations that a wallet command has already examined.
+const REPORTED_FILE: &str = "reported-reorganisations";
+/// The maximum number of entries in [`REPORTED_FILE`].
+const REPORTED_LIMIT: usize = 128;
+/// The maximum size of [`REPORTED_FILE`].
+const REPORTED_FILE_BYTES: usize = 64 * 1024;
+/// The maximum number of reorganisations that are read from one status. An honest node lists no more.
+const STATUS_LIMIT: usize = 16;
 
 /// One line of text, or one JSON object.
 #[derive(Debug, Serialize)]
@@ -72,7 +82,7 @@ impl Notices {
     pub(crate) fn of_losses(&mut self, node: &Node, status: &StatusView, since: UnixMillis) -> Vec<Notice> {
         let identity = |one: &ReorganisationView| (one.time, one.first_block);
         let mut notices = Vec::new();
-        for dropped in status.reorganisations.iter().rev() {
+        for dropped in status.reorganisations.iter().take(STATUS_LIMIT).rev() {
             if dropped.time < since || self.known.contains(&identity(dropped)) {
                 continue;
             }
@@ -85,8 +95,34 @@ impl Notices {
                 });
             }
         }
-        self.known = status.reorganisations.iter().map(identity).collect();
+        self.known = status.reorganisations.iter().take(STATUS_LIMIT).map(identity).collect();
         notices
+    }
+}
+
+/// Warns of the reorganisations that concern this wallet or its node, and that no earlier wallet command has reported.
+pub(crate) fn warn_of_new_losses(node: &Node, status: &StatusView, home: &Home) {
+    let path = home.wallet().join(REPORTED_FILE);
+    // If the file cannot be read or written, the only consequence is a repeated warning.
+    let mut reported: BTreeSet<_> =
+        synod_files::read::read_json(&path, REPORTED_FILE_BYTES).unwrap_or_default();
+    let mut notices = Notices { known: reported.clone(), ..Notices::default() };
+    for notice in notices.of_losses(node, status, UnixMillis(0)) {
+        if let Notice::Reorganisation { message, payments, .. } = notice {
+            node.warn(message);
+            for payment in payments {
+                node.warn(payment.to_string());
+            }
+        }
+    }
+    if notices.known.is_subset(&reported) {
+        return;
+    }
+    // Entries that this node does not list are kept, because the wallet may use several nodes in turn.
+    reported.extend(notices.known);
+    let newest: Vec<_> = reported.iter().rev().take(REPORTED_LIMIT).collect();
+    if let Ok(bytes) = serde_json::to_vec(&newest) {
+        let _ = synod_files::write::replace(&path, &bytes);
     }
 }
 

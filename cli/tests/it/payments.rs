@@ -677,3 +677,33 @@ fn the_blocks_of_an_isolated_node_neither_settle_a_payment_nor_extend_its_timeou
     let paid = home.run(&send).json();
     assert!(paid["status"] == "included" && paid["warnings"].to_string().contains("no peer"), "{paid}");
 }
+
+#[test]
+fn the_next_wallet_command_reports_lost_blocks_and_rewards_once() {
+    use synod_api::types::{LostReward, ReorganisationView};
+    use synod_types::{Address, BlockHash, Height, U256, UnixMillis};
+
+    let node = FakeNode::start();
+    let home = Home::beside(&node);
+    for blocks in [3, 4] {
+        node.report_reorganisation(ReorganisationView {
+            time: UnixMillis(blocks),
+            fork_height: Height(7),
+            first_block: BlockHash::default(),
+            last_block: BlockHash::default(),
+            blocks,
+            settled_blocks: 0,
+            own_blocks: 2,
+            transactions: 0,
+            rewards: vec![LostReward { account: Address::ZERO, value: U256::from(10_u64.pow(19)) }],
+        });
+        let first = home.run(&["wallet", "balance", "dev0"]).stderr;
+        assert!(
+            first.contains(&format!("dropped {blocks} blocks")) && first.contains("lost 10 SYN"),
+            "{first}"
+        );
+        assert_eq!(first.matches("reorganisation").count(), 1, "{first}");
+        let second = home.run(&["wallet", "balance", "dev0"]);
+        assert!(second.code == 0 && !second.stderr.contains("reorganisation"), "{}", second.stderr);
+    }
+}

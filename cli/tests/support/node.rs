@@ -58,6 +58,7 @@ struct State {
     submissions: usize,
     solved: usize,
     is_isolated: bool,
+    reorganisations: Vec<synod_api::types::ReorganisationView>,
 }
 
 pub struct FakeNode {
@@ -66,6 +67,11 @@ pub struct FakeNode {
 }
 
 impl FakeNode {
+    /// Adds a reorganisation to the node's status.
+    pub fn report_reorganisation(&self, dropped: synod_api::types::ReorganisationView) {
+        self.with(|state| state.reorganisations.insert(0, dropped));
+    }
+
     /// From now on, the node reports that it has lost all its peers.
     pub fn isolate(&self) {
         self.with(|state| state.is_isolated = true);
@@ -597,7 +603,7 @@ impl State {
             peers: 0,
             configured_peers: self.is_isolated.into(),
             isolated: self.is_isolated,
-            reorganisations: Vec::new(),
+            reorganisations: self.reorganisations.clone(),
             reach: None,
             mempool: MempoolSummary { transactions: self.pool.len() as u64, bytes: 0 },
             mining: None,
