@@ -11,6 +11,7 @@ mod duration;
 mod genesis;
 #[cfg(test)]
 mod hint_tests;
+mod help;
 mod notices;
 mod output;
 mod ownership;
@@ -78,13 +79,13 @@ struct Options {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Keys, balances and payments
-    #[command(subcommand)]
+    #[command(subcommand, after_help = "Examples:\n  synod wallet new alice\n  synod wallet send --from dev0 --to alice 12.5\n  synod wallet balance alice")]
     Wallet(commands::wallet::Wallet),
     /// The chain: status, blocks, transactions, proofs
-    #[command(subcommand)]
+    #[command(subcommand, after_help = "Examples:\n  synod chain status\n  synod chain block latest")]
     Chain(commands::chain::Chain),
     /// Contracts: deploy, call, read events and traces
-    #[command(subcommand)]
+    #[command(subcommand, after_help = "Examples:\n  synod contract list\n  synod contract call token balanceOf alice")]
     Contract(commands::contract::Contract),
     Mine(commands::mine::Mine),
     Init(Box<commands::init::Init>),
@@ -201,20 +202,40 @@ mod tests {
 
     /// Every help text ends with a line to copy.
     #[test]
-    fn every_command_that_does_something_has_an_example() {
+    fn every_command_and_group_has_an_example() {
         fn without(command: &clap::Command, path: &str, found: &mut Vec<String>) {
             let path = format!("{path} {}", command.get_name());
             if command.is_hide_set() || command.get_name() == "help" {
                 return;
             }
-            if command.has_subcommands() {
-                command.get_subcommands().for_each(|part| without(part, &path, found));
-            } else if !command.get_after_help().is_some_and(|text| text.to_string().contains(&path[1..])) {
+            command.get_subcommands().for_each(|part| without(part, &path, found));
+            if !command.get_after_help().is_some_and(|text| text.to_string().contains(&path[1..])) {
                 found.push(path);
             }
         }
         let mut found = Vec::new();
         without(&Synod::command(), "", &mut found);
         assert_eq!(found, Vec::<String>::new());
+    }
+
+    #[test]
+    fn help_texts_are_wrapped_but_examples_stay_whole_and_global_options_stand_apart() {
+        fn check(declared: &clap::Command, arranged: &mut clap::Command) {
+            let text = arranged.render_long_help().to_string();
+            let after_help = declared.get_after_help().map(ToString::to_string).unwrap_or_default();
+            let examples: Vec<&str> = after_help.lines().filter(|line| line.starts_with("  ")).collect();
+            assert!(examples.iter().all(|example| text.contains(example)), "{text}");
+            for line in text.lines().filter(|line| line.chars().count() > 80) {
+                assert!(examples.contains(&line) || line.starts_with("Usage:"), "{line}");
+            }
+            let (own, global) = text.split_once("Global options:\n").expect("the heading is there");
+            assert!(!own.contains("  --json\n") && global.contains("  --json\n"), "{text}");
+            for part in declared.get_subcommands() {
+                check(part, arranged.find_subcommand_mut(part.get_name()).expect("no command is removed"));
+            }
+        }
+        let mut arranged = help::arrange(Synod::command()).term_width(80);
+        arranged.build();
+        check(&Synod::command(), &mut arranged);
     }
 }

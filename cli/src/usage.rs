@@ -18,7 +18,7 @@ use crate::wallet::terminal::NothingLeft;
 /// # Errors
 /// The exit code with which the process ends.
 pub(crate) fn parse<T: Parser>() -> Result<T, ExitCode> {
-    let command = T::command();
+    let command = crate::help::arrange(T::command());
     let parsed = read(&command, std::env::args_os().collect()).and_then(|matches| {
         let output = Output::new(matches.get_flag("json"));
         amount::doubts(&command, &matches).iter().for_each(|doubt| output.warning(doubt));
